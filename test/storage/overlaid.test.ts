@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { MemoryDisk } from "../../src/storage/index.ts";
 import { OverlaidRecords } from "../../src/storage/journal/overlaid.ts";
 import type { RecordWrite } from "../../src/storage/tables/records.ts";
@@ -67,6 +67,49 @@ describe("records with writes laid over them", () => {
         for (let key = 0; key <= KEYS; key++) expect(base.get("meta", `k${key}`)).toEqual(whole.get("meta", `k${key}`));
       }),
     );
+  });
+
+  it("come to the same when entries are appended, cut off, rewritten and compacted", () => {
+    const steps = fc.array(fc.constantFrom("append", "append", "cut", "rewrite", "compact", "move"), {
+      size: "medium",
+    });
+    fc.assert(
+      fc.property(steps, (all) => {
+        const { base, overlaid, whole } = both([], []);
+        for (const [at, step] of all.entries()) {
+          const keys = whole.keysFrom("log", 0);
+          const append = step === "append";
+          const key = append ? (keys.at(-1) ?? 0) + 1 : keys.at(step === "compact" ? 0 : -1);
+          if (step === "move") {
+            base.commit(overlaid.writes());
+            overlaid.clear();
+          } else if (key !== undefined) {
+            const value = append || step === "rewrite" ? Uint8Array.of(at) : undefined;
+            whole.commit([{ table: "log", key, value, append }]);
+            overlaid.add([{ table: "log", key, value, append }]);
+          }
+          expect(overlaid.keysFrom("log", 0, 2)).toEqual(whole.keysFrom("log", 0, 2));
+          for (const each of keys) expect(overlaid.get("log", each)).toEqual(whole.get("log", each));
+        }
+      }),
+      { seed: 1, numRuns: 300 },
+    );
+  });
+
+  it("have nothing to write of what was appended and removed again", () => {
+    const appended: RecordWrite = { table: "log", key: 1, value: Uint8Array.of(1), append: true };
+    const { overlaid } = both([], [appended, { table: "log", key: 1, value: undefined }]);
+    expect(overlaid.writes()).toEqual([]);
+    expect(overlaid.removals).toBe(0);
+  });
+
+  it("find a pending key without a look at each removed key before it", () => {
+    const below = Array.from({ length: 50 }, (_, key): RecordWrite => ({ table: "log", key, value: Uint8Array.of(1) }));
+    const removals = below.map((each) => ({ ...each, value: undefined }));
+    const { base, overlaid } = both(below, [...removals, { table: "log", key: 50, value: Uint8Array.of(1) }]);
+    const floor = vi.spyOn(base, "floor");
+    expect(overlaid.floor("log", 60)).toBe(50);
+    expect(floor).toHaveBeenCalledTimes(1);
   });
 
   it("do not change in a frozen view when more is written", () => {

@@ -73,8 +73,8 @@ function appendLong(store: LmdbStore, previous: Batch, count = 1): Batch {
 /** Appends more short values than the journal can hold, so that everything in it moves to the tables. */
 function fillJournal(store: LmdbStore, previous: Batch): Batch {
   let last = previous;
-  for (let written = 0; written < JOURNAL_BYTES; written += 10_000) {
-    last = batchAfter(last, { data: "x".repeat(10_000) });
+  for (let written = 0; written < JOURNAL_BYTES; written += 7_000) {
+    last = batchAfter(last, { data: "x".repeat(7_000) });
     saveBatches(store, last);
   }
   return last;
@@ -249,8 +249,8 @@ describe("long values", () => {
 
   it("are only those above a minimum length: many short values in one save stay in the journal", async () => {
     const store = await open();
-    const batches = [batchAfter(lastBatch(store, 1), { data: "x".repeat(12_000) })];
-    while (batches.length < 8) batches.push(batchAfter(batches.at(-1) as Batch, { data: "x".repeat(12_000) }));
+    const batches = [batchAfter(lastBatch(store, 1), { data: "x".repeat(1_500) })];
+    while (batches.length < 8) batches.push(batchAfter(batches.at(-1) as Batch, { data: "x".repeat(1_500) }));
     saveBatches(store, ...batches);
     expect(valueFiles()).toEqual([]);
     const copy = left();
@@ -319,7 +319,7 @@ describe("a store's value files", () => {
   it("are reused when all of their values are unused", async () => {
     const store = await open();
     const last = churn(store, lastBatch(store, 1), 3 * ROW_FILES);
-    expect(valueFiles().length).toBeLessThanOrEqual(ROW_FILES + 2);
+    expect(valueFiles().length).toBeLessThanOrEqual(5);
     expect(longIn(await open(left(), { born: true }), last.lastIndex - 1)).toEqual(
       indices(last.lastIndex - 1, last.lastIndex),
     );

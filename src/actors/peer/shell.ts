@@ -41,6 +41,12 @@ const FLUSH_AFTER_MS = 100;
 /** They are saved at once when they take this much memory. More would keep the peer busy for too long. */
 const FLUSH_BYTES = 1 << 20;
 
+/**
+ * Every save removes some unused records. The store writes for that alone only after so many milliseconds without a save, since the next
+ * command would have to wait for it.
+ */
+const SWEEP_AFTER_MS = 20;
+
 /** How many commands of a portion are told to somebody who watches. Nobody can read more, and each must be decoded. */
 const WATCHED_COMMANDS = 3;
 
@@ -107,8 +113,8 @@ export class Shell {
   /** When the changes of a durable state machine are saved even without another save. */
   #flushAt = Number.POSITIVE_INFINITY;
   readonly #snapshots: OwnSnapshots;
-  /** Whether the store may have unused records to remove. */
-  #mustSweep = true;
+  /** When the store removes unused records without a save. Never, if it has none. */
+  #sweepAt = Number.NEGATIVE_INFINITY;
   readonly #queries = new Queries();
   readonly #unused: UnusedBuffers;
   readonly #chunkRequests: ChunkRequests;
@@ -182,12 +188,22 @@ export class Shell {
 
   /** Whether there is work left that needs no further message. */
   get isBusy(): boolean {
-    return this.#replica.lastApplied < this.#raft.commitIndex || this.#answerer.isBusy || this.#mustSweep;
+    return (
+      this.#replica.lastApplied < this.#raft.commitIndex ||
+      this.#answerer.isBusy ||
+      this.#sweepAt === Number.NEGATIVE_INFINITY
+    );
   }
 
   /** When `turn` must be called next, even if no message arrives. */
   get wakeAt(): number {
-    return Math.min(this.#raft.wakeAt, this.#snapshots.wakeAt, this.#chunkRequests.wakeAt, this.#flushAt);
+    return Math.min(
+      this.#raft.wakeAt,
+      this.#snapshots.wakeAt,
+      this.#chunkRequests.wakeAt,
+      this.#flushAt,
+      this.#sweepAt,
+    );
   }
 
   /**
@@ -275,7 +291,6 @@ export class Shell {
     this.#driven.advance(now);
     this.#announceLeader();
     this.#snapshots.continue(() => clock.now());
-    let hasSaved = false;
     let isLate = false;
     for (let effects = this.#driven.effects(); effects !== undefined; effects = this.#driven.effects()) {
       this.#outbox.send(this.#chunkRequests.keep(effects.before));
@@ -292,11 +307,11 @@ export class Shell {
           this.#tell();
         }
         this.#save(effects.save);
-        hasSaved = true;
         now = clock.now();
         this.#driven.saved(now);
         const { snapshot, compactTo, chunks } = effects.save;
-        if (snapshot !== undefined || compactTo !== undefined || chunks.length > 0) this.#mustSweep = true;
+        const leavesUnused = snapshot !== undefined || compactTo !== undefined || chunks.length > 0;
+        if (leavesUnused || this.#sweepAt !== Number.POSITIVE_INFINITY) this.#sweepAt = now + SWEEP_AFTER_MS;
         for (const chunk of chunks) this.#replica.prepare(chunk);
         if (effects.restore !== undefined) this.#restore(effects.restore);
         if (effects.save.snapshot !== undefined) {
@@ -312,8 +327,7 @@ export class Shell {
     this.#flushState(clock.now());
     this.#snapshots.begin(now);
     this.#tell();
-    // Every save removes some unused records. A turn without a save has time to do so, too.
-    if (this.#mustSweep && !hasSaved) this.#mustSweep = store.sweep();
+    if (now >= this.#sweepAt) this.#sweepAt = store.sweep() ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
     this.#snapshots.rest(() => clock.now(), began);
     const ended = clock.now();
     this.#outbox.send(this.#chunkRequests.take(ended, ended - began));

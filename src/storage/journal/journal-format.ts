@@ -56,7 +56,7 @@ const NO_BYTES = new Uint8Array();
  * The minimum size of a long value. Shorter values are not worth a record in the table `places`, which takes about 100
  * bytes.
  */
-const MIN_LONG_BYTES = 16 << 10;
+const MIN_LONG_BYTES = 2 << 10;
 
 /** A long value, which is stored after its journal record. */
 export interface LongValue {
@@ -146,7 +146,8 @@ export function encodeJournalRecord(
     if (isSeparate) {
       longValues.push({ table: table as LongTable, key: Number(key), byteLength: value.byteLength });
       written.push({ table, key, value: NO_BYTES, append: append === true });
-    } else written.push({ ...write, value: journal.subarray(next, next + value.byteLength) });
+    } else
+      written.push({ table, key, value: journal.subarray(next, next + value.byteLength), append: append === true });
     next += stored.byteLength;
   }
   setUint32(journal, at + LENGTH_AT, next - at);
@@ -154,7 +155,8 @@ export function encodeJournalRecord(
   setFloat64(journal, at + NUMBER_AT, number);
   setUint32(journal, at + COUNT_AT, writes.length);
   setUint32(journal, at, crc32(journal.subarray(at + LENGTH_AT, next)));
-  return { number, writes: written, ...placeLongValues(next, longValues) };
+  const { long, end } = placeLongValues(next, longValues);
+  return { number, writes: written, long, end };
 }
 
 /**

@@ -32,7 +32,7 @@ import { ValueFiles } from "./value-files.ts";
  * A commit whose long values take at least this many bytes together is written to a value file. Its long values are
  * then written once, and not first to the journal and again to the tables.
  */
-const MIN_BYTES_FOR_VALUE_FILE = 32 << 10;
+const MIN_BYTES_FOR_VALUE_FILE = 8 << 10;
 /**
  * A commit whose other values take at least this many bytes together goes directly into the tables. With that much
  * data, the second flush of LMDB makes little difference.
@@ -133,6 +133,7 @@ class JournaledRecords implements Records {
   /** Where the next record begins in the journal. */
   #at = 0;
   #hasFailed = false;
+  readonly #isRead = () => this.#base.isRead();
 
   constructor(base: TableRecords, files: Files, places: Places, id: Buffer, gate: Gate) {
     this.#base = base;
@@ -145,8 +146,13 @@ class JournaledRecords implements Records {
 
   commit(writes: readonly RecordWrite[]): void {
     try {
-      const long = bytesOf(writes.filter(isLong));
-      const short = bytesOf(writes) - long;
+      let long = 0;
+      let short = 0;
+      for (const write of writes) {
+        const bytes = write.value?.length ?? 0;
+        if (isLong(write)) long += bytes;
+        else short += bytes;
+      }
       if (short >= MIN_BYTES_FOR_TABLES) this.#movePending(writes);
       else if (long >= MIN_BYTES_FOR_VALUE_FILE) this.#appendLong(writes, long);
       else this.#append(writes);
@@ -221,14 +227,12 @@ class JournaledRecords implements Records {
     const { values } = this.#files;
     const header = new Uint8Array(roundUpToBlock(recordBytes(writes)));
     if (this.#overlaid.removals >= MAX_PENDING_REMOVALS) this.#movePending([]);
-    while (!values.findRoom(header.byteLength + long, () => this.#base.isRead())) this.#movePending([]);
+    while (!values.findRoom(header.byteLength + long, this.#isRead, () => this.#places.files)) this.#movePending([]);
     const record = encodeJournalRecord(header, 0, this.#id, this.#number + 1, writes, false);
     invariant(record !== undefined, () => `a record takes more than its ${header.byteLength} bytes`);
-    const from = values.write([
-      header,
-      ...writes.flatMap((write) => (isLong(write) && write.value ? [write.value] : [])),
-    ]);
-    this.#afterWrite(record, from);
+    const parts: Uint8Array[] = [header];
+    for (const write of writes) if (write.value !== undefined && isLong(write)) parts.push(write.value);
+    this.#afterWrite(record, values.write(parts));
   }
 
   /** Makes the writes of a journal record pending. @param from where the record begins, if it is in a value file. */
@@ -246,8 +250,7 @@ class JournaledRecords implements Records {
     this.#number++;
     this.#places.update(writes);
     const { values } = this.#files;
-    const isRead = () => this.#base.isRead();
-    const row = values.choose(this.#places.files, isRead);
+    const row = values.choose(this.#places.files, this.#isRead);
     const pointer = pointerOf(this.#id, this.#number, row);
     this.#base.commit(
       [...this.#overlaid.writes(), ...writes, metaWrite("journal", pointer)],
@@ -255,12 +258,8 @@ class JournaledRecords implements Records {
     );
     this.#overlaid.clear();
     this.#at = 0;
-    values.removeUnused(this.#places.files, isRead);
+    values.removeUnused(this.#places.files, this.#isRead);
   }
-}
-
-function bytesOf(writes: readonly RecordWrite[]): number {
-  return writes.reduce((sum, { value }) => sum + (value?.byteLength ?? 0), 0);
 }
 
 function pointerOf(id: Buffer, taken: number, values: ValueRow): JournalPointer {

@@ -37,7 +37,16 @@ export class OverlaidRecords implements ReadableRecords {
    * All writes to the tables with number keys. They are kept in order, since an append needs the smaller keys to be
    * there first.
    */
-  #numbered: RecordWrite[] = [];
+  readonly #numbered = new Set<RecordWrite>();
+  /**
+   * The appends that are the only pending write to their keys. The underlying records do not have such a key, so they
+   * need to hear of neither the append nor its removal. A busy peer compacts most of its log while it is pending.
+   */
+  readonly #appends: Readonly<Record<NumberedTable, Map<number, RecordWrite>>> = {
+    log: new Map(),
+    terms: new Map(),
+    snapshot: new Map(),
+  };
   #removals = 0;
 
   constructor(base: ReadableRecords) {
@@ -53,13 +62,29 @@ export class OverlaidRecords implements ReadableRecords {
   add(writes: readonly RecordWrite[]): void {
     for (const write of writes) {
       const { table, key, value } = write;
-      if (table === "machine") this.#machine.set(String(key), value);
-      else this.#changes[table].set(key, value);
       if (value === undefined) this.#removals++;
-      if (table === "meta" || table === "machine") continue;
-      this.#numbered.push(write);
-      if (value === undefined) this.#keys[table].delete(Number(key));
-      else this.#keys[table].add(Number(key));
+      if (table === "machine") this.#machine.set(String(key), value);
+      else if (table === "meta") this.#changes.meta.set(key, value);
+      else this.#addNumbered(table, Number(key), write);
+    }
+  }
+
+  #addNumbered(table: NumberedTable, key: number, write: RecordWrite): void {
+    const { value, append } = write;
+    const changes = this.#changes[table];
+    const appends = this.#appends[table];
+    const appended = appends.get(key);
+    if (appended !== undefined) appends.delete(key);
+    else if (append === true && !changes.has(key)) appends.set(key, write);
+    if (value === undefined) this.#keys[table].delete(key);
+    else this.#keys[table].add(key);
+    if (value === undefined && appended !== undefined) {
+      this.#numbered.delete(appended);
+      changes.delete(key);
+      this.#removals--;
+    } else {
+      this.#numbered.add(write);
+      changes.set(key, value);
     }
   }
 
@@ -68,7 +93,8 @@ export class OverlaidRecords implements ReadableRecords {
     for (const changes of Object.values(this.#changes)) changes.clear();
     for (const keys of Object.values(this.#keys)) keys.clear();
     this.#machine.clear();
-    this.#numbered = [];
+    for (const appends of Object.values(this.#appends)) appends.clear();
+    this.#numbered.clear();
     this.#removals = 0;
   }
 
@@ -91,10 +117,12 @@ export class OverlaidRecords implements ReadableRecords {
   }
 
   floor(table: NumberedTable, key: number): number | undefined {
-    let found = this.#base.floor(table, key);
-    while (found !== undefined && this.#isRemoved(table, found)) found = this.#base.floor(table, found - 1);
     const pending = this.#keys[table].floor(key);
-    return pending === undefined || (found !== undefined && found > pending) ? found : pending;
+    for (let found = this.#base.floor(table, key); found !== undefined; found = this.#base.floor(table, found - 1)) {
+      if (pending !== undefined && found <= pending) break;
+      if (!this.#isRemoved(table, found)) return found;
+    }
+    return pending;
   }
 
   keysFrom(table: NumberedTable, key: number, limit?: number): number[] {

@@ -37,8 +37,8 @@ export class Places {
   readonly #places = new Map<number, Place>();
   /** How many values in each file are in use. */
   readonly #used = new Map<number, number>();
-  /** The keys whose latest place is not in the table `places` yet. */
-  readonly #changed = new Set<number>();
+  /** The keys whose latest place is not in the table `places` yet, and whether it has an earlier one. */
+  readonly #changed = new Map<number, boolean>();
 
   /** @param stored the content of the table `places`. */
   constructor(stored: Iterable<readonly [key: number, place: Place]>) {
@@ -69,14 +69,14 @@ export class Places {
     }
     for (const { table, key, at, byteLength } of long) {
       const place = placeKey(table, key);
-      this.#changed.add(place);
+      if (!this.#changed.has(place)) this.#changed.set(place, false);
       this.#set(place, { file: from.file, at: from.at + at, byteLength });
     }
   }
 
   /** Returns the changes that the table `places` does not have yet. The caller must write them. */
   takeChanges(): PlaceWrite[] {
-    const changes = Array.from(this.#changed, (key) => ({ key, place: this.#places.get(key) }));
+    const changes = Array.from(this.#changed.keys(), (key) => ({ key, place: this.#places.get(key) }));
     this.#changed.clear();
     return changes;
   }
@@ -90,7 +90,8 @@ export class Places {
     const place = this.#places.get(key);
     if (place === undefined) return;
     this.#places.delete(key);
-    this.#changed.add(key);
+    if (this.#changed.get(key) === false) this.#changed.delete(key);
+    else this.#changed.set(key, true);
     const left = (this.#used.get(place.file) ?? 1) - 1;
     if (left === 0) this.#used.delete(place.file);
     else this.#used.set(place.file, left);

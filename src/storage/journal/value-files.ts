@@ -1,4 +1,14 @@
-import { closeSync, fdatasyncSync, openSync, readdirSync, readFileSync, readSync, rmSync, writevSync } from "node:fs";
+import {
+  closeSync,
+  fdatasyncSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  readSync,
+  rmSync,
+  writeSync,
+  writevSync,
+} from "node:fs";
 import { join } from "node:path";
 import { invariant } from "../../raft/errors.ts";
 import { syncFolder } from "../files/sync.ts";
@@ -15,6 +25,8 @@ export const VALUE_FILE_BYTES = 4 << 20;
  * But a start after a crash has to read the whole row.
  */
 export const ROW_FILES = 16;
+/** A row ends before its first new file if so many others are unused: a transaction costs less than to make these. */
+const ENOUGH_UNUSED = 3;
 
 const NAME = /^values\.(\d+)$/;
 const BLOCK = new Uint8Array(BLOCK_BYTES);
@@ -121,13 +133,16 @@ export class ValueFiles {
    * Finds room for a journal record with its long values, in the current file or the next one of the row.
    * @param isRead as for `choose`. A reader that began before the last commit to the tables may need what would be
    * overwritten.
+   * @param used the files that are in use.
    * @returns false if there is no room. Then call `choose`.
    */
-  findRoom(byteLength: number, isRead: () => boolean): boolean {
+  findRoom(byteLength: number, isRead: () => boolean, used: () => ReadonlySet<number>): boolean {
     if (this.#at > 0 && this.#at + byteLength > VALUE_FILE_BYTES) {
       this.close();
       this.#row = this.#row.slice(1);
       this.#at = 0;
+      const isNew = !this.#existing.has(this.#row[0] ?? 0);
+      if (isNew && this.#unused(used(), this.#row).length >= ENOUGH_UNUSED && !isRead()) this.#row = [];
     }
     const [file] = this.#row;
     if (file !== undefined && this.#at === 0 && this.#existing.has(file) && isRead()) this.#row = [];
@@ -193,15 +208,13 @@ export class ValueFiles {
 }
 
 function writeAll(descriptor: number, parts: readonly Uint8Array[], position: number): void {
-  let left = parts.filter((part) => part.byteLength > 0);
-  for (let at = position; left.length > 0; ) {
-    let written = writevSync(descriptor, left, at);
-    at += written;
-    left = left.flatMap((part) => {
-      const done = Math.min(written, part.byteLength);
-      written -= done;
-      return done === part.byteLength ? [] : [part.subarray(done)];
-    });
+  // One call mostly writes everything.
+  let written = writevSync(descriptor, parts, position);
+  let start = 0;
+  for (const part of parts) {
+    const end = start + part.length;
+    while (written < end) written += writeSync(descriptor, part, written - start, end - written, position + written);
+    start = end;
   }
 }
 

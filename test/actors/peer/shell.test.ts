@@ -324,9 +324,20 @@ describe("snapshots", () => {
       peer.shell.request(CLIENT, propose(at + 1, command));
       peer.shell.turn();
     });
-    while (peer.shell.isBusy) peer.shell.turn();
+    while (peer.shell.wakeAt <= peer.time.now) peer.shell.turn();
     return peer;
   }
+
+  it("leave unused records to the next save, and to a write of their own if none comes soon", () => {
+    const disk = new MemoryDisk();
+    const peer = applying(["a", "b", "c", "d"], 3, disk);
+    const unused = () => disk.keysFrom("log", 0).filter((key) => key < peer.shell.raft.log.firstIndex);
+    peer.shell.turn();
+    expect(unused()).not.toEqual([]);
+    peer.time.now = peer.shell.wakeAt;
+    peer.shell.turn();
+    expect(unused()).toEqual([]);
+  });
 
   it("are taken every so many entries, and compact the log", () => {
     const peer = applying(["a", "b", "c", "d"], 3);
@@ -367,7 +378,7 @@ describe("snapshots", () => {
       peer.shell.request(CLIENT, propose(id, "x"));
       peer.shell.turn();
     }
-    while (peer.shell.isBusy) peer.shell.turn();
+    while (peer.shell.wakeAt <= peer.time.now) peer.shell.turn();
     expect(peer.journal.filter((step) => step.startsWith("took"))).toEqual([
       "took a snapshot of 5",
       "took a snapshot of 9",
