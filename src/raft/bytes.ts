@@ -8,20 +8,18 @@ const float = new Float64Array(scratch.buffer);
 /** Reverses the order of eight bytes on a big-endian machine. */
 const FLIP = new Uint8Array(new Uint16Array([1]).buffer)[0] === 1 ? 0 : 7;
 
-function checkRoom(bytes: Uint8Array, at: number, size: number): void {
-  if (at < 0 || at + size > bytes.length) {
-    throw new RangeError(`${size} bytes at ${at} are not within ${bytes.length}`);
-  }
+function outside(bytes: Uint8Array, at: number, size: number): RangeError {
+  return new RangeError(`${size} bytes at ${at} are not within ${bytes.length}`);
 }
 
 export function getUint32(bytes: Uint8Array, at: number): number {
-  checkRoom(bytes, at, 4);
+  if (at < 0 || at + 4 > bytes.length) throw outside(bytes, at, 4);
   const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8) | ((bytes[at + 2] as number) << 16);
   return (low | ((bytes[at + 3] as number) << 24)) >>> 0;
 }
 
 export function setUint32(bytes: Uint8Array, at: number, value: number): void {
-  checkRoom(bytes, at, 4);
+  if (at < 0 || at + 4 > bytes.length) throw outside(bytes, at, 4);
   bytes[at] = value;
   bytes[at + 1] = value >>> 8;
   bytes[at + 2] = value >>> 16;
@@ -29,7 +27,7 @@ export function setUint32(bytes: Uint8Array, at: number, value: number): void {
 }
 
 export function getFloat64(bytes: Uint8Array, at: number): number {
-  checkRoom(bytes, at, 8);
+  if (at < 0 || at + 8 > bytes.length) throw outside(bytes, at, 8);
   for (let byte = 0; byte < 8; byte++) scratch[byte ^ FLIP] = bytes[at + byte] as number;
   const value = float[0] as number;
   // Most are indexes and terms. V8 stores small integers without allocating a heap number for each.
@@ -38,7 +36,19 @@ export function getFloat64(bytes: Uint8Array, at: number): number {
 }
 
 export function setFloat64(bytes: Uint8Array, at: number, value: number): void {
-  checkRoom(bytes, at, 8);
+  if (at < 0 || at + 8 > bytes.length) throw outside(bytes, at, 8);
   float[0] = value;
   for (let byte = 0; byte < 8; byte++) bytes[at + byte] = scratch[byte ^ FLIP] as number;
+}
+
+/** From this length on, a call into Node.js takes less time than it saves. */
+const MIN_FILLED_BYTES = 512;
+
+/**
+ * Like `target.set(source, at)`, for bytes of which one or both are shared between threads. V8 copies those one by one,
+ * which takes twelve times as long.
+ */
+export function copyShared(source: Uint8Array, target: Uint8Array, at: number): void {
+  if (source.length < MIN_FILLED_BYTES) target.set(source, at);
+  else Buffer.prototype.fill.call(target, source, at, at + source.length);
 }

@@ -1,4 +1,4 @@
-import { getFloat64, getUint32, setFloat64, setUint32 } from "../../raft/bytes.ts";
+import { copyShared, getFloat64, getUint32, setFloat64, setUint32 } from "../../raft/bytes.ts";
 import { parseBatches } from "../../raft/entry.ts";
 import { InvariantError, invariant } from "../../raft/errors.ts";
 import type { InstallSnapshot, Message, MessageType, PeerId } from "../../raft/message.ts";
@@ -135,7 +135,7 @@ class Cursor {
   }
 
   put(bytes: Uint8Array): void {
-    this.bytes.set(bytes, this.offset);
+    copyShared(bytes, this.bytes, this.offset);
     this.offset += bytes.byteLength;
   }
 

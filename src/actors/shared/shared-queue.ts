@@ -1,3 +1,5 @@
+import { copyShared } from "../../raft/bytes.ts";
+
 /*
  * A queue of messages in shared memory, from one thread to one other. The memory begins with two words, each in a cache line of its
  * own, and goes on with a ring of bytes:
@@ -106,7 +108,7 @@ export class QueueReader extends End {
     const bodyAt = at + LENGTH_BYTES + header.byteLength;
     header.set(ring.subarray(at + LENGTH_BYTES, bodyAt));
     const body = make(bodyBytes);
-    body.set(ring.subarray(bodyAt, bodyAt + bodyBytes));
+    copyShared(ring.subarray(bodyAt, bodyAt + bodyBytes), body, 0);
     Atomics.store(words, READ, (read + this.spaceFor(bodyBytes)) | 0);
     return body;
   }
