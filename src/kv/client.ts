@@ -1,5 +1,4 @@
-import type { Proposed } from "../actors/client/call-options.ts";
-import type { Session } from "../actors/client/session.ts";
+import { proposeFor, type Session } from "../actors/client/session.ts";
 import type { Engine } from "../actors/engine.ts";
 import type { Consistency } from "../actors/shared/protocol.ts";
 import type {
@@ -189,15 +188,9 @@ export class KvClient {
     make: () => Command,
     options: KvCallOptions,
   ): Promise<KeyValueResult<Command>> {
-    // Not an async function: that would add a promise to every command.
-    try {
-      return this.#session.propose<KeyValueResult<Command>>(make(), options).then(resultOf);
-    } catch (error) {
-      return Promise.reject(error);
-    }
+    // Neither an async function nor `then`: each would add a promise to every command.
+    return new Promise((resolve, reject) =>
+      proposeFor(this.#session, make(), options, 0, ({ result }) => resolve(result as KeyValueResult<Command>), reject),
+    );
   }
-}
-
-function resultOf<Result>({ result }: Proposed<Result>): Result {
-  return result;
 }

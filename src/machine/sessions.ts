@@ -184,8 +184,20 @@ export class Sessions {
    * gets the result that it had then.
    */
   apply<Place extends EntryPlace>(data: ByteRange, at: Place, carryOut: CarryOut<Place>): Applied {
-    const header = readSessionHeader(data);
-    return header.session === 0 ? this.#open(header, at) : this.#apply(header, data, at, carryOut);
+    const { session: id, sequence, acknowledged, owner } = readSessionHeader(data);
+    if (id === 0) return this.#open(owner, acknowledged, at);
+    const session = id === this.#latestId ? this.#latest : this.#sessions.get(id);
+    if (session === undefined || isExpired(session, at.time)) return this.#expire(id);
+    if (session.owner !== owner) return refuse("ERR_SESSION_CONFLICT", `session ${id} belongs to another client`);
+    this.#use(id, session, at);
+    const { results } = session;
+    while (results.length > 0 && firstKept(session) < acknowledged) results.shift();
+    if (sequence !== session.lastSequence + 1 || results.length >= MAX_RESULTS) return outOfTurn(id, session, sequence);
+    const command = data.start + SESSION_HEADER_BYTES;
+    const applied = command === data.end ? SKIPPED : carryOut(data.bytes, command, data.end, at);
+    session.lastSequence++;
+    results.push(keptOf(applied));
+    return applied;
   }
 
   /** A frozen view of the table, with a record for each session. The records are encoded when they are read. */
@@ -220,7 +232,7 @@ export class Sessions {
   }
 
   /** Opens a session. First removes the least recently used sessions, while they have expired or there are too many. */
-  #open({ owner, acknowledged: expireMs }: SessionHeader, { index, time }: EntryPlace): Applied {
+  #open(owner: number, expireMs: number, { index, time }: EntryPlace): Applied {
     for (const [id, session] of this.#sessions) {
       if (this.#sessions.size < MAX_SESSIONS && !isExpired(session, time)) break;
       this.#delete(id);
@@ -245,57 +257,36 @@ export class Sessions {
     if (id === this.#latestId) this.#latest = undefined;
   }
 
-  /** Applies a command of a session, or refuses it. */
-  #apply<Place extends EntryPlace>(
-    header: SessionHeader,
-    data: ByteRange,
-    at: Place,
-    carryOut: CarryOut<Place>,
-  ): Applied {
-    const { session: id, sequence, acknowledged, owner } = header;
-    const { index, time } = at;
-    const session = id === this.#latestId ? this.#latest : this.#sessions.get(id);
-    if (session === undefined || isExpired(session, time)) {
-      this.#delete(id);
-      return refuse(
-        "ERR_SESSION_EXPIRED",
-        `session ${id} has expired, or was removed because there were too many sessions`,
-      );
-    }
-    if (session.owner !== owner) {
-      return refuse("ERR_SESSION_CONFLICT", `session ${id} belongs to another client`);
-    }
+  #expire(id: number): Applied {
+    this.#delete(id);
+    const message = `session ${id} has expired, or was removed because there were too many sessions`;
+    return refuse("ERR_SESSION_EXPIRED", message);
+  }
+
+  /** Makes a session the most recently used one. */
+  #use(id: number, session: Session, { index, time }: EntryPlace): void {
     session.lastUsed = time;
     session.lastIndex = index;
     this.#changed?.add(id);
-    if (this.#latest !== session) {
-      this.#sessions.delete(id);
-      this.#sessions.set(id, session);
-      this.#latest = session;
-      this.#latestId = id;
-    }
-    const { results } = session;
-    while (results.length > 0 && firstKept(session) < acknowledged) results.shift();
-    if (sequence <= session.lastSequence) {
-      const message = `command ${sequence} of session ${id} was carried out, but its result is no longer kept`;
-      const position = sequence - firstKept(session);
-      return position < 0 ? refuse("ERR_SESSION_CONFLICT", message, "applied") : appliedOf(results.at(position));
-    }
-    if (sequence !== session.lastSequence + 1) {
-      const message = `command ${sequence} of session ${id} came after command ${session.lastSequence}`;
-      return refuse("ERR_SESSION_GAP", message);
-    }
-    if (results.length >= MAX_RESULTS) {
-      const message = `session ${id} has ${MAX_RESULTS} results that its client has not acknowledged`;
-      return refuse("ERR_OVERLOADED", message);
-    }
-    const { bytes, start, end } = data;
-    const command = start + SESSION_HEADER_BYTES;
-    const applied = command === end ? SKIPPED : carryOut(bytes, command, end, at);
-    session.lastSequence = sequence;
-    results.push(keptOf(applied));
-    return applied;
+    if (this.#latest === session) return;
+    this.#sessions.delete(id);
+    this.#sessions.set(id, session);
+    this.#latest = session;
+    this.#latestId = id;
   }
+}
+
+/** The answer to a command that is not carried out now: it was before, or it has to wait for others. */
+function outOfTurn(id: number, session: Session, sequence: number): Applied {
+  if (sequence <= session.lastSequence) {
+    const message = `command ${sequence} of session ${id} was carried out, but its result is no longer kept`;
+    const position = sequence - firstKept(session);
+    return position < 0 ? refuse("ERR_SESSION_CONFLICT", message, "applied") : appliedOf(session.results.at(position));
+  }
+  if (sequence !== session.lastSequence + 1) {
+    return refuse("ERR_SESSION_GAP", `command ${sequence} of session ${id} came after command ${session.lastSequence}`);
+  }
+  return refuse("ERR_OVERLOADED", `session ${id} has ${MAX_RESULTS} results that its client has not acknowledged`);
 }
 
 /** The number of the command to which the first kept result belongs. */

@@ -27,7 +27,7 @@ export class Fifo<Item> implements Iterable<Item> {
   }
 
   push(item: Item): void {
-    if (this.#length === this.#ring.length) this.#replace([...this]);
+    if (this.#length === this.#ring.length) this.#grow();
     this.#ring[(this.#head + this.#length) & (this.#ring.length - 1)] = item;
     this.#length++;
   }
@@ -50,7 +50,9 @@ export class Fifo<Item> implements Iterable<Item> {
 
   /** Removes the items for which `isKept` returns false. */
   keep(isKept: (item: Item) => boolean): void {
-    this.#replace([...this].filter(isKept));
+    const kept = [...this].filter(isKept);
+    this.clear();
+    for (const item of kept) this.push(item);
   }
 
   clear(): void {
@@ -63,12 +65,11 @@ export class Fifo<Item> implements Iterable<Item> {
     for (let position = 0; position < this.#length; position++) yield this.at(position) as Item;
   }
 
-  /** Puts these items into a new ring, which has room for another. */
-  #replace(items: (Item | undefined)[]): void {
-    this.#length = items.length;
+  /** Doubles the ring, which is full. */
+  #grow(): void {
+    const ring = new Array<Item | undefined>(Math.max(8, 2 * this.#length));
+    for (let position = 0; position < this.#length; position++) ring[position] = this.at(position);
+    this.#ring = ring;
     this.#head = 0;
-    let size = 8;
-    while (size <= items.length) size *= 2;
-    this.#ring = items.concat(new Array<undefined>(size - items.length).fill(undefined));
   }
 }
