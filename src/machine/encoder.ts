@@ -102,29 +102,14 @@ export class Encoder {
 
   /** Writes a value. @returns false if the encoder gives up on it. */
   #value(value: unknown, depth: number): boolean {
-    switch (typeof value) {
-      case "string":
-        return this.#text(value);
-      case "number":
-        this.#number(value);
-        return true;
-      case "boolean":
-        this.#byte(value ? 0xc3 : 0xc2);
-        return true;
-      case "undefined":
-        this.#byte(0xd4);
-        this.#byte(0);
-        this.#byte(0);
-        return true;
-      case "object":
-        if (value === null) {
-          this.#byte(0xc0);
-          return true;
-        }
-        return depth < MAX_DEPTH && this.#object(value, depth + 1);
-      default:
-        return false;
-    }
+    // Not a `switch`, for which V8 would make the name of the type.
+    if (typeof value === "string") return this.#text(value);
+    if (typeof value === "number") this.#number(value);
+    else if (typeof value === "boolean") this.#byte(value ? 0xc3 : 0xc2);
+    else if (value === undefined) this.#uint(0xd4, 0, 2);
+    else if (value === null) this.#byte(0xc0);
+    else return typeof value === "object" && depth < MAX_DEPTH && this.#object(value, depth + 1);
+    return true;
   }
 
   #object(value: object, depth: number): boolean {
@@ -142,13 +127,15 @@ export class Encoder {
   }
 
   #map(value: Record<string, unknown>, depth: number): boolean {
-    const keys = Object.keys(value);
-    this.#head(keys.length, 0x80, 16, 0xde);
-    for (let at = 0; at < keys.length; at++) {
-      const key = keys[at] as string;
+    const { length } = Object.keys(value);
+    this.#head(length, 0x80, 16, 0xde);
+    let count = 0;
+    // In this kind of loop V8 knows where each value is. It also has inherited keys, and lacks those that a getter removes.
+    for (const key in value) {
       if (key === "__proto__" || !this.#text(key) || !this.#value(value[key], depth)) return false;
+      count++;
     }
-    return true;
+    return count === length;
   }
 
   #bytes(value: Uint8Array): boolean {
@@ -227,8 +214,12 @@ export class Encoder {
   }
 
   #uint(type: number, value: number, size: 1 | 2 | 4): void {
-    this.#byte(type);
-    for (let shift = 8 * (size - 1); shift >= 0; shift -= 8) this.#byte(value >>> shift);
+    this.#room(1 + size);
+    const target = this.#target;
+    const at = this.#at;
+    target[at] = type;
+    for (let byte = size, rest = value; byte > 0; byte--, rest >>>= 8) target[at + byte] = rest;
+    this.#at = at + 1 + size;
   }
 
   #byte(byte: number): void {
@@ -238,7 +229,11 @@ export class Encoder {
 
   /** Makes room for this many more bytes, in a new buffer if necessary. */
   #room(bytes: number): void {
-    if (this.#at + bytes <= this.#target.length) return;
+    if (this.#at + bytes > this.#target.length) this.#move(bytes);
+  }
+
+  /** Moves what was written of the current value to a buffer with room for this many more bytes. */
+  #move(bytes: number): void {
     const written = this.#target.subarray(this.#start, this.#at);
     const needed = written.length + bytes;
     if (needed > this.#maxBytes + MAX_UNCOUNTED_BYTES) throw new RangeError("it takes more bytes than it may");

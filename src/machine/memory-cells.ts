@@ -15,7 +15,7 @@ import {
   versionAt,
   versionOf,
 } from "./key-value-row.ts";
-import { isAscii, textHead, textLength, uintBytes, writeUint } from "./msgpack.ts";
+import { isAscii, uintBytes, writeUint } from "./msgpack.ts";
 import { type Chunk, RowArena, rowBytes } from "./row-arena.ts";
 import type { RowPlace } from "./rows.ts";
 
@@ -122,9 +122,8 @@ export class MemoryCells implements Cells, WritableCells {
    * Puts a value that lies encoded in the bytes of a command. The bytes are copied.
    * @returns undefined if nothing was done: the key is not ASCII, or the version does not fit into four bytes.
    */
-  put(bytes: Uint8Array, { key, value, end }: EncodedPut): WrittenRow | undefined {
-    const text = key + textHead(bytes, key);
-    const keyEnd = text + textLength(bytes, key, text - key);
+  put(bytes: Uint8Array, put: EncodedPut): WrittenRow | undefined {
+    const { key, text, keyEnd, value, end } = put;
     const hash = hashOfText(bytes, text, keyEnd);
     if (hash === undefined) return undefined;
     const found = this.#findText(bytes, text, keyEnd, hash);
@@ -140,7 +139,7 @@ export class MemoryCells implements Cells, WritableCells {
     const target = chunk.bytes;
     target[start] = ROW;
     for (let at = key; at < keyEnd; at++) target[start + 1 + at - key] = bytes[at] as number;
-    target.set(bytes.subarray(value, end), writeUint(target, start + 1 + keyEnd - key, version));
+    put.copyValue(target, writeUint(target, start + 1 + keyEnd - key, version));
 
     const entry = found === NONE ? this.#add(hash) : found;
     if (found === NONE) this.#sorted?.add(keyOf(target, start));

@@ -68,27 +68,41 @@ export function endOfPlain(bytes: Uint8Array, at: number): number {
   }
 }
 
+/*
+ * Whole numbers are read and written by tables, with the same steps for all sizes. Versions grow slowly, and V8 would
+ * compile the whole path of a put again each time that one of them takes a new branch.
+ */
+
+/** By the count of a number's leading zero bits: how many bytes it takes when it is encoded. */
+const UINT_BYTES = Uint8Array.from({ length: 33 }, (_, zeros) =>
+  zeros > 24 ? 1 : zeros > 23 ? 2 : zeros > 15 ? 3 : 5,
+);
+/** By these bytes: the first of them. 0: it is the number itself. */
+const UINT_TYPES = Uint8Array.of(0, 0, 0xcc, 0xcd, 0, 0xce);
+/** By the first byte: how many there are. 0: another value begins with it. */
+const UINT_SIZES = Uint8Array.from({ length: 256 }, (_, type) =>
+  type < 0x80 ? 1 : Math.max(0, UINT_TYPES.indexOf(type)),
+);
+
 /** How many bytes a whole number from 0 to 2^32 - 1 takes when it is encoded. */
 export function uintBytes(value: number): number {
-  return value < 0x80 ? 1 : value < 0x100 ? 2 : value < 0x1_0000 ? 3 : 5;
+  return UINT_BYTES[Math.clz32(value)] as number;
 }
 
 /** The whole number from 0 to 2^32 - 1 that begins at `at`; undefined if another value begins there. */
 export function uintAt(bytes: Uint8Array, at: number): number | undefined {
   const type = bytes[at] as number;
-  if (type < 0x80) return type;
-  return type >= 0xcc && type <= 0xce ? bigEndian(bytes, at + 1, 2 ** (type - 0xcc)) : undefined;
+  const size = UINT_SIZES[type];
+  const head = type >> 7;
+  return size ? bigEndian(bytes, at + head, size - head) : undefined;
 }
 
 /** Writes a whole number from 0 to 2^32 - 1 at `at`. @returns where it ends. */
 export function writeUint(bytes: Uint8Array, at: number, value: number): number {
-  const size = uintBytes(value) - 1;
-  if (size === 0) bytes[at] = value;
-  else {
-    bytes[at] = size === 4 ? 0xce : 0xcb + size;
-    for (let byte = size; byte > 0; byte--) bytes[at + byte] = value >>> (8 * (size - byte));
-  }
-  return at + size + 1;
+  const size = uintBytes(value);
+  for (let byte = size - 1, rest = value; byte >= 0; byte--, rest >>>= 8) bytes[at + byte] = rest;
+  bytes[at] = UINT_TYPES[size] || value;
+  return at + size;
 }
 
 function bigEndian(bytes: Uint8Array, at: number, size: number): number {

@@ -1,5 +1,5 @@
 import { getFloat64, getUint32, setFloat64, setUint32 } from "./bytes.ts";
-import { invariant } from "./errors.ts";
+import { InvariantError, invariant } from "./errors.ts";
 import { unfilledBytes } from "./unfilled-bytes.ts";
 
 /**
@@ -214,7 +214,7 @@ export class EntryReader implements ByteRange {
     this.#index++;
     this.#start = this.#end + ENTRY_HEADER_BYTES;
     this.#end = this.#start + getUint32(bytes, this.#start - ENTRY_HEADER_BYTES);
-    invariant(this.#end <= bytes.length, () => `entry ${this.#index} ends beyond its batch`);
+    if (this.#end > bytes.length) throw new InvariantError(`entry ${this.#index} ends beyond its batch`);
     return true;
   }
 }

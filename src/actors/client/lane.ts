@@ -172,7 +172,7 @@ export class Lane<Called extends Call = Call> {
     clearImmediate(this.#flushing);
     this.#flushing = undefined;
     const calls = this.#takeUnsent();
-    const commands = calls.filter((call) => !isQuery(call));
+    const commands = calls.some(isQuery) ? calls.filter((call) => !isQuery(call)) : calls;
     for (let at = 0, first = commands[0]; first !== undefined; first = commands[at]) {
       at = this.#postCommands(commands, at, first);
     }
@@ -261,17 +261,11 @@ export class Lane<Called extends Call = Call> {
           if (call !== undefined) tellAppended(call, reply.index + i, reply.term);
         }
         break;
-      case "results": {
-        const results = decodeResults(reply.results);
-        for (const [i, result] of results.entries()) {
-          this.#settle(reply.firstId + i, result, reply.index + i, reply.term);
-        }
+      case "results":
+        this.#settleAll(reply.firstId, reply.results, reply.index, 1, reply.term);
         break;
-      }
       case "answers":
-        for (const [i, answer] of decodeResults(reply.answers).entries()) {
-          this.#settle(reply.firstId + i, answer, reply.index, 0);
-        }
+        this.#settleAll(reply.firstId, reply.answers, reply.index, 0, 0);
         break;
       case "refused":
         this.#refuse(reply.firstId, reply.count, reply.error);
@@ -294,10 +288,14 @@ export class Lane<Called extends Call = Call> {
     this.#abandoned.delete(id);
   }
 
-  #settle(id: number, result: Applied, index: number, term: number): void {
-    this.#clear(id);
-    const call = this.#sent.take(id);
-    if (call !== undefined) this.#owner.onSettled(call, result, index, term);
+  /** Settles consecutive calls. @param step how much the index rises from one to the next. */
+  #settleAll(firstId: number, encoded: Uint8Array, index: number, step: number, term: number): void {
+    const results = decodeResults(encoded);
+    for (let at = 0; at < results.length; at++) {
+      this.#clear(firstId + at);
+      const call = this.#sent.take(firstId + at);
+      if (call !== undefined) this.#owner.onSettled(call, results[at] as Applied, index + at * step, term);
+    }
   }
 
   #refuse(firstId: number, count: number, error: ErrorData): void {

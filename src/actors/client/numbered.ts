@@ -8,6 +8,11 @@ interface Block<Item> {
   first: number;
 }
 
+function emptyBlock<Item>(number: number): Block<Item> {
+  // The first block grows with its items, since many maps never have more than a few.
+  return { number, items: new Array<undefined>(number === 0 ? 0 : ITEMS_PER_BLOCK), count: 0, first: 0 };
+}
+
 /**
  * A map from ascending numbers to items, for hundreds of thousands of insertions and removals a second. A Map would be rehashed
  * every thousand insertions or two. Each of its old tables refers to the next one, so once the garbage collector has moved one
@@ -16,7 +21,7 @@ interface Block<Item> {
 export class Numbered<Item> {
   readonly #blocks = new Map<number, Block<Item>>();
   /** The block of the latest number. It is kept when it is empty. */
-  #latest: Block<Item> = { number: 0, items: [], count: 0, first: 0 };
+  #latest: Block<Item> = emptyBlock(0);
   /** The block of the last lookup. Most lookups are of neighbours. */
   #recent: Block<Item> | undefined;
   #next = 1;
@@ -79,7 +84,7 @@ export class Numbered<Item> {
   clear(): void {
     this.#blocks.clear();
     this.#recent = undefined;
-    this.#latest = { number: this.#latest.number, items: [], count: 0, first: 0 };
+    this.#latest = emptyBlock(this.#latest.number);
     this.#blocks.set(this.#latest.number, this.#latest);
     this.#size = 0;
   }
@@ -95,7 +100,7 @@ export class Numbered<Item> {
 
   #begin(number: number): void {
     if (this.#latest.count === 0) this.#blocks.delete(this.#latest.number);
-    this.#latest = { number, items: [], count: 0, first: 0 };
+    this.#latest = emptyBlock(number);
     this.#blocks.set(number, this.#latest);
   }
 
