@@ -77,11 +77,11 @@ export function replicate(state: State): void {
   const { majorityFirstMs = 0 } = state.options;
   let hasNews = false;
   for (const progress of state.progress.values()) {
-    if (majorityFirstMs === 0 || !isSpare(state, progress)) sendEntries(state, progress);
-    else if (progress.nextIndex <= log.lastIndex) {
+    const mayLack = progress.state !== "replicate" || progress.nextIndex <= log.lastIndex;
+    if (mayLack && majorityFirstMs > 0 && isSpare(state, progress)) {
       hasNews = true;
       state.newsAt = Math.min(state.newsAt, clock + majorityFirstMs);
-    }
+    } else if (mayLack) sendEntries(state, progress);
     hasNews ||= lacksCommitNews(state, progress);
   }
   if (!hasNews) state.newsAt = Number.POSITIVE_INFINITY;

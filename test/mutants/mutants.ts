@@ -258,8 +258,8 @@ const SNAPSHOTS: readonly Mutant[] = [
     "state.log.compactTo(Math.min(state.log.lastIndex, info.index + 3));",
   ]),
   mutant("actors/peer/shell.ts", "the state machine is not replaced by an installed snapshot", [
-    "if (effects.restore !== undefined) this.#restore(effects.restore);",
-    "if (effects.restore !== undefined) this.#snapshots.end();",
+    "if (restore !== undefined) this.#restore(restore);",
+    "if (restore !== undefined) this.#snapshots.end();",
   ]),
   mutant("actors/peer/own-snapshots.ts", "a snapshot is labelled with an earlier index", [
     "const head = { index, term, time,",
@@ -345,16 +345,19 @@ const APPLYING: readonly Mutant[] = [
   mutant(
     "machine/sessions.ts",
     "a command that arrives twice is applied twice",
-    ["if (sequence <= session.lastSequence) {", "if (sequence < session.lastSequence) {"],
-    ["if (sequence !== session.lastSequence + 1) {", "if (sequence > session.lastSequence + 1) {"],
+    [
+      "if (sequence !== session.lastSequence + 1 ||",
+      "if (sequence < session.lastSequence || sequence > session.lastSequence + 1 ||",
+    ],
+    ["session.lastSequence++;", "session.lastSequence = sequence;"],
   ),
   mutant("actors/peer/shell.ts", "replies are sent before the save", [
-    "      this.#outbox.send(this.#chunkRequests.keep(effects.before));\n",
-    "      this.#outbox.send(this.#chunkRequests.keep([...effects.before, ...effects.after]));\n",
+    "if (effects.before.length > 0) this.#sendEarly(effects.before);",
+    "this.#sendEarly([...effects.before, ...effects.after]);",
   ]),
   mutant("actors/peer/shell.ts", "a failed write is ignored", [
-    "        this.#save(effects.save);\n",
-    "        try {\n          this.#save(effects.save);\n        } catch (error) {\n          if (!(error instanceof Error && error.name === 'RaftError')) throw error;\n        }\n",
+    "    this.#save(save);\n",
+    "        try {\n          this.#save(save);\n        } catch (error) {\n          if (!(error instanceof Error && error.name === 'RaftError')) throw error;\n        }\n",
   ]),
   mutant("raft/log.ts", "a leader sends entries that it read before they were truncated", [
     "    if (index <= (this.#held.at(-1)?.lastIndex ?? 0)) this.#hold([]);\n",
@@ -404,8 +407,8 @@ const APPLYING: readonly Mutant[] = [
     "this.#options.release?.(delivery.bytes.buffer);",
   ]),
   mutant("actors/peer/shell.ts", "chunks of a snapshot are freed before they are sent", [
-    "      this.#outbox.send(this.#chunkRequests.keep(effects.before));\n",
-    '      for (const { message } of effects.before)\n        if (message.type === "InstallSnapshot") this.#options.release?.(message.data.buffer as ArrayBuffer);\n      this.#outbox.send(this.#chunkRequests.keep(effects.before));\n',
+    "    this.#outbox.send(this.#chunkRequests.keep(before));\n",
+    '      for (const { message } of before)\n        if (message.type === "InstallSnapshot") this.#options.release?.(message.data.buffer as ArrayBuffer);\n      this.#outbox.send(this.#chunkRequests.keep(before));\n',
   ]),
   mutant("actors/peer/replica.ts", "an arriving state is not copied out of its packets, which are then freed", [
     "incoming.add(data.slice());",

@@ -1,4 +1,4 @@
-import { copyShared, getFloat64, getUint32, setFloat64, setUint32 } from "../../raft/bytes.ts";
+import { copyShared, getUint32 } from "../../raft/bytes.ts";
 import { parseBatches } from "../../raft/entry.ts";
 import { InvariantError, invariant } from "../../raft/errors.ts";
 import type { InstallSnapshot, Message, MessageType, PeerId } from "../../raft/message.ts";
@@ -43,7 +43,7 @@ export function packetOf({ from, to, fromIncarnation, toIncarnation, isQuiet, me
 /** What the network delivers to a peer. */
 export type Delivery =
   /** `arrivedAt`: when a quiet packet arrived in the inbox, by the clock of the peer's timers. */
-  | (Packet & { readonly arrivedAt?: number })
+  | (Packet & { readonly arrivedAt?: number | undefined })
   /** That incarnation of `peer` has died. */
   | { readonly kind: "down"; readonly peer: PeerId; readonly incarnation: number }
   /** A call to `peer` failed, since the request or its reply was lost. Only the network of the lab says so. */
@@ -119,44 +119,58 @@ export function isRequest(type: MessageType): boolean {
   }
 }
 
-/** A position in bytes, which moves on with each field that is written or read. */
+/**
+ * The fixed part of one frame after the other, and a position that moves on with each field that is written or read. To copy these
+ * bytes takes less time than to make a view of each packet, or to handle each number byte by byte.
+ */
 class Cursor {
-  readonly bytes: Uint8Array;
-  offset: number;
+  readonly #bytes = new Uint8Array(Math.max(...Object.values(FIXED_BYTES)));
+  readonly #view = new DataView(this.#bytes.buffer);
+  /** The first bytes, by their count. */
+  readonly #beginnings = Array.from({ length: this.#bytes.length + 1 }, (_, end) => this.#bytes.subarray(0, end));
+  #offset = 0;
 
-  constructor(bytes: Uint8Array, offset: number) {
-    this.bytes = bytes;
-    this.offset = offset;
+  /** Begins to write a frame. */
+  begin(type: MessageType, length: number): void {
+    this.#view.setUint32(0, length, true);
+    this.#bytes[4] = TYPE_CODES[type];
+    this.#offset = FRAME_HEADER_BYTES;
   }
 
   putNumber(value: number): void {
-    setFloat64(this.bytes, this.offset, value);
-    this.offset += 8;
-  }
-
-  put(bytes: Uint8Array): void {
-    copyShared(bytes, this.bytes, this.offset);
-    this.offset += bytes.byteLength;
+    this.#view.setFloat64(this.#offset, value, true);
+    this.#offset += 8;
   }
 
   putFlag(value: boolean): void {
-    this.bytes[this.offset] = value ? 1 : 0;
-    this.offset += 1;
+    this.#bytes[this.#offset++] = value ? 1 : 0;
+  }
+
+  get written(): Uint8Array {
+    return this.#beginnings[this.#offset] as Uint8Array;
+  }
+
+  /** Begins to read the frame whose fixed part lies from `start` to `end`. */
+  load(bytes: Uint8Array, start: number, end: number): void {
+    this.#bytes.set(end - start === bytes.length ? bytes : bytes.subarray(start, end));
+    this.#offset = FRAME_HEADER_BYTES;
   }
 
   number(): number {
-    const value = getFloat64(this.bytes, this.offset);
-    this.offset += 8;
-    return value;
+    const value = this.#view.getFloat64(this.#offset, true);
+    this.#offset += 8;
+    // See `getFloat64`.
+    return (value | 0) === value ? value | 0 : value;
   }
 
   flag(): boolean {
-    const value = this.bytes[this.offset] ?? -1;
-    invariant(value === 0 || value === 1, () => `a boolean is 0 or 1, got ${value} at byte ${this.offset}`);
-    this.offset += 1;
+    const value = this.#bytes[this.#offset++] ?? 0;
+    if (value > 1) throw new InvariantError(`a boolean is 0 or 1, got ${value} at byte ${this.#offset - 1} of a frame`);
     return value === 1;
   }
 }
+
+const cursor = new Cursor();
 
 /** Whether messages of this type have a part of variable length. */
 function isOpenEnded(type: MessageType): boolean {
@@ -176,7 +190,7 @@ function frameBytes(message: Message): number {
   return length;
 }
 
-function writeFields(cursor: Cursor, message: Message): void {
+function writeFields(message: Message): void {
   switch (message.type) {
     case "PreVote":
     case "RequestVote":
@@ -200,9 +214,6 @@ function writeFields(cursor: Cursor, message: Message): void {
       cursor.putNumber(message.leaderCommit);
       cursor.putNumber(message.round);
       cursor.putFlag(message.isQuiet);
-      for (const batch of message.batches) {
-        cursor.put(batch.bytes);
-      }
       return;
     case "AppendEntriesReply":
       cursor.putNumber(message.term);
@@ -213,18 +224,14 @@ function writeFields(cursor: Cursor, message: Message): void {
       cursor.putNumber(message.conflictIndex);
       cursor.putNumber(message.conflictTerm);
       return;
-    case "InstallSnapshot": {
-      const info = infoBytes(message);
+    case "InstallSnapshot":
       cursor.putNumber(message.term);
       cursor.putNumber(message.round);
       cursor.putNumber(message.lastIncludedIndex);
       cursor.putNumber(message.lastIncludedTerm);
       cursor.putNumber(message.chunk);
-      cursor.putNumber(info.byteLength);
-      cursor.put(info);
-      cursor.put(message.data);
+      cursor.putNumber(infoBytes(message).byteLength);
       return;
-    }
     case "InstallSnapshotReply":
       cursor.putNumber(message.term);
       cursor.putNumber(message.round);
@@ -251,8 +258,10 @@ function unknownMessage(message: never): InvariantError {
   return new InvariantError(`no frame for a message like ${JSON.stringify(message)}`);
 }
 
-/** Reads the fields of a message. An object literal evaluates its fields in the order in which they are written. */
-function readFields(cursor: Cursor, type: MessageType, end: number): Message {
+/** Unpacks the message in a frame that `forEachFrame` has found. An object literal evaluates its fields in the order in which they are written. */
+export function decodeFrame(bytes: Uint8Array, type: MessageType, start: number, end: number): Message {
+  const rest = start + FIXED_BYTES[type];
+  cursor.load(bytes, start, rest);
   switch (type) {
     case "PreVote":
     case "RequestVote":
@@ -270,7 +279,7 @@ function readFields(cursor: Cursor, type: MessageType, end: number): Message {
         leaderCommit: cursor.number(),
         round: cursor.number(),
         isQuiet: cursor.flag(),
-        batches: parseBatches(cursor.bytes, cursor.offset, end),
+        batches: parseBatches(bytes, rest, end),
       };
     case "AppendEntriesReply":
       return {
@@ -291,16 +300,16 @@ function readFields(cursor: Cursor, type: MessageType, end: number): Message {
         lastIncludedTerm: cursor.number(),
         chunk: cursor.number(),
       };
-      const dataAt = cursor.number() + cursor.offset;
+      const dataAt = cursor.number() + rest;
       invariant(
-        dataAt >= cursor.offset && dataAt <= end,
+        dataAt >= rest && dataAt <= end,
         () => `the info of a snapshot ends at byte ${dataAt} of a frame that ends at ${end}`,
       );
       return {
         type,
         ...fields,
-        info: readInfo(cursor.bytes.subarray(cursor.offset, dataAt)),
-        data: cursor.bytes.subarray(dataAt, end),
+        info: readInfo(bytes.subarray(rest, dataAt)),
+        data: bytes.subarray(dataAt, end),
       };
     }
     case "InstallSnapshotReply":
@@ -350,14 +359,20 @@ export function framesBytes(messages: readonly Message[]): number {
 
 /** Packs messages into frames, from `at` on. */
 export function writeFrames(messages: readonly Message[], bytes: Uint8Array, at: number): void {
-  const cursor = new Cursor(bytes, at);
+  let end = at;
   for (const message of messages) {
-    const start = cursor.offset;
-    cursor.offset += FRAME_HEADER_BYTES;
-    writeFields(cursor, message);
-    setUint32(bytes, start, cursor.offset - start);
-    bytes[start + 4] = TYPE_CODES[message.type];
+    cursor.begin(message.type, frameBytes(message));
+    writeFields(message);
+    end = put(cursor.written, bytes, end);
+    if (message.type === "AppendEntries") for (const batch of message.batches) end = put(batch.bytes, bytes, end);
+    if (message.type === "InstallSnapshot") end = put(message.data, bytes, put(infoBytes(message), bytes, end));
   }
+}
+
+/** Copies a part of a frame. @returns where it ends. */
+function put(part: Uint8Array, bytes: Uint8Array, at: number): number {
+  copyShared(part, bytes, at);
+  return at + part.length;
 }
 
 /**
@@ -368,11 +383,6 @@ export function decodeFrames(bytes: Uint8Array): Message[] {
   const messages: Message[] = [];
   forEachFrame(bytes, (type, start, end) => messages.push(decodeFrame(bytes, type, start, end)));
   return messages;
-}
-
-/** Unpacks the message in a frame that `forEachFrame` has found. */
-export function decodeFrame(bytes: Uint8Array, type: MessageType, start: number, end: number): Message {
-  return readFields(new Cursor(bytes, start + FRAME_HEADER_BYTES), type, end);
 }
 
 /**

@@ -67,6 +67,7 @@ export class Applier {
   /** Applies committed entries. @returns false if time ran out before all were applied. */
   apply(): boolean {
     const { raft, replica, now } = this.#options;
+    if (replica.lastApplied >= raft.commitIndex && this.#fetched.length === 0) return true;
     this.#time = now();
     const until = this.#time + (raft.role === "leader" ? LEADER_APPLY_MS_PER_TURN : APPLY_MS_PER_TURN);
     let isInTime = true;

@@ -30,7 +30,6 @@ export class ChunkRequests {
 
   /** Keeps the replies that ask for chunks. @returns the other messages. */
   keep(messages: readonly Outgoing[]): readonly Outgoing[] {
-    const isRequest = ({ message }: Outgoing) => message.type === "InstallSnapshotReply" && !message.installed;
     const request = messages.findLast(isRequest);
     if (request === undefined) return messages;
     this.#waiting = request;
@@ -48,4 +47,8 @@ export class ChunkRequests {
     this.#sendAt = Number.POSITIVE_INFINITY;
     return [request];
   }
+}
+
+function isRequest({ message }: Outgoing): boolean {
+  return message.type === "InstallSnapshotReply" && !message.installed;
 }

@@ -128,8 +128,8 @@ export class DirectLinks implements Links {
       const { fromIncarnation, toIncarnation, isQuiet } = header;
       // The packet may be older than this peer's thread, or its sender may have died since.
       if (toIncarnation !== incarnation || fromIncarnation !== this.#table.receiver(itself)) continue;
-      const packet = { kind: "packet", from, to, fromIncarnation, toIncarnation, isQuiet, bytes } as const;
-      return isQuiet ? { ...packet, arrivedAt: header.sentAt } : packet;
+      const arrivedAt = isQuiet ? header.sentAt : undefined;
+      return { kind: "packet", from, to, fromIncarnation, toIncarnation, isQuiet, bytes, arrivedAt };
     }
     return undefined;
   }

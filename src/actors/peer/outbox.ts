@@ -33,29 +33,26 @@ export class Outbox {
   }
 
   send(outgoing: readonly Outgoing[]): void {
-    const [first] = outgoing;
-    if (first === undefined) return;
-    const { links } = this.#options;
-    // In most turns a peer sends one message, the reply to another.
-    if (outgoing.length === 1) {
-      links.send([this.#bundle(first.to, [first.message])]);
-      return;
-    }
-    const messages = new Map<PeerId, Message[]>();
+    if (outgoing.length === 0) return;
+    const { from, incarnation: fromIncarnation, links } = this.#options;
+    const bundles: Gathered[] = [];
     for (const { to, message } of outgoing) {
-      const queue = messages.get(to);
-      if (queue === undefined) messages.set(to, [message]);
-      else queue.push(message);
+      const isQuiet = message.type === "AppendEntries" && message.isQuiet;
+      const bundle = bundles.find((begun) => begun.to === to);
+      if (bundle === undefined) {
+        const toIncarnation = this.#incarnations.get(to) ?? 0;
+        bundles.push({ from, to, fromIncarnation, toIncarnation, isQuiet, messages: [message] });
+      } else {
+        bundle.isQuiet &&= isQuiet;
+        bundle.messages.push(message);
+      }
     }
-    const bundles: Bundle[] = [];
-    for (const [to, queue] of messages) bundles.push(this.#bundle(to, queue));
     links.send(bundles);
   }
+}
 
-  #bundle(to: PeerId, messages: readonly Message[]): Bundle {
-    const { from, incarnation: fromIncarnation } = this.#options;
-    const toIncarnation = this.#incarnations.get(to) ?? 0;
-    const isQuiet = messages.every((message) => message.type === "AppendEntries" && message.isQuiet);
-    return { from, to, fromIncarnation, toIncarnation, isQuiet, messages };
-  }
+/** A bundle to which more messages may be added. */
+interface Gathered extends Bundle {
+  isQuiet: boolean;
+  readonly messages: Message[];
 }

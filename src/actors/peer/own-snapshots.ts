@@ -48,6 +48,8 @@ export class OwnSnapshots {
   #lastAttempt = 0;
   /** The entry of the latest snapshot or attempt, and `Replica.steps` when it was noticed. */
   #latest = { index: 0, steps: 0 };
+  /** The last entry at which no snapshot was due. None is before another entry is applied. */
+  #undueAt = -1;
 
   constructor(options: OwnSnapshotsOptions) {
     this.#options = options;
@@ -66,6 +68,7 @@ export class OwnSnapshots {
 
   /** Begins a snapshot if one is due or requested. */
   begin(now: number): void {
+    if (!this.#isWanted && this.#options.replica.lastApplied === this.#undueAt) return;
     const { id, raft, replica, snapshotEvery, chunkBytes, saveState } = this.#options;
     const { lastApplied: index, lastTime: time, version } = replica;
     const last = Math.max(raft.snapshot?.index ?? 0, this.#lastAttempt);
@@ -78,6 +81,7 @@ export class OwnSnapshots {
       snapshotEvery > 0 &&
       (index >= nextSnapshot(last, snapshotEvery, position, voters.length) ||
         steps >= snapshotEvery * (1 + position / voters.length));
+    if (!isDue) this.#undueAt = index;
     // A snapshot that was completed since the request may cover everything.
     if (this.#isWanted) this.#isWanted = this.#hasNews;
     if (this.#snapshotter !== undefined || !(isDue || this.#isWanted)) return;

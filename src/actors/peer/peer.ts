@@ -144,25 +144,30 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
 
   /** Runs the peer until it is stopped. */
   function live(): void {
+    orTell(loop);
+    if (!isStopped) setImmediate(live);
+  }
+
+  /** Runs the peer until it is stopped, or the event loop is to turn. */
+  function loop(): void {
     const began = monotonicNow();
     const called = calls.count;
-    const everyMs = () => (calls.count === called ? IDLE_EVENT_LOOP_EVERY_MS : EVENT_LOOP_EVERY_MS);
-    while (monotonicNow() < began + everyMs()) {
+    for (;;) {
       freezeIfAsked(pauses, position);
       const heard = rings(bells, position);
       watch();
       // Messages come before timers. After a pause, a heartbeat may be waiting that shows that the leader is alive.
-      const isEmpty = orTell(() => mailbox.drain());
+      const isEmpty = mailbox.drain();
       if (isStopped) return;
-      orTell(() => shell.turn());
-      if (!isEmpty || shell.isBusy) continue;
+      shell.turn();
       const now = monotonicNow();
+      if (now >= began + (calls.count === called ? IDLE_EVENT_LOOP_EVERY_MS : EVENT_LOOP_EVERY_MS)) return;
+      if (!isEmpty || shell.isBusy) continue;
       if (now >= rehearseAt) {
         rehearseAt = Number.POSITIVE_INFINITY;
         if (shell.raft.role === "follower") rehearse();
       } else fallAsleep(pauses, position, () => sleep(bells, position, heard, shell.wakeAt - now));
     }
-    setImmediate(live);
   }
 
   function orTell<T>(step: () => T): T {

@@ -2,7 +2,7 @@ import type { Applied } from "../../machine/apply.ts";
 import { encodeResults } from "../../machine/codec.ts";
 import { isDurable } from "../../machine/load.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
-import { EMPTY_SAVE, type Save } from "../../raft/effects.ts";
+import { type Effects, EMPTY_SAVE, type Save } from "../../raft/effects.ts";
 import { BATCH_HEADER_BYTES, type Batch, ENTRY_HEADER_BYTES } from "../../raft/entry.ts";
 import type { RaftError } from "../../raft/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
@@ -101,6 +101,7 @@ export interface ShellOptions {
 export class Shell {
   readonly #options: ShellOptions;
   readonly #raft: Raft;
+  readonly #now = () => this.#options.clock.now();
   /** The algorithm, or what reports its steps and calls it while somebody watches. */
   #driven: Driven;
   #watch: { readonly reporter: StepReporter; readonly thinning: BusyThinning } | undefined;
@@ -119,6 +120,8 @@ export class Shell {
   readonly #unused: UnusedBuffers;
   readonly #chunkRequests: ChunkRequests;
   #announced: { readonly term: number; readonly leader: PeerId | undefined } | undefined;
+  /** What may change without a save, as it was published last. Undefined after a save, or a change of the leader. */
+  #published: (Pick<Raft, "role" | "commitIndex"> & { readonly lastApplied: number }) | undefined;
   /** Steps of the algorithm that clients were not told yet. Empty unless the option `trace` is true, or somebody watches. */
   #steps: TraceStep[] = [];
 
@@ -143,7 +146,7 @@ export class Shell {
     const evicting = { ...raft, onEvicted: (batch: Batch) => this.#unused.evicted(batch) };
     this.#raft = createRaft(evicting, store.state, reader, clock, tell);
     this.#driven = this.#raft;
-    const serving = { replica: this.#replica, replies: this.#replies, now: () => clock.now() };
+    const serving = { replica: this.#replica, replies: this.#replies, now: this.#now };
     const tellApplied: AppliedListener["tell"] = (...applied) => this.#traceApplied(...applied);
     const tracing: AppliedListener = { most: Number.POSITIVE_INFINITY, tell: tellApplied };
     const watching: AppliedListener = { most: WATCHED_COMMANDS, tell: tellApplied };
@@ -217,9 +220,8 @@ export class Shell {
       this.#driven = this.#raft;
       return;
     }
-    const now = () => this.#options.clock.now();
-    const thinning = new BusyThinning(now);
-    const reporter = new StepReporter(this.#raft, now, (step) => this.#steps.push(step), thinning);
+    const thinning = new BusyThinning(this.#now);
+    const reporter = new StepReporter(this.#raft, this.#now, (step) => this.#steps.push(step), thinning);
     // Before the first turn the peer is new. Otherwise its state is on the board.
     if (this.#announced === undefined) reporter.started();
     this.#watch = { reporter, thinning };
@@ -287,18 +289,13 @@ export class Shell {
   turn(): void {
     const { store, clock } = this.#options;
     const began = clock.now();
-    let now = began;
-    this.#driven.advance(now);
+    this.#driven.advance(began);
     this.#announceLeader();
-    this.#snapshots.continue(() => clock.now());
+    this.#snapshots.continue(this.#now);
     let isLate = false;
     for (let effects = this.#driven.effects(); effects !== undefined; effects = this.#driven.effects()) {
-      this.#outbox.send(this.#chunkRequests.keep(effects.before));
-      for (const { message } of effects.before) {
-        if (message.type === "InstallSnapshot") this.#unused.passed(message.data);
-      }
-      for (const { id, index } of effects.reads) this.#queries.release(id, index);
-      for (const id of effects.refusedReads) this.#refuseRead(id);
+      if (effects.before.length > 0) this.#sendEarly(effects.before);
+      if (effects.reads.length + effects.refusedReads.length > 0) this.#settleReads(effects);
       if (effects.save !== undefined) {
         // A leader applies and replies before it writes, while its followers write what it has just sent. A follower writes first,
         // since the leader waits for its reply.
@@ -306,31 +303,46 @@ export class Shell {
           isLate = !this.#serve();
           this.#tell();
         }
-        this.#save(effects.save);
-        now = clock.now();
-        this.#driven.saved(now);
-        const { snapshot, compactTo, chunks } = effects.save;
-        const leavesUnused = snapshot !== undefined || compactTo !== undefined || chunks.length > 0;
-        if (leavesUnused || this.#sweepAt !== Number.POSITIVE_INFINITY) this.#sweepAt = now + SWEEP_AFTER_MS;
-        for (const chunk of chunks) this.#replica.prepare(chunk);
-        if (effects.restore !== undefined) this.#restore(effects.restore);
-        if (effects.save.snapshot !== undefined) {
-          this.#options.onSnapshot(effects.save.snapshot, effects.restore !== undefined);
-        }
-        this.#announceLeader();
+        this.#persist(effects.save, effects.restore);
       }
       this.#outbox.send(effects.after);
     }
     this.#unused.release(this.#replica.lastApplied);
     this.#replies.saved();
     if (!isLate) this.#serve();
-    this.#flushState(clock.now());
-    this.#snapshots.begin(now);
+    this.#flushState();
+    this.#snapshots.begin(began);
     this.#tell();
-    if (now >= this.#sweepAt) this.#sweepAt = store.sweep() ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
-    this.#snapshots.rest(() => clock.now(), began);
+    if (began >= this.#sweepAt) this.#sweepAt = store.sweep() ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
+    this.#snapshots.rest(this.#now, began);
     const ended = clock.now();
     this.#outbox.send(this.#chunkRequests.take(ended, ended - began));
+  }
+
+  /** Sends the messages that need not wait for the save. */
+  #sendEarly(before: Effects["before"]): void {
+    this.#outbox.send(this.#chunkRequests.keep(before));
+    for (const { message } of before) if (message.type === "InstallSnapshot") this.#unused.passed(message.data);
+  }
+
+  #settleReads({ reads, refusedReads }: Effects): void {
+    for (const { id, index } of reads) this.#queries.release(id, index);
+    for (const id of refusedReads) this.#refuseRead(id);
+  }
+
+  /** Makes a save of the algorithm durable, and does what had to wait for that. */
+  #persist(save: Save, restore: Effects["restore"]): void {
+    this.#save(save);
+    const now = this.#now();
+    this.#driven.saved(now);
+    this.#published = undefined;
+    const { snapshot, compactTo, chunks } = save;
+    const leavesUnused = snapshot !== undefined || compactTo !== undefined || chunks.length > 0;
+    if (leavesUnused || this.#sweepAt !== Number.POSITIVE_INFINITY) this.#sweepAt = now + SWEEP_AFTER_MS;
+    for (const chunk of chunks) this.#replica.prepare(chunk);
+    if (restore !== undefined) this.#restore(restore);
+    if (snapshot !== undefined) this.#options.onSnapshot(snapshot, restore !== undefined);
+    this.#announceLeader();
   }
 
   /** Applies committed entries, and answers the queries that can be answered. @returns false if time ran out before all was done. */
@@ -351,9 +363,10 @@ export class Shell {
   }
 
   /** Saves the changes of a durable state machine if that is due, and no other save has done so. */
-  #flushState(now: number): void {
+  #flushState(): void {
     const bytes = this.#replica.unsavedBytes;
     if (bytes === undefined) return;
+    const now = this.#now();
     if (this.#flushAt === Number.POSITIVE_INFINITY) this.#flushAt = now + FLUSH_AFTER_MS;
     if (this.#isFlushDue(now)) this.#save(EMPTY_SAVE);
   }
@@ -450,12 +463,24 @@ export class Shell {
     const { currentTerm, leader } = this.#raft;
     if (this.#announced?.term === currentTerm && this.#announced.leader === leader) return;
     this.#announced = { term: currentTerm, leader };
+    this.#published = undefined;
     this.#replies.addForAll(this.#leaderNews());
+  }
+
+  /** Publishes the peer's state, unless the turn had nothing to tell, like most of an idle peer. */
+  #publish(): void {
+    const { role, commitIndex } = this.#raft;
+    const { lastApplied } = this.#replica;
+    const last = this.#published;
+    const isSame = last?.role === role && last.commitIndex === commitIndex && last.lastApplied === lastApplied;
+    if (isSame && this.#replies.ready.length === 0) return;
+    this.#published = { role, commitIndex, lastApplied };
+    this.#options.publish();
   }
 
   /** Publishes the peer's state, and sends the replies that have gathered. */
   #tell(): void {
-    this.#options.publish();
+    this.#publish();
     if (this.#steps.length > 0) {
       this.#replies.addForAll({
         kind: "trace",

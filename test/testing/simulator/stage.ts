@@ -265,7 +265,7 @@ class Stage {
     try {
       let turns = 0;
       do process.turn();
-      while (process.shell.isBusy && ++turns < MAX_TURNS);
+      while ((process.shell.isBusy || process.shell.wakeAt <= player.clock.now()) && ++turns < MAX_TURNS);
     } catch (error) {
       if (!(error instanceof Killed)) throw error;
       this.#bury(player, error.point);
