@@ -336,6 +336,23 @@ describe("a store's value files", () => {
     }
   });
 
+  it("grow in large steps for short records, and lose none of them", async () => {
+    const store = await open();
+    let last = lastBatch(store, 1);
+    const sizes = new Set<number>();
+    for (let save = 0; save < 300; save++) {
+      last = batchAfter(last, { data: String(save).padEnd(10_000) });
+      saveBatches(store, last);
+      sizes.add(statSync(join(path, "values.1")).size);
+    }
+    expect(sizes.size).toBeLessThanOrEqual(16);
+    expect(Math.max(...sizes)).toBe(VALUE_FILE_BYTES);
+    const found = await open(left(), { born: true });
+    const all = (from: LmdbStore) => Buffer.concat(from.read(2, 1e9).map(({ bytes }) => bytes));
+    expect(found.state.lastIndex).toBe(last.lastIndex);
+    expect(all(found).equals(all(store))).toBe(true);
+  });
+
   it("are filled one after the other without a transaction of the tables", async () => {
     const store = await open();
     const last = appendLong(store, lastBatch(store, 1), (ROW_FILES - 1) * (MORE_THAN_A_FILE - 2));
@@ -407,9 +424,21 @@ describe("a store's value files", () => {
     const files = new ValueFiles(path, noGate);
     const chosen = files.choose(new Set(), () => false).files;
     expect(chosen).toEqual([3, ...Array.from({ length: ROW_FILES - 1 }, (_, at) => 4 + at)]);
-    expect(files.findRoom(1, () => true)).toBe(false);
+    expect(
+      files.findRoom(
+        1,
+        () => true,
+        () => new Set(),
+      ),
+    ).toBe(false);
     expect(files.choose(new Set(), () => true).files[0]).toBe(4);
-    expect(files.findRoom(1, () => true)).toBe(true);
+    expect(
+      files.findRoom(
+        1,
+        () => true,
+        () => new Set(),
+      ),
+    ).toBe(true);
   });
 
   it("are not used with durability `process`, where everything is in the tables", async () => {

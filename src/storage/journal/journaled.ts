@@ -15,6 +15,7 @@ import type {
 } from "../tables/records.ts";
 import { JOURNAL_BYTES, JournalFile } from "./journal-file.ts";
 import {
+  BLOCK_BYTES,
   encodeJournalRecord,
   ID_BYTES,
   isLong,
@@ -127,6 +128,8 @@ class JournaledRecords implements Records {
   readonly #gate: Gate;
   /** The content of the journal file. The values of pending writes are views of it. */
   readonly #journal = new Uint8Array(JOURNAL_BYTES);
+  /** Memory for one header after the other. */
+  readonly #block = new Uint8Array(BLOCK_BYTES);
   readonly #overlaid: OverlaidRecords;
   /** The number of the last journal record, or of the last commit that bypassed the journal. */
   #number = 0;
@@ -154,7 +157,7 @@ class JournaledRecords implements Records {
         else short += bytes;
       }
       if (short >= MIN_BYTES_FOR_TABLES) this.#movePending(writes);
-      else if (long >= MIN_BYTES_FOR_VALUE_FILE) this.#appendLong(writes, long);
+      else if (long >= MIN_BYTES_FOR_VALUE_FILE) this.#appendLong(writes, long, short);
       else this.#append(writes);
     } catch (error) {
       this.#hasFailed = true;
@@ -222,10 +225,12 @@ class JournaledRecords implements Records {
     this.#afterWrite(record);
   }
 
-  /** Writes a commit to a value file. @param long the size of all its long values together. */
-  #appendLong(writes: readonly RecordWrite[], long: number): void {
+  /** Writes a commit to a value file. `long` and `short` are the sizes of all its values of each kind. */
+  #appendLong(writes: readonly RecordWrite[], long: number, short: number): void {
     const { values } = this.#files;
-    const header = new Uint8Array(roundUpToBlock(recordBytes(writes)));
+    const bytes = roundUpToBlock(recordBytes(writes));
+    // Short values stay in the header while they are pending.
+    const header = short === 0 && bytes === BLOCK_BYTES ? this.#block.fill(0) : new Uint8Array(bytes);
     if (this.#overlaid.removals >= MAX_PENDING_REMOVALS) this.#movePending([]);
     while (!values.findRoom(header.byteLength + long, this.#isRead, () => this.#places.files)) this.#movePending([]);
     const record = encodeJournalRecord(header, 0, this.#id, this.#number + 1, writes, false);

@@ -1,6 +1,7 @@
 import {
   closeSync,
   fdatasyncSync,
+  fstatSync,
   openSync,
   readdirSync,
   readFileSync,
@@ -29,7 +30,13 @@ export const ROW_FILES = 16;
 const ENOUGH_UNUSED = 3;
 
 const NAME = /^values\.(\d+)$/;
-const BLOCK = new Uint8Array(BLOCK_BYTES);
+/**
+ * A short record that makes its file longer makes it this much longer still, with zeros. The next records then go to blocks that the file
+ * has, and their flushes need not wait for the file system's own records.
+ */
+const GROWTH_BYTES = 256 << 10;
+const MAX_SHORT_BYTES = GROWTH_BYTES / 4;
+const ZEROS = new Uint8Array(BLOCK_BYTES + GROWTH_BYTES);
 
 /** The value file with this number, in the store's folder `path`. */
 export function valueFile(path: string, number: number): string {
@@ -92,6 +99,8 @@ export class ValueFiles {
   /** Where the next journal record begins in that file. */
   #at = 0;
   #descriptor: number | undefined;
+  /** The size of the open file. */
+  #size = 0;
 
   constructor(path: string, gate: Gate) {
     this.#path = path;
@@ -159,11 +168,16 @@ export class ValueFiles {
     invariant(file !== undefined, () => "no value file was chosen");
     const byteLength = parts.reduce((sum, part) => sum + part.byteLength, 0);
     const end = roundUpToBlock(at + byteLength);
-    // The next record begins with a new block.
-    const padding = BLOCK.subarray(0, end - at - byteLength);
     this.#gate.run(() => {
-      this.#descriptor ??= this.#open(file);
-      writeAll(this.#descriptor, [...parts, padding], at);
+      if (this.#descriptor === undefined) {
+        this.#descriptor = this.#open(file);
+        this.#size = fstatSync(this.#descriptor).size;
+      }
+      // The next record begins with a new block.
+      const grows = end > this.#size && byteLength <= MAX_SHORT_BYTES;
+      const padded = grows ? Math.min(end + GROWTH_BYTES, VALUE_FILE_BYTES) : end;
+      writeAll(this.#descriptor, [...parts, ZEROS.subarray(0, padded - at - byteLength)], at);
+      this.#size = Math.max(this.#size, padded);
       fdatasyncSync(this.#descriptor);
     });
     this.#at = end;
