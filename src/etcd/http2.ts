@@ -22,6 +22,7 @@ const INITIAL_WINDOW = 65_535;
 /** A client that reads nothing of what it asks for is disconnected when so much waits for it. */
 const MAX_UNREAD_BYTES = 64 << 20;
 const SLAB_BYTES = 64 << 10;
+const MIN_STREAMS_PER_MAP = 64;
 
 const DATA = 0;
 const HEADERS = 1;
@@ -78,7 +79,9 @@ export class Http2Connection {
   readonly #maxStreams: number;
   readonly #onStream: (stream: Http2Stream) => StreamListener;
   readonly #headers = new HeaderReader();
-  readonly #streams = new Map<number, Http2Stream>();
+  #streams = new Map<number, Http2Stream>();
+  /** How many streams were added since the map was made. */
+  #added = 0;
   /** Those that have something to send and may not. */
   readonly #blocked = new Set<Http2Stream>();
   #hasBegun = false;
@@ -268,7 +271,7 @@ export class Http2Connection {
         const start = (isPadded ? 1 : 0) + ((flags & WITH_PRIORITY) === 0 ? 0 : 5);
         const end = content.length - (isPadded ? (content[0] ?? 0) : 0);
         if (start > end) throw new ConnectionError(PROTOCOL_ERROR);
-        this.#takeHeaders(id, flags, [content.subarray(start, end)]);
+        this.#takeHeaders(id, flags, [end - start === content.length ? content : content.subarray(start, end)]);
         break;
       }
       case CONTINUATION: {
@@ -352,9 +355,18 @@ export class Http2Connection {
       return;
     }
     const stream = new Http2Stream(this, id, headers, this.#streamWindow);
-    this.#streams.set(id, stream);
+    this.#add(stream);
     stream.listener = this.#onStream(stream);
     if ((flags & END_STREAM) !== 0) stream.ended();
+  }
+
+  #add(stream: Http2Stream): void {
+    // The old tables of a Map keep ended streams alive (see numbered.ts). A copy has none.
+    if (++this.#added > MIN_STREAMS_PER_MAP + 4 * this.#streams.size) {
+      this.#streams = new Map(this.#streams);
+      this.#added = 0;
+    }
+    this.#streams.set(stream.id, stream);
   }
 
   #readHeaders(block: Buffer): Headers {

@@ -1,3 +1,4 @@
+import { decodePut } from "./frequent-messages.ts";
 import type { UnaryMethods } from "./grpc.ts";
 import type { Requester } from "./machine.ts";
 import type { Member } from "./member.ts";
@@ -16,7 +17,7 @@ export function kvService(member: Member) {
     },
     Put(bytes, user) {
       member.alarms.checkCorruption();
-      checkPutRequest(decode("PutRequest", bytes));
+      checkPutRequest(decodePut(bytes));
       return member.put("Put", bytes, user);
     },
     DeleteRange(bytes, user) {

@@ -71,12 +71,12 @@ export function put(transaction: Transaction, request: Message<"PutRequest">): F
   const { key, ignore_value, ignore_lease } = request;
   const before = transaction.index.at(key);
   if (before === undefined) {
-    transaction.put(key, request.value, request.lease);
+    transaction.put(key, request.value, request.lease, undefined);
     return {};
   }
   const prev_kv = request.prev_kv ? transaction.message(before) : undefined;
   const value = ignore_value ? transaction.value(before) : request.value;
-  transaction.put(key, value, ignore_lease ? before.lease : request.lease);
+  transaction.put(key, value, ignore_lease ? before.lease : request.lease, before);
   return { prev_kv };
 }
 

@@ -1,5 +1,6 @@
 import { ownModule } from "../home.ts";
 import { beginStep } from "../machine/command-clock.ts";
+import { BORROWS_BYTES } from "../machine/offers.ts";
 import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../machine/state-machine.ts";
 import { Access } from "./access.ts";
 import {
@@ -22,6 +23,7 @@ import {
 } from "./auth.ts";
 import { compact, purge } from "./compaction.ts";
 import { EtcdError } from "./errors.ts";
+import { decodePut } from "./frequent-messages.ts";
 import { changes } from "./history.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { checkPut, deleteRange, put, range } from "./kv.ts";
@@ -30,6 +32,7 @@ import { type Fields, METHODS, type Message, type MethodName, type RequestOf, ty
 import { hashPart, versionsPart } from "./parts.ts";
 import { permitDeleteRange, permitPut, permitTxn } from "./permits.ts";
 import { decode, encode } from "./protobuf.ts";
+import { EMPTY } from "./protobuf-fields.ts";
 import { readIndex } from "./records.ts";
 import { Transaction } from "./transaction.ts";
 import { txn } from "./txn.ts";
@@ -53,23 +56,27 @@ function method<Name extends MethodName>(
   const [requestType, responseType] = METHODS[name];
   return (transaction, bytes, user) => {
     const request = decode<RequestOf<Name>>(requestType, bytes);
-    if (transaction.index.isAuthEnabled && user !== null) permit(new Access(transaction, user), request);
+    if (needsPermit(transaction, user)) permit(new Access(transaction, user), request);
     return encode<ResponseOf<Name>>(responseType, run(transaction, request));
   };
+}
+
+function needsPermit({ index }: Transaction, user: Requester): user is string {
+  return index.isAuthEnabled && user !== null;
 }
 
 const everybody = () => {};
 const administrators = (access: Access) => access.administrate();
 
 const COMMANDS = {
-  Put: method(
-    "Put",
-    (transaction, request) => {
-      checkPut(transaction, request);
-      return put(transaction, request);
-    },
-    permitPut,
-  ),
+  // Not by `method`, whose code all others share: V8 compiles this one for puts alone.
+  Put(transaction, bytes, user) {
+    const request = decodePut(bytes);
+    if (needsPermit(transaction, user)) permitPut(new Access(transaction, user), request);
+    checkPut(transaction, request);
+    const response = put(transaction, request);
+    return response.prev_kv === undefined ? EMPTY : encode("PutResponse", response);
+  },
   DeleteRange: method("DeleteRange", deleteRange, permitDeleteRange),
   Txn: method("Txn", txn, permitTxn),
   Compact: method("Compact", compact, everybody),
@@ -126,6 +133,7 @@ export default class EtcdMachine
   implements DurableStateMachine<EtcdCommand | readonly EtcdCommand[], EtcdResult | EtcdResults, EtcdQuery, EtcdResult>
 {
   readonly durable = true;
+  readonly [BORROWS_BYTES] = true;
   #index: KeyIndex | undefined;
 
   opened(state: StateReader): void {

@@ -10,6 +10,7 @@ import { delay } from "../timers.ts";
 import type { Alarms } from "./alarms.ts";
 import { refusal, refusalOf } from "./errors.ts";
 import { type Changes, Feed } from "./feed.ts";
+import { withHeader } from "./frequent-messages.ts";
 import type { KeyRange } from "./key-index.ts";
 import type { Limits } from "./limits.ts";
 import type { EtcdCommand, EtcdQuery, EtcdResult, Requester } from "./machine.ts";
@@ -166,10 +167,9 @@ export class Member {
     return this.#session.query<EtcdResult>(query, { consistency, via: [this.peer.id] });
   }
 
-  /** A response begins with its header, whatever its message. */
   #respond([revision, response]: EtcdResult): Uint8Array {
     this.#told = Math.max(this.#told, revision);
-    return Buffer.concat([encode("LeaseRevokeResponse", { header: this.header(revision) }), response]);
+    return withHeader(this.#ids, revision, this.term, response);
   }
 }
 

@@ -1,6 +1,7 @@
 import type { StateWriter } from "../machine/state-machine.ts";
+import { encodeKeyValue } from "./frequent-messages.ts";
 import type { KeyIndex, Version } from "./key-index.ts";
-import { decode, encode } from "./protobuf.ts";
+import { decode } from "./protobuf.ts";
 import { type NewVersions, readVersion } from "./versions.ts";
 
 const NO_VALUE = new Uint8Array();
@@ -33,9 +34,11 @@ export class Transaction {
     this.#made.write(this.state);
   }
 
-  put(key: string, value: Uint8Array, lease: bigint): void {
-    const { create_revision, version = 0 } = this.index.at(key) ?? {};
-    this.#add(key, version + 1, create_revision, value, lease);
+  /** @param before the present version of the key, if it has one. */
+  put(key: string, value: Uint8Array, lease: bigint, before: Version | undefined): void {
+    // The versions of a key share one string.
+    if (before === undefined) this.#add(key, 1, undefined, value, lease);
+    else this.#add(before.key, before.version + 1, before.create_revision, value, lease);
   }
 
   delete(key: string): void {
@@ -45,7 +48,7 @@ export class Transaction {
   #add(key: string, version: number, created: number | undefined, value: Uint8Array, lease: bigint): void {
     const mod_revision = this.index.revision + (this.#changes === 0 ? 1 : 0);
     const create_revision = created ?? mod_revision;
-    const message = encode("KeyValue", { key, create_revision, mod_revision, version, value, lease });
+    const message = encodeKeyValue({ key, create_revision, mod_revision, version, value, lease });
     const added = { key, create_revision, mod_revision, version, lease, bytes: message.length, record: "", place: 0 };
     this.#made.add(added, message, this.#changes++);
     if (this.#made.isFull) this.write();

@@ -222,10 +222,18 @@ export function decode(bytes: Uint8Array): unknown {
   return decodeWithin(bytes, 0, bytes.byteLength);
 }
 
-/** Decodes the bytes from `start` to `end`, like {@link decode}. */
-export function decodeWithin({ buffer, byteOffset }: Uint8Array, start: number, end: number): unknown {
+/**
+ * Decodes the bytes from `start` to `end`, like {@link decode}.
+ * @param isBorrowed whether the byte arrays in the value are views of these bytes, and not copies.
+ */
+export function decodeWithin(
+  { buffer, byteOffset }: Uint8Array,
+  start: number,
+  end: number,
+  isBorrowed = false,
+): unknown {
   try {
-    return decoder.decode(buffer, byteOffset + start, byteOffset + end);
+    return decoder.decode(buffer, byteOffset + start, byteOffset + end, isBorrowed);
   } catch (cause) {
     throw new RaftError("ERR_INVALID_COMMAND", `${end - start} bytes that are no encoded value`, { cause });
   }

@@ -43,6 +43,8 @@ export class Decoder {
    * `slice` would then return Buffers for the byte arrays in the value.
    */
   #source: Uint8Array = new Uint8Array();
+  #buffer = this.#source.buffer;
+  #isBorrowed = false;
   #at = 0;
   #end = 0;
   readonly #readDate: ReadDate;
@@ -52,10 +54,12 @@ export class Decoder {
   }
 
   /**
-   * Decodes the value that lies from `start` to `end` of `buffer`. The value shares no memory with the buffer.
+   * Decodes the value that lies from `start` to `end` of `buffer`.
+   * @param isBorrowed whether its byte arrays are views of the buffer. Otherwise the value shares no memory with it.
    * @throws RangeError if the bytes are not exactly one value, and what `readDate` throws.
    */
-  decode(buffer: ArrayBufferLike, start: number, end: number): unknown {
+  decode(buffer: ArrayBufferLike, start: number, end: number, isBorrowed = false): unknown {
+    this.#isBorrowed = isBorrowed;
     this.#begin(buffer, start, end);
     const value = this.#value();
     if (this.#at !== end) throw new RangeError(`a value ends at ${this.#at}, and its bytes at ${end}`);
@@ -63,7 +67,8 @@ export class Decoder {
   }
 
   #begin(buffer: ArrayBufferLike, start: number, end: number): void {
-    if (this.#source.buffer !== buffer) this.#source = new Uint8Array(buffer);
+    if (this.#buffer !== buffer) this.#source = new Uint8Array(buffer);
+    this.#buffer = buffer;
     this.#at = start;
     this.#end = end;
   }
@@ -183,7 +188,7 @@ export class Decoder {
 
   #bytes(length: number): Uint8Array {
     const start = this.#take(length);
-    return this.#source.slice(start, this.#at);
+    return this.#isBorrowed ? new Uint8Array(this.#buffer, start, length) : this.#source.slice(start, this.#at);
   }
 
   #float(): number {

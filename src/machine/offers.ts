@@ -9,6 +9,12 @@ export type GradualMachine = Required<Pick<StateMachine, "beginRestore">>;
 /** A state machine that prepares for some queries. */
 export type PreparingMachine = Required<Pick<StateMachine, "prepareQuery">>;
 
+/**
+ * The mark of a durable state machine of flotilla that neither keeps, changes nor returns the byte arrays in a command. It gets views of
+ * the log instead of copies.
+ */
+export const BORROWS_BYTES: unique symbol = Symbol.for("flotilla.borrowsBytes");
+
 /** Whether to call the machine's `applyEncoded` before its `apply`. */
 export function takesEncoded(machine: object): machine is EncodedMachine {
   return offers(machine, "applyEncoded", "apply");

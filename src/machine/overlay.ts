@@ -43,11 +43,15 @@ type Change = Uint8Array | undefined;
  */
 export class Overlay {
   readonly #table: StateTable;
-  readonly #changes = new Map<string, Change>();
+  /**
+   * This map and `#undo` are replaced, not cleared. The table of a cleared Map keeps its entries and refers to the next table. So once one
+   * of them is in V8's old generation, all later changes stay in memory until the whole heap is collected.
+   */
+  #changes = new Map<string, Change>();
   /** The changed keys in order. Created when a range is first read after a `clear`. */
   #sorted: SortedKeys | undefined;
   /** The keys that the current command has changed, with the change that each had before; null if it had none. */
-  readonly #undo = new Map<string, Change | null>();
+  #undo = new Map<string, Change | null>();
   /** Whether a command is being carried out, which alone may write. */
   #isOpen = false;
   #bytes = 0;
@@ -68,7 +72,7 @@ export class Overlay {
 
   /** Drops the changes, because the table has them now. */
   clear(): void {
-    this.#changes.clear();
+    this.#changes = new Map();
     this.#sorted = undefined;
     this.#bytes = 0;
   }
@@ -106,7 +110,7 @@ export class Overlay {
    * @throws what `write` throws.
    */
   change<Result>(write: (state: StateWriter) => Result, isGood: (result: Result) => boolean): Result {
-    this.#undo.clear();
+    if (this.#undo.size > 0) this.#undo = new Map();
     let isKept = false;
     this.#isOpen = true;
     try {
@@ -153,7 +157,6 @@ export class Overlay {
 
   #undoChanges(): void {
     for (const [key, before] of this.#undo) this.#place(key, before);
-    this.#undo.clear();
   }
 
   /** Merges the records of the table with the changes. A change hides the record that it replaces. */

@@ -1,6 +1,8 @@
 import type { MethodDefinition, ServiceDefinition } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
+import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { decodePut, encodeKeyValue, withHeader } from "../../src/etcd/frequent-messages.ts";
 import type { Fields, MessageName } from "../../src/etcd/messages.ts";
 import { decode, encode } from "../../src/etcd/protobuf.ts";
 import { PROTO } from "./client.ts";
@@ -34,6 +36,53 @@ const REQUESTS: readonly [service: string, method: string, type: MessageName, me
   ["Watch", "Watch", "WatchRequest", { create_request: { key: "a", filters: ["NOPUT", "NODELETE"], watch_id: -1 } }],
   ["Watch", "Watch", "WatchRequest", { progress_request: {} }],
 ];
+
+describe("the messages of a put, field by field", () => {
+  const SEEDED = { seed: 1, numRuns: 500 };
+  const bytes = fc.uint8Array({ maxLength: 200, size: "max" });
+  const key = bytes.map((some) => Buffer.from(some).toString("latin1"));
+  const int = fc.oneof(fc.constantFrom(0, 127, 128, 2 ** 31 - 1, 2 ** 31), fc.nat(), fc.maxSafeNat());
+  const lease = fc.oneof(fc.constant(0n), fc.bigInt(0n, 2n ** 64n - 1n));
+  const outcome = (read: () => unknown) => {
+    try {
+      return read();
+    } catch (error) {
+      return String(error);
+    }
+  };
+
+  it("are read like any other, also when nonsense follows", () => {
+    const flag = fc.boolean();
+    const put = fc.record({ key, value: bytes, lease, prev_kv: flag, ignore_value: flag, ignore_lease: flag });
+    const same = fc.property(put, fc.uint8Array({ maxLength: 4, max: 60 }), (request, more) => {
+      const message = Buffer.concat([encode("PutRequest", request), more]);
+      expect(outcome(() => decodePut(message))).toEqual(outcome(() => decode("PutRequest", message)));
+    });
+    fc.assert(same, SEEDED);
+  });
+
+  it("are written like any other", () => {
+    const version = fc.record({ key, create_revision: int, mod_revision: int, version: int, value: bytes, lease });
+    const same = fc.property(version, int, int, (prev_kv, revision, raft_term) => {
+      expect(Buffer.from(encodeKeyValue(prev_kv))).toEqual(encode("KeyValue", prev_kv));
+      expect(decode("KeyValue", encode("KeyValue", prev_kv))).toEqual({
+        ...prev_kv,
+        value: Buffer.from(prev_kv.value),
+      });
+      const ids = { cluster_id: 2n ** 62n, member_id: 7n };
+      const response = withHeader(
+        encode("ResponseHeader", ids),
+        revision,
+        raft_term,
+        encode("PutResponse", { prev_kv }),
+      );
+      expect(Buffer.from(response)).toEqual(
+        encode("PutResponse", { header: { ...ids, revision, raft_term }, prev_kv }),
+      );
+    });
+    fc.assert(same, SEEDED);
+  });
+});
 
 describe("the encoding of messages", () => {
   it.each(REQUESTS)("is that of etcd: %s %s", (service, method, type, message) => {

@@ -1,4 +1,5 @@
 import { decode, packBriefly } from "../../machine/codec.ts";
+import { BORROWS_BYTES } from "../../machine/offers.ts";
 import { BEHIND_ALL_KEYS, Overlay, type StateTable } from "../../machine/overlay.ts";
 import { joinRows, RowFinder, type RowPlace } from "../../machine/rows.ts";
 import type { SessionChange, Sessions } from "../../machine/sessions.ts";
@@ -55,6 +56,11 @@ export class DurableState {
 
   get version(): number {
     return this.#machine.version ?? 0;
+  }
+
+  /** See {@link BORROWS_BYTES}. */
+  get borrowsBytes(): boolean {
+    return BORROWS_BYTES in this.#machine;
   }
 
   /** About how many bytes of changes are not saved yet. */

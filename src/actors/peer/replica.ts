@@ -70,6 +70,10 @@ export class Replica {
     this.#calls = calls;
   }
 
+  get isDurable(): boolean {
+    return this.#durable !== undefined;
+  }
+
   get lastApplied(): number {
     return this.#lastApplied;
   }
@@ -323,7 +327,7 @@ export class Replica {
       this.#calls.leave();
       if (taken !== undefined) return taken;
     }
-    const command = decodeWithin(bytes, start, end);
+    const command = decodeWithin(bytes, start, end, this.#durable?.borrowsBytes);
     this.#calls.enter("apply", at.index);
     const applied = applyCommand(this.#machine, command, at);
     this.#calls.leave();

@@ -1,0 +1,69 @@
+import type { Message } from "./messages.ts";
+import { tagsOf } from "./protobuf.ts";
+import { EMPTY, FieldReader, writer } from "./protobuf-fields.ts";
+
+/*
+ * The messages that every put passes through, field by field. These functions do what `decode` and `encode` do, which look up each field
+ * by its name and take several times as long.
+ */
+
+const PUT = tagsOf("PutRequest");
+const KEY_VALUE = tagsOf("KeyValue");
+const HEADER = tagsOf("ResponseHeader");
+const RESPONSE = tagsOf("PutResponse");
+
+/** @throws EtcdError when these are no bytes of such a message. */
+export function decodePut(bytes: Uint8Array): Message<"PutRequest"> {
+  const put = {
+    key: "",
+    value: EMPTY as Uint8Array,
+    lease: 0n,
+    prev_kv: false,
+    ignore_value: false,
+    ignore_lease: false,
+  };
+  const reader = new FieldReader(bytes);
+  while (reader.isBefore(bytes.length)) {
+    const tag = reader.int();
+    if (tag === PUT.key) put.key = reader.key();
+    else if (tag === PUT.value) put.value = reader.bytes();
+    else if (tag === PUT.lease) put.lease = reader.id();
+    else if (tag === PUT.prev_kv) put.prev_kv = reader.int() !== 0;
+    else if (tag === PUT.ignore_value) put.ignore_value = reader.int() !== 0;
+    else if (tag === PUT.ignore_lease) put.ignore_lease = reader.int() !== 0;
+    else reader.skip(tag);
+  }
+  return put;
+}
+
+export function encodeKeyValue({
+  key,
+  create_revision,
+  mod_revision,
+  version,
+  value,
+  lease,
+}: Message<"KeyValue">): Uint8Array {
+  writer.begin();
+  if (lease !== 0n) writer.id(KEY_VALUE.lease, lease);
+  if (value.length > 0) writer.bytes(KEY_VALUE.value, value);
+  if (version !== 0) writer.int(KEY_VALUE.version, version);
+  if (mod_revision !== 0) writer.int(KEY_VALUE.mod_revision, mod_revision);
+  if (create_revision !== 0) writer.int(KEY_VALUE.create_revision, create_revision);
+  if (key !== "") writer.key(KEY_VALUE.key, key);
+  return writer.toBytes();
+}
+
+/**
+ * Puts a header before a response of any kind: it is the first field of all.
+ * @param ids the header's `cluster_id` and `member_id`, encoded.
+ */
+export function withHeader(ids: Uint8Array, revision: number, raft_term: number, response: Uint8Array): Uint8Array {
+  writer.begin();
+  writer.raw(response);
+  if (raft_term !== 0) writer.int(HEADER.raft_term, raft_term);
+  if (revision !== 0) writer.int(HEADER.revision, revision);
+  writer.raw(ids);
+  writer.enclose(RESPONSE.header, writer.length - response.length);
+  return writer.toBytes();
+}
