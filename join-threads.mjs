@@ -22,8 +22,8 @@ await build({
   platform: "node",
   target: "node20",
   packages: "external",
-  // It finds flotilla's other files by its own place.
-  external: [resolve(dist, "home.js")],
+  // The first finds flotilla's other files by its own place. Of the second a peer and its state machine must have the same instance.
+  external: [resolve(dist, "home.js"), resolve(dist, "machine/command-clock.js")],
   sourcemap: true,
   sourcesContent: false,
   logLevel: "warning",

@@ -29,7 +29,7 @@ Options, which are etcd's flags:
   --max-txn-ops <n>              the most operations of a transaction (default: 128)
   --max-concurrent-streams <n>   the most calls at a time of one connection (default: 10000)
   --quota-backend-bytes <n>      the size at which nothing more can be put; 0 for none (default: 0)
-  --snapshot-count <n>           how many requests that write there are between two snapshots (default: 100000)
+  --snapshot-count <n>           the most log entries between two snapshots (default: 100000)
   --auto-compaction-retention <n>, --auto-compaction-mode <periodic|revision>
                                  how much history is kept: so many hours, a duration such as 30m, or so many revisions
                                  (default: 0, which is all, and periodic)

@@ -232,8 +232,8 @@ describe("an etcd with faults", () => {
     try {
       await peer?.stop();
       const keys = Array.from({ length: 500 }, (_, number) => `k${number}`);
-      for (let at = 0; at < keys.length; at += 50) {
-        await Promise.all(keys.slice(at, at + 50).map((key) => client.put(key, key)));
+      for (let at = 0; at < keys.length; at += 5) {
+        await Promise.all(keys.slice(at, at + 5).map((key) => client.put(key, key)));
       }
       await peer?.start();
       const read = () => late.get("k", { range_end: Buffer.from("l") });

@@ -95,6 +95,17 @@ describe("the package", { timeout: LONG_MS }, () => {
     expect(hosts).toContain("Host");
   });
 
+  test("tells a peer of the steps of a command, also from the joined file of a state machine", async () => {
+    const program = `
+      import Machine from "./node_modules/flotilla/dist/etcd-machine.joined.js";
+      import { watchSteps } from "./node_modules/flotilla/dist/machine/command-clock.js";
+      watchSteps(() => console.log("step"));
+      const put = ["Put", Uint8Array.of(10, 1, 107), null];
+      new Machine().apply([put, put], {}, { get() {}, put() {}, entries: () => [] });`;
+    await writeFile(join(project, "steps.js"), program);
+    expect(await node("steps.js")).toBe("step\nstep\n");
+  });
+
   test("can run benchmarks, which start threads and processes", async () => {
     const program = "node_modules/flotilla/dist/cli/main.js";
     const size = ["--peers", "1", "--outstanding", "1", "--seconds", "0.05", "--warm-up", "0.05", "--runs", "1"];

@@ -37,6 +37,18 @@ export function nextSnapshot(last: number, every: number, position: number, peer
   return last + every - ((last - shift + every) % every);
 }
 
+/** The log of a durable state machine is long if it has more bytes than this, and than so many times its snapshot (dissertation 5.1.2). */
+const LONG_LOG_BYTES = 256 << 20;
+const EXPANSION_FACTOR = 4;
+
+/**
+ * Whether the steps within entries count towards the next snapshot. An entry may have the work of many, and after a crash a state machine
+ * in memory does all of it again. A durable one does not: its snapshot is worth the writing only to shorten a long log.
+ */
+export function countsSteps(isDurable: boolean, logBytes: number, snapshotBytes: number): boolean {
+  return !isDurable || logBytes > Math.max(LONG_LOG_BYTES, EXPANSION_FACTOR * snapshotBytes);
+}
+
 /** Takes snapshots of a peer's own state (§7), one at a time and in small steps. */
 export class OwnSnapshots {
   readonly #options: OwnSnapshotsOptions;
@@ -75,8 +87,8 @@ export class OwnSnapshots {
     const { voters } = raft.configuration;
     const position = voters.indexOf(id);
     if (last !== this.#latest.index) this.#latest = { index: last, steps: replica.steps };
-    // An entry may have the work of many, and after a crash all of it is to be done again.
-    const steps = replica.steps - this.#latest.steps;
+    const counts = countsSteps(replica.isDurable, raft.log.bytes, raft.snapshot?.bytes ?? 0);
+    const steps = counts ? replica.steps - this.#latest.steps : 0;
     const isDue =
       snapshotEvery > 0 &&
       (index >= nextSnapshot(last, snapshotEvery, position, voters.length) ||
