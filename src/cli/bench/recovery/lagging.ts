@@ -16,7 +16,7 @@ const FULL_LOAD = 1_000;
 const MAX_WAIT_MS = 600_000;
 const LONG_TIMEOUT = { timeoutMs: 120_000 };
 const NOTE =
-  "A follower was stopped and starts again, or was partitioned from the others and is connected again, while clients send commands at a fixed rate in an open loop. Seconds and rates count from when the follower takes part again. The latencies are those of these clients, counted from when each command was due: with all peers, without the follower, while its thread starts, and while it catches up.";
+  "A follower was stopped and starts again, or was partitioned from the others and is connected again, while clients send commands at a fixed rate in an open loop. Seconds and rates count from when the follower takes part again. The latencies are those of these clients, counted from when each command was due: with all peers, without the follower, while its thread starts, while it catches up, and afterwards.";
 
 /** Measures how a follower that was away gets the missing entries from the leader's log. */
 export function measureCatchUp(
@@ -34,9 +34,7 @@ export function measureCatchUp(
       const { lastIndex } = await follower.status();
       const from = await bringBack();
       const { lastApplied } = await follower.status();
-      const { commitIndex } = await (await supervisor.leader()).status();
-      const hasAll = async () => (await follower.status()).lastApplied >= commitIndex;
-      await until(context, `${follower.id} has caught up`, hasAll, MAX_WAIT_MS);
+      const commitIndex = await hasCaughtUp(context, supervisor, follower);
       const seconds = (performance.now() - from) / 1_000;
       // The follower may have applied some entries before it reported that it takes part.
       const entries = commitIndex - Math.max(lastIndex, lastApplied);
@@ -121,7 +119,10 @@ async function measureReturn(
       };
       seen = { ...(await what.comeBack(supervisor, follower, bringBack)), "takes part ms": at - from };
     });
-    return { ...seen, "others/s": clients.rate, ...compare(all, without, starting, meanwhile) };
+    // A large state makes commands slower by itself, so the cluster is measured with all peers once more.
+    await hasCaughtUp(context, supervisor, follower);
+    const [afterwards = NO_FIGURES] = await clients.alone();
+    return { ...seen, "others/s": clients.rate, ...compare({ all, without, starting, meanwhile, afterwards }) };
   });
   return {
     bench: "recovery",
@@ -130,6 +131,14 @@ async function measureReturn(
     figures: figures(runs),
     notes: [NOTE],
   };
+}
+
+/** Waits until a follower has applied what is committed now. @returns the last of these entries. */
+async function hasCaughtUp(context: BenchContext, supervisor: Supervisor, follower: Peer): Promise<number> {
+  const { commitIndex } = await (await supervisor.leader()).status();
+  const hasAll = async () => (await follower.status()).lastApplied >= commitIndex;
+  await until(context, `${follower.id} has caught up`, hasAll, MAX_WAIT_MS);
+  return commitIndex;
 }
 
 async function anyFollower(supervisor: Supervisor): Promise<Peer> {
@@ -202,7 +211,8 @@ async function startClients(
   return { rate: chosen, alone: () => measure(), while: measure };
 }
 
-function compare(all: ClientFigures, without: ClientFigures, starting: ClientFigures, meanwhile: ClientFigures) {
+function compare(phases: Readonly<Record<"all" | "without" | "starting" | "meanwhile" | "afterwards", ClientFigures>>) {
+  const { all, without, starting, meanwhile, afterwards } = phases;
   return {
     "others' p50 with all ms": all.p50,
     "without it p50 ms": without.p50,
@@ -213,7 +223,9 @@ function compare(all: ClientFigures, without: ClientFigures, starting: ClientFig
     "starting p99 ms": starting.p99,
     "meanwhile p99 ms": meanwhile.p99,
     "p99 / with all": meanwhile.p99 / all.p99,
+    "afterwards p99 ms": afterwards.p99,
+    "p99 / afterwards": meanwhile.p99 / afterwards.p99,
     "loop late p99 ms": meanwhile.late,
-    failed: all.failures + without.failures + starting.failures + meanwhile.failures,
+    failed: all.failures + without.failures + starting.failures + meanwhile.failures + afterwards.failures,
   };
 }
