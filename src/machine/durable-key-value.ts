@@ -75,19 +75,28 @@ class StoredCells implements Cells {
 /** The same for a command, which may change them. */
 class StoredWritableCells extends StoredCells implements WritableCells {
   readonly #writer: StateWriter;
+  /** The key that was last found. Most commands read a key and then write it, and need not look for it twice. */
+  #found: string | undefined;
 
   constructor(state: StateWriter) {
     super(state);
     this.#writer = state;
   }
 
+  override get(key: string): Cell | undefined {
+    const cell = super.get(key);
+    if (cell !== undefined) this.#found = key;
+    return cell;
+  }
+
   set(key: string, cell: Cell | undefined): void {
     const state = this.#writer;
     if (cell === undefined) {
+      this.#found = undefined;
       if (state.delete(ENTRY + key)) state.put(SIZE, this.size - 1);
       return;
     }
-    if (state.get(ENTRY + key) === undefined) state.put(SIZE, this.size + 1);
+    if (key !== this.#found && state.get(ENTRY + key) === undefined) state.put(SIZE, this.size + 1);
     state.put(ENTRY + key, [cell.value, cell.version]);
   }
 }

@@ -41,6 +41,17 @@ describe("a cluster with a durable state machine", () => {
     expect(new Set(await digests(supervisor)).size).toBe(1);
   });
 
+  it("saves the state of a peer that is stopped right after a command", async () => {
+    const supervisor = await startCluster(durable({ peers: 1, trace: "applied", snapshotEvery: 0 }));
+    const peer = await supervisor.leader();
+    const { index } = await supervisor.propose(put("k", 1), PATIENT);
+    await peer.stop();
+    const recorder = new Recorder(supervisor);
+    await peer.start();
+    const first = await recorder.wait("applied", ({ incarnation }) => incarnation === 2);
+    expect(first.entries[0]?.index).toBe(index + 1);
+  });
+
   it("loses and repeats no command while peers are killed and snapshots are taken, sent and installed", async () => {
     const supervisor = await startCluster(
       durable({ snapshotEvery: 60, restart: { intensity: 1_000, backoffMs: [1, 10] } }),

@@ -1,4 +1,4 @@
-import { decode, packBriefly } from "../../machine/codec.ts";
+import { decodeWithin, packBriefly } from "../../machine/codec.ts";
 import { BORROWS_BYTES } from "../../machine/offers.ts";
 import { BEHIND_ALL_KEYS, Overlay, type StateTable } from "../../machine/overlay.ts";
 import { joinRows, RowFinder, type RowPlace } from "../../machine/rows.ts";
@@ -219,10 +219,10 @@ class RecordReader {
   /** The number of records that the last row announces. */
   #end: number | undefined;
 
-  /** @throws Error if the snapshot is not that of a durable state machine. */
+  /** The values are views of the rows. @throws Error if the snapshot is not that of a durable state machine. */
   *read(rows: Iterable<RowPlace>): Generator<KeyedRecord> {
     for (const { bytes, start, end } of rows) {
-      const decoded = decode(bytes.subarray(start, end)) as string | number | [key: string, value: Uint8Array];
+      const decoded = decodeWithin(bytes, start, end, true) as string | number | [key: string, value: Uint8Array];
       if (!this.#hasMark) {
         if (decoded !== MARK) throw new Error("it is not that of a durable state machine");
         this.#hasMark = true;

@@ -206,6 +206,11 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   orders.onStop = () => {
     isStopped = true;
     record?.close();
+    try {
+      shell.saveState();
+    } catch {
+      // The next start makes these changes again, from the log.
+    }
     store.close().then(
       () => report({ kind: "stopped" }),
       () => report({ kind: "stopped" }),

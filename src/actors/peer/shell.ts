@@ -32,12 +32,17 @@ import { Replies } from "./replies.ts";
 import { type ReleaseBuffer, UnusedBuffers } from "./unused-buffers.ts";
 
 /**
- * The changes of a durable state machine travel with the next save if they are small. More than this wait, since a save for all of them
- * together takes much less time than a part of every save. Until then the log has them: after a crash they are made again.
+ * How long the changes of a durable state machine wait to be saved, in milliseconds. One save for all of them takes much less time than a
+ * part of every save. Until then the log has them: after a crash they are made again.
  */
-const CARRIED_BYTES = 4 << 10;
-/** They wait at most this long, in milliseconds, also for a save that carries them. */
 const FLUSH_AFTER_MS = 100;
+/**
+ * They wait longer after a large save: this many times as long as it took, up to a limit. Changes that are scattered over a large state
+ * touch a page each, and keys that change again meanwhile cost nothing more.
+ */
+const FLUSH_REST_FACTOR = 50;
+const LARGE_FLUSH_BYTES = 64 << 10;
+const MAX_FLUSH_AFTER_MS = 5_000;
 /** They are saved at once when they take this much memory. More would keep the peer busy for too long. */
 const FLUSH_BYTES = 1 << 20;
 
@@ -113,6 +118,7 @@ export class Shell {
   readonly #answerer: Answerer;
   /** When the changes of a durable state machine are saved even without another save. */
   #flushAt = Number.POSITIVE_INFINITY;
+  #flushAfterMs = FLUSH_AFTER_MS;
   readonly #snapshots: OwnSnapshots;
   /** When the store removes unused records without a save. Never, if it has none. */
   #sweepAt = Number.NEGATIVE_INFINITY;
@@ -169,9 +175,7 @@ export class Shell {
       calls,
       snapshotEvery: options.snapshotEvery,
       chunkBytes: options.chunkBytes,
-      saveState: () => {
-        if (this.#replica.unsavedBytes !== undefined) this.#save(EMPTY_SAVE);
-      },
+      saveState: () => this.saveState(),
       onFailed: options.onSnapshotFailed,
     });
     this.#replica.start(store.state, () => store.readSnapshot());
@@ -231,6 +235,11 @@ export class Shell {
   /** Requests a snapshot, however few entries were applied since the last one. @returns false if there were none. */
   wantSnapshot(): boolean {
     return this.#snapshots.want();
+  }
+
+  /** Saves the changes of a durable state machine now, if there are any. */
+  saveState(): void {
+    if (this.#replica.unsavedBytes !== undefined) this.#save(EMPTY_SAVE);
   }
 
   /** Adds a client. It is told the leader, now and whenever that changes. */
@@ -351,13 +360,19 @@ export class Shell {
     return this.#answerer.answer() && hasApplied;
   }
 
-  /** Saves, and with it the changes of a durable state machine if they are small or due. `EMPTY_SAVE` is for them alone. */
+  /** Saves, and with it the changes of a durable state machine if they are due. `EMPTY_SAVE` is for them alone. */
   #save(save: Save): void {
-    const isSmall = (this.#replica.unsavedBytes ?? 0) <= CARRIED_BYTES;
-    const isCarried = isSmall || save === EMPTY_SAVE || this.#isFlushDue(this.#options.clock.now());
-    const change = isCarried ? this.#replica.change() : undefined;
-    this.#options.store.save(save, change);
-    if (change === undefined) return;
+    const isCarried =
+      save === EMPTY_SAVE || (this.#replica.unsavedBytes !== undefined && this.#isFlushDue(this.#now()));
+    if (!isCarried) {
+      this.#options.store.save(save);
+      return;
+    }
+    const began = this.#now();
+    const isLarge = (this.#replica.unsavedBytes ?? 0) >= LARGE_FLUSH_BYTES;
+    this.#options.store.save(save, this.#replica.change());
+    const restMs = isLarge ? FLUSH_REST_FACTOR * (this.#now() - began) : 0;
+    this.#flushAfterMs = Math.min(MAX_FLUSH_AFTER_MS, Math.max(FLUSH_AFTER_MS, restMs));
     this.#replica.saved();
     this.#flushAt = Number.POSITIVE_INFINITY;
   }
@@ -367,7 +382,7 @@ export class Shell {
     const bytes = this.#replica.unsavedBytes;
     if (bytes === undefined) return;
     const now = this.#now();
-    if (this.#flushAt === Number.POSITIVE_INFINITY) this.#flushAt = now + FLUSH_AFTER_MS;
+    if (this.#flushAt === Number.POSITIVE_INFINITY) this.#flushAt = now + this.#flushAfterMs;
     if (this.#isFlushDue(now)) this.#save(EMPTY_SAVE);
   }
 

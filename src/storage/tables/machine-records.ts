@@ -77,6 +77,9 @@ export class ReplacementPlan {
   /** The records that the next commit writes. */
   #writes: RecordWrite[] = [];
   #bytes = 0;
+  /** The memory in which they are made, as far as it reaches. A commit copies what it writes, so the next one uses it again. */
+  readonly #scratch: Uint8Array;
+  #filled = 0;
 
   /**
    * @param before says where the present state is.
@@ -85,17 +88,20 @@ export class ReplacementPlan {
   constructor(before: MachinePointer | null, commitBytes = REPLACE_BYTES) {
     this.#side = otherSide(sideOf(before));
     this.#commitBytes = commitBytes;
+    this.#scratch = new Uint8Array(Math.min(commitBytes, REPLACE_BYTES));
   }
 
-  /** Adds records. Each result is one commit, and the last records wait for the next one. */
+  /** Adds records. Each result is one commit, to be made at once, and the last records wait for the next one. */
   *add(content: Iterable<KeyedRecord>): Generator<readonly RecordWrite[], void> {
     for (const { key, value } of content) {
-      this.#writes.push(recordWrite(this.#side + key, value));
+      this.#writes.push(recordWrite(this.#side + key, value, this.#scratch.subarray(this.#filled)));
+      this.#filled += CHECKSUM_BYTES + value.byteLength;
       this.#bytes += key.length + value.byteLength;
       if (this.#bytes < this.#commitBytes) continue;
       const writes = this.#writes;
       this.#writes = [];
       this.#bytes = 0;
+      this.#filled = 0;
       yield writes;
     }
   }

@@ -68,11 +68,14 @@ function savedOn(disk: MemoryDisk, voters = ["a"]): unknown {
 }
 
 describe("the state of a durable machine", () => {
-  it("is written with the next save, and needs no save of its own while there are others", () => {
+  it("is written with the save at which it is due, and needs no save of its own while there are others", () => {
     const peer = setUp();
     peer.tell("a");
     peer.saves.length = 0;
-    for (const word of ["b", "a", "c"]) peer.tell(word);
+    for (const word of ["b", "a"]) peer.tell(word);
+    expect(peer.saved()).toEqual({});
+    peer.time.now += 100;
+    peer.tell("c");
     expect(peer.saves).toHaveLength(3);
     expect(peer.saved()).toEqual({ a: 2, b: 1 });
   });
@@ -92,6 +95,29 @@ describe("the state of a durable machine", () => {
     expect(peer.saves).toHaveLength(1);
   });
 
+  it.each([
+    [1, 10, 100],
+    [100, 10, 500],
+    [100, 1_000, 5_000],
+  ])("waits longer after a large and slow save: after %i kB in %i ms for %i ms", (length, tookMs, waitMs) => {
+    const disk = new MemoryDisk();
+    const peer = setUp(disk);
+    peer.tell(...Array.from({ length }, (_, at) => String(at).padEnd(1_000)));
+    disk.latencyMs = () => tookMs;
+    disk.onDelay = (ms) => {
+      peer.time.now += ms;
+    };
+    peer.shell.saveState();
+    disk.latencyMs = () => 0;
+    peer.tell("b");
+    peer.time.now += waitMs - 1;
+    peer.settle();
+    expect(peer.saved()).not.toHaveProperty("b");
+    peer.time.now += 1;
+    peer.settle();
+    expect(peer.saved()).toHaveProperty("b", 1);
+  });
+
   it("is saved at once when the changes are large", () => {
     const peer = setUp();
     peer.tell(...Array.from({ length: 5 }, (_, at) => String(at).repeat(1_100)));
@@ -104,6 +130,7 @@ describe("the state of a durable machine", () => {
     const disk = new MemoryDisk();
     const peer = setUp(disk);
     peer.tell("a", "b");
+    peer.time.now += 100;
     peer.tell("a");
     const machine = new WordCount();
     const next = setUp(disk, machine);
