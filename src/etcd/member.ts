@@ -6,7 +6,7 @@ import type { Consistency } from "../actors/shared/protocol.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
 import { RaftError } from "../raft/errors.ts";
 import type { PeerId } from "../raft/message.ts";
-import { delay } from "../timers.ts";
+import { delay, performance } from "../timers.ts";
 import type { Alarms } from "./alarms.ts";
 import { refusal, refusalOf } from "./errors.ts";
 import { type Changes, Feed } from "./feed.ts";
@@ -24,6 +24,8 @@ const PATIENCE_MS = 1_000;
 const CATCH_UP_MS = 100;
 /** The wait before a peer that could not answer is asked again. */
 const PAUSE_MS = 20;
+/** A write is alone if none was answered for so many milliseconds before it. Otherwise the next one soon tells the followers of it. */
+const ALONE_MS = 5;
 
 /** A peer as etcd's clients know it. What comes in at its port goes through it. */
 export class Member {
@@ -50,6 +52,8 @@ export class Member {
   #header = { revision: 0, term: 0, bytes: new Uint8Array() };
   /** The last log entry whose changes the feed has read. */
   #fed = 0;
+  /** When the last write was answered while there were watchers. */
+  #wroteAt = Number.NEGATIVE_INFINITY;
 
   constructor(supervisor: Supervisor, peer: Peer, limits: Limits, alarms: Alarms) {
     this.#supervisor = supervisor;
@@ -94,9 +98,19 @@ export class Member {
       const answer = (result: unknown) => {
         if (typeof result === "string") reject(refusalOf(result));
         else resolve(this.#respond(result as EtcdResult));
+        if (this.feed.size > 0) this.#hurryFeed();
       };
       this.#caller.add({ command, resolve: answer, reject });
     });
+  }
+
+  /** Lets the watchers hear of a write that is alone. A follower learns of its commit only after a while, unless a linearizable query needs it. */
+  #hurryFeed(): void {
+    const now = performance.now();
+    const isAlone = now - this.#wroteAt >= ALONE_MS;
+    this.#wroteAt = now;
+    if (!isAlone || this.#told <= this.feed.revision) return;
+    this.#ask(["Status", new Uint8Array(), null], "linearizable").catch(() => {});
   }
 
   /** Like {@link propose}, for a request that needs space. When there is too little, an alarm refuses all of these until it is disarmed. */

@@ -1,6 +1,10 @@
 import { connect } from "node:http2";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { Alarms } from "../../src/etcd/alarms.ts";
 import { etcdMachine, serveEtcd } from "../../src/etcd/index.ts";
+import { limitsOf } from "../../src/etcd/limits.ts";
+import { Member } from "../../src/etcd/member.ts";
+import { encode } from "../../src/etcd/protobuf.ts";
 import { startCluster } from "../actors/fixtures/cluster.ts";
 import { EtcdClient } from "./client.ts";
 
@@ -17,6 +21,23 @@ test("a cluster can be served again and again, at the port that is wanted", asyn
   await client.put("a", "1");
   expect(await client.get("a")).toEqual(["1"]);
   client.close();
+});
+
+test("a write that watchers wait for makes their member ask the leader what is committed", async () => {
+  const supervisor = await startCluster({ peers: 1, machine: etcdMachine });
+  const session = supervisor.session();
+  vi.spyOn(supervisor, "session").mockReturnValue(session);
+  const query = vi.spyOn(session, "query");
+  const member = new Member(supervisor, await supervisor.leader(), limitsOf(undefined), new Alarms());
+  const put = () => member.propose("Put", encode("PutRequest", { key: "a" }), null);
+  await put();
+  expect(query).not.toHaveBeenCalled();
+  // A watcher that has heard of nothing, as at a follower.
+  vi.spyOn(member.feed, "size", "get").mockReturnValue(1);
+  await put();
+  expect(query.mock.calls.map(([, options]) => options)).toEqual([
+    { consistency: "linearizable", via: [member.peer.id] },
+  ]);
 });
 
 test("requests that come in together share log entries, and each has its own answer", async () => {
