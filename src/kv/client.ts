@@ -1,4 +1,5 @@
-import { proposeFor, type Session } from "../actors/client/session.ts";
+import type { Proposed } from "../actors/client/call-options.ts";
+import type { Session } from "../actors/client/session.ts";
 import type { Engine } from "../actors/engine.ts";
 import type { Consistency } from "../actors/shared/protocol.ts";
 import type {
@@ -188,9 +189,15 @@ export class KvClient {
     make: () => Command,
     options: KvCallOptions,
   ): Promise<KeyValueResult<Command>> {
-    // Neither an async function nor `then`: each would add a promise to every command.
-    return new Promise((resolve, reject) =>
-      proposeFor(this.#session, make(), options, 0, ({ result }) => resolve(result as KeyValueResult<Command>), reject),
-    );
+    // Not an async function: that would add a promise to every command.
+    try {
+      return this.#session.propose<KeyValueResult<Command>>(make(), options).then(resultOf);
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
+}
+
+function resultOf<Result>({ result }: Proposed<Result>): Result {
+  return result;
 }

@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { KvClient } from "../../src/kv/client.ts";
 import type { KvChange } from "../../src/kv/watch.ts";
 import { delay } from "../../src/timers.ts";
@@ -16,6 +16,15 @@ async function take(watch: AsyncGenerator<KvChange, void>, count: number): Promi
 }
 
 describe("a key-value client", () => {
+  it("sends its commands by the session's own `propose`, which an app may have wrapped", async () => {
+    const supervisor = await startCluster({ peers: 1 });
+    const session = supervisor.session();
+    vi.spyOn(supervisor, "session").mockReturnValue(session);
+    const propose = vi.spyOn(session, "propose");
+    await new KvClient(supervisor).put("k", "a", PATIENT);
+    expect(propose).toHaveBeenCalledOnce();
+  });
+
   it("puts, gets, appends, deletes and compares", async () => {
     const kv = new KvClient(await startCluster(), { name: "c" });
     expect(await kv.get("k", PATIENT)).toBeUndefined();

@@ -233,15 +233,6 @@ export class Proposer implements LaneOwner<WaitingCall> {
   }
 
   #route(call: WaitingCall): void {
-    const { to, via, client } = call.options.route;
-    const leader = this.#leaders.current;
-    const isFree = to === undefined && via === undefined && client === undefined;
-    if (isFree && leader !== undefined && this.#ended === undefined) this.#give(call, leader.lane);
-    else this.#findWay(call);
-  }
-
-  /** Routes a call that may not take every way, or for which there is no leader. */
-  #findWay(call: WaitingCall): void {
     const lane = this.#laneFor(call);
     const fate = lane === undefined ? "blocked" : this.#network.fate(call.options.route.client, lane.peer);
     if (this.#ended !== undefined) this.#fail(call, this.#ended);
@@ -261,11 +252,7 @@ export class Proposer implements LaneOwner<WaitingCall> {
     // After a delay, the call may be settled, or the peer's thread may have ended.
     if (!this.#isWaiting(call)) return;
     if (this.#lanes.get(lane.peer) !== lane) this.#route(call);
-    else this.#give(call, lane);
-  }
-
-  #give(call: WaitingCall, lane: Lane<WaitingCall>): void {
-    if (lane.abandonedBytes + rangeBytes(call.data) > this.#maxPendingBytes) {
+    else if (lane.abandonedBytes + rangeBytes(call.data) > this.#maxPendingBytes) {
       const message = `${lane.peer} has not answered ${lane.abandonedBytes} bytes of calls that were given up`;
       this.#fail(call, callError("ERR_OVERLOADED", message));
     } else {
