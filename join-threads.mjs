@@ -22,7 +22,7 @@ await build({
   platform: "node",
   target: "node20",
   packages: "external",
-  // The first finds flotilla's other files by its own place. Of the second a peer and its state machine must have the same instance.
+  // home.js finds flotilla's other files by its own place. A peer and its state machine must share one command-clock.js.
   external: [resolve(dist, "home.js"), resolve(dist, "machine/command-clock.js")],
   sourcemap: true,
   sourcesContent: false,

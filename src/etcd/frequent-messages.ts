@@ -4,7 +4,7 @@ import { EMPTY, FieldReader, writer } from "./protobuf-fields.ts";
 
 /*
  * The messages that every put passes through, field by field. These functions do what `decode` and `encode` do, which look up each field
- * by its name and take several times as long.
+ * by its name and so take longer.
  */
 
 const PUT = tagsOf("PutRequest");
@@ -12,7 +12,7 @@ const KEY_VALUE = tagsOf("KeyValue");
 const HEADER = tagsOf("ResponseHeader");
 const RESPONSE = tagsOf("PutResponse");
 
-/** @throws EtcdError when these are no bytes of such a message. */
+/** Reads a PutRequest. Its value shares the memory of `bytes`. @throws EtcdError when these are no bytes of such a message. */
 export function decodePut(bytes: Uint8Array): Message<"PutRequest"> {
   const put = {
     key: "",
@@ -36,6 +36,7 @@ export function decodePut(bytes: Uint8Array): Message<"PutRequest"> {
   return put;
 }
 
+/** Writes a KeyValue. The bytes are the caller's to keep. */
 export function encodeKeyValue({
   key,
   create_revision,

@@ -22,6 +22,7 @@ const INITIAL_WINDOW = 65_535;
 /** A client that reads nothing of what it asks for is disconnected when so much waits for it. */
 const MAX_UNREAD_BYTES = 64 << 20;
 const SLAB_BYTES = 64 << 10;
+/** The fewest streams that are added to a map before it is replaced by a copy. */
 const MIN_STREAMS_PER_MAP = 64;
 
 const DATA = 0;

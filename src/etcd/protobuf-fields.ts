@@ -2,9 +2,12 @@ import { EtcdError } from "./errors.ts";
 
 /* Reads and writes single fields in the encoding of Protocol Buffers. Each begins with a tag: its number, and how its value is written. */
 
+/** The wire type of numbers. */
 export const VARINT = 0;
+/** The wire type of bytes, strings and messages, which follow their length. */
 export const LENGTH_DELIMITED = 2;
 
+/** No bytes: an empty value, or a message without fields. */
 export const EMPTY = Buffer.alloc(0);
 
 /** Keys of up to this many bytes are written in JavaScript, which is faster than a call into Node.js. */

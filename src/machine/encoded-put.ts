@@ -94,7 +94,7 @@ export class PutReader implements EncodedPut {
   }
 
   copyValue(target: Uint8Array, at: number): void {
-    // `subarray` takes twice as long.
+    // `subarray` takes half as long again.
     target.set(new Uint8Array(this.#buffer, this.#offset + this.value, this.end - this.value), at);
   }
 }

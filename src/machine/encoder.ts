@@ -130,7 +130,7 @@ export class Encoder {
     const { length } = Object.keys(value);
     this.#head(length, 0x80, 16, 0xde);
     let count = 0;
-    // In this kind of loop V8 knows where each value is. It also has inherited keys, and lacks those that a getter removes.
+    // V8 reads values fastest in `for...in`. The count differs if a key is inherited, or a getter has removed one.
     for (const key in value) {
       if (key === "__proto__" || !this.#text(key) || !this.#value(value[key], depth)) return false;
       count++;

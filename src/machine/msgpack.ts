@@ -73,13 +73,13 @@ export function endOfPlain(bytes: Uint8Array, at: number): number {
  * compile the whole path of a put again each time that one of them takes a new branch.
  */
 
-/** By the count of a number's leading zero bits: how many bytes it takes when it is encoded. */
+/** The size of an encoded number, by the count of its leading zero bits. */
 const UINT_BYTES = Uint8Array.from({ length: 33 }, (_, zeros) =>
   zeros > 24 ? 1 : zeros > 23 ? 2 : zeros > 15 ? 3 : 5,
 );
-/** By these bytes: the first of them. 0: it is the number itself. */
+/** The first byte of an encoded number, by its size. 0: that byte is the number itself. */
 const UINT_TYPES = Uint8Array.of(0, 0, 0xcc, 0xcd, 0, 0xce);
-/** By the first byte: how many there are. 0: another value begins with it. */
+/** The size of an encoded number, by its first byte. 0: no such number begins with that byte. */
 const UINT_SIZES = Uint8Array.from({ length: 256 }, (_, type) =>
   type < 0x80 ? 1 : Math.max(0, UINT_TYPES.indexOf(type)),
 );

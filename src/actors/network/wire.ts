@@ -120,13 +120,13 @@ export function isRequest(type: MessageType): boolean {
 }
 
 /**
- * The fixed part of one frame after the other, and a position that moves on with each field that is written or read. To copy these
+ * A copy of the present frame's fixed part, and a position that moves on with each field that is written or read. To copy these
  * bytes takes less time than to make a view of each packet, or to handle each number byte by byte.
  */
 class Cursor {
   readonly #bytes = new Uint8Array(Math.max(...Object.values(FIXED_BYTES)));
   readonly #view = new DataView(this.#bytes.buffer);
-  /** The first bytes, by their count. */
+  /** A view of the first bytes for each length, so that none is made for a frame. */
   readonly #beginnings = Array.from({ length: this.#bytes.length + 1 }, (_, end) => this.#bytes.subarray(0, end));
   #offset = 0;
 

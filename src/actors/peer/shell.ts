@@ -482,7 +482,7 @@ export class Shell {
     this.#replies.addForAll(this.#leaderNews());
   }
 
-  /** Publishes the peer's state, unless the turn had nothing to tell, like most of an idle peer. */
+  /** Publishes the peer's state, if it has changed or a client is about to get a reply. */
   #publish(): void {
     const { role, commitIndex } = this.#raft;
     const { lastApplied } = this.#replica;

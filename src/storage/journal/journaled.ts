@@ -128,7 +128,7 @@ class JournaledRecords implements Records {
   readonly #gate: Gate;
   /** The content of the journal file. The values of pending writes are views of it. */
   readonly #journal = new Uint8Array(JOURNAL_BYTES);
-  /** Memory for one header after the other. */
+  /** The memory that records of value files share for their headers. */
   readonly #block = new Uint8Array(BLOCK_BYTES);
   readonly #overlaid: OverlaidRecords;
   /** The number of the last journal record, or of the last commit that bypassed the journal. */

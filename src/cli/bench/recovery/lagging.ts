@@ -34,7 +34,7 @@ export function measureCatchUp(
       const { lastIndex } = await follower.status();
       const from = await bringBack();
       const { lastApplied } = await follower.status();
-      const commitIndex = await hasCaughtUp(context, supervisor, follower);
+      const commitIndex = await untilCaughtUp(context, supervisor, follower);
       const seconds = (performance.now() - from) / 1_000;
       // The follower may have applied some entries before it reported that it takes part.
       const entries = commitIndex - Math.max(lastIndex, lastApplied);
@@ -120,7 +120,7 @@ async function measureReturn(
       seen = { ...(await what.comeBack(supervisor, follower, bringBack)), "takes part ms": at - from };
     });
     // A large state makes commands slower by itself, so the cluster is measured with all peers once more.
-    await hasCaughtUp(context, supervisor, follower);
+    await untilCaughtUp(context, supervisor, follower);
     const [afterwards = NO_FIGURES] = await clients.alone();
     return { ...seen, "others/s": clients.rate, ...compare({ all, without, starting, meanwhile, afterwards }) };
   });
@@ -134,7 +134,7 @@ async function measureReturn(
 }
 
 /** Waits until a follower has applied what is committed now. @returns the last of these entries. */
-async function hasCaughtUp(context: BenchContext, supervisor: Supervisor, follower: Peer): Promise<number> {
+async function untilCaughtUp(context: BenchContext, supervisor: Supervisor, follower: Peer): Promise<number> {
   const { commitIndex } = await (await supervisor.leader()).status();
   const hasAll = async () => (await follower.status()).lastApplied >= commitIndex;
   await until(context, `${follower.id} has caught up`, hasAll, MAX_WAIT_MS);
