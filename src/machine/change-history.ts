@@ -2,7 +2,7 @@ import { inspect } from "node:util";
 import { packBriefly } from "./codec.ts";
 import { rowAt } from "./key-value-row.ts";
 import type { KeyValueChange, KeyValueChanges } from "./key-value-types.ts";
-import { Chunk, rowBytes } from "./row-arena.ts";
+import { Chunk } from "./row-arena.ts";
 
 /** The default limits of what is kept: some seconds of a busy map. */
 const MAX_CHANGES = 10_000;
@@ -13,6 +13,8 @@ const CHANGE_BYTES = 128;
 const MAX_PART_BYTES = 4 << 20;
 /** The most changes that `part` looks at for one answer, whether they match or not. This takes some milliseconds. */
 const MAX_PART_CHANGES = 1 << 15;
+/** The history may exceed its limits by this part while nobody reads it. To drop many changes together takes less time. */
+const EXCESS_PART = 1 / 32;
 /** A ring of up to this many places is never made smaller. */
 const SMALL_RING = 1 << 14;
 
@@ -41,25 +43,26 @@ export class ChangeHistory {
   #completeAfter: number;
   /**
    * Four rings of equal length, a power of two, with one place for each change. This one has what was written: an
-   * object, or the chunk that has its row. The others have the start of the row in its chunk, the index of the log
-   * entry, and the size in bytes.
+   * object, or the chunk that has its row. Consecutive changes in one chunk count as one reader of it. The others have
+   * the start of the row in its chunk, the index of the log entry, and `#bytes` with this change.
    */
   #written: (Written | Chunk | undefined)[] = [undefined];
   #starts = new Uint32Array(1);
   #indices = new Float64Array(1);
-  #sizes = new Float64Array(1);
+  #totals = new Float64Array(1);
   /** The number of the oldest change that is kept. A change's number, modulo the length of the rings, is its place. */
   #first = 0;
   /** The number of the next change. */
   #next = 0;
-  /** The number of the first change after the oldest log entry. */
-  #between = 0;
-  /** The number of the first change of the latest log entry. */
-  #latest = 0;
-  /** The index of the latest log entry that has changes. */
-  #latestIndex = -1;
-  /** The size of the changes from `#between` to before `#latest`. */
-  #bytesBetween = 0;
+  /** The size of all changes that were ever added, and of those that were dropped. */
+  #bytes = 0;
+  #droppedBytes = 0;
+  /** The chunk of the latest change, if it has one. */
+  #chunk: Chunk | undefined;
+  /** Changes that exceed the limits are dropped when `#bytes` has come to this, and before the history is read. */
+  #trimAt = 0;
+  /** The latest log entry when that was last done. Further changes of the same entry make no others exceed the limits. */
+  #trimmedIndex = -1;
   readonly #maxChanges: number;
 
   /** @param completeAfter the index of the log entry after which all changes will be added. */
@@ -73,12 +76,17 @@ export class ChangeHistory {
 
   /** Adds a change. @param written for a deleted key, its value is undefined and its version 0. */
   add(index: number, written: Written): void {
+    this.#chunk = undefined;
     this.#add(index, written, 0, 2 * written.key.length + memoryOf(written.value));
   }
 
   /** Adds a change whose new entry is a row in `chunk`. @param start where the row begins. */
   addRow(index: number, chunk: Chunk, start: number): void {
-    this.#add(index, chunk, start, rowBytes(chunk.bytes, start));
+    if (chunk !== this.#chunk && this.#maxChanges > 0) {
+      chunk.retain();
+      this.#chunk = chunk;
+    }
+    this.#add(index, chunk, start, chunk.rowBytes(start));
   }
 
   #add(index: number, written: Written | Chunk, start: number, bytes: number): void {
@@ -86,51 +94,45 @@ export class ChangeHistory {
       this.#completeAfter = index;
       return;
     }
-    if (index !== this.#latestIndex) this.#beginEntry(index);
     if (this.#next - this.#first === this.#written.length) this.#resize(2 * this.#written.length);
-    const place = this.#next++ & (this.#written.length - 1);
+    const place = this.#placeOf(this.#next++);
+    this.#bytes += CHANGE_BYTES + bytes;
     this.#written[place] = written;
     this.#starts[place] = start;
     this.#indices[place] = index;
-    this.#sizes[place] = CHANGE_BYTES + bytes;
-    if (written instanceof Chunk) written.retain();
+    this.#totals[place] = this.#bytes;
+    if (this.#bytes >= this.#trimAt && index !== this.#trimmedIndex) this.#trim();
   }
 
-  /**
-   * Begins a new latest log entry. The previous one is complete now, and entries that exceed the limits are dropped.
-   */
-  #beginEntry(index: number): void {
-    this.#latestIndex = index;
-    for (; this.#latest < this.#next; this.#latest++) this.#bytesBetween += this.#sizeOf(this.#latest);
-    if (this.#between === this.#first) this.#passOldest();
-    while (this.#first < this.#latest && this.#exceedsLimits()) this.#dropOldest();
+  /** Drops the log entries that exceed the limits. The changes of the oldest entry count as one, and so do those of the latest. */
+  #trim(): void {
+    if (this.#first === this.#next) return;
+    const latest = this.#firstOfEntry(this.#next - 1);
+    const between = search(
+      this.#first + 1,
+      latest + 1,
+      (from) =>
+        latest - from + 2 <= this.#maxChanges && this.#bytesBefore(latest) - this.#bytesBefore(from) <= MAX_BYTES,
+    );
+    this.#dropBefore(this.#firstOfEntry(between - 1));
+    this.#trimmedIndex = this.#indexOf(latest);
+    this.#trimAt = this.#bytesBefore(latest) + EXCESS_PART * Math.min(MAX_BYTES, CHANGE_BYTES * this.#maxChanges);
     const { length } = this.#written;
     if (length > SMALL_RING && this.#next - this.#first < length / 8) this.#resize(length / 4);
   }
 
-  /** Whether the changes exceed a limit. Those of the oldest log entry count as one, and so do those of the latest. */
-  #exceedsLimits(): boolean {
-    return this.#latest - this.#between + 2 > this.#maxChanges || this.#bytesBetween > MAX_BYTES;
-  }
-
-  /** Drops all changes of the oldest log entry. */
-  #dropOldest(): void {
-    this.#completeAfter = this.#indexOf(this.#first);
-    for (; this.#first < this.#between; this.#first++) {
-      const place = this.#first & (this.#written.length - 1);
-      const dropped = this.#written[place];
-      if (dropped instanceof Chunk) dropped.release();
-      this.#written[place] = undefined;
+  /** Drops the changes before the one of this number, which must exist. */
+  #dropBefore(first: number): void {
+    if (first === this.#first) return;
+    this.#completeAfter = this.#indexOf(first - 1);
+    this.#droppedBytes = this.#bytesBefore(first);
+    const written = this.#written;
+    for (let number = this.#first; number < first; number++) {
+      const dropped = written[this.#placeOf(number)];
+      if (dropped !== written[this.#placeOf(number + 1)] && dropped instanceof Chunk) dropped.release();
+      written[this.#placeOf(number)] = undefined;
     }
-    this.#passOldest();
-  }
-
-  /** Moves `#between` past the changes of the entry that is the oldest now. */
-  #passOldest(): void {
-    const oldest = this.#indexOf(this.#first);
-    while (this.#between < this.#latest && this.#indexOf(this.#between) === oldest) {
-      this.#bytesBetween -= this.#sizeOf(this.#between++);
-    }
+    this.#first = first;
   }
 
   /** Gives the rings another length. @param length a power of two, with room for all changes that are kept. */
@@ -138,21 +140,19 @@ export class ChangeHistory {
     const written = new Array<Written | Chunk | undefined>(length).fill(undefined);
     const starts = new Uint32Array(length);
     const indices = new Float64Array(length);
-    const sizes = new Float64Array(length);
+    const totals = new Float64Array(length);
     const count = this.#next - this.#first;
     for (let at = 0; at < count; at++) {
-      const place = (this.#first + at) & (this.#written.length - 1);
+      const place = this.#placeOf(this.#first + at);
       written[at] = this.#written[place];
       starts[at] = this.#starts[place] ?? 0;
       indices[at] = this.#indices[place] ?? 0;
-      sizes[at] = this.#sizes[place] ?? 0;
+      totals[at] = this.#totals[place] ?? 0;
     }
     this.#written = written;
     this.#starts = starts;
     this.#indices = indices;
-    this.#sizes = sizes;
-    this.#between -= this.#first;
-    this.#latest -= this.#first;
+    this.#totals = totals;
     this.#next = count;
     this.#first = 0;
   }
@@ -162,6 +162,7 @@ export class ChangeHistory {
    * the answer has all changes of its last entry.
    */
   since(after: number, fits: (key: string) => boolean, limit: number): KeyValueChanges {
+    this.#trim();
     const found = { changes: [] as KeyValueChange[], firstIndex: this.#completeAfter + 1, upTo: undefined };
     if (after < this.#completeAfter) return found;
     const { changes } = found;
@@ -180,13 +181,14 @@ export class ChangeHistory {
    * as fit into a message, and may end within a log entry.
    */
   part(after: number, told: number, fits: (key: string) => boolean): KeyValueChanges {
+    this.#trim();
     const changes: KeyValueChange[] = [];
     const places: number[] = [];
     const found = { changes, places, firstIndex: this.#completeAfter + 1, upTo: undefined };
     if (after < this.#completeAfter) return found;
     // If entry `after + 1` has fewer than `told` changes, none of a later entry is left out.
     const first = Math.min(this.#firstAfter(after) + told, this.#firstAfter(after + 1));
-    let entry = first < this.#next ? this.#firstAfter(this.#indexOf(first) - 1) : first;
+    let entry = first < this.#next ? this.#firstOfEntry(first) : first;
     let bytes = 0;
     for (let number = first; number < this.#next; number++) {
       const index = this.#indexOf(number);
@@ -201,7 +203,7 @@ export class ChangeHistory {
       if (change === undefined) continue;
       changes.push(change);
       places.push(number - entry + 1);
-      bytes += this.#sizeOf(number);
+      bytes += this.#bytesBefore(number + 1) - this.#bytesBefore(number);
     }
     if (places.length > 0) places[places.length - 1] = 0;
     return found;
@@ -209,9 +211,9 @@ export class ChangeHistory {
 
   /** The change of this number; undefined if `fits` returns false for its key. */
   #changeAt(number: number, fits: (key: string) => boolean): KeyValueChange | undefined {
-    const place = number & (this.#written.length - 1);
+    const place = this.#placeOf(number);
     const kept = this.#written[place];
-    const written = kept instanceof Chunk ? rowAt(kept.bytes, this.#starts[place] ?? 0) : kept;
+    const written = kept instanceof Chunk ? rowAt(kept, this.#starts[place] ?? 0) : kept;
     if (written === undefined || !fits(written.key)) return undefined;
     const { key, value, version } = written;
     return { index: this.#indexOf(number), key, value, version };
@@ -219,25 +221,37 @@ export class ChangeHistory {
 
   /** The index of the log entry that made the change of this number. */
   #indexOf(number: number): number {
-    return this.#indices[number & (this.#written.length - 1)] ?? 0;
+    return this.#indices[this.#placeOf(number)] ?? 0;
   }
 
-  /** About how much memory the change of this number takes, in bytes. */
-  #sizeOf(number: number): number {
-    return this.#sizes[number & (this.#written.length - 1)] ?? 0;
+  #placeOf(number: number): number {
+    return number & (this.#written.length - 1);
   }
 
-  /** The number of the first change after log entry `after`, by binary search. */
+  /** The size of all changes before the one of this number. */
+  #bytesBefore(number: number): number {
+    return number === this.#first ? this.#droppedBytes : (this.#totals[this.#placeOf(number - 1)] ?? 0);
+  }
+
+  /** The number of the first change after log entry `after`. */
   #firstAfter(after: number): number {
-    let low = this.#first;
-    let high = this.#next;
-    while (low < high) {
-      const middle = Math.floor((low + high) / 2);
-      if (this.#indexOf(middle) <= after) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return search(this.#first, this.#next, (number) => this.#indexOf(number) > after);
   }
+
+  /** The number of the first change of the log entry that made the change of this number. */
+  #firstOfEntry(number: number): number {
+    return this.#firstAfter(this.#indexOf(number) - 1);
+  }
+}
+
+/** The first number from `low` on that passes the test, or else `high`. All numbers after one that passes must pass too. */
+function search(low: number, high: number, passes: (number: number) => boolean): number {
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2);
+    if (passes(middle)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
 }
 
 /** About the most memory that a value takes, in bytes. A string takes one or two bytes for each UTF-16 unit. */

@@ -4,7 +4,7 @@ import { decodeWithin, packBriefly } from "./codec.ts";
 import { hashOf, hashOfText } from "./key-hash.ts";
 import type { KeyValueEntry } from "./key-value-types.ts";
 import { endOfPlain, textHead, textLength, uintAt } from "./msgpack.ts";
-import { rowBytes } from "./row-arena.ts";
+import type { Chunk } from "./row-arena.ts";
 
 /*
  * A row is an entry of the key-value map as bytes, in snapshots and in memory: the encoded array of its key, version
@@ -53,8 +53,8 @@ class RowCell implements Cell {
 }
 
 /** The cell of the row that begins at `start`. */
-export function rowAt(bytes: Uint8Array, start: number): RowCell {
-  return new RowCell(bytes, start, start + rowBytes(bytes, start));
+export function rowAt(chunk: Chunk, start: number): RowCell {
+  return new RowCell(chunk.bytes, start, start + chunk.rowBytes(start));
 }
 
 /** Encodes an entry as a row. The bytes are valid only until another value is encoded. */
@@ -105,9 +105,10 @@ export function hasKey(bytes: Uint8Array, start: number, key: string): boolean {
 
 /** {@link hasKey} for an ASCII key that lies from `from` to `to` of `source`. */
 export function hasKeyText(bytes: Uint8Array, start: number, source: Uint8Array, from: number, to: number): boolean {
-  const begin = keyAt(bytes, start);
-  if (versionAt(bytes, start) - begin !== to - from) return false;
-  for (let at = from; at < to; at++) if (bytes[begin + at - from] !== source[at]) return false;
+  const head = textHead(bytes, start + 1);
+  if (textLength(bytes, start + 1, head) !== to - from) return false;
+  const shift = start + 1 + head - from;
+  for (let at = from; at < to; at++) if (bytes[shift + at] !== source[at]) return false;
   return true;
 }
 

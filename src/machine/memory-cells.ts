@@ -16,7 +16,7 @@ import {
   versionOf,
 } from "./key-value-row.ts";
 import { isAscii, uintBytes, writeUint } from "./msgpack.ts";
-import { type Chunk, RowArena, rowBytes } from "./row-arena.ts";
+import { type Chunk, RowArena } from "./row-arena.ts";
 import type { RowPlace } from "./rows.ts";
 
 /** Instead of the number of a chunk: the entry is an object in `#cells`. */
@@ -69,8 +69,8 @@ export class MemoryCells implements Cells, WritableCells {
   /** How many entries have a number, including removed ones. */
   #numbers = 0;
   #size = 0;
-  /** The number of the chunk whose rows are being restored. */
-  #restored = NONE;
+  /** The chunk whose rows are being restored. */
+  #restored: Chunk | undefined;
   /**
    * The keys in order. Created when they are first needed, and kept up to date from then on, even while keys are still
    * missing.
@@ -96,8 +96,8 @@ export class MemoryCells implements Cells, WritableCells {
   get(key: string): Cell | undefined {
     const entry = this.#find(key, hashOf(key));
     if (entry === NONE) return undefined;
-    const bytes = this.#arena.bytes(this.#chunkOf[entry] ?? CELL);
-    return bytes === undefined ? this.#cells[entry] : rowAt(bytes, this.#starts[entry] ?? 0);
+    const chunk = this.#chunk(entry);
+    return chunk === undefined ? this.#cells[entry] : rowAt(chunk, this.#starts[entry] ?? 0);
   }
 
   set(key: string, cell: Cell | undefined): void {
@@ -115,7 +115,7 @@ export class MemoryCells implements Cells, WritableCells {
       this.#cells[entry] = cell;
       this.#place(entry, CELL, 0);
     }
-    this.#freeMemory();
+    if (this.#arena.isSparse) this.#freeMemory();
   }
 
   /**
@@ -133,8 +133,7 @@ export class MemoryCells implements Cells, WritableCells {
     // Everything that may fail for lack of memory comes before the first change.
     if (found === NONE) this.#makeRoom();
     const size = 1 + (keyEnd - key) + uintBytes(version) + (end - value);
-    const number = this.#arena.append(size);
-    const chunk = this.#arena.chunk(number) as Chunk;
+    const chunk = this.#arena.append(size);
     const start = chunk.filled - size;
     const target = chunk.bytes;
     target[start] = ROW;
@@ -144,8 +143,8 @@ export class MemoryCells implements Cells, WritableCells {
     const entry = found === NONE ? this.#add(hash) : found;
     if (found === NONE) this.#sorted?.add(keyOf(target, start));
     this.#cells[entry] = undefined;
-    this.#place(entry, number, start);
-    this.#freeMemory();
+    this.#place(entry, chunk.number, start);
+    if (this.#arena.isSparse) this.#freeMemory();
     return { chunk, start, version };
   }
 
@@ -158,9 +157,9 @@ export class MemoryCells implements Cells, WritableCells {
     const hash = hashOfRow(bytes, start);
     if (this.#findRow(bytes, start, hash) !== NONE)
       throw new Error(`two records with the key ${inspect(keyOf(bytes, start))}`);
-    if (this.#arena.bytes(this.#restored) !== bytes) this.#restored = this.#arena.adopt(bytes, start);
+    if (this.#restored?.bytes !== bytes) this.#restored = this.#arena.adopt(bytes, start);
     this.#arena.use(this.#restored, end - start);
-    this.#place(this.#add(hash), this.#restored, start);
+    this.#place(this.#add(hash), this.#restored.number, start);
   }
 
   /** The entries as they are now. Later changes do not affect them. */
@@ -175,8 +174,8 @@ export class MemoryCells implements Cells, WritableCells {
         for (let entry = 0; entry < chunkOf.length; entry++) {
           const cell = cells[entry];
           if (cell !== undefined) yield cell;
-          const bytes = chunks[chunkOf[entry] ?? CELL]?.bytes;
-          if (bytes !== undefined) yield rowAt(bytes, starts[entry] ?? 0);
+          const chunk = chunks[chunkOf[entry] ?? CELL];
+          if (chunk !== undefined) yield rowAt(chunk, starts[entry] ?? 0);
         }
       } finally {
         for (const chunk of chunks) chunk?.release();
@@ -244,15 +243,18 @@ export class MemoryCells implements Cells, WritableCells {
 
   /** Notes where an entry is now. The arena may drop the row that the entry had before. */
   #place(entry: number, chunk: number, start: number): void {
-    const former = this.#chunkOf[entry] ?? CELL;
-    const formerStart = this.#starts[entry] ?? 0;
+    const former = this.#chunk(entry);
+    if (former !== undefined) this.#arena.disuse(former, this.#starts[entry] ?? 0);
     this.#chunkOf[entry] = chunk;
     this.#starts[entry] = start;
-    const bytes = this.#arena.bytes(former);
-    if (bytes !== undefined) this.#arena.disuse(former, rowBytes(bytes, formerStart));
   }
 
-  /** Frees memory if too much of it is taken by rows that are no longer used. */
+  /** The chunk that has the entry's row; undefined if the entry is an object, or was removed. */
+  #chunk(entry: number): Chunk | undefined {
+    return this.#arena.chunk(this.#chunkOf[entry] ?? CELL);
+  }
+
+  /** Frees some of the memory that rows take which are no longer used. */
   #freeMemory(): void {
     const sparsest = this.#arena.sparsest();
     if (sparsest === undefined) return;
@@ -264,27 +266,21 @@ export class MemoryCells implements Cells, WritableCells {
   }
 
   /** Copies the used rows of a chunk into other chunks, so that the arena drops it. */
-  #moveRows(chunk: number): void {
-    const bytes = this.#arena.bytes(chunk);
-    if (bytes === undefined) return;
-    for (const start of this.#arena.rows(chunk)) {
-      const entry = this.#entryIn(chunk, start, hashOfRow(bytes, start));
+  #moveRows(chunk: Chunk): void {
+    for (const start of chunk.rows()) {
+      const entry = this.#entryIn(chunk.number, start, hashOfRow(chunk.bytes, start));
       if (entry === NONE) continue;
-      const size = rowBytes(bytes, start);
+      const size = chunk.rowBytes(start);
       const target = this.#arena.append(size);
-      const place = this.#arena.end(target) - size;
-      this.#arena.bytes(target)?.set(bytes.subarray(start, start + size), place);
-      this.#chunkOf[entry] = target;
-      this.#starts[entry] = place;
-      this.#arena.disuse(chunk, size);
+      target.bytes.set(chunk.bytes.subarray(start, start + size), target.filled - size);
+      this.#place(entry, target.number, target.filled - size);
     }
   }
 
   #versionOf(entry: number): number {
-    const cell = this.#cells[entry];
-    if (cell !== undefined) return cell.version;
-    const bytes = this.#arena.bytes(this.#chunkOf[entry] ?? CELL);
-    return bytes === undefined ? 0 : (versionOf(bytes, this.#starts[entry] ?? 0) ?? VERSION_LIMIT);
+    const chunk = this.#chunk(entry);
+    if (chunk === undefined) return this.#cells[entry]?.version ?? 0;
+    return versionOf(chunk.bytes, this.#starts[entry] ?? 0) ?? VERSION_LIMIT;
   }
 
   /** The number of the entry with this key; `NONE` if there is none. @param hash the key's hash. */
@@ -297,7 +293,7 @@ export class MemoryCells implements Cells, WritableCells {
   }
 
   #has(entry: number, key: string): boolean {
-    const bytes = this.#arena.bytes(this.#chunkOf[entry] ?? CELL);
+    const bytes = this.#chunk(entry)?.bytes;
     return bytes === undefined ? this.#cells[entry]?.key === key : hasKey(bytes, this.#starts[entry] ?? 0, key);
   }
 
@@ -311,7 +307,7 @@ export class MemoryCells implements Cells, WritableCells {
   }
 
   #hasText(entry: number, bytes: Uint8Array, start: number, end: number): boolean {
-    const chunk = this.#arena.bytes(this.#chunkOf[entry] ?? CELL);
+    const chunk = this.#chunk(entry)?.bytes;
     if (chunk !== undefined) return hasKeyText(chunk, this.#starts[entry] ?? 0, bytes, start, end);
     const key = this.#cells[entry]?.key;
     if (key?.length !== end - start) return false;

@@ -1,5 +1,3 @@
-import { getUint32, setUint32 } from "../raft/bytes.ts";
-
 /** Each row comes after its length. */
 const LENGTH_BYTES = 4;
 /**
@@ -20,6 +18,8 @@ export class Chunk {
   readonly bytes: Uint8Array;
   /** Where its first row begins. */
   readonly first: number;
+  /** Its number in the arena. */
+  number = -1;
   /** Where its last row ends. */
   filled = 0;
   /** The size of its used rows, with their lengths. */
@@ -27,6 +27,7 @@ export class Chunk {
   /** Whether the arena has dropped the chunk, because none of its rows is used. */
   isDropped = false;
   #readers = 0;
+  readonly #view: DataView;
   readonly #onUnread: ((chunk: Chunk) => void) | undefined;
 
   /**
@@ -36,6 +37,7 @@ export class Chunk {
   constructor(bytes: Uint8Array, first: number, onUnread?: (chunk: Chunk) => void) {
     this.bytes = bytes;
     this.first = first;
+    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     this.#onUnread = onUnread;
   }
 
@@ -46,6 +48,28 @@ export class Chunk {
 
   get isRead(): boolean {
     return this.#readers > 0;
+  }
+
+  /** The size of the row that begins at `start`, in bytes. */
+  rowBytes(start: number): number {
+    return this.#view.getUint32(start - LENGTH_BYTES, true);
+  }
+
+  /** Makes room for another row. */
+  append(rowBytes: number): void {
+    this.#view.setUint32(this.filled, rowBytes, true);
+    this.filled += LENGTH_BYTES + rowBytes;
+  }
+
+  /** Where its rows begin, in order, whether they are used or not. */
+  *rows(): Generator<number> {
+    for (let start = this.first; start <= this.filled; ) {
+      const end = start + this.rowBytes(start);
+      // The last row of a snapshot's chunk may continue in the next chunk.
+      if (end > this.filled) return;
+      yield start;
+      start = end + LENGTH_BYTES;
+    }
   }
 
   /** Adds a reader. While there is one, the rows of the chunk stay as they are. */
@@ -82,8 +106,8 @@ export class RowArena {
   #used = 0;
   /** The size of the next chunk. */
   #nextBytes: number = FIRST_CHUNK_BYTES;
-  /** The number of the chunk to which rows are appended. It is not dropped, even if none of its rows is used. */
-  #current = -1;
+  /** The chunk to which rows are appended. It is not dropped, even if none of its rows is used. */
+  #current = this.#add(new Chunk(new Uint8Array(), LENGTH_BYTES));
 
   /** How much memory the chunks take, in bytes, without the dropped ones. */
   get heldBytes(): number {
@@ -95,11 +119,6 @@ export class RowArena {
     return number < 0 ? undefined : this.#chunks[number];
   }
 
-  /** The bytes of the chunk of this number. */
-  bytes(number: number): Uint8Array | undefined {
-    return this.chunk(number)?.bytes;
-  }
-
   /** All chunks, each at its number. */
   all(): (Chunk | undefined)[] {
     return [...this.#chunks];
@@ -108,84 +127,67 @@ export class RowArena {
   /**
    * Adds the bytes of a snapshot as a chunk. None of its rows counts as used yet.
    * @param first where the first row begins.
-   * @returns the chunk's number.
    */
-  adopt(bytes: Uint8Array, first: number): number {
+  adopt(bytes: Uint8Array, first: number): Chunk {
     const chunk = new Chunk(bytes, first);
     chunk.filled = bytes.length;
     return this.#add(chunk);
   }
 
-  /** Makes room for a row, which counts as used. @returns the number of its chunk, in which it is the last row. */
-  append(rowBytes: number): number {
-    const number = this.#numberFor(LENGTH_BYTES + rowBytes);
-    const chunk = this.#chunks[number] as Chunk;
-    setUint32(chunk.bytes, chunk.filled, rowBytes);
-    chunk.filled += LENGTH_BYTES + rowBytes;
-    this.use(number, rowBytes);
-    return number;
-  }
-
-  /** Where the last row of a chunk ends. */
-  end(number: number): number {
-    return this.#chunks[number]?.filled ?? 0;
+  /** Makes room for a row, which counts as used. @returns its chunk, in which it is the last row. */
+  append(rowBytes: number): Chunk {
+    const needed = LENGTH_BYTES + rowBytes;
+    const current = this.#current;
+    const chunk = current.filled + needed <= current.bytes.length ? current : this.#chunkFor(needed);
+    chunk.append(rowBytes);
+    this.use(chunk, rowBytes);
+    return chunk;
   }
 
   /** Counts a row of this size as used. */
-  use(number: number, rowBytes: number): void {
-    this.#count(number, LENGTH_BYTES + rowBytes);
+  use(chunk: Chunk, rowBytes: number): void {
+    chunk.used += LENGTH_BYTES + rowBytes;
+    this.#used += LENGTH_BYTES + rowBytes;
   }
 
-  /** Counts a row of this size as no longer used. Drops its chunk if that was the last one. */
-  disuse(number: number, rowBytes: number): void {
-    this.#count(number, -LENGTH_BYTES - rowBytes);
-    if (number !== this.#current) this.#dropUnused(number);
+  /** Counts the row that begins at `start` as no longer used. Drops its chunk if that was the last one. */
+  disuse(chunk: Chunk, start: number): void {
+    const bytes = LENGTH_BYTES + chunk.rowBytes(start);
+    chunk.used -= bytes;
+    this.#used -= bytes;
+    if (chunk.used === 0 && chunk !== this.#current) this.#drop(chunk);
   }
 
-  /** The number of the chunk with the smallest part of used rows. Undefined unless the arena holds too much memory. */
-  sparsest(): number | undefined {
-    if (this.#held <= 2 * this.#used + SLACK_BYTES) return undefined;
+  /** Whether too much of the arena's memory is taken by rows that are no longer used. */
+  get isSparse(): boolean {
+    return this.#held > 2 * this.#used + SLACK_BYTES;
+  }
+
+  /** The chunk with the smallest part of used rows, other than the one to which rows are appended. */
+  sparsest(): Chunk | undefined {
     let least = 1;
-    let sparsest: number | undefined;
-    for (let number = 0; number < this.#chunks.length; number++) {
-      const chunk = this.#chunks[number];
-      if (chunk === undefined || number === this.#current) continue;
+    let sparsest: Chunk | undefined;
+    for (const chunk of this.#chunks) {
+      if (chunk === undefined || chunk === this.#current) continue;
       const share = chunk.used / chunk.bytes.length;
       if (share >= least) continue;
       least = share;
-      sparsest = number;
+      sparsest = chunk;
     }
     return sparsest;
   }
 
-  /** Where the rows of a chunk begin, in order, whether they are used or not. */
-  *rows(number: number): Generator<number> {
-    const chunk = this.#chunks[number];
-    if (chunk === undefined) return;
-    const { bytes, first, filled } = chunk;
-    for (let start = first; start <= filled; ) {
-      const end = start + rowBytes(bytes, start);
-      // The last row of a snapshot's chunk may continue in the next chunk.
-      if (end > filled) return;
-      yield start;
-      start = end + LENGTH_BYTES;
-    }
-  }
-
-  /** The number of a chunk that has room for this many bytes. */
-  #numberFor(needed: number): number {
-    const current = this.#chunks[this.#current];
-    if (current !== undefined && current.filled + needed <= current.bytes.length) return this.#current;
+  /** Adds a chunk that has room for this many bytes. */
+  #chunkFor(needed: number): Chunk {
     // A large row gets a chunk of its own. The rest of the current chunk is left for later rows.
     const isLarge = needed > this.#nextBytes / 2;
-    const number = this.#add(this.#newChunk(isLarge ? needed : this.#nextBytes));
+    const chunk = this.#add(this.#newChunk(isLarge ? needed : this.#nextBytes));
     if (!isLarge) {
-      const before = this.#current;
-      this.#current = number;
-      this.#dropUnused(before);
+      if (this.#current.used === 0) this.#drop(this.#current);
+      this.#current = chunk;
     }
     this.#nextBytes = Math.min(2 * this.#nextBytes, MAX_CHUNK_BYTES);
-    return number;
+    return chunk;
   }
 
   /** Creates a chunk, from a spare byte array if there is one of this size. */
@@ -194,26 +196,16 @@ export class RowArena {
     return new Chunk(spare ?? new Uint8Array(size), LENGTH_BYTES, (chunk) => this.#keepSpare(chunk));
   }
 
-  #add(chunk: Chunk): number {
-    const number = this.#free.pop() ?? this.#chunks.length;
-    this.#chunks[number] = chunk;
+  #add(chunk: Chunk): Chunk {
+    chunk.number = this.#free.pop() ?? this.#chunks.length;
+    this.#chunks[chunk.number] = chunk;
     this.#held += chunk.bytes.length;
-    return number;
+    return chunk;
   }
 
-  #count(number: number, bytes: number): void {
-    const chunk = this.#chunks[number];
-    if (chunk === undefined) return;
-    chunk.used += bytes;
-    this.#used += bytes;
-  }
-
-  /** Drops the chunk of this number if none of its rows is used. */
-  #dropUnused(number: number): void {
-    const chunk = this.#chunks[number];
-    if (chunk === undefined || chunk.used > 0) return;
-    this.#chunks[number] = undefined;
-    this.#free.push(number);
+  #drop(chunk: Chunk): void {
+    this.#chunks[chunk.number] = undefined;
+    this.#free.push(chunk.number);
     this.#held -= chunk.bytes.length;
     chunk.isDropped = true;
     this.#keepSpare(chunk);
@@ -225,9 +217,4 @@ export class RowArena {
     const most = Math.max(MAX_SPARE, (MAX_SPARE_PART * this.#held) / MAX_CHUNK_BYTES);
     if (this.#spare.length < most) this.#spare.push(bytes);
   }
-}
-
-/** The size of the row that begins at `start`, in bytes. */
-export function rowBytes(bytes: Uint8Array, start: number): number {
-  return getUint32(bytes, start - LENGTH_BYTES);
 }

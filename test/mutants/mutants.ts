@@ -294,8 +294,8 @@ const SNAPSHOTS: readonly Mutant[] = [
     "const starts = this.#starts.subarray(0, this.#numbers);",
   ]),
   mutant("machine/memory-cells.ts", "an older decoded value hides a newer one that was put as bytes", [
-    "    this.#cells[entry] = undefined;\n    this.#place(entry, number, start);",
-    "    this.#place(entry, number, start);",
+    "    this.#cells[entry] = undefined;\n    this.#place(entry, chunk.number, start);",
+    "    this.#place(entry, chunk.number, start);",
   ]),
   mutant("machine/key-value.ts", "a put as bytes reports that a new key existed already", [
     "return this.#put.wantsVersion ? { ok: true, version } : version > 1;",
