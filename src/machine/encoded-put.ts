@@ -36,6 +36,9 @@ const NO_VERSION = Buffer.from("\xa7version\xd4\0\0", "latin1");
 /** Puts with longer keys are decoded. A shorter key is certainly within the limit of the map. */
 const MAX_KEY_BYTES = 255;
 
+/** V8 would look this method up for each call. */
+const setBytes = Uint8Array.prototype.set;
+
 /** Finds the key and the value in the bytes of one put after another, without decoding them. */
 export class PutReader implements EncodedPut {
   key = 0;
@@ -88,7 +91,7 @@ export class PutReader implements EncodedPut {
 
   copyValue(target: Uint8Array, at: number): void {
     // `subarray` takes half as long again.
-    target.set(new Uint8Array(this.#buffer, this.#offset + this.value, this.end - this.value), at);
+    setBytes.call(target, new Uint8Array(this.#buffer, this.#offset + this.value, this.end - this.value), at);
   }
 
   #turnTo(bytes: Uint8Array): void {

@@ -42,6 +42,8 @@ const { utf8Write } = Buffer.prototype as unknown as {
   utf8Write(this: Uint8Array, text: string, at: number): number;
 };
 
+const isOwn = Object.prototype.hasOwnProperty;
+
 /** Encodes one value after another into shared buffers. */
 export class Encoder {
   #slab = unfilledBytes(SLAB_BYTES);
@@ -95,7 +97,7 @@ export class Encoder {
       // The value is too large, or a getter threw. The check in codec.ts will report it.
     } finally {
       this.#isBusy = false;
-      this.#target = this.#slab;
+      if (this.#target !== this.#slab) this.#target = this.#slab;
     }
     return undefined;
   }
@@ -127,15 +129,29 @@ export class Encoder {
   }
 
   #map(value: Record<string, unknown>, depth: number): boolean {
-    const { length } = Object.keys(value);
-    this.#head(length, 0x80, 16, 0xde);
+    const head = this.#at - this.#start;
+    this.#byte(0);
     let count = 0;
-    // V8 reads values fastest in `for...in`. The count differs if a key is inherited, or a getter has removed one.
+    // V8 reads values fastest in `for...in`, where it knows the answer of `hasOwnProperty` without calling it.
     for (const key in value) {
-      if (key === "__proto__" || !this.#text(key) || !this.#value(value[key], depth)) return false;
+      if (!isOwn.call(value, key) || key === "__proto__") return false;
+      if (!this.#text(key) || !this.#value(value[key], depth)) return false;
       count++;
     }
-    return count === length;
+    if (count < 16) this.#target[this.#start + head] = 0x80 | count;
+    else this.#lengthenHead(head, count);
+    return true;
+  }
+
+  /** Writes the head of a map for which one byte is too little. @param head where that byte is, counted from `#start`. */
+  #lengthenHead(head: number, count: number): void {
+    const more = count < 0x1_0000 ? 2 : 4;
+    this.#room(more);
+    const end = this.#at;
+    this.#at = this.#start + head;
+    this.#target.copyWithin(this.#at + more, this.#at, end);
+    this.#head(count, 0x80, 16, 0xde);
+    this.#at = end + more;
   }
 
   #bytes(value: Uint8Array): boolean {

@@ -132,8 +132,8 @@ export class Lane<Called extends Call = Call> {
 
   /** Sends a call at the end of this turn of the event loop, or as soon as there are enough calls. */
   add(call: Called): void {
-    this.#flushing ??= setImmediate(() => this.#flush());
-    this.#unsent.push(call);
+    this.#flushing ??= setImmediate(this.#flush.bind(this));
+    this.#unsent[this.#unsent.length] = call;
     if (this.#unsent.length >= ENOUGH_CALLS) this.#flush();
   }
 

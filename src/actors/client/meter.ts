@@ -30,12 +30,16 @@ export class CallMeter {
   /** Counts a call that has ended. @param startedAt `performance.now()` when the call was made. */
   settled(kind: "propose" | "query", outcome: CallOutcome, startedAt: number): void {
     this.#counts[kind][outcome]++;
-    if (this.#durations === undefined || kind !== "propose" || outcome !== "ok") return;
+    if (this.#durations !== undefined && kind === "propose" && outcome === "ok")
+      this.#measure(this.#durations, startedAt);
+  }
+
+  #measure(durations: { counts: number[]; sum: number }, startedAt: number): void {
     const seconds = Math.max(0, this.#read() - startedAt) / 1_000;
     const found = DURATION_BOUNDS.findIndex((bound) => seconds <= bound);
     const bucket = found === -1 ? DURATION_BOUNDS.length : found;
-    this.#durations.counts[bucket] = (this.#durations.counts[bucket] ?? 0) + 1;
-    this.#durations.sum += seconds;
+    durations.counts[bucket] = (durations.counts[bucket] ?? 0) + 1;
+    durations.sum += seconds;
   }
 
   counts(kind: "propose" | "query"): CallCounts {

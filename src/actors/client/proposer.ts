@@ -3,7 +3,7 @@ import type { Applied } from "../../machine/apply.ts";
 import { type ByteRange, rangeBytes } from "../../raft/entry.ts";
 import type { RaftError } from "../../raft/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { clearTimeout, performance, queueMicrotask, setImmediate, setTimeout } from "../../timers.ts";
+import { clearTimeout, performance, setImmediate, setTimeout } from "../../timers.ts";
 import { forgetAbort, whenAborted } from "../shared/abort.ts";
 import type { AppliedEntry, TraceStep } from "../shared/protocol.ts";
 import { aborted, callError, doubted, machineThrew, timedOut, unknownOutcome } from "./call-errors.ts";
@@ -14,7 +14,7 @@ import { type Call, Lane, type LaneOwner } from "./lane.ts";
 import { type Leader, Leaders } from "./leaders.ts";
 import { CallMeter, type CallOutcome } from "./meter.ts";
 import { Numbered } from "./numbered.ts";
-import { type CallOptions, type CallResult, PlainCall, type WaitingCall } from "./waiting-call.ts";
+import { type CallOptions, type CallResult, PlainCall, rejectSoon, type WaitingCall } from "./waiting-call.ts";
 
 /** A query fails after this many peers have died while they had it, since it may be the cause. */
 const MAX_DEATHS = 3;
@@ -38,6 +38,8 @@ export interface ProposerEvents {
  *
  * A plain command is sent to another peer only after the first has refused it, so that it is never applied twice. Queries, and
  * commands of a session, may be sent again: also when their peer has died, and to every new leader, since the old one may hang.
+ *
+ * The methods that every call passes have no closures for rare cases: V8 allocates their variables even when the case does not occur.
  */
 export class Proposer implements LaneOwner<WaitingCall> {
   /** Counts all calls that were submitted. */
@@ -99,23 +101,28 @@ export class Proposer implements LaneOwner<WaitingCall> {
   /** Submits a call without a promise. A refusal may be reported before this method returns. */
   begin(call: WaitingCall): void {
     const { data, startedAt } = call;
-    const { kind, signal, timeoutMs } = call.options;
+    const { signal, timeoutMs } = call.options;
     const refusal = this.#refusal(call);
     if (refusal !== undefined) {
-      this.calls.settled(kind === "propose" ? "propose" : "query", "not-applied", startedAt);
-      // The caller of `submit` attaches its handler first. Node.js keeps a list of promises that were rejected before,
-      // which costs more than the rest of a refused call.
-      queueMicrotask(() => call.reject(refusal));
+      this.#turnAway(call, refusal);
       return;
     }
-    if (signal !== undefined) {
-      call.onAbort = () => this.#giveUp(call, aborted(signal));
-      whenAborted(signal, call.onAbort);
-    }
+    if (signal !== undefined) this.#heed(call, signal);
     call.number = this.#waiting.add(call);
     this.#pendingBytes += rangeBytes(data);
-    this.#armTimer(startedAt + timeoutMs);
+    if (startedAt + timeoutMs < this.#timerAt) this.#armTimer(startedAt + timeoutMs);
     this.#route(call);
+  }
+
+  #turnAway(call: WaitingCall, refusal: RaftError): void {
+    this.calls.settled(call.options.kind === "propose" ? "propose" : "query", "not-applied", call.startedAt);
+    rejectSoon(call, refusal);
+  }
+
+  /** Gives the call up when the signal is aborted. */
+  #heed(call: WaitingCall, signal: AbortSignal): void {
+    call.onAbort = () => this.#giveUp(call, aborted(signal));
+    whenAborted(signal, call.onAbort);
   }
 
   #refusal({ data, options }: WaitingCall): RaftError | undefined {
@@ -193,7 +200,7 @@ export class Proposer implements LaneOwner<WaitingCall> {
   onSettled(call: WaitingCall, result: Applied, index: number, term: number): void {
     const delayMs = this.#answerDelay(call);
     if (delayMs === 0) this.#settle(call, result, index, term);
-    else if (delayMs !== undefined) this.#later(call, delayMs, () => this.#settle(call, result, index, term));
+    else if (delayMs !== undefined) this.#later(call, delayMs, this.#settle.bind(this, call, result, index, term));
   }
 
   onRefused(call: WaitingCall, error: RaftError): void {
@@ -244,7 +251,7 @@ export class Proposer implements LaneOwner<WaitingCall> {
     } else if (typeof fate === "string") {
       call.isLost = true;
     } else if (fate.delayMs > 0) {
-      setTimeout(() => this.#handOver(call, lane), fate.delayMs);
+      setTimeout(this.#handOver.bind(this, call, lane), fate.delayMs);
     } else this.#handOver(call, lane);
   }
 
@@ -334,7 +341,6 @@ export class Proposer implements LaneOwner<WaitingCall> {
 
   /** Sets the one timer for all deadlines. Most calls are answered long before theirs. */
   #armTimer(deadline: number): void {
-    if (deadline >= this.#timerAt) return;
     clearTimeout(this.#timer);
     this.#timerAt = deadline;
     const delayMs = Math.min(MAX_TIMER_MS, Math.max(1, Math.ceil(deadline - performance.now())));

@@ -23,7 +23,7 @@ import {
 } from "./session-command.ts";
 import type { SessionHost, SessionOptions } from "./session-options.ts";
 import { queryInSession } from "./session-query.ts";
-import { type CallOptions, type CallResult, PLAIN, PlainCall, type Route } from "./waiting-call.ts";
+import { type CallOptions, type CallResult, PLAIN, PlainCall, type Route, rejectSoon } from "./waiting-call.ts";
 
 const HOUR_MS = 3_600_000;
 /** The wait for an answer doubles with each attempt, up to this many times the first wait. */
@@ -32,6 +32,7 @@ const MAX_BACKOFF = 8;
 const MAX_BACKOFF_TO_OPEN = 64;
 /** The most bytes of commands without an answer, but at least one command. All of them are sent again to each new leader. */
 const WINDOW_BYTES = 8 << 20;
+const NO_OPTIONS = {};
 const NO_COMMAND: ByteRange = wholeOf(new Uint8Array());
 
 /**
@@ -112,7 +113,10 @@ export class Session {
    * @throws RaftError `ERR_UNKNOWN_OUTCOME` when the deadline passes or the signal is aborted while an attempt may still succeed;
    * `ERR_SESSION_EXPIRED`, with an `outcome`, when the session had expired; `ERR_OVERLOADED` at once, and then it was not applied.
    */
-  propose<Result = unknown>(command: unknown, options: Omit<WaitOptions, "client"> = {}): Promise<Proposed<Result>> {
+  propose<Result = unknown>(
+    command: unknown,
+    options: Omit<WaitOptions, "client"> = NO_OPTIONS,
+  ): Promise<Proposed<Result>> {
     // Not an async function: that would add two promises to every command.
     return new Promise<Proposed<Result>>((resolve, reject) =>
       this.#take(command, options, 0, resolve as (result: Proposed) => void, reject),
@@ -150,18 +154,14 @@ export class Session {
     if (signal?.aborted) throw aborted(signal);
     const overloaded = this.#host.proposer.overloaded(this.#heldBytes + rangeBytes(data), others + this.#waiting.size);
     if (overloaded !== undefined) {
-      // Lets the caller attach its handler first; see `Proposer.begin`.
-      queueMicrotask(() => reject(overloaded));
+      rejectSoon({ reject }, overloaded);
       return;
     }
     const plain = this.#plainOptions;
     const isPlain = timeoutMs === undefined && signal === undefined;
     const options = isPlain ? plain : { ...plain, signal, timeoutMs: timeoutMs ?? plain.timeoutMs };
     const command = new Command(data, options, this.#host.retryMs, resolve, reject);
-    if (signal !== undefined) {
-      command.onAbort = () => !command.isUnderWay && this.#giveUp(command, "ERR_ABORTED", "the call was aborted");
-      whenAborted(signal, command.onAbort);
-    }
+    if (signal !== undefined) this.#heed(command, signal);
     this.#earliestDeadline = Math.min(this.#earliestDeadline, command.deadline);
     this.#heldBytes += rangeBytes(data);
     const opened = this.#waiting.size === 0 ? this.#usable() : undefined;
@@ -170,15 +170,23 @@ export class Session {
     this.#schedule();
   }
 
+  /** Gives the command up when the signal is aborted. An attempt that is under way hears the signal itself. */
+  #heed(command: Command, signal: AbortSignal): void {
+    command.onAbort = () => !command.isUnderWay && this.#giveUp(command, "ERR_ABORTED", "the call was aborted");
+    whenAborted(signal, command.onAbort);
+  }
+
   /** Runs `#pump` once for all calls of this turn. */
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    queueMicrotask(() => {
-      this.#isScheduled = false;
-      this.#pump();
-    });
+    queueMicrotask(this.#pumpAsScheduled);
   }
+
+  readonly #pumpAsScheduled = (): void => {
+    this.#isScheduled = false;
+    this.#pump();
+  };
 
   /** Runs `#pump` in the next turn of the event loop, when all answers of this one were handled. */
   #scheduleNextTurn(): void {

@@ -1,7 +1,7 @@
 import type { ByteRange } from "../../raft/entry.ts";
 import type { RaftError } from "../../raft/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { performance } from "../../timers.ts";
+import { performance, queueMicrotask } from "../../timers.ts";
 import type { Call, Lane, Treatment } from "./lane.ts";
 
 /** The ways that the calls of a client may take. */
@@ -94,4 +94,12 @@ export class PlainCall extends WaitingCall {
   reject(error: RaftError): void {
     this.#reject(error);
   }
+}
+
+/**
+ * Rejects a call after its caller has attached a handler. Node.js keeps a list of promises that were rejected before, which costs more
+ * than the rest of a refused call.
+ */
+export function rejectSoon(call: Pick<WaitingCall, "reject">, error: RaftError): void {
+  queueMicrotask(() => call.reject(error));
 }
