@@ -240,7 +240,7 @@ export class ChangeHistory {
 
   /** The number of the first change of the log entry that made the change of this number. */
   #firstOfEntry(number: number): number {
-    return this.#firstAfter(this.#indexOf(number) - 1);
+    return search(this.#first, number, (earlier) => this.#indexOf(earlier) === this.#indexOf(number));
   }
 }
 

@@ -96,6 +96,57 @@ describe("the history of changes", () => {
     expect(history.since(13, all, 10).firstIndex).toBe(14);
   });
 
+  test("keeps the same changes whether or not it was read meanwhile, and holds just their chunks", () => {
+    const bytes = Buffer.concat([...joinRows([packRow({ key: "k", version: 1, value: "v" })])]);
+    // For each log entry its changes: the number of a chunk, or -1 for an object.
+    const entries = fc.array(fc.array(fc.integer({ min: -1, max: 2 }), { minLength: 1 }), {
+      minLength: 1,
+      size: "large",
+    });
+    fc.assert(
+      fc.property(
+        entries,
+        fc.integer({ min: 1, max: 300 }),
+        fc.integer({ min: 1, max: 50 }),
+        (made, maxChanges, readEvery) => {
+          const history = new ChangeHistory(0, maxChanges);
+          const chunks = Array.from({ length: made.length + 2 }, () => new Chunk(bytes, 4));
+          const kept = made.map((changes, at) =>
+            changes.map((offset) => (offset < 0 ? undefined : chunks[at + offset])),
+          );
+          for (const [at, changes] of kept.entries()) {
+            for (const chunk of changes) {
+              if (chunk === undefined) history.add(at + 1, { key: "k", value: "v", version: 1 });
+              else history.addRow(at + 1, chunk, 4);
+            }
+            if (at % readEvery === 0) history.part(at, 0, all);
+          }
+          while (kept.length > 1 && kept.slice(1, -1).flat().length + 2 > maxChanges) kept.shift();
+          const after = made.length - kept.length;
+          expect(history.part(after, 0, all)).toMatchObject({
+            firstIndex: after + 1,
+            changes: { length: kept.flat().length },
+          });
+          expect(chunks.map(({ isRead }) => isRead)).toEqual(chunks.map((chunk) => kept.flat().includes(chunk)));
+        },
+      ),
+      { seed: 7 },
+    );
+  });
+
+  test("frees large values without being read, also when only small changes follow", () => {
+    const large = new Chunk(
+      Buffer.concat([...joinRows([packRow({ key: "k", version: 1, value: "x".repeat(MIB) })])]),
+      4,
+    );
+    const history = new ChangeHistory(0);
+    history.addRow(1, large, 4);
+    history.add(2, { key: "k", value: new Uint8Array(9 * MIB), version: 2 });
+    expect(large.isRead).toBe(true);
+    history.add(3, { key: "k", value: 1, version: 3 });
+    expect(large.isRead).toBe(false);
+  });
+
   test("keeps a large value as long as a small one, and no longer", () => {
     const history = new ChangeHistory(0);
     const add = (index: number, bytes: number) =>

@@ -42,6 +42,18 @@ describe("the bytes of a put", () => {
     expect(read(command)).toBeUndefined();
   });
 
+  test.each([{ op: "put" }, { op: "set" }, { op: "set", version: undefined }])(
+    "are not recognized with another byte outside of key and value: %o",
+    ({ op, ...rest }) => {
+      const bytes = pack({ op, key: "?", value: "?", ...rest });
+      for (const [at, byte] of bytes.entries()) {
+        const other = Uint8Array.from(bytes).fill(byte ^ 1, at, at + 1);
+        expect(new PutReader().read(other, 0, other.length), `byte ${at}`).toBe(byte === "?".charCodeAt(0));
+        expect(new PutReader().read(Uint8Array.from(bytes.subarray(0, at)), 0, at), `cut at ${at}`).toBe(false);
+      }
+    },
+  );
+
   test("are not recognized when they do not end with the value", () => {
     const bytes = pack({ op: "put", key: "k", value: "value" });
     const reader = new PutReader();

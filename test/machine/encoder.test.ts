@@ -71,6 +71,17 @@ describe("the encoder", () => {
     );
   });
 
+  test.each([15, 16, 65_535, 65_536])("writes the number of %i keys, also where a buffer ends", (length) => {
+    const map = Object.fromEntries(Array.from({ length }, (_, at) => [`k${at}`, at]));
+    const value = [1, { inner: map, after: 2 }];
+    const packed = Buffer.from(packr.pack(value));
+    const rests = length > 16 ? [100] : Array.from(packed.keys());
+    for (const rest of rests) {
+      const range = new Encoder().encodeRange(value, Number.POSITIVE_INFINITY, (64 << 10) - rest);
+      expect(isSame(range?.bytes.subarray(range.start, range.end), packed), `${rest} bytes left`).toBe(true);
+    }
+  });
+
   test.each<[string, unknown]>([
     ["a date", [new Date(0)]],
     ["a bigint", { n: 1n }],
