@@ -22,6 +22,7 @@ import { type AppliedListener, Applier } from "./applier.ts";
 import { BusyThinning } from "./busy-thinning.ts";
 import { ChunkRequests } from "./chunk-requests.ts";
 import { DurableState } from "./durable-state.ts";
+import { FlushSchedule } from "./flush-schedule.ts";
 import type { Links } from "./links.ts";
 import { Outbox } from "./outbox.ts";
 import { OwnSnapshots } from "./own-snapshots.ts";
@@ -30,21 +31,6 @@ import { Queries, type QueryBatch } from "./queries.ts";
 import { Replica } from "./replica.ts";
 import { Replies } from "./replies.ts";
 import { type ReleaseBuffer, UnusedBuffers } from "./unused-buffers.ts";
-
-/**
- * How long the changes of a durable state machine wait to be saved, in milliseconds. One save for all of them takes much less time than a
- * part of every save. Until then the log has them: after a crash they are made again.
- */
-const FLUSH_AFTER_MS = 100;
-/**
- * They wait longer after a large save: this many times as long as it took, up to a limit. Changes that are scattered over a large state
- * touch a page each, and keys that change again meanwhile cost nothing more.
- */
-const FLUSH_REST_FACTOR = 50;
-const LARGE_FLUSH_BYTES = 64 << 10;
-const MAX_FLUSH_AFTER_MS = 5_000;
-/** They are saved at once when they take this much memory. More would keep the peer busy for too long. */
-const FLUSH_BYTES = 1 << 20;
 
 /**
  * Every save removes some unused records. The store writes for that alone only after so many milliseconds without a save, since the next
@@ -116,9 +102,7 @@ export class Shell {
   readonly #replica: Replica;
   readonly #applier: Applier;
   readonly #answerer: Answerer;
-  /** When the changes of a durable state machine are saved even without another save. */
-  #flushAt = Number.POSITIVE_INFINITY;
-  #flushAfterMs = FLUSH_AFTER_MS;
+  readonly #flushes = new FlushSchedule();
   readonly #snapshots: OwnSnapshots;
   /** When the store removes unused records without a save. Never, if it has none. */
   #sweepAt = Number.NEGATIVE_INFINITY;
@@ -208,7 +192,7 @@ export class Shell {
       this.#raft.wakeAt,
       this.#snapshots.wakeAt,
       this.#chunkRequests.wakeAt,
-      this.#flushAt,
+      this.#flushes.wakeAt,
       this.#sweepAt,
     );
   }
@@ -362,19 +346,16 @@ export class Shell {
 
   /** Saves, and with it the changes of a durable state machine if they are due. `EMPTY_SAVE` is for them alone. */
   #save(save: Save): void {
-    const isCarried =
-      save === EMPTY_SAVE || (this.#replica.unsavedBytes !== undefined && this.#isFlushDue(this.#now()));
+    const bytes = this.#replica.unsavedBytes;
+    const isCarried = bytes !== undefined && (save === EMPTY_SAVE || this.#flushes.isDue(bytes, this.#now()));
     if (!isCarried) {
       this.#options.store.save(save);
       return;
     }
     const began = this.#now();
-    const isLarge = (this.#replica.unsavedBytes ?? 0) >= LARGE_FLUSH_BYTES;
     this.#options.store.save(save, this.#replica.change());
-    const restMs = isLarge ? FLUSH_REST_FACTOR * (this.#now() - began) : 0;
-    this.#flushAfterMs = Math.min(MAX_FLUSH_AFTER_MS, Math.max(FLUSH_AFTER_MS, restMs));
+    this.#flushes.saved(bytes, began, this.#now);
     this.#replica.saved();
-    this.#flushAt = Number.POSITIVE_INFINITY;
   }
 
   /** Saves the changes of a durable state machine if that is due, and no other save has done so. */
@@ -382,12 +363,8 @@ export class Shell {
     const bytes = this.#replica.unsavedBytes;
     if (bytes === undefined) return;
     const now = this.#now();
-    if (this.#flushAt === Number.POSITIVE_INFINITY) this.#flushAt = now + this.#flushAfterMs;
-    if (this.#isFlushDue(now)) this.#save(EMPTY_SAVE);
-  }
-
-  #isFlushDue(now: number): boolean {
-    return now >= this.#flushAt || (this.#replica.unsavedBytes ?? 0) > FLUSH_BYTES;
+    this.#flushes.changed(now);
+    if (this.#flushes.isDue(bytes, now)) this.#save(EMPTY_SAVE);
   }
 
   #propose(client: number, { firstId, count, packed, tellAppended }: LaneRequest & { kind: "propose" }): void {
@@ -467,6 +444,7 @@ export class Shell {
   #restore(snapshot: SnapshotInfo): void {
     this.#snapshots.end();
     this.#replica.restore(snapshot, this.#options.store.readSnapshot());
+    this.#flushes.clear();
     this.#pending.coveredBySnapshot(snapshot, this.#replies.ready);
   }
 

@@ -209,6 +209,44 @@ describe("the state of a durable machine", () => {
     expect(machine.applied).toEqual([]);
   });
 
+  it("lets its peer sleep after a snapshot has replaced changes that were not saved", () => {
+    const leader = setUp();
+    const batches = leader.store.read(2, 1);
+    leader.tell("a", "b");
+    leader.shell.wantSnapshot();
+    while (leader.shell.raft.snapshot === undefined) leader.settle();
+    const info = leader.shell.raft.snapshot;
+    const follower = onePeer(new WordCount(), ["a", "b"]);
+    const common = { term: 9, round: 1 };
+    follower.deliver("b", {
+      type: "AppendEntries",
+      ...common,
+      prevLogIndex: 1,
+      prevLogTerm: 0,
+      leaderCommit: 2,
+      isQuiet: false,
+      batches,
+    });
+    follower.shell.turn();
+    expect(follower.shell.lastApplied).toBe(2);
+    const [data = new Uint8Array()] = leader.store.readSnapshot();
+    follower.deliver("b", {
+      type: "InstallSnapshot",
+      ...common,
+      lastIncludedIndex: info.index,
+      lastIncludedTerm: info.term,
+      chunk: 0,
+      info,
+      data,
+    });
+    follower.shell.turn();
+    expect(follower.shell.lastApplied).toBe(info.index);
+    follower.time.now += 120;
+    do follower.shell.turn();
+    while (follower.shell.isBusy);
+    expect(follower.shell.wakeAt).toBeGreaterThan(follower.time.now);
+  });
+
   it("is built while the chunks of a snapshot arrive, so that no turn writes all of it", () => {
     const words = 6_000;
     function* rows() {
