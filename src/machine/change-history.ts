@@ -43,8 +43,8 @@ export class ChangeHistory {
   #completeAfter: number;
   /**
    * Four rings of equal length, a power of two, with one place for each change. This one has what was written: an
-   * object, or the chunk that has its row. Consecutive changes in one chunk count as one reader of it. The others have
-   * the start of the row in its chunk, the index of the log entry, and `#bytes` with this change.
+   * object, or the chunk that has its row. The other rings have the start of the row in its chunk, the index of the log
+   * entry, and the size of all changes up to and including this one.
    */
   #written: (Written | Chunk | undefined)[] = [undefined];
   #starts = new Uint32Array(1);
@@ -57,11 +57,11 @@ export class ChangeHistory {
   /** The size of all changes that were ever added, and of those that were dropped. */
   #bytes = 0;
   #droppedBytes = 0;
-  /** The chunk of the latest change, if it has one. */
+  /** The chunk of the latest change, if it has one. Consecutive changes in a chunk count as one reader of it. */
   #chunk: Chunk | undefined;
   /** Changes that exceed the limits are dropped when `#bytes` has come to this, and before the history is read. */
   #trimAt = 0;
-  /** The latest log entry when that was last done. Further changes of the same entry make no others exceed the limits. */
+  /** The latest log entry at the last trim. Further changes of the same entry make no others exceed the limits. */
   #trimmedIndex = -1;
   readonly #maxChanges: number;
 
@@ -108,6 +108,7 @@ export class ChangeHistory {
   #trim(): void {
     if (this.#first === this.#next) return;
     const latest = this.#firstOfEntry(this.#next - 1);
+    // The changes from `between` to `latest` are within the limits. The entry of the change before them stays as the oldest.
     const between = search(
       this.#first + 1,
       latest + 1,

@@ -71,6 +71,7 @@ export class PutReader implements EncodedPut {
     if (head === 0 || length === 0 || length > MAX_KEY_BYTES) return false;
     const keyEnd = key + head + length;
     const value = keyEnd + BYTES_BEFORE_VALUE;
+    // `value` is NaN if the bytes end within the length of the key.
     if (!(value < end) || view.getInt32(keyEnd, true) !== VALUE_BEGIN) return false;
     if (view.getInt32(value - 4, true) !== VALUE_END) return false;
     const valueEnd = endOfPlain(bytes, value);

@@ -97,6 +97,7 @@ export class Encoder {
       // The value is too large, or a getter threw. The check in codec.ts will report it.
     } finally {
       this.#isBusy = false;
+      // To compare takes less time than to store, of which the garbage collector must be told.
       if (this.#target !== this.#slab) this.#target = this.#slab;
     }
     return undefined;

@@ -254,7 +254,7 @@ export class MemoryCells implements Cells, WritableCells {
     return this.#arena.chunk(this.#chunkOf[entry] ?? CELL);
   }
 
-  /** Frees some of the memory that rows take which are no longer used. */
+  /** Frees the sparsest chunk. */
   #freeMemory(): void {
     const sparsest = this.#arena.sparsest();
     if (sparsest === undefined) return;

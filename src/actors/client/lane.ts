@@ -133,6 +133,7 @@ export class Lane<Called extends Call = Call> {
   /** Sends a call at the end of this turn of the event loop, or as soon as there are enough calls. */
   add(call: Called): void {
     this.#flushing ??= setImmediate(this.#flush.bind(this));
+    // V8 does not inline `push` here.
     this.#unsent[this.#unsent.length] = call;
     if (this.#unsent.length >= ENOUGH_CALLS) this.#flush();
   }

@@ -34,6 +34,7 @@ export class CallMeter {
       this.#measure(this.#durations, startedAt);
   }
 
+  /** Adds the duration of a command that has just ended. */
   #measure(durations: { counts: number[]; sum: number }, startedAt: number): void {
     const seconds = Math.max(0, this.#read() - startedAt) / 1_000;
     const found = DURATION_BOUNDS.findIndex((bound) => seconds <= bound);

@@ -114,6 +114,7 @@ export class Proposer implements LaneOwner<WaitingCall> {
     this.#route(call);
   }
 
+  /** Settles a call that is refused before it waits. */
   #turnAway(call: WaitingCall, refusal: RaftError): void {
     this.calls.settled(call.options.kind === "propose" ? "propose" : "query", "not-applied", call.startedAt);
     rejectSoon(call, refusal);
