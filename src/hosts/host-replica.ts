@@ -4,7 +4,6 @@ import { describeApplied, type Replica } from "../actors/peer/replica.ts";
 import { Replies } from "../actors/peer/replies.ts";
 import { type AppliedEntry, errorData, type LaneReply, type LaneRequest } from "../actors/shared/protocol.ts";
 import { EtcdError } from "../etcd/errors.ts";
-import type { Applied } from "../machine/apply.ts";
 import { encodeResults } from "../machine/codec.ts";
 import type { FormerCluster } from "../machine/command-clock.ts";
 import { EntryReader, parseBatches, stampBatch } from "../raft/entry.ts";
@@ -342,11 +341,9 @@ export class HostReplica {
     const { replica, trace } = this.#options;
     const index = replica.lastApplied + 1;
     const batch = stampBatch(packed, { firstIndex: index, term, time: this.#time.last });
-    const results: Applied[] = [];
     const applied: AppliedEntry[] = [];
     const entries = new EntryReader(batch, index);
-    replica.apply(entries, batch.lastIndex, (_index, result, wasAsked) => {
-      if (proposal !== undefined) results.push(result);
+    const results = replica.apply(entries, batch.lastIndex, (wasAsked) => {
       if (trace) applied.push(describeApplied(entries, wasAsked));
     });
     if (trace) this.#replies.addForAll({ kind: "applied", incarnation: 1, entries: applied });

@@ -1,7 +1,6 @@
 import { inspect, types } from "node:util";
 import { type Outcome, RaftError, type RaftErrorCode } from "../raft/errors.ts";
 import { beginCommand, endCommand } from "./command-clock.ts";
-import type { EncodedMachine, PreparingMachine } from "./offers.ts";
 import type { ApplyContext, StateMachine } from "./state-machine.ts";
 
 /** An error that a state machine threw, as plain data. */
@@ -51,7 +50,7 @@ export function applyCommand(machine: Pick<StateMachine, "apply">, command: unkn
  * @returns undefined if the command is to be decoded and given to `apply`.
  */
 export function applyEncoded(
-  machine: EncodedMachine,
+  machine: Required<Pick<StateMachine, "applyEncoded">>,
   bytes: Uint8Array,
   start: number,
   end: number,
@@ -83,7 +82,10 @@ export function answerQuery(machine: Pick<StateMachine, "query">, query: unknown
  * Returns the steps that prepare the machine for a query, see {@link StateMachine.prepareQuery}; undefined if there are
  * none. Never throws.
  */
-export function prepareQuery(machine: PreparingMachine, query: unknown): Iterator<unknown> | undefined {
+export function prepareQuery(
+  machine: Required<Pick<StateMachine, "prepareQuery">>,
+  query: unknown,
+): Iterator<unknown> | undefined {
   try {
     return machine.prepareQuery(query);
   } catch {

@@ -14,7 +14,7 @@ const MAX_PART_BYTES = 4 << 20;
 /** The most changes that `part` looks at for one answer, whether they match or not. This takes some milliseconds. */
 const MAX_PART_CHANGES = 1 << 15;
 /** The history may exceed its limits by this part while nobody reads it. To drop many changes together takes less time. */
-const EXCESS_PART = 1 / 32;
+const EXCESS_PART = 1 / 16;
 /** A ring of up to this many places is never made smaller. */
 const SMALL_RING = 1 << 14;
 
@@ -59,8 +59,9 @@ export class ChangeHistory {
   #droppedBytes = 0;
   /** The chunk of the latest change, if it has one. Consecutive changes in a chunk count as one reader of it. */
   #chunk: Chunk | undefined;
-  /** Changes that exceed the limits are dropped when `#bytes` has come to this, and before the history is read. */
-  #trimAt = 0;
+  /** Changes that exceed the limits are dropped when `#bytes` or the number of changes has come to this, and before a read. */
+  #trimAtBytes = 0;
+  #trimAtChanges = 0;
   /** The latest log entry at the last trim. Further changes of the same entry make no others exceed the limits. */
   #trimmedIndex = -1;
   readonly #maxChanges: number;
@@ -101,7 +102,8 @@ export class ChangeHistory {
     this.#starts[place] = start;
     this.#indices[place] = index;
     this.#totals[place] = this.#bytes;
-    if (this.#bytes >= this.#trimAt && index !== this.#trimmedIndex) this.#trim();
+    const isDue = this.#bytes >= this.#trimAtBytes || this.#next - this.#first >= this.#trimAtChanges;
+    if (isDue && index !== this.#trimmedIndex) this.#trim();
   }
 
   /** Drops the log entries that exceed the limits. The changes of the oldest entry count as one, and so do those of the latest. */
@@ -117,7 +119,8 @@ export class ChangeHistory {
     );
     this.#dropBefore(this.#firstOfEntry(between - 1));
     this.#trimmedIndex = this.#indexOf(latest);
-    this.#trimAt = this.#bytesBefore(latest) + EXCESS_PART * Math.min(MAX_BYTES, CHANGE_BYTES * this.#maxChanges);
+    this.#trimAtBytes = this.#bytesBefore(latest) + EXCESS_PART * MAX_BYTES;
+    this.#trimAtChanges = latest - this.#first + EXCESS_PART * this.#maxChanges;
     const { length } = this.#written;
     if (length > SMALL_RING && this.#next - this.#first < length / 8) this.#resize(length / 4);
   }
@@ -241,6 +244,8 @@ export class ChangeHistory {
 
   /** The number of the first change of the log entry that made the change of this number. */
   #firstOfEntry(number: number): number {
+    // Most entries make one change.
+    if (number === this.#first || this.#indexOf(number - 1) !== this.#indexOf(number)) return number;
     return search(this.#first, number, (earlier) => this.#indexOf(earlier) === this.#indexOf(number));
   }
 }

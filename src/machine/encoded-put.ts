@@ -1,18 +1,26 @@
-import { endOfPlain, textHead, textLength } from "./msgpack.ts";
+import type { CommandRun } from "./command-run.ts";
+import { hashOfText } from "./key-hash.ts";
+import { endOfPlain } from "./msgpack.ts";
 
 /** Where the key and the value of a put lie in the bytes of its encoded command. */
 export interface EncodedPut {
   /** Where the encoded key begins. */
-  readonly key: number;
+  key: number;
   /** Where the text of the key begins, and where it ends. */
-  readonly text: number;
-  readonly keyEnd: number;
-  /** Where the encoded value begins. */
-  readonly value: number;
-  /** Where the encoded value ends. */
-  readonly end: number;
-  /** Copies the encoded value. */
-  copyValue(target: Uint8Array, at: number): void;
+  text: number;
+  keyEnd: number;
+  /** The hash of the key. */
+  hash: number;
+  /** Where the encoded value begins, and where it ends. */
+  value: number;
+  end: number;
+  /** Whether the command is a `set`, whose result has the version. */
+  wantsVersion: boolean;
+  /** While it is applied: where a copy of its value is. */
+  copy: number;
+  /** Once it is applied: the key's new version, and where its row begins. */
+  version: number;
+  row: number;
 }
 
 /*
@@ -33,74 +41,65 @@ const VALUE_END = wordOf("alue");
 const BYTES_BEFORE_VALUE = 6;
 /** The fourth field that a `set` may have: `version: undefined`. */
 const NO_VERSION = Buffer.from("\xa7version\xd4\0\0", "latin1");
-/** Puts with longer keys are decoded. A shorter key is certainly within the limit of the map. */
-const MAX_KEY_BYTES = 255;
+/** The type of a string of up to 31 bytes, which has its length in the low bits, and that of a string of up to 255. */
+const SHORT_TEXT = 0xa0;
+const TEXT = 0xd9;
 
-/** V8 would look this method up for each call. */
-const setBytes = Uint8Array.prototype.set;
-
-/** Finds the key and the value in the bytes of one put after another, without decoding them. */
-export class PutReader implements EncodedPut {
-  key = 0;
-  text = 0;
-  keyEnd = 0;
-  value = 0;
-  end = 0;
-  /** Whether the command is a `set`, whose result has the version. */
-  wantsVersion = false;
-  /** The bytes of the last command, and what follows from them. The commands of a batch lie in the same bytes. */
-  #bytes: Uint8Array = new Uint8Array();
-  #buffer = this.#bytes.buffer;
-  #offset = 0;
-  #view = new DataView(this.#buffer);
-
-  /**
-   * Reads the command that lies from `start` to `end`.
-   * @returns whether it is a put, or a set without a version, that can be applied without decoding it: its fields are
-   * in the order of `KeyValueWrite`, its key is valid, and its value is no array, object, date or undefined.
-   */
-  read(bytes: Uint8Array, start: number, end: number): boolean {
-    if (bytes !== this.#bytes) this.#turnTo(bytes);
-    const view = this.#view;
-    const key = start + BYTES_BEFORE_KEY;
-    if (key >= end || view.getInt32(start + 8, true) !== KEY) return false;
-    const op = view.getInt32(start + 4, true);
-    if (op !== PUT && op !== SET) return false;
-    const head = textHead(bytes, key);
-    const length = textLength(bytes, key, head);
-    if (head === 0 || length === 0 || length > MAX_KEY_BYTES) return false;
-    const keyEnd = key + head + length;
-    const value = keyEnd + BYTES_BEFORE_VALUE;
-    // `value` is NaN if the bytes end within the length of the key.
-    if (!(value < end) || view.getInt32(keyEnd, true) !== VALUE_BEGIN) return false;
-    if (view.getInt32(value - 4, true) !== VALUE_END) return false;
-    const valueEnd = endOfPlain(bytes, value);
-    const fields = view.getInt32(start, true);
-    const isWhole =
-      fields === THREE_FIELDS
-        ? valueEnd === end
-        : fields === FOUR_FIELDS && op === SET && isNoVersion(bytes, valueEnd, end);
-    if (!isWhole) return false;
-    this.key = key;
-    this.text = key + head;
-    this.keyEnd = keyEnd;
-    this.value = value;
-    this.end = valueEnd;
-    this.wantsVersion = op === SET;
-    return true;
+/**
+ * Finds the keys and values of the puts with which a run begins, without decoding them. Such a put is a `put`, or a `set` without a
+ * version. Its fields are in the order of `KeyValueWrite`, its key is 1 to 255 characters of ASCII, and its value is no array, object,
+ * date or undefined.
+ * @param puts gets them. The objects in it are used again.
+ * @returns their number.
+ */
+export function readPuts({ bytes, view, starts, ends, count }: CommandRun, puts: EncodedPut[]): number {
+  while (puts.length < count) {
+    puts.push({
+      key: 0,
+      text: 0,
+      keyEnd: 0,
+      hash: 0,
+      value: 0,
+      end: 0,
+      wantsVersion: false,
+      copy: 0,
+      version: 0,
+      row: 0,
+    });
   }
-
-  copyValue(target: Uint8Array, at: number): void {
-    // `subarray` takes half as long again.
-    setBytes.call(target, new Uint8Array(this.#buffer, this.#offset + this.value, this.end - this.value), at);
+  for (let nth = 0; nth < count; nth++) {
+    if (!readPut(bytes, view, starts[nth] as number, ends[nth] as number, puts[nth] as EncodedPut)) return nth;
   }
+  return count;
+}
 
-  #turnTo(bytes: Uint8Array): void {
-    this.#bytes = bytes;
-    this.#buffer = bytes.buffer;
-    this.#offset = bytes.byteOffset;
-    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  }
+function readPut(bytes: Uint8Array, view: DataView, start: number, end: number, put: EncodedPut): boolean {
+  const key = start + BYTES_BEFORE_KEY;
+  if (key + 1 >= end || view.getInt32(start + 8, true) !== KEY) return false;
+  const op = view.getInt32(start + 4, true);
+  const type = bytes[key] as number;
+  if ((op !== PUT && op !== SET) || ((type & 0xe0) !== SHORT_TEXT && type !== TEXT)) return false;
+  const text = key + (type === TEXT ? 2 : 1);
+  const keyEnd = text + (type === TEXT ? (bytes[key + 1] as number) : type - SHORT_TEXT);
+  const value = keyEnd + BYTES_BEFORE_VALUE;
+  if (keyEnd === text || value >= end) return false;
+  if (view.getInt32(keyEnd, true) !== VALUE_BEGIN || view.getInt32(value - 4, true) !== VALUE_END) return false;
+  const valueEnd = endOfPlain(bytes, value);
+  const fields = view.getInt32(start, true);
+  const isWhole =
+    fields === THREE_FIELDS
+      ? valueEnd === end
+      : fields === FOUR_FIELDS && op === SET && isNoVersion(bytes, valueEnd, end);
+  const hash = hashOfText(bytes, text, keyEnd);
+  if (!isWhole || hash === undefined) return false;
+  put.key = key;
+  put.text = text;
+  put.keyEnd = keyEnd;
+  put.hash = hash;
+  put.value = value;
+  put.end = valueEnd;
+  put.wantsVersion = op === SET;
+  return true;
 }
 
 function wordOf(fourBytes: string): number {

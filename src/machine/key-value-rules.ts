@@ -227,7 +227,8 @@ function put(cells: WritableCells, key: string, value: unknown, before: Cell | u
 /** A hash of all entries. Each entry is encoded anew, so that the hash does not depend on how the map was built. */
 function digest(cells: Cells): string {
   const hash = createHash("sha256");
-  for (const chunk of packed(cells.from(""), cells.size, 0, (cell) => packRow(entryOf(cell)))) hash.update(chunk);
+  const all = rows(cells.from(""), cells.size, 0, (cell) => packRow(entryOf(cell)));
+  for (const chunk of joinRows(all)) hash.update(chunk);
   return hash.digest("hex");
 }
 
@@ -239,20 +240,21 @@ export const SNAPSHOT_FORMAT = 3;
  * format. Then comes a row for each entry.
  */
 export function chunks(cells: Iterable<Cell>, count: number, index: number): Iterable<Uint8Array> {
-  return packed(cells, count, index, (cell) => cell.row?.() ?? packRow(cell));
+  return joinRows(rows(cells, count, index, keptRow));
 }
 
-function packed(
+function keptRow(cell: Cell): Uint8Array {
+  return cell.row?.() ?? packRow(cell);
+}
+
+function* rows(
   cells: Iterable<Cell>,
   count: number,
   index: number,
   rowOf: (cell: Cell) => Uint8Array,
-): Iterable<Uint8Array> {
-  function* rows(): Generator<Uint8Array> {
-    yield packBriefly([count, index, SNAPSHOT_FORMAT]);
-    for (const cell of cells) yield rowOf(cell);
-  }
-  return joinRows(rows());
+): Generator<Uint8Array> {
+  yield packBriefly([count, index, SNAPSHOT_FORMAT]);
+  for (const cell of cells) yield rowOf(cell);
 }
 
 /** Reads the head of a snapshot. @throws Error if the snapshot has another format. */

@@ -1,5 +1,7 @@
+import type { Applied } from "./apply.ts";
 import { ChangeHistory } from "./change-history.ts";
-import { PutReader } from "./encoded-put.ts";
+import { APPLY_RUN, CommandRun } from "./command-run.ts";
+import { type EncodedPut, readPuts } from "./encoded-put.ts";
 import { answer, carryOut, chunks, needsOrder, readHead, SNAPSHOT_FORMAT } from "./key-value-rules.ts";
 import type {
   KeyValueAnswer,
@@ -11,6 +13,9 @@ import type {
 import { MemoryCells } from "./memory-cells.ts";
 import { RowFinder } from "./rows.ts";
 import type { ApplyContext, Restoration, StateMachine } from "./state-machine.ts";
+
+/** The most common outcome of a put. */
+const REPLACED: Applied = { result: true, threw: undefined };
 
 /** The options of a key-value map, in memory or durable. */
 export interface KeyValueMapOptions {
@@ -24,7 +29,9 @@ export interface KeyValueMapOptions {
  */
 export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult, KeyValueQuery, KeyValueAnswer> {
   readonly version: number = SNAPSHOT_FORMAT;
-  readonly #put = new PutReader();
+  /** The puts that are being applied, and the run of a command that comes alone. Both are used again and again. */
+  readonly #puts: EncodedPut[] = [];
+  readonly #lone = new CommandRun();
   #cells = new MemoryCells();
   /** The index of the last command. */
   #index = 0;
@@ -51,13 +58,30 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
     end: number,
     { index }: Pick<ApplyContext, "index"> = { index: this.#index + 1 },
   ): KeyValueResult<KeyValueWrite & { op: "put" | "set" }> | undefined {
-    if (!this.#put.read(bytes, start, end)) return undefined;
-    const written = this.#cells.put(bytes, this.#put);
-    if (written === undefined) return undefined;
-    this.#index = index;
-    this.#history.addRow(index, written.chunk, written.start);
-    const { version } = written;
-    return this.#put.wantsVersion ? { ok: true, version } : version > 1;
+    this.#lone.takeOne(bytes, start, end, index);
+    return this.#put(this.#lone) === 0 ? undefined : resultOf(this.#puts[0] as EncodedPut);
+  }
+
+  /** @internal Like `applyEncoded` for each command of the run, up to the first that is of another kind. */
+  [APPLY_RUN](run: CommandRun, results: Applied[]): number {
+    const count = this.#put(run);
+    for (let nth = 0; nth < count; nth++) {
+      const result = resultOf(this.#puts[nth] as EncodedPut);
+      // V8 does not inline `push` here.
+      results[results.length] = result === true ? REPLACED : { result, threw: undefined };
+    }
+    return count;
+  }
+
+  /** Applies the puts with which a run begins. @returns their number. */
+  #put(run: CommandRun): number {
+    const puts = this.#puts;
+    const { firstIndex } = run;
+    return this.#cells.put(run, puts, readPuts(run, puts), (chunk, from, to) => {
+      const history = this.#history;
+      for (let nth = from; nth < to; nth++) history.addRow(firstIndex + nth, chunk, (puts[nth] as EncodedPut).row);
+      this.#index = firstIndex + to - 1;
+    });
   }
 
   query(query: KeyValueQuery): KeyValueAnswer {
@@ -105,4 +129,8 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
       },
     };
   }
+}
+
+function resultOf({ wantsVersion, version }: EncodedPut): KeyValueResult<KeyValueWrite & { op: "put" | "set" }> {
+  return wantsVersion ? { ok: true, version } : version > 1;
 }

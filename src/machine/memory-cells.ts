@@ -2,20 +2,10 @@ import { inspect } from "node:util";
 import { SortedKeys } from "../raft/sorted-keys.ts";
 import type { Cell, Cells, WritableCells } from "./cells.ts";
 import type { EncodedPut } from "./encoded-put.ts";
-import { hashOf, hashOfText } from "./key-hash.ts";
-import {
-  checkRow,
-  hashOfRow,
-  hasKey,
-  hasKeyText,
-  keyAt,
-  keyOf,
-  ROW,
-  rowAt,
-  versionAt,
-  versionOf,
-} from "./key-value-row.ts";
-import { isAscii, uintBytes, writeUint } from "./msgpack.ts";
+import { hashOf } from "./key-hash.ts";
+import { checkRow, hashOfRow, hasKey, hasKeyText, keyAt, keyOf, rowAt, versionAt, versionOf } from "./key-value-row.ts";
+import { isAscii } from "./msgpack.ts";
+import { completeRow, copyValues, type Source, versionFor } from "./put-rows.ts";
 import { type Chunk, RowArena } from "./row-arena.ts";
 import type { RowPlace } from "./rows.ts";
 
@@ -33,12 +23,8 @@ const KEYS_PER_STEP = 256;
 /** The first version that does not fit into four bytes. `put` leaves entries with higher versions to `set`. */
 const VERSION_LIMIT = 2 ** 32;
 
-/** A row that `put` has written. */
-export interface WrittenRow {
-  readonly chunk: Chunk;
-  readonly start: number;
-  readonly version: number;
-}
+/** Is told of the rows that were written to a chunk for the puts from `from` to before `to`. */
+export type RowListener = (chunk: Chunk, from: number, to: number) => void;
 
 /**
  * The entries of a key-value map in memory. `all` returns them in the order in which their keys were added, so it is
@@ -105,7 +91,6 @@ export class MemoryCells implements Cells, WritableCells {
     const found = this.#find(key, hash);
     if (cell === undefined) {
       if (found === NONE) return;
-      this.#cells[found] = undefined;
       this.#size--;
       this.#sorted?.delete(key);
       this.#place(found, REMOVED, 0);
@@ -119,33 +104,70 @@ export class MemoryCells implements Cells, WritableCells {
   }
 
   /**
-   * Puts a value that lies encoded in the bytes of a command. The bytes are copied.
-   * @returns undefined if nothing was done: the key is not ASCII, or the version does not fit into four bytes.
+   * Applies the first `count` puts, in order, and notes the version and the row in each. Their bytes are copied.
+   * @returns how many were applied. It stops at a version that does not fit into four bytes, and when there is no memory.
    */
-  put(bytes: Uint8Array, put: EncodedPut): WrittenRow | undefined {
-    const { key, text, keyEnd, value, end } = put;
-    const hash = hashOfText(bytes, text, keyEnd);
-    if (hash === undefined) return undefined;
-    const found = this.#findText(bytes, text, keyEnd, hash);
-    const version = 1 + (found === NONE ? 0 : this.#versionOf(found));
-    if (version >= VERSION_LIMIT) return undefined;
+  put(source: Source, puts: readonly EncodedPut[], count: number, onRows: RowListener): number {
+    let done = 0;
+    while (done < count) {
+      const chunk = this.#roomFor(puts[done] as EncodedPut, count - done);
+      if (chunk === undefined) break;
+      const to = this.#putInto(chunk, source, puts, done, count);
+      if (to === done) {
+        this.#arena.dropIfUnused(chunk);
+        break;
+      }
+      onRows(chunk, done, to);
+      done = to;
+    }
+    for (let freed = 0; freed < done && this.#arena.isSparse; freed++) this.#freeMemory();
+    return done;
+  }
 
-    // Everything that may fail for lack of memory comes before the first change.
-    if (found === NONE) this.#makeRoom();
-    const size = 1 + (keyEnd - key) + uintBytes(version) + (end - value);
-    const chunk = this.#arena.append(size);
-    const start = chunk.filled - size;
-    const target = chunk.bytes;
-    target[start] = ROW;
-    for (let at = key; at < keyEnd; at++) target[start + 1 + at - key] = bytes[at] as number;
-    put.copyValue(target, writeUint(target, start + 1 + keyEnd - key, version));
+  /** Makes room for so many entries, and for the row of the next put. @returns its chunk; undefined if there is no memory. */
+  #roomFor(put: EncodedPut, entries: number): Chunk | undefined {
+    try {
+      this.#makeRoom(entries);
+      return this.#arena.roomFor(put.end - put.key);
+    } catch {
+      return undefined;
+    }
+  }
 
-    const entry = found === NONE ? this.#add(hash) : found;
-    if (found === NONE) this.#sorted?.add(keyOf(target, start));
-    this.#cells[entry] = undefined;
-    this.#place(entry, chunk.number, start);
-    if (this.#arena.isSparse) this.#freeMemory();
-    return { chunk, start, version };
+  /** Applies the puts from `from` on whose rows fit into the chunk. @returns the first put that was not applied. */
+  #putInto(chunk: Chunk, source: Source, puts: readonly EncodedPut[], from: number, count: number): number {
+    const to = copyValues(chunk, source.bytes, puts, from, count);
+    for (let nth = from; nth < to; nth++) {
+      const put = puts[nth] as EncodedPut;
+      if (!this.#replaceRow(chunk, source, put) && !this.#putRow(chunk, source, put)) return nth;
+    }
+    return to;
+  }
+
+  /** The short way of `#putRow` for a key that has a row, and shares its hash with no other. @returns false if nothing was done. */
+  #replaceRow(chunk: Chunk, source: Source, put: EncodedPut): boolean {
+    const entry = this.#firstWith(put.hash);
+    const former = entry === NONE ? undefined : this.#chunk(entry);
+    if (former === undefined) return false;
+    const start = this.#starts[entry] as number;
+    put.version = 1 + versionFor(put, source.view, former, start);
+    if (put.version === 1 || put.version >= VERSION_LIMIT) return false;
+    this.#arena.use(chunk, completeRow(chunk, source, put));
+    this.#arena.disuse(former, start);
+    this.#chunkOf[entry] = chunk.number;
+    this.#starts[entry] = put.row;
+    return true;
+  }
+
+  /** Applies a put. @returns false if nothing was done, since its version does not fit into four bytes. */
+  #putRow(chunk: Chunk, source: Source, put: EncodedPut): boolean {
+    const found = this.#findText(source.bytes, put.text, put.keyEnd, put.hash);
+    put.version = 1 + (found === NONE ? 0 : this.#versionOf(found));
+    if (put.version >= VERSION_LIMIT) return false;
+    this.#arena.use(chunk, completeRow(chunk, source, put));
+    if (found === NONE) this.#sorted?.add(keyOf(chunk.bytes, put.row));
+    this.#place(found === NONE ? this.#add(put.hash) : found, chunk.number, put.row);
+    return true;
   }
 
   /**
@@ -168,19 +190,7 @@ export class MemoryCells implements Cells, WritableCells {
     for (const chunk of chunks) chunk?.retain();
     const chunkOf = this.#chunkOf.slice(0, this.#numbers);
     const starts = this.#starts.slice(0, this.#numbers);
-    const cells = this.#cells.slice();
-    return (function* () {
-      try {
-        for (let entry = 0; entry < chunkOf.length; entry++) {
-          const cell = cells[entry];
-          if (cell !== undefined) yield cell;
-          const chunk = chunks[chunkOf[entry] ?? CELL];
-          if (chunk !== undefined) yield rowAt(chunk, starts[entry] ?? 0);
-        }
-      } finally {
-        for (const chunk of chunks) chunk?.release();
-      }
-    })();
+    return frozenCells(this.#cells.slice(), chunks, chunkOf, starts);
   }
 
   /**
@@ -219,7 +229,7 @@ export class MemoryCells implements Cells, WritableCells {
 
   /** Creates an entry. The caller must place it. @returns its number. */
   #add(hash: number): number {
-    this.#makeRoom();
+    this.#makeRoom(1);
     const entry = this.#numbers++;
     this.#hashes[entry] = hash;
     this.#chunkOf[entry] = CELL;
@@ -229,9 +239,9 @@ export class MemoryCells implements Cells, WritableCells {
     return entry;
   }
 
-  /** Makes room for one more entry. */
-  #makeRoom(): void {
-    if (this.#numbers === this.#chunkOf.length) this.#rebuild(2 * this.#size);
+  /** Makes room for so many more entries. */
+  #makeRoom(entries: number): void {
+    if (this.#numbers + entries > this.#chunkOf.length) this.#rebuild(Math.max(2 * this.#size, this.#size + entries));
   }
 
   #enter(entry: number, hash: number): void {
@@ -245,6 +255,7 @@ export class MemoryCells implements Cells, WritableCells {
   #place(entry: number, chunk: number, start: number): void {
     const former = this.#chunk(entry);
     if (former !== undefined) this.#arena.disuse(former, this.#starts[entry] ?? 0);
+    else if (chunk !== CELL) this.#cells[entry] = undefined;
     this.#chunkOf[entry] = chunk;
     this.#starts[entry] = start;
   }
@@ -289,6 +300,15 @@ export class MemoryCells implements Cells, WritableCells {
     for (let at = hash & last; ; at = (at + 1) & last) {
       const entry = (this.#table[at] ?? FREE) - 1;
       if (entry === NONE || (this.#hashes[entry] === hash && this.#has(entry, key))) return entry;
+    }
+  }
+
+  /** The number of the first entry whose key has this hash; `NONE` if there is none. */
+  #firstWith(hash: number): number {
+    const last = this.#table.length - 1;
+    for (let at = hash & last; ; at = (at + 1) & last) {
+      const entry = (this.#table[at] ?? FREE) - 1;
+      if (entry === NONE || this.#hashes[entry] === hash) return entry;
     }
   }
 
@@ -357,5 +377,24 @@ export class MemoryCells implements Cells, WritableCells {
     this.#hashes = hashes;
     this.#cells = cells;
     this.#numbers = cells.length;
+  }
+}
+
+/** The entries in these copies of the lists of {@link MemoryCells}. Releases the chunks at the end. */
+function* frozenCells(
+  cells: readonly (Cell | undefined)[],
+  chunks: readonly (Chunk | undefined)[],
+  chunkOf: Int32Array,
+  starts: Uint32Array,
+): Generator<Cell> {
+  try {
+    for (let entry = 0; entry < chunkOf.length; entry++) {
+      const cell = cells[entry];
+      if (cell !== undefined) yield cell;
+      const chunk = chunks[chunkOf[entry] ?? CELL];
+      if (chunk !== undefined) yield rowAt(chunk, starts[entry] ?? 0);
+    }
+  } finally {
+    for (const chunk of chunks) chunk?.release();
   }
 }

@@ -79,6 +79,8 @@ const UINT_BYTES = Uint8Array.from({ length: 33 }, (_, zeros) =>
 );
 /** The first byte of an encoded number, by its size. 0: that byte is the number itself. */
 const UINT_TYPES = Uint8Array.of(0, 0, 0xcc, 0xcd, 0, 0xce);
+/** The bits of its last four bytes that are the number, by its size. */
+const UINT_MASKS = Int32Array.of(0, 0xff, 0xff, 0xffff, 0, -1);
 /** The size of an encoded number, by its first byte. 0: no such number begins with that byte. */
 const UINT_SIZES = Uint8Array.from({ length: 256 }, (_, type) =>
   type < 0x80 ? 1 : Math.max(0, UINT_TYPES.indexOf(type)),
@@ -97,12 +99,17 @@ export function uintAt(bytes: Uint8Array, at: number): number | undefined {
   return size ? bigEndian(bytes, at + head, size - head) : undefined;
 }
 
-/** Writes a whole number from 0 to 2^32 - 1 at `at`. @returns where it ends. */
-export function writeUint(bytes: Uint8Array, at: number, value: number): number {
+/** Like {@link uintAt}, but 0 for another value. There must be four bytes before `at`. */
+export function uintIn(view: DataView, at: number): number {
+  const size = UINT_SIZES[view.getUint8(at)] as number;
+  return (view.getInt32(at + size - 4) & (UINT_MASKS[size] as number)) >>> 0;
+}
+
+/** Writes a whole number from 0 to 2^32 - 1 so that it ends at `end`. Up to three bytes before it change too. */
+export function writeUintBefore(view: DataView, end: number, value: number): void {
   const size = uintBytes(value);
-  for (let byte = size - 1, rest = value; byte >= 0; byte--, rest >>>= 8) bytes[at + byte] = rest;
-  bytes[at] = UINT_TYPES[size] || value;
-  return at + size;
+  view.setUint32(end - 4, value);
+  view.setUint8(end - size, UINT_TYPES[size] || value);
 }
 
 function bigEndian(bytes: Uint8Array, at: number, size: number): number {

@@ -1,3 +1,4 @@
+import { APPLY_RUN, type RunningMachine } from "./command-run.ts";
 import type { StateMachine } from "./state-machine.ts";
 
 /** A state machine that applies encoded commands. */
@@ -14,6 +15,11 @@ export type PreparingMachine = Required<Pick<StateMachine, "prepareQuery">>;
  * the log instead of copies.
  */
 export const BORROWS_BYTES: unique symbol = Symbol.for("flotilla.borrowsBytes");
+
+/** Whether to give the machine runs of commands before it gets them one by one. */
+export function takesRuns(machine: object): machine is RunningMachine {
+  return takesEncoded(machine) && offers(machine, APPLY_RUN, "applyEncoded");
+}
 
 /** Whether to call the machine's `applyEncoded` before its `apply`. */
 export function takesEncoded(machine: object): machine is EncodedMachine {
@@ -34,13 +40,9 @@ export function preparesQueries(machine: object): machine is PreparingMachine {
  * Whether the machine has the optional `method` that belongs to its method `plain`. The answer is no if a subclass
  * overrides `plain` but not `method`: the inherited `method` would not do what the new `plain` does.
  */
-function offers<Method extends keyof StateMachine>(
-  machine: object,
-  method: Method,
-  plain: keyof StateMachine,
-): boolean {
+function offers(machine: object, method: keyof StateMachine | typeof APPLY_RUN, plain: keyof StateMachine): boolean {
   for (let owner: object | null = machine; owner !== null; owner = Object.getPrototypeOf(owner)) {
-    if (Object.hasOwn(owner, method)) return typeof (machine as Partial<StateMachine>)[method] === "function";
+    if (Object.hasOwn(owner, method)) return typeof Reflect.get(machine, method) === "function";
     if (Object.hasOwn(owner, plain)) return false;
   }
   return false;

@@ -13,9 +13,10 @@ const MAX_SPARE = 64;
 /** The dropped chunks that a large arena keeps may take this part of the memory that it holds. */
 const MAX_SPARE_PART = 1 / 4;
 
-/** A byte array with rows, one after another. */
+/** A byte array with rows, one after another. A gap between two rows comes after its length too, with all bits inverted. */
 export class Chunk {
   readonly bytes: Uint8Array;
+  readonly view: DataView;
   /** Where its first row begins. */
   readonly first: number;
   /** Its number in the arena. */
@@ -27,7 +28,6 @@ export class Chunk {
   /** Whether the arena has dropped the chunk, because none of its rows is used. */
   isDropped = false;
   #readers = 0;
-  readonly #view: DataView;
   readonly #onUnread: ((chunk: Chunk) => void) | undefined;
 
   /**
@@ -37,7 +37,7 @@ export class Chunk {
   constructor(bytes: Uint8Array, first: number, onUnread?: (chunk: Chunk) => void) {
     this.bytes = bytes;
     this.first = first;
-    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     this.#onUnread = onUnread;
   }
 
@@ -52,22 +52,30 @@ export class Chunk {
 
   /** The size of the row that begins at `start`, in bytes. */
   rowBytes(start: number): number {
-    return this.#view.getUint32(start - LENGTH_BYTES, true);
+    return this.view.getInt32(start - LENGTH_BYTES, true);
   }
 
-  /** Makes room for another row. */
-  append(rowBytes: number): void {
-    this.#view.setUint32(this.filled, rowBytes, true);
-    this.filled += LENGTH_BYTES + rowBytes;
+  /** Where the next row begins, if there is no gap before it. */
+  get next(): number {
+    return this.filled + LENGTH_BYTES;
+  }
+
+  /** Adds a row. @param start `next`, or at least the size of a length more. */
+  append(start: number, rowBytes: number): void {
+    // Without a gap, the length of the row takes the place of that of the gap.
+    this.view.setInt32(this.filled, ~(start - this.filled - 2 * LENGTH_BYTES), true);
+    this.view.setInt32(start - LENGTH_BYTES, rowBytes, true);
+    this.filled = start + rowBytes;
   }
 
   /** Where its rows begin, in order, whether they are used or not. */
   *rows(): Generator<number> {
     for (let start = this.first; start <= this.filled; ) {
-      const end = start + this.rowBytes(start);
+      const length = this.rowBytes(start);
+      const end = start + (length < 0 ? ~length : length);
       // The last row of a snapshot's chunk may continue in the next chunk.
       if (end > this.filled) return;
-      yield start;
+      if (length >= 0) yield start;
       start = end + LENGTH_BYTES;
     }
   }
@@ -136,12 +144,17 @@ export class RowArena {
 
   /** Makes room for a row, which counts as used. @returns its chunk, in which it is the last row. */
   append(rowBytes: number): Chunk {
-    const needed = LENGTH_BYTES + rowBytes;
-    const current = this.#current;
-    const chunk = current.filled + needed <= current.bytes.length ? current : this.#chunkFor(needed);
-    chunk.append(rowBytes);
+    const chunk = this.roomFor(rowBytes);
+    chunk.append(chunk.next, rowBytes);
     this.use(chunk, rowBytes);
     return chunk;
+  }
+
+  /** A chunk with room for a row of this size. */
+  roomFor(rowBytes: number): Chunk {
+    const needed = LENGTH_BYTES + rowBytes;
+    const current = this.#current;
+    return current.filled + needed <= current.bytes.length ? current : this.#chunkFor(needed);
   }
 
   /** Counts a row of this size as used. */
@@ -155,6 +168,11 @@ export class RowArena {
     const bytes = LENGTH_BYTES + chunk.rowBytes(start);
     chunk.used -= bytes;
     this.#used -= bytes;
+    this.dropIfUnused(chunk);
+  }
+
+  /** Drops a chunk without used rows, unless rows are appended to it. */
+  dropIfUnused(chunk: Chunk): void {
     if (chunk.used === 0 && chunk !== this.#current) this.#drop(chunk);
   }
 

@@ -3,6 +3,7 @@ import type { Outcome, RaftErrorCode } from "../raft/errors.ts";
 import { Fifo } from "../raft/fifo.ts";
 import type { Applied } from "./apply.ts";
 import { decode, decodeResults, encodeResults, pack } from "./codec.ts";
+import { APPLY_RUN, type CommandRun, type RunningMachine } from "./command-run.ts";
 
 /**
  * Sessions make sure that a command takes effect once, even if its client sends it several times (dissertation 6.3).
@@ -191,13 +192,36 @@ export class Sessions {
     if (session.owner !== owner) return refuse("ERR_SESSION_CONFLICT", `session ${id} belongs to another client`);
     this.#use(id, session, at);
     const { results } = session;
-    while (results.length > 0 && firstKept(session) < acknowledged) results.shift();
+    acknowledge(session, acknowledged);
     if (sequence !== session.lastSequence + 1 || results.length >= MAX_RESULTS) return outOfTurn(id, session, sequence);
     const command = data.start + SESSION_HEADER_BYTES;
     const applied = command === data.end ? SKIPPED : carryOut(data.bytes, command, data.end, at);
     session.lastSequence++;
     results.push(keptOf(applied));
     return applied;
+  }
+
+  /**
+   * Does what `apply` does for the entries with which a run begins, if they are the next commands of one session. Whatever else an entry
+   * may be is left to `apply`.
+   * @param run is cut down to these commands, without their headers.
+   * @returns the number of applied entries. Their results were added to `results`.
+   */
+  applyRun(run: CommandRun, time: number, machine: RunningMachine, results: Applied[]): number {
+    const { bytes, starts, ends, firstIndex } = run;
+    const first = readSessionHeader({ bytes, start: starts[0] as number, end: ends[0] as number });
+    const session = this.#sessions.get(first.session);
+    if (session === undefined || isExpired(session, time) || session.owner !== first.owner) return 0;
+    if (first.sequence !== session.lastSequence + 1 || first.acknowledged > first.sequence) return 0;
+    acknowledge(session, first.acknowledged);
+    cutHeaders(run, first, MAX_RESULTS - session.results.length);
+    const count = machine[APPLY_RUN](run, results);
+    for (let nth = results.length - count; nth < results.length; nth++) {
+      session.results.push(keptOf(results[nth] as Applied));
+    }
+    session.lastSequence += count;
+    if (count > 0) this.#use(first.session, session, { index: firstIndex + count - 1, time });
+    return count;
   }
 
   /** A frozen view of the table, with a record for each session. The records are encoded when they are read. */
@@ -274,6 +298,29 @@ export class Sessions {
     this.#latest = session;
     this.#latestId = id;
   }
+}
+
+/** Drops the results of the commands before this one. */
+function acknowledge(session: Session, sequence: number): void {
+  while (session.results.length > 0 && firstKept(session) < sequence) session.results.shift();
+}
+
+/** Cuts a run down to at most `most` commands whose headers differ from the first one only in that their numbers count up. */
+function cutHeaders(run: CommandRun, { session, sequence, acknowledged, owner }: SessionHeader, most: number): void {
+  const { view, starts, ends } = run;
+  let count = 0;
+  for (; count < Math.min(most, run.count); count++) {
+    const start = starts[count] as number;
+    const isNext =
+      start + SESSION_HEADER_BYTES < (ends[count] as number) &&
+      view.getFloat64(start, true) === session &&
+      view.getFloat64(start + 8, true) === sequence + count &&
+      view.getFloat64(start + 16, true) === acknowledged &&
+      view.getFloat64(start + 24, true) === owner;
+    if (!isNext) break;
+    starts[count] = start + SESSION_HEADER_BYTES;
+  }
+  run.count = count;
 }
 
 /** The answer to a command that is not carried out now: it was before, or it has to wait for others. */

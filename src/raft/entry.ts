@@ -6,14 +6,14 @@ import { unfilledBytes } from "./unfilled-bytes.ts";
  * Consecutive log entries of one term, appended by one leader in one step. A batch has the same encoding in messages, in memory
  * and on disk, and its entries are decoded only when they are applied.
  *
- *     header  0 u32 checksum      of the bytes after it; written and checked by stores, 0 elsewhere
+ *     header  0 u32 checksum      of the bytes after it; 0 until the batch is sealed, and after each change
  *             4 u32 byteLength    of the whole batch
  *             8 u8  format        1
  *            12 u32 count         of entries, at least 1
  *            16 f64 firstIndex
  *            24 f64 term
  *            32 f64 time          the leader's wall clock in ms when it appended them; never decreases along the log
- *            40 f64 position      the bytes of log before this batch, which differ from peer to peer
+ *            40 f64 position      the bytes of log before this batch, which may differ from peer to peer
  *     entry   0 u32 length        of the data
  *             4 u8  kind          see EntryKind
  *             8     data
@@ -58,6 +58,13 @@ export interface ByteRange {
   readonly end: number;
 }
 
+/** The data of one entry, or of several that are spaced as in a batch. */
+export interface EntryRanges extends ByteRange {
+  /** For several: where each ends, from the place `first` on. */
+  readonly ends?: readonly number[];
+  readonly first?: number;
+}
+
 export function rangeBytes({ start, end }: ByteRange): number {
   return end - start;
 }
@@ -75,14 +82,13 @@ export function packEntries(kind: EntryKind, data: readonly Uint8Array[]): Uint8
 }
 
 /** Like {@link packEntries}. Ranges that are spaced in their buffer as in a batch are copied together, gaps included. */
-export function packRanges(kind: EntryKind, data: readonly ByteRange[]): Uint8Array<ArrayBuffer> {
+export function packRanges(kind: EntryKind, data: readonly EntryRanges[]): Uint8Array<ArrayBuffer> {
   let byteLength = BATCH_HEADER_BYTES;
   for (const { start, end } of data) byteLength += ENTRY_HEADER_BYTES + end - start;
   const bytes = unfilledBytes(byteLength);
   bytes.fill(0, 0, BATCH_HEADER_BYTES);
   setUint32(bytes, 4, byteLength);
   bytes[8] = FORMAT;
-  setUint32(bytes, 12, data.length);
   let offset = BATCH_HEADER_BYTES;
   /** The ranges to copy next: the first of them, the end of the last, and where they go. */
   let first: ByteRange | undefined;
@@ -99,17 +105,29 @@ export function packRanges(kind: EntryKind, data: readonly ByteRange[]): Uint8Ar
   }
   if (first !== undefined) bytes.set(first.bytes.subarray(first.start, end), target);
   // The gaps that were copied are garbage: the entries' headers are written over them.
-  offset = BATCH_HEADER_BYTES;
-  for (const { start, end } of data) {
-    setUint32(bytes, offset, end - start);
-    setUint32(bytes, offset + 4, kind);
-    offset += ENTRY_HEADER_BYTES + end - start;
-  }
+  setUint32(bytes, 12, writeEntryHeaders(new DataView(bytes.buffer), kind, data));
   return bytes;
+}
+
+/** @returns the number of entries. */
+function writeEntryHeaders(batch: DataView, kind: EntryKind, data: readonly EntryRanges[]): number {
+  let offset = BATCH_HEADER_BYTES;
+  let count = 0;
+  for (const { start, end, ends, first = 0 } of data) {
+    for (let at = start, nth = first; at <= end; count++) {
+      const length = (ends?.[nth++] ?? end) - at;
+      batch.setUint32(offset, length, true);
+      batch.setUint32(offset + 4, kind, true);
+      offset += ENTRY_HEADER_BYTES + length;
+      at += ENTRY_HEADER_BYTES + length;
+    }
+  }
+  return count;
 }
 
 /** Completes the header of a packed batch, in place. */
 export function stampBatch(bytes: Uint8Array, at: { firstIndex: number; term: number; time: number }): Batch {
+  setUint32(bytes, 0, 0);
   setFloat64(bytes, 16, at.firstIndex);
   setFloat64(bytes, 24, at.term);
   setFloat64(bytes, 32, at.time);
@@ -118,6 +136,8 @@ export function stampBatch(bytes: Uint8Array, at: { firstIndex: number; term: nu
 
 /** Writes the batch's position into its header. The log does so when it appends the batch. */
 export function stampPosition(batch: Batch, position: number): void {
+  if (batchPosition(batch) === position) return;
+  setUint32(batch.bytes, 0, 0);
   setFloat64(batch.bytes, 40, position);
 }
 
@@ -205,6 +225,12 @@ export class EntryReader implements ByteRange {
   /** The current entry's data, as a view that must not be kept. */
   get data(): Uint8Array {
     return this.batch.bytes.subarray(this.#start, this.#end);
+  }
+
+  /** Moves on by `count` entries. The caller has found that the last of them ends at `end`. Only `index` is valid until the next move. */
+  skip(count: number, end: number): void {
+    this.#index += count;
+    this.#end = end;
   }
 
   /** Moves to the next entry. @returns false if there is none. */

@@ -1,12 +1,21 @@
 import { describe, expect, test } from "vitest";
 import { decode, pack } from "../../src/machine/codec.ts";
-import { PutReader } from "../../src/machine/encoded-put.ts";
+import { CommandRun } from "../../src/machine/command-run.ts";
+import { type EncodedPut, readPuts } from "../../src/machine/encoded-put.ts";
+
+function putIn(bytes: Uint8Array, start: number, end: number): EncodedPut | undefined {
+  const [run, puts] = [new CommandRun(), [] as EncodedPut[]];
+  run.takeOne(bytes, start, end, 1);
+  return readPuts(run, puts) === 1 ? puts[0] : undefined;
+}
+
+const isPut = (bytes: Uint8Array, start: number, end: number) => putIn(bytes, start, end) !== undefined;
 
 function read(command: unknown): { key: unknown; value: unknown } | undefined {
   const bytes = Buffer.concat([Buffer.of(0x83), pack(command), Buffer.of(0xa0)]);
-  const reader = new PutReader();
-  if (!reader.read(bytes, 1, bytes.byteLength - 1)) return undefined;
-  const { key, value, end, wantsVersion } = reader;
+  const put = putIn(bytes, 1, bytes.byteLength - 1);
+  if (put === undefined) return undefined;
+  const { key, value, end, wantsVersion } = put;
   expect(wantsVersion).toBe((command as { op: string }).op === "set");
   return { key: decode(bytes.subarray(key, value - 6)), value: decode(bytes.subarray(value, end)) };
 }
@@ -14,7 +23,7 @@ function read(command: unknown): { key: unknown; value: unknown } | undefined {
 describe("the bytes of a put", () => {
   test.each([
     ["k", "text"],
-    ["é", 5],
+    ["e", 5],
     ["x".repeat(31), null],
     ["x".repeat(32), -1],
     ["x".repeat(255), new Uint8Array([1, 2])],
@@ -48,17 +57,20 @@ describe("the bytes of a put", () => {
       const bytes = pack({ op, key: "?", value: "?", ...rest });
       for (const [at, byte] of bytes.entries()) {
         const other = Uint8Array.from(bytes).fill(byte ^ 1, at, at + 1);
-        expect(new PutReader().read(other, 0, other.length), `byte ${at}`).toBe(byte === "?".charCodeAt(0));
-        expect(new PutReader().read(Uint8Array.from(bytes.subarray(0, at)), 0, at), `cut at ${at}`).toBe(false);
+        expect(isPut(other, 0, other.length), `byte ${at}`).toBe(byte === "?".charCodeAt(0));
+        expect(isPut(Uint8Array.from(bytes.subarray(0, at)), 0, at), `cut at ${at}`).toBe(false);
       }
     },
   );
 
+  test("are not recognized when the key is not ASCII", () => {
+    expect(read({ op: "put", key: "é", value: 5 })).toBeUndefined();
+  });
+
   test("are not recognized when they do not end with the value", () => {
     const bytes = pack({ op: "put", key: "k", value: "value" });
-    const reader = new PutReader();
-    for (let end = 0; end < bytes.byteLength; end++) expect(reader.read(bytes, 0, end)).toBe(false);
-    expect(reader.read(Buffer.concat([bytes, Buffer.of(1)]), 0, bytes.byteLength + 1)).toBe(false);
-    expect(reader.read(bytes, 0, bytes.byteLength)).toBe(true);
+    for (let end = 0; end < bytes.byteLength; end++) expect(isPut(bytes, 0, end)).toBe(false);
+    expect(isPut(Buffer.concat([bytes, Buffer.of(1)]), 0, bytes.byteLength + 1)).toBe(false);
+    expect(isPut(bytes, 0, bytes.byteLength)).toBe(true);
   });
 });

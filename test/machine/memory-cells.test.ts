@@ -1,7 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { pack } from "../../src/machine/codec.ts";
-import { PutReader } from "../../src/machine/encoded-put.ts";
+import { CommandRun } from "../../src/machine/command-run.ts";
+import { type EncodedPut, readPuts } from "../../src/machine/encoded-put.ts";
 import { KeyValueMap } from "../../src/machine/key-value.ts";
 import { packRow as rowOf } from "../../src/machine/key-value-row.ts";
 import type { KeyValueChanges, KeyValueEntry } from "../../src/machine/key-value-types.ts";
@@ -28,10 +29,10 @@ function restored(rows: Iterable<Uint8Array>, count = 0): MemoryCells {
 
 /** @returns whether the cells accepted the put as bytes. */
 function put(cells: MemoryCells, key: string, value: unknown): boolean {
-  const reader = new PutReader();
+  const [run, puts] = [new CommandRun(), [] as EncodedPut[]];
   const bytes = pack({ op: "put", key, value });
-  if (!reader.read(bytes, 0, bytes.byteLength)) throw new Error(`no put was read: ${key}`);
-  return cells.put(bytes, reader) !== undefined;
+  run.takeOne(bytes, 0, bytes.byteLength, 1);
+  return cells.put(run, puts, readPuts(run, puts), () => {}) === 1;
 }
 
 function entriesOf(cells: Iterable<KeyValueEntry>) {

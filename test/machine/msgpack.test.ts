@@ -1,7 +1,16 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { pack } from "../../src/machine/codec.ts";
-import { endOfPlain, isAscii, textHead, textLength, uintAt, uintBytes, writeUint } from "../../src/machine/msgpack.ts";
+import {
+  endOfPlain,
+  isAscii,
+  textHead,
+  textLength,
+  uintAt,
+  uintBytes,
+  uintIn,
+  writeUintBefore,
+} from "../../src/machine/msgpack.ts";
 
 const plain = fc.oneof(
   fc.string({ unit: "binary", maxLength: 300 }),
@@ -64,8 +73,10 @@ describe("reading encoded bytes in place", () => {
     fc.assert(
       fc.property(fc.oneof(fc.constantFrom(0, 127, 128, 255, 256, 65_535, 65_536), fc.nat(2 ** 32 - 1)), (value) => {
         const bytes = amid(new Uint8Array(uintBytes(value)));
-        const end = writeUint(bytes, 3, value);
-        expect(end).toBe(3 + uintBytes(value));
+        const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+        const end = 3 + uintBytes(value);
+        writeUintBefore(view, end, value);
+        expect(uintIn(view, 3)).toBe(value);
         expect(Buffer.from(bytes.subarray(3, end))).toEqual(Buffer.from(pack(value)));
         expect(bytes[end]).toBe(0xc1);
         expect(uintAt(bytes, 3)).toBe(value);

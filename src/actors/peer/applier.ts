@@ -133,14 +133,18 @@ export class Applier {
   #applyPortion(entries: EntryReader, last: number): void {
     const { replica, pending, replies } = this.#options;
     const listener = this.#options.listener();
-    const most = listener?.most ?? 0;
     const { term } = entries.batch;
     const firstIndex = replica.lastApplied + 1;
     const applied: AppliedEntry[] = [];
-    replica.apply(entries, last, (index, result, wasAsked) => {
-      pending.applied(index, term, result, replies.ready);
-      if (applied.length < most) applied.push(describeApplied(entries, wasAsked));
-    });
+    const results = replica.apply(
+      entries,
+      last,
+      listener &&
+        ((wasAsked) => {
+          if (applied.length < listener.most) applied.push(describeApplied(entries, wasAsked));
+        }),
+    );
+    pending.appliedAll(firstIndex, term, results, replies.ready);
     listener?.tell(applied, firstIndex, last);
   }
 }

@@ -34,7 +34,7 @@ export class PendingCommands<Result> {
   /** Commands of this peer's earlier leaderships whose indexes were reused. */
   #former: Waiting<Result>[] = [];
   #bytes = 0;
-  /** The term of the last applied entry. No waiting command is of an earlier term. */
+  /** The term of an applied entry. No waiting command is of an earlier term. */
   #appliedTerm = 0;
   readonly #encode: (results: Result[]) => Uint8Array;
 
@@ -69,6 +69,13 @@ export class PendingCommands<Result> {
         (waiting) => waiting.firstIndex > index || !this.#settle(waiting, index, term, result, answers),
       );
     }
+  }
+
+  /** Like `applied`, for consecutive entries from `index` on. */
+  appliedAll(index: number, term: number, results: readonly Result[], answers: Answer[]): void {
+    // Nothing waits at a follower.
+    if (this.#queue.length + this.#former.length === 0) return;
+    for (let nth = 0; nth < results.length; nth++) this.applied(index + nth, term, results[nth] as Result, answers);
   }
 
   /** Replies with the results so far to commands of which some are not applied yet. */

@@ -2,6 +2,7 @@ import { types } from "node:util";
 import { type Applied, answerQuery, applyCommand, applyEncoded, prepareQuery } from "../../machine/apply.ts";
 import { decode, decodeWithin } from "../../machine/codec.ts";
 import { watchSteps } from "../../machine/command-clock.ts";
+import { APPLY_RUN, CommandRun, MAX_RUN, type RunningMachine } from "../../machine/command-run.ts";
 import {
   type EncodedMachine,
   type GradualMachine,
@@ -9,6 +10,7 @@ import {
   preparesQueries,
   restoresGradually,
   takesEncoded,
+  takesRuns,
 } from "../../machine/offers.ts";
 import { SESSION_HEADER_BYTES, Sessions } from "../../machine/sessions.ts";
 import { joinContent, splitContent } from "../../machine/snapshot-content.ts";
@@ -43,6 +45,9 @@ export class Replica {
   readonly #durable: DurableState | undefined;
   /** The state machine, if it accepts encoded commands. */
   readonly #encoded: EncodedMachine | undefined;
+  /** The state machine, if it accepts runs of commands, and the latest run. */
+  readonly #running: RunningMachine | undefined;
+  readonly #run = new CommandRun();
   /** The state machine, if it can restore a snapshot while the chunks arrive. */
   readonly #gradual: GradualMachine | undefined;
   /** The state machine, if some queries need work first. */
@@ -65,6 +70,7 @@ export class Replica {
     this.#machine = machine;
     this.#durable = machine instanceof DurableState ? machine : undefined;
     this.#encoded = takesEncoded(machine) ? machine : undefined;
+    this.#running = takesRuns(machine) ? machine : undefined;
     this.#gradual = restoresGradually(machine) ? machine : undefined;
     this.#preparing = preparesQueries(machine) ? machine : undefined;
     this.#calls = calls;
@@ -115,28 +121,47 @@ export class Replica {
   /**
    * Applies the entries up to `last`.
    * @param entries a cursor before the first entry that is not applied.
-   * @param onApplied called after each entry, while `entries` is at it. `wasAsked` says whether the state machine was given the command.
+   * @param onApplied called for each applied entry, while `entries` is at it. `wasAsked` says whether the state machine was given the command.
+   * @returns the result of each entry.
    * @throws what the store of a durable state machine throws; so does `answer`.
    */
-  apply(
-    entries: EntryReader,
-    last: number,
-    onApplied: (index: number, applied: Applied, wasAsked: boolean) => void,
-  ): void {
+  apply(entries: EntryReader, last: number, onApplied?: (wasAsked: boolean) => void): Applied[] {
     const { term, time } = entries.batch;
+    const results: Applied[] = [];
     this.#lastTime = time;
     this.#hasChanged = true;
     watchSteps(this.#beginStep);
+    while (this.#applyRun(entries, last, results, onApplied) === MAX_RUN);
     while (entries.index < last && entries.next()) {
       const { index } = entries;
       this.#wasAsked = false;
-      const applied = this.#applyEntry(entries, { index, term, time });
+      results.push(this.#applyEntry(entries, { index, term, time }));
       this.#lastApplied = index;
       this.#steps++;
-      onApplied(index, applied, this.#wasAsked);
+      onApplied?.(this.#wasAsked);
     }
     // The log has caught up with the snapshot, which is of no use now.
     if (this.#incoming !== undefined && this.#incoming.info.index <= this.#lastApplied) this.#giveUpIncoming();
+    return results;
+  }
+
+  /** Applies the next entries together, as far as the state machine and the sessions can do that. @returns their number. */
+  #applyRun(entries: EntryReader, last: number, results: Applied[], onApplied?: (wasAsked: boolean) => void): number {
+    const machine = this.#running;
+    if (machine === undefined || entries.index >= Math.min(last, entries.batch.lastIndex)) return 0;
+    const run = this.#run;
+    run.takeAfter(entries, last);
+    let count = 0;
+    this.#calls.enter("apply", run.firstIndex);
+    if (run.kind === EntryKind.command) count = machine[APPLY_RUN](run, results);
+    if (run.kind === EntryKind.sessionCommand) count = this.#sessions.applyRun(run, this.#lastTime, machine, results);
+    this.#calls.leave();
+    if (count === 0) return 0;
+    if (onApplied === undefined) entries.skip(count, run.ends[count - 1] as number);
+    else for (let nth = 0; nth < count && entries.next(); nth++) onApplied(true);
+    this.#lastApplied = entries.index;
+    this.#steps += count;
+    return count;
   }
 
   /**
