@@ -10,6 +10,7 @@ import type { RaftOptions } from "../../raft/options.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import type { PeerStore } from "../../storage/store.ts";
+import { sealBatch } from "../../storage/tables/codec.ts";
 import { type Delivery, decodeFrames } from "../network/wire.ts";
 import { StepReporter } from "../recording/step-reporter.ts";
 import { createRaft as createPlainRaft, type RaftFactory } from "../recording/traced-raft.ts";
@@ -314,6 +315,8 @@ export class Shell {
 
   /** Sends the messages that need not wait for the save. */
   #sendEarly(before: Effects["before"]): void {
+    // The checksum of a batch is computed once, here, and not by each peer.
+    for (const { message } of before) if (message.type === "AppendEntries") message.batches.forEach(sealBatch);
     this.#outbox.send(this.#chunkRequests.keep(before));
     for (const { message } of before) if (message.type === "InstallSnapshot") this.#unused.passed(message.data);
   }

@@ -31,9 +31,13 @@ export function storageError(what: string, cause: unknown, outcome: Outcome = "n
   return new RaftError(code, `${what}: ${reason}`, { cause, outcome });
 }
 
-/** Writes the checksum into the batch itself. @returns its bytes, ready to be stored. */
+/**
+ * Writes the checksum into the batch itself, unless it has one. A follower thus stores its leader's checksum, which also covers the way
+ * between the two.
+ * @returns its bytes, ready to be stored.
+ */
 export function sealBatch(batch: Batch): Uint8Array {
-  setUint32(batch.bytes, 0, crc32(batch.bytes.subarray(CHECKSUM_BYTES)));
+  if (getUint32(batch.bytes, 0) === 0) setUint32(batch.bytes, 0, crc32(batch.bytes.subarray(CHECKSUM_BYTES)));
   return batch.bytes;
 }
 

@@ -28,7 +28,8 @@ export const SWEPT_TABLES: ReadonlySet<SweptTable> = new Set(["log", "terms", "s
 /** The tables that get unused records when the bounds change from `before` to `after`. */
 export function tablesWithUnused(before: Bounds, after: Bounds): SweptTable[] {
   const tables: SweptTable[] = [];
-  if (before.log.firstIndex !== after.log.firstIndex) tables.push("log", "terms");
+  if (before.log.firstIndex !== after.log.firstIndex) tables.push("log");
+  if (before.log.terms[0] !== after.log.terms[0]) tables.push("terms");
   if (before.snapshots.stagedFrom !== after.snapshots.stagedFrom) tables.push("snapshot");
   if (before.machine?.side !== after.machine?.side) tables.push("machine");
   return tables;
@@ -60,6 +61,7 @@ export function planSweep(
     const growth = added.reduce((sum, write) => sum + (write.table === table && write.value !== undefined ? 1 : 0), 0);
     let room = Math.max(MIN_REMOVALS[table], 2 * growth);
     for (const [from, to] of unusedRanges(table, bounds)) {
+      if (from >= to) continue;
       const keys = records.keysFrom(table, from, room + 1).filter((key) => key < to);
       if (keys.length > room) remaining.add(table);
       for (const key of keys.slice(0, room)) writes.push({ table, key, value: undefined });
