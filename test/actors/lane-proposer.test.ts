@@ -1,13 +1,16 @@
 import { MessageChannel, type MessagePort } from "node:worker_threads";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { Calls } from "../../src/actors/client/calls.ts";
 import { ClientNetwork } from "../../src/actors/client/client-network.ts";
 import { CALL_OVERHEAD_BYTES, Proposer } from "../../src/actors/client/proposer.ts";
 import { type CallOptions, PLAIN, type Route } from "../../src/actors/client/waiting-call.ts";
 import { FaultTable } from "../../src/actors/network/faults.ts";
 import type { Consistency, LaneReply, LaneRequest } from "../../src/actors/shared/protocol.ts";
-import { encodeResults, pack } from "../../src/machine/codec.ts";
-import { wholeOf } from "../../src/raft/entry.ts";
+import { decode, encodeResults, pack } from "../../src/machine/codec.ts";
+import { SESSION_HEADER_BYTES } from "../../src/machine/sessions.ts";
+import { forEachEntry, parseBatch, wholeOf } from "../../src/raft/entry.ts";
 import { RaftError } from "../../src/raft/errors.ts";
+import { performance } from "../../src/timers.ts";
 import { bufferBytes } from "../machine/fixtures/buffer-bytes.ts";
 import { raftError } from "./fixtures/cluster.ts";
 
@@ -29,14 +32,30 @@ class FakePeer {
     this.reply({ kind: "leader", term, leader });
   }
 
-  refuses(firstId: number): void {
+  refuses(firstId: number, count = 1): void {
     const error = { code: "ERR_NOT_LEADER", message: "not I", outcome: "not-applied" } as const;
-    this.reply({ kind: "refused", firstId, count: 1, error });
+    this.reply({ kind: "refused", firstId, count, error });
   }
 
-  applies(firstId: number, index: number, result: unknown): void {
-    const results = encodeResults([{ result, threw: undefined }]);
-    this.reply({ kind: "results", firstId, count: 1, index, term: 1, results });
+  applies(firstId: number, index: number, ...values: unknown[]): void {
+    const results = encodeResults(
+      values.map((value) =>
+        value instanceof Error ? { result: undefined, threw: value } : { result: value, threw: undefined },
+      ),
+    );
+    this.reply({ kind: "results", firstId, count: values.length, index, term: 1, results });
+  }
+
+  /** The commands that have arrived. @param skipped the bytes before each. */
+  commands(skipped = 0): unknown[] {
+    const commands: unknown[] = [];
+    for (const request of this.requests) {
+      if (request.kind !== "propose") continue;
+      forEachEntry(parseBatch(request.packed), 0, (_index, _kind, data) =>
+        commands.push(decode(data.subarray(skipped))),
+      );
+    }
+    return commands;
   }
 
   answers(id: number, result: unknown): void {
@@ -364,4 +383,117 @@ describe("a proposer", () => {
     p1.applies(3, 7, "done");
     expect((await taken).result).toBe("done");
   });
+});
+
+describe("commands that are made one after the other", () => {
+  /** A proposer whose leader is p1. Its clock moves only when the test says so. */
+  async function led(options?: Parameters<typeof setUp>[0]) {
+    const clock = vi.spyOn(performance, "now").mockReturnValue(0);
+    onTestFinished(() => clock.mockRestore());
+    const { proposer, start } = setUp(options);
+    const [p1, p2] = [start("p1"), start("p2")];
+    p1.leads(1, "p1");
+    await proposer.waitForLeader(undefined);
+    const calls = new Calls({ proposer, maxCommandBytes: 1_000, retryMs: 60_000, checkPeer: () => {} });
+    const propose = (...commands: string[]) => commands.map((command) => outcome(calls.propose(command)));
+    return { proposer, p1, p2, calls, propose, clock, begun: vi.spyOn(proposer, "begin") };
+  }
+
+  const outcome = (call: Promise<{ index: number; result: unknown }>) =>
+    call.then(
+      ({ index, result }) => `${result} at ${index}`,
+      ({ code }) => code,
+    );
+
+  it("share a call, and each gets its own result, however the replies are cut", async () => {
+    const { proposer, p1, propose, begun } = await led();
+    const calls = propose("a", "bb", "ccc", "dddd", "eeeee");
+    await turns();
+    expect(begun).toHaveBeenCalledOnce();
+    expect(p1.commands()).toEqual(["a", "bb", "ccc", "dddd", "eeeee"]);
+    p1.applies(1, 11, "A");
+    p1.applies(2, 12, new Error("no"), "C");
+    await calls[2];
+    expect([proposer.waitingCalls, proposer.waitingBytes]).toEqual([2, 5 + 6 + 2 * CALL_OVERHEAD_BYTES]);
+    p1.applies(4, 14, "D");
+    p1.applies(5, 15, "E");
+    expect(await Promise.all(calls)).toEqual(["A at 11", "ERR_MACHINE_THREW", "C at 13", "D at 14", "E at 15"]);
+    expect([proposer.waitingCalls, proposer.waitingBytes]).toEqual([0, 0]);
+    expect(proposer.calls.counts("propose")).toMatchObject({ ok: 4, threw: 1 });
+  });
+
+  it("keep their order among commands with other options", async () => {
+    const { p1, propose, calls } = await led();
+    const all = [...propose("a", "b"), outcome(calls.propose("c", { timeoutMs: 9_000 })), ...propose("d", "e")];
+    await turns();
+    expect(p1.commands()).toEqual([..."abcde"]);
+    p1.applies(1, 1, ..."ABCDE");
+    expect(await Promise.all(all)).toEqual(["A at 1", "B at 2", "C at 3", "D at 4", "E at 5"]);
+  });
+
+  it("share no call, and so no deadline, with one that was made a millisecond before", async () => {
+    const { propose, clock, begun } = await led();
+    for (const time of [0, 0.6, 1.2, 1.8]) {
+      clock.mockReturnValue(time);
+      propose("a");
+    }
+    expect(begun.mock.calls.map(([{ count, startedAt }]) => [count, startedAt])).toEqual([
+      [2, 0.6],
+      [2, 1.8],
+    ]);
+  });
+
+  it("go to the next leader when they are refused", async () => {
+    const { p1, p2, propose } = await led();
+    const calls = propose("a", "b");
+    await turns();
+    p1.leads(2, undefined);
+    p1.refuses(1, 2);
+    p2.leads(2, "p2");
+    await turns();
+    expect(p2.commands()).toEqual(["a", "b"]);
+    p2.applies(1, 3, "A", "B");
+    expect(await Promise.all(calls)).toEqual(["A at 3", "B at 4"]);
+  });
+
+  it.each(["dies", "is stopped"])("have an unknown outcome without a result if the leader %s", async (what) => {
+    const { proposer, p1, propose } = await led();
+    const calls = propose("a", "b", "c");
+    await turns();
+    p1.applies(1, 3, "A");
+    await calls[0];
+    if (what === "dies") p1.dies();
+    else proposer.end(new RaftError("ERR_STOPPED", "stopped"));
+    expect(await Promise.all(calls)).toEqual(["A at 3", "ERR_UNKNOWN_OUTCOME", "ERR_UNKNOWN_OUTCOME"]);
+    expect(proposer.waitingBytes).toBe(0);
+  });
+
+  it("are refused one by one beyond maxPendingBytes", async () => {
+    const { p1, propose } = await led({ maxPendingBytes: 2 * CALL_OVERHEAD_BYTES });
+    const calls = propose("a", "b", "c");
+    await turns();
+    p1.applies(1, 3, "A", "B");
+    expect(await Promise.all(calls)).toEqual(["A at 3", "B at 4", "ERR_OVERLOADED"]);
+  });
+
+  it.each(["dies", "hangs"])(
+    "of a session go to the next leader, without the answered ones, if theirs %s",
+    async (what) => {
+      const { p1, p2, calls, begun } = await led();
+      const session = calls.session({});
+      const all = ["a", "bb", "ccc"].map((command) => outcome(session.propose(command)));
+      await turns();
+      p1.applies(1, 2, 2);
+      await turns();
+      expect(begun.mock.lastCall?.[0].count).toBe(3);
+      p1.applies(2, 3, "A");
+      await all[0];
+      if (what === "dies") p1.dies();
+      p2.leads(2, "p2");
+      await turns();
+      expect(p2.commands(SESSION_HEADER_BYTES)).toEqual(["bb", "ccc"]);
+      p2.applies(1, 7, "B", "C");
+      expect(await Promise.all(all)).toEqual(["A at 3", "B at 7", "C at 8"]);
+    },
+  );
 });

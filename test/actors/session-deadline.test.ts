@@ -25,10 +25,11 @@ const HOST = {
 function proposerOf({ overloaded, submit }: Pick<Proposer, "submit" | "overloaded">): SessionHost["proposer"] {
   return {
     overloaded,
+    join: () => false,
     begin: (call) =>
       void submit(call.data, call.options).then(
-        (result) => call.resolve(result),
-        (error) => call.reject(error),
+        (result) => call.resolve(result, 0),
+        (error) => call.reject(error, 0),
       ),
   };
 }
@@ -303,13 +304,13 @@ it("sends a command in the next session if it was proposed while the news came t
   let opened = 0;
   const begin = (call: WaitingCall) => {
     const { session } = readSessionHeader(call.data);
-    if (session === 0) call.resolve({ index: ++opened, term: 1, result: opened });
+    if (session === 0) call.resolve({ index: ++opened, term: 1, result: opened }, 0);
     else under.push(call);
   };
-  const session = new Session({ ...HOST, proposer: { overloaded: () => undefined, begin } }, {});
+  const session = new Session({ ...HOST, proposer: { overloaded: () => undefined, join: () => false, begin } }, {});
   const early = [raftError(session.propose("first")), raftError(session.propose("second"))];
   await vi.waitUntil(() => under.length === 2);
-  for (const call of under) call.reject(new RaftError("ERR_SESSION_EXPIRED", "session 1 has expired"));
+  for (const call of under) call.reject(new RaftError("ERR_SESSION_EXPIRED", "session 1 has expired"), 0);
   // These have their place in the session before it hears of that.
   const later = [session.propose("third"), session.propose("fourth")];
   expect((await Promise.all(early)).map(({ code }) => code)).toEqual(["ERR_SESSION_EXPIRED", "ERR_SESSION_EXPIRED"]);
@@ -318,6 +319,6 @@ it("sends a command in the next session if it was proposed while the news came t
     { session: 2, sequence: 1 },
     { session: 2, sequence: 2 },
   ]);
-  under.forEach((call, at) => void call.resolve({ index: 10 + at, term: 1, result: at }));
+  under.forEach((call, at) => void call.resolve({ index: 10 + at, term: 1, result: at }, 0));
   expect((await Promise.all(later)).map(({ result }) => result)).toEqual([2, 3]);
 });

@@ -50,12 +50,19 @@ export interface Treatment {
   readonly onAppended: ((at: { index: number; term: number }) => void) | undefined;
 }
 
-/** A command or query on its way to a peer. */
+/** A query, a command or a group of commands on its way to a peer. */
 export interface Call {
   readonly data: ByteRange;
   readonly options: Treatment;
-  /** The call's number in the lane that sent it. Undefined until it is sent. */
+  /** How many results it waits for: more than 1 only for a group. */
+  readonly count: number;
+  /** The number of its first command without a result, in the lane that sent it. Undefined until it is sent. */
   id: number | undefined;
+}
+
+/** The size of a call's commands, without the spaces between them. */
+export function callBytes({ data, count }: Call): number {
+  return rangeBytes(data) - (count - 1) * ENTRY_HEADER_BYTES;
 }
 
 function isQuery({ options }: Call): boolean {
@@ -68,6 +75,8 @@ export interface LaneOwner<Called extends Call> {
   onLeader(lane: Lane<Called>, term: number, leader: PeerId | undefined): void;
   /** A call has its result. For a query, `index` is the last entry that the answer reflects, and `term` is 0. */
   onSettled(call: Called, result: Applied, index: number, term: number): void;
+  /** The first commands of a group have their results, those of the entries from `index` on. */
+  onGroupSettled(call: Called, results: readonly Applied[], index: number, term: number): void;
   /** The peer refused the call, which had no effect. */
   onRefused(call: Called, error: RaftError): void;
   onApplied(peer: PeerId, incarnation: number, entries: readonly AppliedEntry[]): void;
@@ -87,11 +96,15 @@ export class Lane<Called extends Call = Call> {
   readonly #ring: () => void;
   /** Calls to send at the end of this turn, or sooner. */
   #unsent: Called[] = [];
+  /** How many commands and queries were added since the last were sent. */
+  #added = 0;
   #flushing: NodeJS.Immediate | undefined;
   /** Queries to cancel at the end of this turn, since their callers have given up. */
   #cancelled: number[] = [];
   /** Calls that were sent and not answered, by their numbers. */
   readonly #sent = new Numbered<Called>();
+  /** Groups that were answered in part, by the number of their next command. */
+  readonly #rests = new Map<number, Called>();
   /** The sizes of calls that the peer has not answered though their callers have given up. */
   readonly #abandoned = new Map<number, number>();
   #abandonedBytes = 0;
@@ -135,16 +148,27 @@ export class Lane<Called extends Call = Call> {
     this.#flushing ??= setImmediate(this.#flush.bind(this));
     // V8 does not inline `push` here.
     this.#unsent[this.#unsent.length] = call;
-    if (this.#unsent.length >= ENOUGH_CALLS) this.#flush();
+    this.count(call.count);
+  }
+
+  /** Whether this is the latest call that was added, and not sent yet. More commands may then join it. */
+  isLatest(call: Called): boolean {
+    return this.#unsent.length > 0 && this.#unsent[this.#unsent.length - 1] === call;
+  }
+
+  /** Counts commands or queries that were added, or have joined the latest call. */
+  count(added: number): void {
+    this.#added += added;
+    if (this.#added >= ENOUGH_CALLS) this.#flush();
   }
 
   /** The caller has given up this call. @returns whether it was sent to the peer. */
   forget(call: Called): boolean {
     const { id } = call;
-    if (id !== undefined && this.#sent.get(id) === call) {
-      this.#sent.take(id);
-      const bytes = rangeBytes(call.data) + (isQuery(call) ? QUERY_OVERHEAD_BYTES : 0);
-      this.#abandoned.set(id, bytes);
+    if (id !== undefined && (this.#sent.get(id) ?? this.#rests.get(id)) === call) {
+      this.#take(id);
+      const bytes = callBytes(call) + (isQuery(call) ? QUERY_OVERHEAD_BYTES : 0);
+      this.#abandoned.set(id + call.count - 1, bytes);
       this.#abandonedBytes += bytes;
       if (isQuery(call)) this.#cancel(id);
       return true;
@@ -197,11 +221,11 @@ export class Lane<Called extends Call = Call> {
       if (call === undefined || !isLike(call.options, options)) break;
       bytes += ENTRY_HEADER_BYTES + rangeBytes(call.data);
       if (bytes > MAX_COMMAND_BYTES_PER_MESSAGE && data.length > 0) break;
-      call.id = this.#sent.add(call);
+      call.id = this.#sent.add(call, call.count);
       data.push(call.data);
     }
     const packed = packRanges(inSession ? EntryKind.sessionCommand : EntryKind.command, data);
-    this.#post({ kind: "propose", firstId, count: data.length, packed, tellAppended }, packed.buffer);
+    this.#post({ kind: "propose", firstId, count: this.#sent.next - firstId, packed, tellAppended }, packed.buffer);
     return at;
   }
 
@@ -230,6 +254,7 @@ export class Lane<Called extends Call = Call> {
   #takeUnsent(): readonly Called[] {
     const unsent = this.#unsent;
     this.#unsent = [];
+    this.#added = 0;
     return unsent;
   }
 
@@ -241,7 +266,8 @@ export class Lane<Called extends Call = Call> {
     if (this.#isClosed) return;
     this.#isClosed = true;
     const unsent = this.#takeUnsent();
-    const sent = this.#sent.values();
+    const sent = [...this.#rests.values(), ...this.#sent.values()];
+    this.#rests.clear();
     this.#sent.clear();
     this.#owner.onClosed(this, unsent, sent);
     this.#resolveClosed();
@@ -292,17 +318,36 @@ export class Lane<Called extends Call = Call> {
   /** Settles consecutive calls. @param step how much the index rises from one to the next. */
   #settleAll(firstId: number, encoded: Uint8Array, index: number, step: number, term: number): void {
     const results = decodeResults(encoded);
-    for (let at = 0; at < results.length; at++) {
+    for (let at = 0; at < results.length; ) {
       this.#clear(firstId + at);
-      const call = this.#sent.take(firstId + at);
-      if (call !== undefined) this.#owner.onSettled(call, results[at] as Applied, index + at * step, term);
+      const call = this.#take(firstId + at);
+      const count = call?.count ?? 1;
+      if (call !== undefined && count > 1)
+        this.#settleGroup(call, results.slice(at, at + count), firstId + at, index + at, term);
+      else if (call !== undefined) this.#owner.onSettled(call, results[at] as Applied, index + at * step, term);
+      at += count;
     }
+  }
+
+  #settleGroup(call: Called, results: readonly Applied[], id: number, index: number, term: number): void {
+    if (results.length < call.count) {
+      call.id = id + results.length;
+      this.#rests.set(call.id, call);
+    }
+    this.#owner.onGroupSettled(call, results, index, term);
+  }
+
+  /** Removes and returns the sent call whose next result has this number. */
+  #take(id: number): Called | undefined {
+    const call = this.#sent.take(id) ?? this.#rests.get(id);
+    if (this.#rests.size > 0) this.#rests.delete(id);
+    return call;
   }
 
   #refuse(firstId: number, count: number, error: ErrorData): void {
     for (let id = firstId; id < firstId + count; id++) {
       this.#clear(id);
-      const call = this.#sent.take(id);
+      const call = this.#take(id);
       if (call !== undefined)
         this.#owner.onRefused(
           call,

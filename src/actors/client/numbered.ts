@@ -40,12 +40,13 @@ export class Numbered<Item> {
     return this.#next;
   }
 
-  /** @returns the item's number. */
-  add(item: Item): number {
-    const number = this.#next++;
-    const at = number % ITEMS_PER_BLOCK;
-    if (at === 0) this.#begin(number / ITEMS_PER_BLOCK);
-    this.#latest.items[at] = item;
+  /** @param numbers how many numbers the item uses up. @returns the first of them, under which it is found. */
+  add(item: Item, numbers = 1): number {
+    const number = this.#next;
+    this.#next += numbers;
+    const block = Math.floor(number / ITEMS_PER_BLOCK);
+    if (block !== this.#latest.number) this.#begin(block);
+    this.#latest.items[number % ITEMS_PER_BLOCK] = item;
     this.#latest.count++;
     this.#size++;
     return number;

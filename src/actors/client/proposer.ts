@@ -10,11 +10,11 @@ import { aborted, callError, doubted, machineThrew, timedOut, unknownOutcome } f
 import { invalidTimeout } from "./call-options.ts";
 import type { ClientNetwork } from "./client-network.ts";
 import { nextLook } from "./deadlines.ts";
-import { type Call, Lane, type LaneOwner } from "./lane.ts";
+import { type Call, callBytes, Lane, type LaneOwner } from "./lane.ts";
 import { type Leader, Leaders } from "./leaders.ts";
 import { CallMeter, type CallOutcome } from "./meter.ts";
 import { Numbered } from "./numbered.ts";
-import { type CallOptions, type CallResult, PlainCall, rejectSoon, type WaitingCall } from "./waiting-call.ts";
+import { type CallOptions, type CallResult, PLAIN, PlainCall, rejectSoon, type WaitingCall } from "./waiting-call.ts";
 
 /** A query fails after this many peers have died while they had it, since it may be the cause. */
 const MAX_DEATHS = 3;
@@ -49,7 +49,11 @@ export class Proposer implements LaneOwner<WaitingCall> {
   readonly #waiting = new Numbered<WaitingCall>();
   /** The waiting calls that were not sent, because no suitable peer was known. */
   readonly #unrouted = new Set<WaitingCall>();
+  /** The number of waiting commands and queries, and their size. */
+  #pendingCount = 0;
   #pendingBytes = 0;
+  /** The latest call with the options `PLAIN`, while it waits. */
+  #plain: PlainCall | undefined;
   readonly #maxPendingBytes: number;
   readonly #network: ClientNetwork;
   readonly #events: ProposerEvents;
@@ -70,12 +74,12 @@ export class Proposer implements LaneOwner<WaitingCall> {
 
   /** The number of calls that wait for an answer. */
   get waitingCalls(): number {
-    return this.#waiting.size;
+    return this.#pendingCount;
   }
 
   /** The bytes of calls that wait for an answer, as `maxPendingBytes` counts them. */
   get waitingBytes(): number {
-    return this.#pendingBytes + CALL_OVERHEAD_BYTES * this.#waiting.size;
+    return this.#pendingBytes + CALL_OVERHEAD_BYTES * this.#pendingCount;
   }
 
   /** A thread of `peer` was started. `ring` wakes it after a message was posted. */
@@ -95,7 +99,37 @@ export class Proposer implements LaneOwner<WaitingCall> {
 
   /** Submits a call. The promise settles at its deadline at the latest. */
   submit(data: ByteRange, options: CallOptions): Promise<CallResult> {
-    return new Promise((resolve, reject) => this.begin(new PlainCall(data, options, resolve, reject)));
+    const latest = options === PLAIN ? this.#plain : undefined;
+    if (latest !== undefined && this.join(latest, data, performance.now())) return latest.promise();
+    return this.#submitAlone(data, options);
+  }
+
+  #submitAlone(data: ByteRange, options: CallOptions): Promise<CallResult> {
+    return new Promise((resolve, reject) => {
+      const call = new PlainCall(data, options, resolve, reject);
+      if (options === PLAIN) this.#plain = call;
+      this.begin(call);
+    });
+  }
+
+  /**
+   * Lets a command join a call, if the two would go in one message to the leader anyway. They must have the same options, without a
+   * signal or `onAppended`.
+   * @param time when the command was made.
+   * @returns false if it needs a call of its own.
+   */
+  join(call: WaitingCall, data: ByteRange, time: number): boolean {
+    const { lane, options, isDoubtful } = call;
+    // The faults of a named client strike each command by itself.
+    if (lane === undefined || isDoubtful || options.route.client !== undefined) return false;
+    if (lane !== this.#leaders.current?.lane || !lane.isLatest(call) || !call.isFollowedBy(data, time)) return false;
+    const bytes = rangeBytes(data);
+    if (Math.max(this.waitingBytes, lane.abandonedBytes) + bytes > this.#maxPendingBytes) return false;
+    call.join(data, time);
+    this.#pendingCount++;
+    this.#pendingBytes += bytes;
+    lane.count(1);
+    return true;
   }
 
   /** Submits a call without a promise. A refusal may be reported before this method returns. */
@@ -109,6 +143,7 @@ export class Proposer implements LaneOwner<WaitingCall> {
     }
     if (signal !== undefined) this.#heed(call, signal);
     call.number = this.#waiting.add(call);
+    this.#pendingCount++;
     this.#pendingBytes += rangeBytes(data);
     if (startedAt + timeoutMs < this.#timerAt) this.#armTimer(startedAt + timeoutMs);
     this.#route(call);
@@ -116,7 +151,7 @@ export class Proposer implements LaneOwner<WaitingCall> {
 
   /** Settles a call that is refused before it waits. */
   #turnAway(call: WaitingCall, refusal: RaftError): void {
-    this.calls.settled(call.options.kind === "propose" ? "propose" : "query", "not-applied", call.startedAt);
+    this.#count(call, 0, "not-applied");
     rejectSoon(call, refusal);
   }
 
@@ -133,25 +168,47 @@ export class Proposer implements LaneOwner<WaitingCall> {
     return invalidTimeout(timeoutMs) ?? this.overloaded(rangeBytes(data));
   }
 
-  #settle(call: WaitingCall, { result, threw }: Applied, index: number, term: number): void {
-    this.#done(call, threw === undefined ? "ok" : "threw");
-    if (threw === undefined) call.resolve({ index, term, result });
-    else call.reject(doubted(call.isDoubtful, machineThrew(call.options.kind, threw)));
+  #settle(call: WaitingCall, applied: Applied, index: number, term: number): void {
+    this.#tell(call, this.#done(call, 1), applied, index, term);
+  }
+
+  /** Tells a caller what the state machine has made of its command or query. */
+  #tell(call: WaitingCall, nth: number, { result, threw }: Applied, index: number, term: number): void {
+    this.#count(call, nth, threw === undefined ? "ok" : "threw");
+    if (threw === undefined) call.resolve({ index, term, result }, nth);
+    else call.reject(doubted(call.isDoubtful, machineThrew(call.options.kind, threw)), nth);
   }
 
   #fail(call: WaitingCall, error: RaftError): void {
-    this.#done(call, error.outcome === "unknown" ? "unknown" : "not-applied");
-    call.reject(doubted(call.isDoubtful, error));
+    const { count } = call;
+    const first = this.#done(call, count);
+    for (let nth = first; nth < first + count; nth++) {
+      this.#count(call, nth, error.outcome === "unknown" ? "unknown" : "not-applied");
+      call.reject(doubted(call.isDoubtful, error), nth);
+    }
   }
 
-  #done(call: WaitingCall, outcome: CallOutcome): void {
-    const { number, data, onAbort, startedAt } = call;
-    const { kind, signal } = call.options;
+  /** The next `count` commands of a call wait no longer. @returns the place of the first of them in its group. */
+  #done(call: WaitingCall, count: number): number {
+    const { number, group, onAbort } = call;
+    const first = group?.first ?? 0;
+    this.#pendingCount -= count;
+    this.#pendingBytes -= callBytes(call);
+    if (count < call.count) {
+      group?.drop(count);
+      call.count -= count;
+      this.#pendingBytes += callBytes(call);
+      return first;
+    }
     this.#waiting.take(number);
+    if (call === this.#plain) this.#plain = undefined;
     if (this.#unrouted.size > 0) this.#unrouted.delete(call);
-    this.#pendingBytes -= rangeBytes(data);
-    if (onAbort !== undefined) forgetAbort(signal, onAbort);
-    this.calls.settled(kind === "propose" ? "propose" : "query", outcome, startedAt);
+    if (onAbort !== undefined) forgetAbort(call.options.signal, onAbort);
+    return first;
+  }
+
+  #count({ options, group, startedAt }: WaitingCall, nth: number, outcome: CallOutcome): void {
+    this.calls.settled(options.kind === "propose" ? "propose" : "query", outcome, group?.times[nth] ?? startedAt);
   }
 
   #isWaiting(call: WaitingCall): boolean {
@@ -202,6 +259,13 @@ export class Proposer implements LaneOwner<WaitingCall> {
     const delayMs = this.#answerDelay(call);
     if (delayMs === 0) this.#settle(call, result, index, term);
     else if (delayMs !== undefined) this.#later(call, delayMs, this.#settle.bind(this, call, result, index, term));
+  }
+
+  onGroupSettled(call: WaitingCall, results: readonly Applied[], index: number, term: number): void {
+    const first = this.#done(call, results.length);
+    for (let nth = 0; nth < results.length; nth++) {
+      this.#tell(call, first + nth, results[nth] as Applied, index + nth, term);
+    }
   }
 
   onRefused(call: WaitingCall, error: RaftError): void {
@@ -260,7 +324,7 @@ export class Proposer implements LaneOwner<WaitingCall> {
     // After a delay, the call may be settled, or the peer's thread may have ended.
     if (!this.#isWaiting(call)) return;
     if (this.#lanes.get(lane.peer) !== lane) this.#route(call);
-    else if (lane.abandonedBytes + rangeBytes(call.data) > this.#maxPendingBytes) {
+    else if (lane.abandonedBytes + callBytes(call) > this.#maxPendingBytes) {
       const message = `${lane.peer} has not answered ${lane.abandonedBytes} bytes of calls that were given up`;
       this.#fail(call, callError("ERR_OVERLOADED", message));
     } else {

@@ -104,11 +104,11 @@ export interface AttemptListener {
   failed(opened: Opened, command: Command, attempt: number, error: RaftError): void;
 }
 
-/** One attempt to have a command carried out. */
+/** One attempt to have a command carried out, or a group of commands whose attempts have consecutive numbers. */
 export class Attempt extends WaitingCall {
   readonly #listener: AttemptListener;
   readonly #opened: Opened;
-  readonly #command: Command;
+  readonly commands: Command[];
   readonly #number: number;
 
   constructor(
@@ -122,16 +122,16 @@ export class Attempt extends WaitingCall {
     super(data, options, startedAt);
     this.#listener = listener;
     this.#opened = opened;
-    this.#command = command;
+    this.commands = [command];
     this.#number = command.attempt;
   }
 
-  resolve(result: CallResult): void {
-    this.#listener.answered(this.#opened, this.#command, result);
+  resolve(result: CallResult, nth: number): void {
+    this.#listener.answered(this.#opened, this.commands[nth] as Command, result);
   }
 
-  reject(error: RaftError): void {
+  reject(error: RaftError, nth: number): void {
     // A refusal may come while the window is being read, and changes it.
-    queueMicrotask(() => this.#listener.failed(this.#opened, this.#command, this.#number, error));
+    queueMicrotask(() => this.#listener.failed(this.#opened, this.commands[nth] as Command, this.#number + nth, error));
   }
 }

@@ -18,7 +18,7 @@ export interface SessionOptions {
 
 /** What a session needs from its supervisor. */
 export interface SessionHost {
-  readonly proposer: Pick<Proposer, "begin" | "overloaded">;
+  readonly proposer: Pick<Proposer, "begin" | "join" | "overloaded">;
   readonly maxCommandBytes: number;
   /** The wait for an answer before a command is sent again, in milliseconds. It doubles each time. */
   readonly retryMs: number;

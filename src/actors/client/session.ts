@@ -233,7 +233,9 @@ export class Session {
   #sendWindow(opened: Opened, now: number): void {
     let next = firstUnsent(opened);
     if (next !== undefined) this.#lastUsed = wallNow();
-    for (; next !== undefined && next.retryAt <= now; next = firstUnsent(opened)) this.#send(opened, next, now);
+    for (let latest: Attempt | undefined; next !== undefined && next.retryAt <= now; next = firstUnsent(opened)) {
+      latest = this.#send(opened, next, now, latest);
+    }
   }
 
   /**
@@ -281,7 +283,8 @@ export class Session {
     this.#host.proposer.begin(new PlainCall(data, options, opened, failed));
   }
 
-  #send(opened: Opened, command: Command, now: number): void {
+  /** @param latest the attempt of the command that was sent just before, which this one may join. @returns its attempt. */
+  #send(opened: Opened, command: Command, now: number, latest: Attempt | undefined): Attempt {
     const { id: session, owner, window } = opened;
     const { sequence, isSettled, retryMs } = command;
     const acknowledged = window.first?.sequence ?? sequence;
@@ -296,7 +299,14 @@ export class Session {
     command.retryAt = now + retryMs;
     opened.lostAt = Math.min(opened.lostAt, command.retryAt);
     this.#setUnderWay(command, true);
-    this.#host.proposer.begin(new Attempt(data, options, startedAt, opened, command, this.#attemptListener));
+    const { proposer } = this.#host;
+    if (latest?.options === options && proposer.join(latest, data, startedAt)) {
+      latest.commands.push(command);
+      return latest;
+    }
+    const attempt = new Attempt(data, options, startedAt, opened, command, this.#attemptListener);
+    proposer.begin(attempt);
+    return attempt;
   }
 
   /** Treats the commands whose answer is overdue as lost, so that they are sent again. */

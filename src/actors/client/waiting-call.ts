@@ -1,8 +1,12 @@
-import type { ByteRange } from "../../raft/entry.ts";
+import { type ByteRange, ENTRY_HEADER_BYTES } from "../../raft/entry.ts";
 import type { RaftError } from "../../raft/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { performance, queueMicrotask } from "../../timers.ts";
+import { CommandGroup } from "./command-group.ts";
 import type { Call, Lane, Treatment } from "./lane.ts";
+
+/** The commands of a group are made within this many milliseconds. They share the deadline of the last. */
+const MAX_GROUP_MS = 1;
 
 /** The ways that the calls of a client may take. */
 export interface Route {
@@ -42,9 +46,13 @@ export interface CallResult {
 
 /** A call that is not settled yet. */
 export abstract class WaitingCall implements Call {
-  readonly data: ByteRange;
+  data: ByteRange;
   readonly options: CallOptions;
-  readonly startedAt: number;
+  /** When the call was made; for a group, its latest command. */
+  startedAt: number;
+  count = 1;
+  /** The data, once another command has joined the call. */
+  group: CommandGroup | undefined = undefined;
   id: number | undefined = undefined;
   onAbort: (() => void) | undefined = undefined;
   /** The call's number among all waiting calls. */
@@ -66,15 +74,36 @@ export abstract class WaitingCall implements Call {
     this.startedAt = startedAt;
   }
 
-  /** Called with the result. Of this method and the next, one is called once, at the deadline at the latest. */
-  abstract resolve(result: CallResult): void;
-  abstract reject(error: RaftError): void;
+  /** Whether a command that was made at this time may join the call: it lies behind the call's, and was made soon after the first. */
+  isFollowedBy({ bytes, start }: ByteRange, time: number): boolean {
+    const { data, group, startedAt } = this;
+    const isSoon = time - (group?.times[0] ?? startedAt) < MAX_GROUP_MS;
+    return isSoon && bytes === data.bytes && start === data.end + ENTRY_HEADER_BYTES;
+  }
+
+  /** Adds such a command. */
+  join({ end }: ByteRange, time: number): void {
+    if (this.group === undefined) {
+      this.group = new CommandGroup(this.data, this.startedAt);
+      this.data = this.group;
+    }
+    this.group.add(end, time);
+    this.startedAt = time;
+    this.count++;
+  }
+
+  /**
+   * Called with a result. Of this method and the next, one is called once for each command, at the deadline at the latest.
+   * @param nth the command's place in its group; 0 if there is none.
+   */
+  abstract resolve(result: CallResult, nth: number): void;
+  abstract reject(error: RaftError, nth: number): void;
 }
 
-/** A call whose end is told to two functions, such as those of a promise. */
+/** A call whose end is told to two functions, such as those of a promise. Each command of a group has its own. */
 export class PlainCall extends WaitingCall {
-  readonly #resolve: (result: CallResult) => void;
-  readonly #reject: (error: RaftError) => void;
+  readonly #resolves: ((result: CallResult) => void)[];
+  readonly #rejects: ((error: RaftError) => void)[];
 
   constructor(
     data: ByteRange,
@@ -83,16 +112,24 @@ export class PlainCall extends WaitingCall {
     reject: (error: RaftError) => void,
   ) {
     super(data, options, performance.now());
-    this.#resolve = resolve;
-    this.#reject = reject;
+    this.#resolves = [resolve];
+    this.#rejects = [reject];
   }
 
-  resolve(result: CallResult): void {
-    this.#resolve(result);
+  /** Makes the promise of the command that has just joined. */
+  promise(): Promise<CallResult> {
+    return new Promise((resolve, reject) => {
+      this.#resolves.push(resolve);
+      this.#rejects.push(reject);
+    });
   }
 
-  reject(error: RaftError): void {
-    this.#reject(error);
+  resolve(result: CallResult, nth: number): void {
+    this.#resolves[nth]?.(result);
+  }
+
+  reject(error: RaftError, nth: number): void {
+    this.#rejects[nth]?.(error);
   }
 }
 
@@ -101,5 +138,5 @@ export class PlainCall extends WaitingCall {
  * than the rest of a refused call.
  */
 export function rejectSoon(call: Pick<WaitingCall, "reject">, error: RaftError): void {
-  queueMicrotask(() => call.reject(error));
+  queueMicrotask(() => call.reject(error, 0));
 }

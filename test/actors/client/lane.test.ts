@@ -12,6 +12,7 @@ function setUp() {
   const owner: LaneOwner<Call> = {
     onLeader: (_lane, term, leader) => heard.push(["leader", term, leader]),
     onSettled: (call, { result }, index, term) => heard.push(["settled", call.id, result, index, term]),
+    onGroupSettled: () => heard.push(["group"]),
     onRefused: (call, error) => heard.push(["refused", call.id, error.code]),
     onApplied: (id, incarnation, entries) => heard.push(["applied", id, incarnation, entries.length]),
     onTrace: (id, incarnation, steps) => heard.push(["trace", id, incarnation, steps.length]),
@@ -25,7 +26,12 @@ function setUp() {
 }
 
 function call(kind: Treatment["kind"], onAppended?: Treatment["onAppended"]): Call {
-  return { data: wholeOf(pack("x")), options: { kind, inSession: false, minIndex: 0, onAppended }, id: undefined };
+  return {
+    data: wholeOf(pack("x")),
+    options: { kind, inSession: false, minIndex: 0, onAppended },
+    count: 1,
+    id: undefined,
+  };
 }
 
 /** Waits for several turns of the event loop, so that posted messages arrive. */
