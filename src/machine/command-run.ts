@@ -1,5 +1,6 @@
 import { ENTRY_HEADER_BYTES, EntryKind, type EntryReader } from "../raft/entry.ts";
 import type { Applied } from "./apply.ts";
+import { Source } from "./source.ts";
 
 /** The most commands in a run. Their bytes then stay in the processor's nearest cache from one pass over them to the next. */
 export const MAX_RUN = 64;
@@ -26,30 +27,20 @@ export interface RunningMachine {
  * the run, and that is most of the work for a small command.
  */
 export class CommandRun {
-  bytes: Uint8Array = new Uint8Array();
-  /** A view of the same bytes. */
-  view: DataView = new DataView(this.bytes.buffer);
+  readonly source = new Source();
   kind: EntryKind = EntryKind.command;
   /** The index of the first command's entry. */
   firstIndex = 0;
   count = 0;
-  /** Where each command begins in `bytes`, and where it ends. */
-  readonly starts: number[] = [0];
-  readonly ends: number[] = [0];
-
-  /** Becomes a run of one command. */
-  takeOne(bytes: Uint8Array, start: number, end: number, index: number): void {
-    this.#turnTo(bytes);
-    this.starts[0] = start;
-    this.ends[0] = end;
-    this.firstIndex = index;
-    this.count = 1;
-  }
+  /** Where each command begins in the source, and where it ends. */
+  readonly starts: number[] = [];
+  readonly ends: number[] = [];
 
   /** Becomes the run of the entries after the cursor, up to the entry `last`. There must be one. The cursor does not move. */
   takeAfter({ batch, index, end: before }: EntryReader, last: number): void {
-    this.#turnTo(batch.bytes);
-    const { view, starts, ends } = this;
+    this.source.turnTo(batch.bytes);
+    const { view } = this.source;
+    const { starts, ends } = this;
     const { length } = batch.bytes;
     const most = Math.min(MAX_RUN, last - index, batch.lastIndex - index);
     const kind = batch.bytes[before + 4] as EntryKind;
@@ -73,15 +64,9 @@ export class CommandRun {
    * each says where the next begins.
    */
   #fetch(start: number, end: number): void {
-    const { bytes } = this;
+    const { bytes } = this.source;
     let all = 0;
     for (let at = start; at < end; at += CACHE_LINE_BYTES) all |= bytes[at] as number;
     fetched[0] = all;
-  }
-
-  #turnTo(bytes: Uint8Array): void {
-    if (bytes === this.bytes) return;
-    this.bytes = bytes;
-    this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   }
 }

@@ -1,6 +1,7 @@
 import type { CommandRun } from "./command-run.ts";
 import { hashOfText } from "./key-hash.ts";
 import { endOfPlain } from "./msgpack.ts";
+import type { Source } from "./source.ts";
 
 /** Where the key and the value of a put lie in the bytes of its encoded command. */
 export interface EncodedPut {
@@ -16,8 +17,6 @@ export interface EncodedPut {
   end: number;
   /** Whether the command is a `set`, whose result has the version. */
   wantsVersion: boolean;
-  /** While it is applied: where a copy of its value is. */
-  copy: number;
   /** Once it is applied: the key's new version, and where its row begins. */
   version: number;
   row: number;
@@ -45,35 +44,29 @@ const NO_VERSION = Buffer.from("\xa7version\xd4\0\0", "latin1");
 const SHORT_TEXT = 0xa0;
 const TEXT = 0xd9;
 
+export function emptyPut(): EncodedPut {
+  return { key: 0, text: 0, keyEnd: 0, hash: 0, value: 0, end: 0, wantsVersion: false, version: 0, row: 0 };
+}
+
 /**
- * Finds the keys and values of the puts with which a run begins, without decoding them. Such a put is a `put`, or a `set` without a
- * version. Its fields are in the order of `KeyValueWrite`, its key is 1 to 255 characters of ASCII, and its value is no array, object,
- * date or undefined.
+ * Reads the puts with which a run begins; see {@link readPut}.
  * @param puts gets them. The objects in it are used again.
  * @returns their number.
  */
-export function readPuts({ bytes, view, starts, ends, count }: CommandRun, puts: EncodedPut[]): number {
-  while (puts.length < count) {
-    puts.push({
-      key: 0,
-      text: 0,
-      keyEnd: 0,
-      hash: 0,
-      value: 0,
-      end: 0,
-      wantsVersion: false,
-      copy: 0,
-      version: 0,
-      row: 0,
-    });
-  }
+export function readPuts({ source, starts, ends, count }: CommandRun, puts: EncodedPut[]): number {
+  while (puts.length < count) puts.push(emptyPut());
   for (let nth = 0; nth < count; nth++) {
-    if (!readPut(bytes, view, starts[nth] as number, ends[nth] as number, puts[nth] as EncodedPut)) return nth;
+    if (!readPut(source, starts[nth] as number, ends[nth] as number, puts[nth] as EncodedPut)) return nth;
   }
   return count;
 }
 
-function readPut(bytes: Uint8Array, view: DataView, start: number, end: number, put: EncodedPut): boolean {
+/**
+ * Finds the key and the value of the command that lies from `start` to `end`, and notes them in `put`.
+ * @returns whether it is a put, or a set without a version, that can be applied without decoding it: its fields are in the order of
+ * `KeyValueWrite`, its key is 1 to 255 characters of ASCII, and its value is no array, object, date or undefined.
+ */
+export function readPut({ bytes, view }: Source, start: number, end: number, put: EncodedPut): boolean {
   const key = start + BYTES_BEFORE_KEY;
   if (key + 1 >= end || view.getInt32(start + 8, true) !== KEY) return false;
   const op = view.getInt32(start + 4, true);

@@ -1,7 +1,7 @@
 import type { Applied } from "./apply.ts";
 import { ChangeHistory } from "./change-history.ts";
-import { APPLY_RUN, CommandRun } from "./command-run.ts";
-import { type EncodedPut, readPuts } from "./encoded-put.ts";
+import { APPLY_RUN, type CommandRun } from "./command-run.ts";
+import { type EncodedPut, emptyPut, readPut, readPuts } from "./encoded-put.ts";
 import { answer, carryOut, chunks, needsOrder, readHead, SNAPSHOT_FORMAT } from "./key-value-rules.ts";
 import type {
   KeyValueAnswer,
@@ -12,6 +12,7 @@ import type {
 } from "./key-value-types.ts";
 import { MemoryCells } from "./memory-cells.ts";
 import { RowFinder } from "./rows.ts";
+import { Source } from "./source.ts";
 import type { ApplyContext, Restoration, StateMachine } from "./state-machine.ts";
 
 /** The most common outcome of a put. */
@@ -29,9 +30,9 @@ export interface KeyValueMapOptions {
  */
 export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult, KeyValueQuery, KeyValueAnswer> {
   readonly version: number = SNAPSHOT_FORMAT;
-  /** The puts that are being applied, and the run of a command that comes alone. Both are used again and again. */
-  readonly #puts: EncodedPut[] = [];
-  readonly #lone = new CommandRun();
+  /** The puts that are being applied, and the bytes of a command that comes alone. Both are used again and again. */
+  readonly #puts = [emptyPut()];
+  readonly #source = new Source();
   #cells = new MemoryCells();
   /** The index of the last command. */
   #index = 0;
@@ -58,30 +59,24 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
     end: number,
     { index }: Pick<ApplyContext, "index"> = { index: this.#index + 1 },
   ): KeyValueResult<KeyValueWrite & { op: "put" | "set" }> | undefined {
-    this.#lone.takeOne(bytes, start, end, index);
-    return this.#put(this.#lone) === 0 ? undefined : resultOf(this.#puts[0] as EncodedPut);
+    const source = this.#source;
+    const put = this.#puts[0] as EncodedPut;
+    source.turnTo(bytes);
+    if (!readPut(source, start, end, put) || !this.#cells.put(source, put, index, this.#history)) return undefined;
+    this.#index = index;
+    return resultOf(put);
   }
 
   /** @internal Like `applyEncoded` for each command of the run, up to the first that is of another kind. */
   [APPLY_RUN](run: CommandRun, results: Applied[]): number {
-    const count = this.#put(run);
+    const count = this.#cells.putAll(run, this.#puts, readPuts(run, this.#puts), this.#history);
+    if (count > 0) this.#index = run.firstIndex + count - 1;
     for (let nth = 0; nth < count; nth++) {
       const result = resultOf(this.#puts[nth] as EncodedPut);
       // V8 does not inline `push` here.
       results[results.length] = result === true ? REPLACED : { result, threw: undefined };
     }
     return count;
-  }
-
-  /** Applies the puts with which a run begins. @returns their number. */
-  #put(run: CommandRun): number {
-    const puts = this.#puts;
-    const { firstIndex } = run;
-    return this.#cells.put(run, puts, readPuts(run, puts), (chunk, from, to) => {
-      const history = this.#history;
-      for (let nth = from; nth < to; nth++) history.addRow(firstIndex + nth, chunk, (puts[nth] as EncodedPut).row);
-      this.#index = firstIndex + to - 1;
-    });
   }
 
   query(query: KeyValueQuery): KeyValueAnswer {

@@ -1,13 +1,16 @@
 import { inspect } from "node:util";
 import { SortedKeys } from "../raft/sorted-keys.ts";
 import type { Cell, Cells, WritableCells } from "./cells.ts";
+import type { ChangeHistory } from "./change-history.ts";
+import type { CommandRun } from "./command-run.ts";
 import type { EncodedPut } from "./encoded-put.ts";
 import { hashOf } from "./key-hash.ts";
 import { checkRow, hashOfRow, hasKey, hasKeyText, keyAt, keyOf, rowAt, versionAt, versionOf } from "./key-value-row.ts";
 import { isAscii } from "./msgpack.ts";
-import { completeRow, copyValues, type Source, versionFor } from "./put-rows.ts";
+import { appendRow, copyTogether, firstWithoutRoom, NOT_COPIED, shiftOf, versionFor } from "./put-rows.ts";
 import { type Chunk, RowArena } from "./row-arena.ts";
 import type { RowPlace } from "./rows.ts";
+import type { Source } from "./source.ts";
 
 /** Instead of the number of a chunk: the entry is an object in `#cells`. */
 const CELL = -1;
@@ -23,8 +26,8 @@ const KEYS_PER_STEP = 256;
 /** The first version that does not fit into four bytes. `put` leaves entries with higher versions to `set`. */
 const VERSION_LIMIT = 2 ** 32;
 
-/** Is told of the rows that were written to a chunk for the puts from `from` to before `to`. */
-export type RowListener = (chunk: Chunk, from: number, to: number) => void;
+/** Is told of each row that a put has written, and of the put's log entry. */
+type RowListener = Pick<ChangeHistory, "addRow">;
 
 /**
  * The entries of a key-value map in memory. `all` returns them in the order in which their keys were added, so it is
@@ -104,21 +107,30 @@ export class MemoryCells implements Cells, WritableCells {
   }
 
   /**
-   * Applies the first `count` puts, in order, and notes the version and the row in each. Their bytes are copied.
-   * @returns how many were applied. It stops at a version that does not fit into four bytes, and when there is no memory.
+   * Applies the put of the log entry `index`, and notes the key's new version in it. Its bytes are copied.
+   * @returns false if nothing was done: the version does not fit into four bytes, or there is no memory.
    */
-  put(source: Source, puts: readonly EncodedPut[], count: number, onRows: RowListener): number {
+  put(source: Source, put: EncodedPut, index: number, listener: RowListener): boolean {
+    const chunk = this.#roomFor(put, 1);
+    if (chunk === undefined || !this.#putRow(chunk, source, put, NOT_COPIED)) return false;
+    listener.addRow(index, chunk, put.row);
+    if (this.#arena.isSparse) this.#freeMemory();
+    return true;
+  }
+
+  /** Like `put` for the first `count` commands of a run, up to one for which nothing is done. @returns how many were applied. */
+  putAll(
+    { source, firstIndex }: CommandRun,
+    puts: readonly EncodedPut[],
+    count: number,
+    listener: RowListener,
+  ): number {
     let done = 0;
     while (done < count) {
       const chunk = this.#roomFor(puts[done] as EncodedPut, count - done);
-      if (chunk === undefined) break;
-      const to = this.#putInto(chunk, source, puts, done, count);
-      if (to === done) {
-        this.#arena.dropIfUnused(chunk);
-        break;
-      }
-      onRows(chunk, done, to);
-      done = to;
+      const to = chunk === undefined ? done : this.#putInto(chunk, source, puts, done, count);
+      if (chunk === undefined || to === done) break;
+      for (; done < to; done++) listener.addRow(firstIndex + done, chunk, (puts[done] as EncodedPut).row);
     }
     for (let freed = 0; freed < done && this.#arena.isSparse; freed++) this.#freeMemory();
     return done;
@@ -136,35 +148,44 @@ export class MemoryCells implements Cells, WritableCells {
 
   /** Applies the puts from `from` on whose rows fit into the chunk. @returns the first put that was not applied. */
   #putInto(chunk: Chunk, source: Source, puts: readonly EncodedPut[], from: number, count: number): number {
-    const to = copyValues(chunk, source.bytes, puts, from, count);
+    const to = firstWithoutRoom(chunk, puts, from, count);
+    const shift = shiftOf(puts[from] as EncodedPut, chunk);
+    const areCopied = copyTogether(chunk, source, puts, from, to);
     for (let nth = from; nth < to; nth++) {
       const put = puts[nth] as EncodedPut;
-      if (!this.#replaceRow(chunk, source, put) && !this.#putRow(chunk, source, put)) return nth;
+      if (!this.#putRow(chunk, source, put, areCopied && nth > from ? put.value + shift : NOT_COPIED)) return nth;
     }
     return to;
   }
 
-  /** The short way of `#putRow` for a key that has a row, and shares its hash with no other. @returns false if nothing was done. */
-  #replaceRow(chunk: Chunk, source: Source, put: EncodedPut): boolean {
+  /**
+   * Applies a put for whose row the chunk has room. This is the short way for a key that has a row, and shares its hash with no other.
+   * @param copy see `appendRow`.
+   * @returns false if nothing was done, since the version does not fit into four bytes.
+   */
+  #putRow(chunk: Chunk, source: Source, put: EncodedPut, copy: number): boolean {
     const entry = this.#firstWith(put.hash);
     const former = entry === NONE ? undefined : this.#chunk(entry);
-    if (former === undefined) return false;
+    if (former === undefined) return this.#putAnyRow(chunk, source, put, copy);
     const start = this.#starts[entry] as number;
     put.version = 1 + versionFor(put, source.view, former, start);
-    if (put.version === 1 || put.version >= VERSION_LIMIT) return false;
-    this.#arena.use(chunk, completeRow(chunk, source, put));
+    if (put.version === 1 || put.version >= VERSION_LIMIT) return this.#putAnyRow(chunk, source, put, copy);
+    this.#arena.use(chunk, appendRow(chunk, source, put, copy));
     this.#arena.disuse(former, start);
     this.#chunkOf[entry] = chunk.number;
     this.#starts[entry] = put.row;
     return true;
   }
 
-  /** Applies a put. @returns false if nothing was done, since its version does not fit into four bytes. */
-  #putRow(chunk: Chunk, source: Source, put: EncodedPut): boolean {
+  /** {@link #putRow} for any key. */
+  #putAnyRow(chunk: Chunk, source: Source, put: EncodedPut, copy: number): boolean {
     const found = this.#findText(source.bytes, put.text, put.keyEnd, put.hash);
     put.version = 1 + (found === NONE ? 0 : this.#versionOf(found));
-    if (put.version >= VERSION_LIMIT) return false;
-    this.#arena.use(chunk, completeRow(chunk, source, put));
+    if (put.version >= VERSION_LIMIT) {
+      this.#arena.dropIfUnused(chunk);
+      return false;
+    }
+    this.#arena.use(chunk, appendRow(chunk, source, put, copy));
     if (found === NONE) this.#sorted?.add(keyOf(chunk.bytes, put.row));
     this.#place(found === NONE ? this.#add(put.hash) : found, chunk.number, put.row);
     return true;

@@ -1,8 +1,8 @@
-import type { CommandRun } from "./command-run.ts";
 import type { EncodedPut } from "./encoded-put.ts";
 import { ROW } from "./key-value-row.ts";
 import { uintBytes, uintIn, writeUintBefore } from "./msgpack.ts";
 import type { Chunk } from "./row-arena.ts";
+import type { Source } from "./source.ts";
 
 /*
  * Makes rows of encoded puts. To copy a value by itself takes longer than all the rest of a put. So puts with long values are copied
@@ -14,51 +14,50 @@ import type { Chunk } from "./row-arena.ts";
  * A row is never longer than its put from the key on: `ROW` and a version take at most the six bytes of the name `value`.
  */
 
-/** The bytes in which puts lie. */
-export type Source = Pick<CommandRun, "bytes" | "view">;
-
-/** Puts are copied together if their gaps then take at most this part of the memory. */
+/** Puts are copied together if their gaps then take less than this part of the memory. */
 const MAX_GAP_PART = 1 / 5;
 /** Shorter values are copied word by word, which takes less time than to make a view of them. */
 const MIN_VIEWED_BYTES = 96;
-/** In `EncodedPut.copy`: the value is not in the chunk yet. */
-const NOT_COPIED = -1;
+/** Instead of the place of a value in a chunk: it is not there yet. */
+export const NOT_COPIED = -1;
 
-/**
- * Finds the puts from `from` on for which the chunk has room, and copies their values if they are long. The chunk must have room for the
- * first one.
- * @returns the first put for which there is no room.
- */
-export function copyValues(
-  chunk: Chunk,
-  bytes: Uint8Array,
-  puts: readonly EncodedPut[],
-  from: number,
-  count: number,
-): number {
-  const begin = (puts[from] as EncodedPut).key;
-  const shift = chunk.next - begin;
-  const limit = chunk.bytes.length - shift;
-  let to = from;
-  let end = begin;
-  let used = 0;
-  for (; to < count && (puts[to] as EncodedPut).end <= limit; to++) {
-    const put = puts[to] as EncodedPut;
-    end = put.end;
-    used += end - put.key;
-  }
-  const isWorthIt = to - from > 1 && used >= (1 - MAX_GAP_PART) * (end - begin);
-  if (isWorthIt) chunk.bytes.set(bytes.subarray(begin, end), begin + shift);
-  for (let nth = from; nth < to; nth++) {
-    const put = puts[nth] as EncodedPut;
-    put.copy = isWorthIt && nth > from ? put.value + shift : NOT_COPIED;
-  }
+/** How much later than in their source the bytes from this put on lie in the chunk, if they are copied together. */
+export function shiftOf({ key }: EncodedPut, chunk: Chunk): number {
+  return chunk.next - key;
+}
+
+/** The first put from `from` on for which the chunk has no room, or else `count`. It must have room for that at `from`. */
+export function firstWithoutRoom(chunk: Chunk, puts: readonly EncodedPut[], from: number, count: number): number {
+  const limit = chunk.bytes.length - shiftOf(puts[from] as EncodedPut, chunk);
+  let to = count;
+  while ((puts[to - 1] as EncodedPut).end > limit) to--;
   return to;
 }
 
-/** Appends the row of a put to the chunk, after `copyValues`, and notes in the put where it begins. @returns its size. */
-export function completeRow(chunk: Chunk, source: Source, put: EncodedPut): number {
-  const { key, keyEnd, value, end, version, copy } = put;
+/** Copies the puts after `from` and before `to` into the chunk as they lie, if their values are long. @returns whether it did. */
+export function copyTogether(
+  chunk: Chunk,
+  source: Source,
+  puts: readonly EncodedPut[],
+  from: number,
+  to: number,
+): boolean {
+  const first = puts[from] as EncodedPut;
+  const { end } = puts[to - 1] as EncodedPut;
+  let gaps = 0;
+  for (let nth = from + 1; nth < to; nth++) gaps += (puts[nth] as EncodedPut).key - (puts[nth - 1] as EncodedPut).end;
+  if (gaps >= MAX_GAP_PART * (end - first.end)) return false;
+  source.copy(first.end, end, chunk.bytes, first.end + shiftOf(first, chunk));
+  return true;
+}
+
+/**
+ * Appends the row of a put to the chunk, and notes in the put where it begins.
+ * @param copy where its value lies in the chunk, or `NOT_COPIED`.
+ * @returns the size of the row.
+ */
+export function appendRow(chunk: Chunk, source: Source, put: EncodedPut, copy: number): number {
+  const { key, keyEnd, value, end, version } = put;
   const { view } = chunk;
   const head = 1 + keyEnd - key + uintBytes(version);
   const start = copy === NOT_COPIED ? chunk.next : copy - head;
@@ -72,9 +71,9 @@ export function completeRow(chunk: Chunk, source: Source, put: EncodedPut): numb
   return head + end - value;
 }
 
-function copyValue({ bytes, view }: Source, start: number, end: number, chunk: Chunk, at: number): void {
-  if (end - start < MIN_VIEWED_BYTES) copyWords(view, start, end, chunk.view, at);
-  else chunk.bytes.set(bytes.subarray(start, end), at);
+function copyValue(source: Source, start: number, end: number, chunk: Chunk, at: number): void {
+  if (end - start < MIN_VIEWED_BYTES) copyWords(source.view, start, end, chunk.view, at);
+  else source.copy(start, end, chunk.bytes, at);
 }
 
 /** Copies the bytes from `start` to `end`, and up to three bytes before them. */

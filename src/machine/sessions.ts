@@ -208,8 +208,8 @@ export class Sessions {
    * @returns the number of applied entries. Their results were added to `results`.
    */
   applyRun(run: CommandRun, time: number, machine: RunningMachine, results: Applied[]): number {
-    const { bytes, starts, ends, firstIndex } = run;
-    const first = readSessionHeader({ bytes, start: starts[0] as number, end: ends[0] as number });
+    const { source, starts, ends, firstIndex } = run;
+    const first = readSessionHeader({ bytes: source.bytes, start: starts[0] as number, end: ends[0] as number });
     const session = this.#sessions.get(first.session);
     if (session === undefined || isExpired(session, time) || session.owner !== first.owner) return 0;
     if (first.sequence !== session.lastSequence + 1 || first.acknowledged > first.sequence) return 0;
@@ -307,7 +307,8 @@ function acknowledge(session: Session, sequence: number): void {
 
 /** Cuts a run down to at most `most` commands whose headers differ from the first one only in that their numbers count up. */
 function cutHeaders(run: CommandRun, { session, sequence, acknowledged, owner }: SessionHeader, most: number): void {
-  const { view, starts, ends } = run;
+  const { view } = run.source;
+  const { starts, ends } = run;
   let count = 0;
   for (; count < Math.min(most, run.count); count++) {
     const start = starts[count] as number;

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { decode, pack } from "../../src/machine/codec.ts";
-import { CommandRun } from "../../src/machine/command-run.ts";
-import { type EncodedPut, readPuts } from "../../src/machine/encoded-put.ts";
+import { emptyPut, readPut } from "../../src/machine/encoded-put.ts";
+import { Source } from "../../src/machine/source.ts";
 
-function putIn(bytes: Uint8Array, start: number, end: number): EncodedPut | undefined {
-  const [run, puts] = [new CommandRun(), [] as EncodedPut[]];
-  run.takeOne(bytes, start, end, 1);
-  return readPuts(run, puts) === 1 ? puts[0] : undefined;
+function putIn(bytes: Uint8Array, start: number, end: number) {
+  const [source, found] = [new Source(), emptyPut()];
+  source.turnTo(bytes);
+  return readPut(source, start, end, found) ? found : undefined;
 }
 
 const isPut = (bytes: Uint8Array, start: number, end: number) => putIn(bytes, start, end) !== undefined;

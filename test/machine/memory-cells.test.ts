@@ -1,14 +1,14 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { pack } from "../../src/machine/codec.ts";
-import { CommandRun } from "../../src/machine/command-run.ts";
-import { type EncodedPut, readPuts } from "../../src/machine/encoded-put.ts";
+import { emptyPut, readPut } from "../../src/machine/encoded-put.ts";
 import { KeyValueMap } from "../../src/machine/key-value.ts";
 import { packRow as rowOf } from "../../src/machine/key-value-row.ts";
 import type { KeyValueChanges, KeyValueEntry } from "../../src/machine/key-value-types.ts";
 import { MemoryCells } from "../../src/machine/memory-cells.ts";
 import { preparesQueries } from "../../src/machine/offers.ts";
 import { joinRows, RowFinder } from "../../src/machine/rows.ts";
+import { Source } from "../../src/machine/source.ts";
 
 /** Short and long keys, with and without characters beyond ASCII. Some are prefixes of others. */
 const keys = fc.oneof(
@@ -29,10 +29,10 @@ function restored(rows: Iterable<Uint8Array>, count = 0): MemoryCells {
 
 /** @returns whether the cells accepted the put as bytes. */
 function put(cells: MemoryCells, key: string, value: unknown): boolean {
-  const [run, puts] = [new CommandRun(), [] as EncodedPut[]];
+  const [source, found] = [new Source(), emptyPut()];
   const bytes = pack({ op: "put", key, value });
-  run.takeOne(bytes, 0, bytes.byteLength, 1);
-  return cells.put(run, puts, readPuts(run, puts), () => {}) === 1;
+  source.turnTo(bytes);
+  return readPut(source, 0, bytes.byteLength, found) && cells.put(source, found, 1, { addRow: () => {} });
 }
 
 function entriesOf(cells: Iterable<KeyValueEntry>) {

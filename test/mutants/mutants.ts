@@ -294,12 +294,12 @@ const SNAPSHOTS: readonly Mutant[] = [
     "const starts = this.#starts.subarray(0, this.#numbers);",
   ]),
   mutant("machine/memory-cells.ts", "an older decoded value hides a newer one that was put as bytes", [
-    "    this.#cells[entry] = undefined;\n    this.#place(entry, chunk.number, start);",
-    "    this.#place(entry, chunk.number, start);",
+    "else if (chunk !== CELL) this.#cells",
+    "else if (chunk === REMOVED) this.#cells",
   ]),
   mutant("machine/key-value.ts", "a put as bytes reports that a new key existed already", [
-    "return this.#put.wantsVersion ? { ok: true, version } : version > 1;",
-    "return this.#put.wantsVersion ? { ok: true, version } : version > 0;",
+    "return wantsVersion ? { ok: true, version } : version > 1;",
+    "return wantsVersion ? { ok: true, version } : version > 0;",
   ]),
   mutant("raft/snapshot.ts", "a snapshot is acknowledged before its last chunk is on disk", [
     "if (installed || state.hardStateChanged) sendAfterSave(",

@@ -151,6 +151,7 @@ export class Replica {
     if (machine === undefined || entries.index >= Math.min(last, entries.batch.lastIndex)) return 0;
     const run = this.#run;
     run.takeAfter(entries, last);
+    if (run.count < 2) return 0;
     let count = 0;
     this.#calls.enter("apply", run.firstIndex);
     if (run.kind === EntryKind.command) count = machine[APPLY_RUN](run, results);

@@ -88,17 +88,20 @@ export class RecordStore implements PeerStore {
     this.#write(() => {
       const { writes, bounds } = this.#plan(save, change);
       if (writes.length === 0) return;
-      if (this.#unswept.size > 0) this.#commitAndSweep(writes);
-      else this.#records.commit(writes);
-      for (const table of tablesWithUnused(this.#bounds, bounds)) this.#unswept = new Set(this.#unswept).add(table);
+      const swept = planSweep(this.#records, this.#unswept, this.#bounds, writes);
+      this.#records.commit([...writes, ...swept.writes]);
+      this.#unswept = swept.tables;
+      for (const table of tablesWithUnused(this.#bounds, bounds)) swept.tables.add(table);
       this.#bounds = bounds;
     });
   }
 
   sweep(): boolean {
     return this.#write(() => {
-      this.#commitAndSweep([]);
-      return this.#unswept.size > 0;
+      const { writes, tables } = planSweep(this.#records, this.#unswept, this.#bounds);
+      if (writes.length > 0) this.#records.commit(writes);
+      this.#unswept = tables;
+      return tables.size > 0;
     });
   }
 
@@ -126,13 +129,6 @@ export class RecordStore implements PeerStore {
   close(): Promise<void> {
     this.#closed ??= this.#records.close();
     return this.#closed;
-  }
-
-  /** Commits the writes, and with them the removal of some unused records. */
-  #commitAndSweep(writes: readonly RecordWrite[]): void {
-    const swept = planSweep(this.#records, this.#unswept, this.#bounds, writes);
-    if (writes.length + swept.writes.length > 0) this.#records.commit([...writes, ...swept.writes]);
-    this.#unswept = swept.tables;
   }
 
   #freeze(): FrozenTable {
