@@ -6,7 +6,7 @@ import { unfilledBytes } from "./unfilled-bytes.ts";
  * Consecutive log entries of one term, appended by one leader in one step. A batch has the same encoding in messages, in memory
  * and on disk, and its entries are decoded only when they are applied.
  *
- *     header  0 u32 checksum      of the bytes after it; 0 until the batch is sealed, and after each change
+ *     header  0 u32 checksum      of the bytes after it; written and checked by stores; each change of the batch sets it to 0
  *             4 u32 byteLength    of the whole batch
  *             8 u8  format        1
  *            12 u32 count         of entries, at least 1

@@ -297,6 +297,10 @@ const SNAPSHOTS: readonly Mutant[] = [
     "else if (chunk !== CELL) this.#cells",
     "else if (chunk === REMOVED) this.#cells",
   ]),
+  mutant("raft/entry.ts", "a batch keeps its leader's checksum at another position", [
+    "  setUint32(batch.bytes, 0, 0);\n",
+    "",
+  ]),
   mutant("machine/key-value.ts", "a put as bytes reports that a new key existed already", [
     "return wantsVersion ? { ok: true, version } : version > 1;",
     "return wantsVersion ? { ok: true, version } : version > 0;",

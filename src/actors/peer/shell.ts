@@ -10,7 +10,7 @@ import type { RaftOptions } from "../../raft/options.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import type { PeerStore } from "../../storage/store.ts";
-import { sealBatch } from "../../storage/tables/codec.ts";
+import { sealBatch, trustChecksum } from "../../storage/tables/codec.ts";
 import { type Delivery, decodeFrames } from "../network/wire.ts";
 import { StepReporter } from "../recording/step-reporter.ts";
 import { createRaft as createPlainRaft, type RaftFactory } from "../recording/traced-raft.ts";
@@ -242,7 +242,10 @@ export class Shell {
         // The election timer restarts when a heartbeat arrived, not when it is handled (§5.2).
         const at = delivery.arrivedAt ?? now;
         const messages = decodeFrames(delivery.bytes);
-        for (const message of messages) this.#driven.step(delivery.from, delivery.fromIncarnation, message, at);
+        for (const message of messages) {
+          if (message.type === "AppendEntries") message.batches.forEach(trustChecksum);
+          this.#driven.step(delivery.from, delivery.fromIncarnation, message, at);
+        }
         // The log keeps the buffer of entries. Chunks of a snapshot are saved in this turn, and their buffer can be freed then.
         if (messages.every(({ type }) => type === "InstallSnapshot")) this.#unused.passed(delivery.bytes);
         break;
@@ -316,7 +319,9 @@ export class Shell {
   /** Sends the messages that need not wait for the save. */
   #sendEarly(before: Effects["before"]): void {
     // The checksum of a batch is computed once, here, and not by each peer.
-    for (const { message } of before) if (message.type === "AppendEntries") message.batches.forEach(sealBatch);
+    for (const { message } of before) {
+      if (message.type === "AppendEntries") for (const batch of message.batches) sealBatch(trustChecksum(batch));
+    }
     this.#outbox.send(this.#chunkRequests.keep(before));
     for (const { message } of before) if (message.type === "InstallSnapshot") this.#unused.passed(message.data);
   }

@@ -20,10 +20,11 @@ import {
   ID_BYTES,
   isLong,
   JOURNAL_FORMAT,
+  type JournalRecord,
   recordBytes,
   roundUpToBlock,
 } from "./journal-format.ts";
-import { PendingWrites } from "./pending-writes.ts";
+import { OverlaidRecords } from "./overlaid.ts";
 import { type Places, type PlaceWrite, placedValue } from "./places.ts";
 import { journalPointer, readPending } from "./recovery.ts";
 import { ValueFiles } from "./value-files.ts";
@@ -122,13 +123,14 @@ interface Files {
 class JournaledRecords implements Records {
   readonly #base: TableRecords;
   readonly #files: Files;
+  readonly #places: Places;
   readonly #id: Buffer;
   readonly #gate: Gate;
   /** The content of the journal file. The values of pending writes are views of it. */
   readonly #journal = new Uint8Array(JOURNAL_BYTES);
   /** The memory that records of value files share for their headers. */
   readonly #block = new Uint8Array(BLOCK_BYTES);
-  readonly #pending: PendingWrites;
+  readonly #overlaid: OverlaidRecords;
   /** The number of the last journal record, or of the last commit that bypassed the journal. */
   #number = 0;
   /** Where the next record begins in the journal. */
@@ -139,9 +141,10 @@ class JournaledRecords implements Records {
   constructor(base: TableRecords, files: Files, places: Places, id: Buffer, gate: Gate) {
     this.#base = base;
     this.#files = files;
+    this.#places = places;
     this.#id = id;
     this.#gate = gate;
-    this.#pending = new PendingWrites(base, places);
+    this.#overlaid = new OverlaidRecords(base);
   }
 
   commit(writes: readonly RecordWrite[]): void {
@@ -163,28 +166,28 @@ class JournaledRecords implements Records {
   }
 
   get(table: Table, key: string | number): Uint8Array | undefined {
-    const place = this.#pending.places.find(table, key);
-    return place === undefined ? this.#pending.records.get(table, key) : this.#files.values.read(place);
+    const place = this.#places.find(table, key);
+    return place === undefined ? this.#overlaid.get(table, key) : this.#files.values.read(place);
   }
 
   floor(table: NumberedTable, key: number): number | undefined {
-    return this.#pending.records.floor(table, key);
+    return this.#overlaid.floor(table, key);
   }
 
   keysFrom(table: NumberedTable, key: number, limit?: number): number[] {
-    return this.#pending.records.keysFrom(table, key, limit);
+    return this.#overlaid.keysFrom(table, key, limit);
   }
 
   page(range: KeyRange): KeyedRecord[] {
-    return this.#pending.records.page(range);
+    return this.#overlaid.page(range);
   }
 
   machineKeys(range: KeyRange): string[] {
-    return this.#pending.records.machineKeys(range);
+    return this.#overlaid.machineKeys(range);
   }
 
   freeze(): FrozenTable {
-    return this.#pending.records.freeze();
+    return this.#overlaid.freeze();
   }
 
   /**
@@ -194,10 +197,7 @@ class JournaledRecords implements Records {
   async close(): Promise<void> {
     try {
       if (!this.#hasFailed) {
-        this.#base.commit(
-          [...this.#pending.records.writes(), metaWrite("journal", null)],
-          this.#pending.places.takeChanges(),
-        );
+        this.#base.commit([...this.#overlaid.writes(), metaWrite("journal", null)], this.#places.takeChanges());
       }
     } catch {
       // The next start recovers the pending writes.
@@ -212,7 +212,7 @@ class JournaledRecords implements Records {
   }
 
   #append(writes: readonly RecordWrite[]): void {
-    const hasRoom = this.#pending.removals < MAX_PENDING_REMOVALS;
+    const hasRoom = this.#overlaid.removals < MAX_PENDING_REMOVALS;
     const record = hasRoom
       ? encodeJournalRecord(this.#journal, this.#at, this.#id, this.#number + 1, writes)
       : undefined;
@@ -222,8 +222,7 @@ class JournaledRecords implements Records {
     }
     this.#gate.run(() => this.#files.journal.write(this.#journal, this.#at, record.end));
     this.#at = record.end;
-    this.#pending.add(record);
-    this.#number++;
+    this.#afterWrite(record);
   }
 
   /** Writes a commit to a value file. `long` and `short` are the sizes of all its values of each kind. */
@@ -232,15 +231,20 @@ class JournaledRecords implements Records {
     const bytes = roundUpToBlock(recordBytes(writes));
     // Short values stay in the header while they are pending.
     const header = short === 0 && bytes === BLOCK_BYTES ? this.#block.fill(0) : new Uint8Array(bytes);
-    if (this.#pending.removals >= MAX_PENDING_REMOVALS) this.#movePending([]);
-    while (!values.findRoom(header.byteLength + long, this.#isRead, () => this.#pending.places.files))
-      this.#movePending([]);
+    if (this.#overlaid.removals >= MAX_PENDING_REMOVALS) this.#movePending([]);
+    while (!values.findRoom(header.byteLength + long, this.#isRead, () => this.#places.files)) this.#movePending([]);
     const record = encodeJournalRecord(header, 0, this.#id, this.#number + 1, writes, false);
     invariant(record !== undefined, () => `a record takes more than its ${header.byteLength} bytes`);
     const parts: Uint8Array[] = [header];
     for (const write of writes) if (write.value !== undefined && isLong(write)) parts.push(write.value);
-    this.#pending.add(record, values.write(parts));
-    this.#number++;
+    this.#afterWrite(record, values.write(parts));
+  }
+
+  /** Makes the writes of a journal record pending. @param from where the record begins, if it is in a value file. */
+  #afterWrite({ number, writes, long }: JournalRecord, from?: Parameters<Places["update"]>[2]): void {
+    this.#overlaid.add(writes);
+    this.#places.update(writes, long, from);
+    this.#number = number;
   }
 
   /**
@@ -249,17 +253,17 @@ class JournaledRecords implements Records {
    */
   #movePending(writes: readonly RecordWrite[]): void {
     this.#number++;
-    this.#pending.places.update(writes);
+    this.#places.update(writes);
     const { values } = this.#files;
-    const row = values.choose(this.#pending.places.files, this.#isRead);
+    const row = values.choose(this.#places.files, this.#isRead);
     const pointer = pointerOf(this.#id, this.#number, row);
     this.#base.commit(
-      [...this.#pending.records.writes(), ...writes, metaWrite("journal", pointer)],
-      this.#pending.places.takeChanges(),
+      [...this.#overlaid.writes(), ...writes, metaWrite("journal", pointer)],
+      this.#places.takeChanges(),
     );
-    this.#pending.records.clear();
+    this.#overlaid.clear();
     this.#at = 0;
-    values.removeUnused(this.#pending.places.files, this.#isRead);
+    values.removeUnused(this.#places.files, this.#isRead);
   }
 }
 

@@ -31,13 +31,22 @@ export function storageError(what: string, cause: unknown, outcome: Outcome = "n
   return new RaftError(code, `${what}: ${reason}`, { cause, outcome });
 }
 
+/** The batches whose checksum is right unless it is 0. In one that an app gives to a store, anything may stand there. */
+const trusted = new WeakSet<Batch>();
+
 /**
- * Writes the checksum into the batch itself, unless it has one. A follower thus stores its leader's checksum, which also covers the way
- * between the two.
- * @returns its bytes, ready to be stored.
+ * Notes that only flotilla's peers have written to a batch, so that it keeps a checksum that it has. A follower then stores its leader's,
+ * which also covers the way between the two.
  */
+export function trustChecksum(batch: Batch): Batch {
+  trusted.add(batch);
+  return batch;
+}
+
+/** Writes the checksum into the batch itself. @returns its bytes, ready to be stored. */
 export function sealBatch(batch: Batch): Uint8Array {
-  if (getUint32(batch.bytes, 0) === 0) setUint32(batch.bytes, 0, crc32(batch.bytes.subarray(CHECKSUM_BYTES)));
+  if (getUint32(batch.bytes, 0) !== 0 && trusted.has(batch)) return batch.bytes;
+  setUint32(batch.bytes, 0, crc32(batch.bytes.subarray(CHECKSUM_BYTES)));
   return batch.bytes;
 }
 

@@ -133,35 +133,26 @@ export function planAppend(writes: RecordWrite[], log: LogBounds, batch: Batch):
 
 /**
  * Discards the entries up to `to`. Their records are removed later; see sweeping.ts.
- * @param known batches that need not be read. Those that the same save appends must be among them: they are not in the table yet.
+ * @param planned the batches that the same save appends, which are not in the table yet.
  */
 export function planCompaction(
   records: ReadableRecords,
   writes: RecordWrite[],
   log: LogBounds,
   to: number,
-  known: readonly BatchOutline[],
+  planned: readonly Batch[],
 ): LogBounds {
   invariant(to <= log.lastIndex, () => `cannot compact up to entry ${to} a log that ends with entry ${log.lastIndex}`);
   const last =
-    known.find((batch) => batch.firstIndex <= to && batch.lastIndex >= to) ?? outlineOf(batchHolding(records, log, to));
+    planned.find((batch) => batch.firstIndex <= to && batch.lastIndex >= to) ?? batchHolding(records, log, to);
   invariant(
     last.lastIndex === to,
     () => `cannot compact up to entry ${to}, in the middle of the batch ${last.firstIndex}..${last.lastIndex}`,
   );
-  const position = last.endPosition;
+  const position = endOf(last);
   writes.push(metaWrite("log", { firstIndex: to + 1, shift: log.shift, position, time: last.time }));
   const terms = log.terms.slice(log.terms.findLastIndex((run) => run.firstIndex <= to));
   return bounds(to + 1, log.lastIndex, terms, position, log.endPosition, log.shift);
-}
-
-/** What a compaction must know of the last batch that it discards. */
-export interface BatchOutline extends Pick<Batch, "firstIndex" | "lastIndex" | "time"> {
-  readonly endPosition: number;
-}
-
-export function outlineOf(batch: Batch): BatchOutline {
-  return { firstIndex: batch.firstIndex, lastIndex: batch.lastIndex, time: batch.time, endPosition: endOf(batch) };
 }
 
 function endOf(batch: Batch): number {

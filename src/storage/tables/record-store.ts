@@ -1,16 +1,13 @@
 import type { Save, SnapshotChunk } from "../../raft/effects.ts";
 import type { Batch } from "../../raft/entry.ts";
 import { invariant, RaftError } from "../../raft/errors.ts";
-import { Fifo } from "../../raft/fifo.ts";
 import type { AppliedState, GradualTable, MachineChange, PeerStore, Replacement, StoredState } from "../store.ts";
 import { CHECKSUM_BYTES, storageError } from "./codec.ts";
 import { metaWrite } from "./layout.ts";
 import {
-  type BatchOutline,
   describeLog,
   type LogBounds,
   meets,
-  outlineOf,
   planAppend,
   planCompaction,
   planReset,
@@ -33,8 +30,6 @@ import { type Bounds, planSweep, SWEPT_TABLES, type SweptTable, tablesWithUnused
 
 /** Enough for the chunks that a leader sends at once, with their checksums. */
 const MAX_SCRATCH_BYTES = (1 << 20) + (1 << 10);
-/** How many batches of earlier saves a store knows without reading them. */
-const LATEST_BATCHES = 64;
 const NO_BYTES = new Uint8Array();
 
 /**
@@ -49,8 +44,6 @@ export class RecordStore implements PeerStore {
   readonly #records: Records;
   readonly #replaceBytes: number | undefined;
   #bounds: Bounds;
-  /** The latest batches of the log. A busy peer mostly compacts up to one of them, and they are long. */
-  readonly #latest = new Fifo<BatchOutline>();
   /** The tables that may have unused records. */
   #unswept: ReadonlySet<SweptTable> = SWEPT_TABLES;
   /** The new state of the state machine that is being written. Its side must not be swept. */
@@ -234,22 +227,17 @@ export class RecordStore implements PeerStore {
     return this.#scratch;
   }
 
-  #planLog(writes: RecordWrite[], before: LogBounds, { resetTo, truncateFrom, batches, compactTo }: Save): LogBounds {
+  #planLog(writes: RecordWrite[], before: LogBounds, { truncateFrom, batches, compactTo }: Save): LogBounds {
     let log = before;
-    const latest = this.#latest;
-    if (resetTo !== undefined || truncateFrom !== undefined) latest.clear();
-    while (latest.length > LATEST_BATCHES) latest.shift();
+    const planned = [...batches];
     if (truncateFrom !== undefined && truncateFrom <= log.lastIndex) {
       const truncation = planTruncation(this.#records, writes, log, truncateFrom);
       log = truncation.log;
-      if (truncation.kept !== undefined) latest.push(outlineOf(truncation.kept));
+      if (truncation.kept !== undefined) planned.push(truncation.kept);
     }
-    for (const batch of batches) {
-      log = planAppend(writes, log, batch);
-      latest.push(outlineOf(batch));
-    }
+    for (const batch of batches) log = planAppend(writes, log, batch);
     if (compactTo === undefined || compactTo < log.firstIndex) return log;
-    return planCompaction(this.#records, writes, log, compactTo, [...latest]);
+    return planCompaction(this.#records, writes, log, compactTo, planned);
   }
 }
 
