@@ -24,7 +24,7 @@ export interface RunningMachine {
 
 /**
  * The commands of consecutive log entries of one kind, which lie in the same bytes. Whatever is the same for all of them is done once for
- * the run, and that is most of the work for a small command.
+ * the run.
  */
 export class CommandRun {
   readonly source = new Source();

@@ -5,7 +5,7 @@ import type { Chunk } from "./row-arena.ts";
 import type { Source } from "./source.ts";
 
 /*
- * Makes rows of encoded puts. To copy a value by itself takes longer than all the rest of a put. So puts with long values are copied
+ * Makes rows of encoded puts. To copy a value by itself takes a view and a call into V8, however short it is. So puts with long values are copied
  * together as they lie, and the key and the version are then written before each value, over the names of the command's fields:
  *
  *     puts   ... key <key> value <value> <head of the next entry> op put key <key> value <value>

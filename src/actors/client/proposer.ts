@@ -97,7 +97,7 @@ export class Proposer implements LaneOwner<WaitingCall> {
     await this.#lanes.get(peer)?.closed;
   }
 
-  /** Submits a call. The promise settles at its deadline at the latest. */
+  /** Submits a call. The promise settles at its deadline at the latest, or at that of the group that it joins. */
   submit(data: ByteRange, options: CallOptions): Promise<CallResult> {
     const latest = options === PLAIN ? this.#plain : undefined;
     if (latest !== undefined && this.join(latest, data, performance.now())) return latest.promise();
