@@ -14,7 +14,7 @@ const fetched = new Int32Array(1);
 export const APPLY_RUN: unique symbol = Symbol.for("flotilla.applyRun");
 
 /** A state machine that applies runs of commands. */
-export interface RunningMachine {
+export interface RunTaker {
   /**
    * Applies the first commands of a run, as many as it likes, and adds their results. It does not throw, and reads no clock.
    * @returns their number.

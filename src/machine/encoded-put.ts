@@ -44,6 +44,7 @@ const NO_VERSION = Buffer.from("\xa7version\xd4\0\0", "latin1");
 const SHORT_TEXT = 0xa0;
 const TEXT = 0xd9;
 
+/** An object for {@link readPut} to fill. */
 export function emptyPut(): EncodedPut {
   return { key: 0, text: 0, keyEnd: 0, hash: 0, value: 0, end: 0, wantsVersion: false, version: 0, row: 0 };
 }

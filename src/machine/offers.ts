@@ -1,4 +1,4 @@
-import { APPLY_RUN, type RunningMachine } from "./command-run.ts";
+import { APPLY_RUN, type RunTaker } from "./command-run.ts";
 import type { StateMachine } from "./state-machine.ts";
 
 /** A state machine that applies encoded commands. */
@@ -17,7 +17,7 @@ export type PreparingMachine = Required<Pick<StateMachine, "prepareQuery">>;
 export const BORROWS_BYTES: unique symbol = Symbol.for("flotilla.borrowsBytes");
 
 /** Whether to give the machine runs of commands before it gets them one by one. */
-export function takesRuns(machine: object): machine is RunningMachine {
+export function takesRuns(machine: object): machine is RunTaker {
   return takesEncoded(machine) && offers(machine, APPLY_RUN, "applyEncoded");
 }
 

@@ -21,7 +21,7 @@ const MIN_VIEWED_BYTES = 96;
 /** Instead of the place of a value in a chunk: it is not there yet. */
 export const NOT_COPIED = -1;
 
-/** How much later than in their source the bytes from this put on lie in the chunk, if they are copied together. */
+/** What to add to a place in the source to get its place in the chunk, for puts that are copied together from this one on. */
 export function shiftOf({ key }: EncodedPut, chunk: Chunk): number {
   return chunk.next - key;
 }

@@ -13,7 +13,7 @@ const MAX_SPARE = 64;
 /** The dropped chunks that a large arena keeps may take this part of the memory that it holds. */
 const MAX_SPARE_PART = 1 / 4;
 
-/** A byte array with rows, one after another. A gap between two rows comes after its length too, with all bits inverted. */
+/** A byte array with rows, one after another. A gap between two rows is stored like a row, with `~length` as its length. */
 export class Chunk {
   readonly bytes: Uint8Array;
   readonly view: DataView;

@@ -3,7 +3,8 @@ import type { Outcome, RaftErrorCode } from "../raft/errors.ts";
 import { Fifo } from "../raft/fifo.ts";
 import type { Applied } from "./apply.ts";
 import { decode, decodeResults, encodeResults, pack } from "./codec.ts";
-import { APPLY_RUN, type CommandRun, type RunningMachine } from "./command-run.ts";
+import { APPLY_RUN, type CommandRun, type RunTaker } from "./command-run.ts";
+import { Source } from "./source.ts";
 
 /**
  * Sessions make sure that a command takes effect once, even if its client sends it several times (dissertation 6.3).
@@ -74,16 +75,12 @@ export function readSessionHeader({ bytes, start, end }: ByteRange): SessionHead
   };
 }
 
-let viewed: Uint8Array = new Uint8Array();
-let view: DataView = new DataView(viewed.buffer);
+/** The bytes of the latest header that was read or written. */
+const headers = new Source();
 
-/** A view of the bytes. To create one takes longer than to read a header, and the headers of many commands lie in the same bytes. */
 function viewOf(bytes: Uint8Array): DataView {
-  if (bytes !== viewed) {
-    view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-    viewed = bytes;
-  }
-  return view;
+  headers.turnTo(bytes);
+  return headers.view;
 }
 
 /** The log entry that is being applied. */
@@ -207,7 +204,7 @@ export class Sessions {
    * @param run is cut down to these commands, without their headers.
    * @returns the number of applied entries. Their results were added to `results`.
    */
-  applyRun(run: CommandRun, time: number, machine: RunningMachine, results: Applied[]): number {
+  applyRun(run: CommandRun, time: number, machine: RunTaker, results: Applied[]): number {
     const { source, starts, ends, firstIndex } = run;
     const first = readSessionHeader({ bytes: source.bytes, start: starts[0] as number, end: ends[0] as number });
     const session = this.#sessions.get(first.session);

@@ -1,10 +1,11 @@
-/** Bytes with encoded commands, and what follows from them. That takes long to find, and the commands of a batch lie in the same bytes. */
+/** Bytes with encoded commands, and a view of them. A view takes long to create, so the commands of a batch share one. */
 export class Source {
   bytes: Uint8Array = new Uint8Array();
   view: DataView = new DataView(this.bytes.buffer);
   #buffer = this.bytes.buffer;
   #offset = 0;
 
+  /** Makes these the bytes that are read. */
   turnTo(bytes: Uint8Array): void {
     if (bytes === this.bytes) return;
     this.bytes = bytes;

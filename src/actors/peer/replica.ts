@@ -2,7 +2,7 @@ import { types } from "node:util";
 import { type Applied, answerQuery, applyCommand, applyEncoded, prepareQuery } from "../../machine/apply.ts";
 import { decode, decodeWithin } from "../../machine/codec.ts";
 import { watchSteps } from "../../machine/command-clock.ts";
-import { APPLY_RUN, CommandRun, MAX_RUN, type RunningMachine } from "../../machine/command-run.ts";
+import { APPLY_RUN, CommandRun, MAX_RUN, type RunTaker } from "../../machine/command-run.ts";
 import {
   type EncodedMachine,
   type GradualMachine,
@@ -46,7 +46,7 @@ export class Replica {
   /** The state machine, if it accepts encoded commands. */
   readonly #encoded: EncodedMachine | undefined;
   /** The state machine, if it accepts runs of commands, and the latest run. */
-  readonly #running: RunningMachine | undefined;
+  readonly #runTaker: RunTaker | undefined;
   readonly #run = new CommandRun();
   /** The state machine, if it can restore a snapshot while the chunks arrive. */
   readonly #gradual: GradualMachine | undefined;
@@ -70,7 +70,7 @@ export class Replica {
     this.#machine = machine;
     this.#durable = machine instanceof DurableState ? machine : undefined;
     this.#encoded = takesEncoded(machine) ? machine : undefined;
-    this.#running = takesRuns(machine) ? machine : undefined;
+    this.#runTaker = takesRuns(machine) ? machine : undefined;
     this.#gradual = restoresGradually(machine) ? machine : undefined;
     this.#preparing = preparesQueries(machine) ? machine : undefined;
     this.#calls = calls;
@@ -147,7 +147,7 @@ export class Replica {
 
   /** Applies the next entries together, as far as the state machine and the sessions can do that. @returns their number. */
   #applyRun(entries: EntryReader, last: number, results: Applied[], onApplied?: (wasAsked: boolean) => void): number {
-    const machine = this.#running;
+    const machine = this.#runTaker;
     if (machine === undefined || entries.index >= Math.min(last, entries.batch.lastIndex)) return 0;
     const run = this.#run;
     run.takeAfter(entries, last);

@@ -1,0 +1,22 @@
+import { expect, test } from "vitest";
+import { pack } from "../../src/machine/codec.ts";
+import { emptyPut, readPut } from "../../src/machine/encoded-put.ts";
+import { versionFor } from "../../src/machine/put-rows.ts";
+import { Chunk } from "../../src/machine/row-arena.ts";
+import { joinRows } from "../../src/machine/rows.ts";
+import { Source } from "../../src/machine/source.ts";
+
+// A map compares different keys only if their hashes are equal, which its own tests hardly ever meet.
+test.each([1, 2, 3, 4, 5, 8, 31, 32, 254])("a row with a key of %i bytes has a version only for that key", (length) => {
+  const key = "k".repeat(length);
+  const chunk = new Chunk(Buffer.concat([...joinRows([pack([key, 300, 0])])]), 4);
+  const versionOf = (other: string) => {
+    const [source, put] = [new Source(), emptyPut()];
+    source.turnTo(pack({ op: "put", key: other, value: 1 }));
+    expect(readPut(source, 0, source.bytes.length, put)).toBe(true);
+    return versionFor(put, source.view, chunk, 4);
+  };
+  expect(versionOf(key)).toBe(300);
+  const changed = Array.from(key, (_, at) => `${key.slice(0, at)}j${key.slice(at + 1)}`);
+  for (const other of [...changed, `${key}k`, key.slice(1) || "j", "k".repeat(255)]) expect(versionOf(other)).toBe(0);
+});
