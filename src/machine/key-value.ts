@@ -11,12 +11,14 @@ import type {
   KeyValueWrite,
 } from "./key-value-types.ts";
 import { MemoryCells } from "./memory-cells.ts";
+import { NewVersion } from "./new-version.ts";
 import { RowFinder } from "./rows.ts";
 import { Source } from "./source.ts";
 import type { ApplyContext, Restoration, StateMachine } from "./state-machine.ts";
 
-/** The most common outcome of a put. */
-const REPLACED: Applied = { result: true, threw: undefined };
+/** The outcomes of a put. */
+const ADDED = { result: false, threw: undefined } as const;
+const REPLACED = { result: true, threw: undefined } as const;
 
 /** The options of a key-value map, in memory or durable. */
 export interface KeyValueMapOptions {
@@ -64,18 +66,15 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
     source.turnTo(bytes);
     if (!readPut(source, start, end, put) || !this.#cells.put(source, put, index, this.#history)) return undefined;
     this.#index = index;
-    return resultOf(put);
+    return outcomeOf(put).result;
   }
 
   /** @internal Like `applyEncoded` for each command of the run, up to the first that is of another kind. */
   [APPLY_RUN](run: CommandRun, results: Applied[]): number {
     const count = this.#cells.putAll(run, this.#puts, readPuts(run, this.#puts), this.#history);
     if (count > 0) this.#index = run.firstIndex + count - 1;
-    for (let nth = 0; nth < count; nth++) {
-      const result = resultOf(this.#puts[nth] as EncodedPut);
-      // V8 does not inline `push` here.
-      results[results.length] = result === true ? REPLACED : { result, threw: undefined };
-    }
+    // V8 does not inline `push` here.
+    for (let nth = 0; nth < count; nth++) results[results.length] = outcomeOf(this.#puts[nth] as EncodedPut);
     return count;
   }
 
@@ -126,6 +125,7 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
   }
 }
 
-function resultOf({ wantsVersion, version }: EncodedPut): KeyValueResult<KeyValueWrite & { op: "put" | "set" }> {
-  return wantsVersion ? { ok: true, version } : version > 1;
+function outcomeOf({ wantsVersion, version }: EncodedPut): NewVersion | typeof ADDED | typeof REPLACED {
+  if (wantsVersion) return new NewVersion(version);
+  return version > 1 ? REPLACED : ADDED;
 }

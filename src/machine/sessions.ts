@@ -4,6 +4,7 @@ import { Fifo } from "../raft/fifo.ts";
 import type { Applied } from "./apply.ts";
 import { decode, decodeResults, encodeResults, pack } from "./codec.ts";
 import { APPLY_RUN, type CommandRun, type RunTaker } from "./command-run.ts";
+import { NewVersion } from "./new-version.ts";
 import { Source } from "./source.ts";
 
 /**
@@ -106,7 +107,7 @@ interface Session {
 }
 
 /**
- * Stands for a command that threw. All others have their bare result: most are numbers or the like, and then the garbage collector finds
+ * Stands for a command that threw. All others have a {@link NewVersion} or their bare result: most are numbers or the like, and then the garbage collector finds
  * nothing that it has to keep.
  */
 class Failure {
@@ -118,10 +119,12 @@ class Failure {
 }
 
 function appliedOf(kept: unknown): Applied {
+  if (kept instanceof NewVersion) return kept;
   return kept instanceof Failure ? kept.applied : { result: kept, threw: undefined };
 }
 
 function keptOf(applied: Applied): unknown {
+  if (applied instanceof NewVersion) return applied;
   return applied.threw === undefined ? applied.result : new Failure(applied);
 }
 

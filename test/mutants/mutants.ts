@@ -302,8 +302,8 @@ const SNAPSHOTS: readonly Mutant[] = [
     "",
   ]),
   mutant("machine/key-value.ts", "a put as bytes reports that a new key existed already", [
-    "return wantsVersion ? { ok: true, version } : version > 1;",
-    "return wantsVersion ? { ok: true, version } : version > 0;",
+    "return version > 1 ? REPLACED : ADDED;",
+    "return version > 0 ? REPLACED : ADDED;",
   ]),
   mutant("raft/snapshot.ts", "a snapshot is acknowledged before its last chunk is on disk", [
     "if (installed || state.hardStateChanged) sendAfterSave(",

@@ -1,5 +1,5 @@
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
-import { encodeResults } from "../../machine/codec.ts";
+import { encodeReply } from "../../machine/codec.ts";
 import { loadMachine, mayNeedPreloads } from "../../machine/load.ts";
 import { DEFAULT_LIMITS } from "../../raft/options.ts";
 import { hashSeed, seededRandom } from "../../raft/random.ts";
@@ -219,7 +219,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   shell.addClient(APP);
   watch();
   // The first call takes 2 ms, since it is compiled. Otherwise the first client after an election would wait for that.
-  encodeResults([{ result: true, threw: undefined }]);
+  encodeReply([{ result: true, threw: undefined }]);
   orTell(() => shell.turn());
   report({ kind: "up" });
   live();

@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from "vitest";
 import { Replica } from "../../../src/actors/peer/replica.ts";
-import { pack } from "../../../src/machine/codec.ts";
+import { decodeResults, encodeReply, pack } from "../../../src/machine/codec.ts";
 import { KeyValueMap } from "../../../src/machine/key-value.ts";
 import { takesRuns } from "../../../src/machine/offers.ts";
 import { joinRows } from "../../../src/machine/rows.ts";
@@ -28,7 +28,9 @@ function twins() {
       const [results = [], expected] = replicas.map((replica) => {
         const entries = new EntryReader(batch, batch.firstIndex);
         const all = [];
-        while (replica.lastApplied < lastIndex) all.push(...replica.apply(entries, replica.lastApplied + portion));
+        while (replica.lastApplied < lastIndex) {
+          all.push(...decodeResults(encodeReply(replica.apply(entries, replica.lastApplied + portion))));
+        }
         return all;
       });
       expect(results).toEqual(expected);
