@@ -334,7 +334,7 @@ export class Supervisor implements Engine {
     switch (news.kind) {
       case "lane": {
         const position = this.#directory.peers.findIndex(({ id }) => id === news.peer);
-        this.#proposer.addLane(news.peer, news.port, () => ring(this.#bells, position));
+        this.#proposer.addLane(news.peer, news.port, () => ring(this.#bells, position), news.memory);
         break;
       }
       case "event":

@@ -29,8 +29,11 @@ export function setUint32(bytes: Uint8Array, at: number, value: number): void {
 export function getFloat64(bytes: Uint8Array, at: number): number {
   if (at < 0 || at + 8 > bytes.length) throw outside(bytes, at, 8);
   for (let byte = 0; byte < 8; byte++) scratch[byte ^ FLIP] = bytes[at + byte] as number;
-  const value = float[0] as number;
-  // Most are indexes and terms. V8 stores small integers without allocating a heap number for each.
+  return small(float[0] as number);
+}
+
+/** The same number, as a small integer if it is one, like most indexes and terms. V8 stores those without allocating a heap number. */
+export function small(value: number): number {
   const integer = value | 0;
   return integer === value ? integer : value;
 }

@@ -1,4 +1,4 @@
-import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
+import type { MessagePort } from "node:worker_threads";
 import type { Applied } from "../../machine/apply.ts";
 import { decodeResults } from "../../machine/codec.ts";
 import {
@@ -13,13 +13,13 @@ import type { RaftError } from "../../raft/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { clearImmediate, queueMicrotask, setImmediate } from "../../timers.ts";
 import { packQueries, QUERY_OVERHEAD_BYTES } from "../peer/queries.ts";
+import { AppEnd } from "../shared/lane-ends.ts";
 import {
   type AppliedEntry,
   type Consistency,
   type ErrorData,
   fromErrorData,
   type LaneReply,
-  type LaneRequest,
   type TraceStep,
 } from "../shared/protocol.ts";
 import { Numbered } from "./numbered.ts";
@@ -91,7 +91,7 @@ export interface LaneOwner<Called extends Call> {
  */
 export class Lane<Called extends Call = Call> {
   readonly peer: PeerId;
-  readonly #port: MessagePort;
+  readonly #end: AppEnd;
   readonly #owner: LaneOwner<Called>;
   readonly #ring: () => void;
   /** Calls to send at the end of this turn, or sooner. */
@@ -113,17 +113,19 @@ export class Lane<Called extends Call = Call> {
   #resolveClosed = () => {};
   #isClosed = false;
 
-  /** @param ring wakes the peer after a message was posted. */
-  constructor(peer: PeerId, port: MessagePort, ring: () => void, owner: LaneOwner<Called>) {
+  /**
+   * @param ring wakes the peer after a message was sent.
+   * @param memory that of its shortcuts, if it has any; see lane-ends.ts.
+   */
+  constructor(peer: PeerId, port: MessagePort, ring: () => void, owner: LaneOwner<Called>, memory?: SharedArrayBuffer) {
     this.peer = peer;
-    this.#port = port;
     this.#ring = ring;
     this.#owner = owner;
-    port.on("message", (replies: readonly LaneReply[]) => this.#onReplies(replies));
+    this.#end = new AppEnd(port, memory, (reply) => this.#onReply(reply));
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve;
     });
-    port.on("close", () => this.#onClose());
+    port.on("close", () => this.end());
   }
 
   /**
@@ -136,10 +138,8 @@ export class Lane<Called extends Call = Call> {
 
   /** The peer's thread has ended: handles its last replies, and gives up the remaining calls. */
   end(): void {
-    for (let mail = receiveMessageOnPort(this.#port); mail !== undefined; mail = receiveMessageOnPort(this.#port)) {
-      this.#onReplies(mail.message as readonly LaneReply[]);
-    }
-    this.#port.close();
+    this.#end.drain();
+    this.#end.close();
     this.#onClose();
   }
 
@@ -179,7 +179,7 @@ export class Lane<Called extends Call = Call> {
   }
 
   close(): void {
-    this.#port.close();
+    this.#end.close();
   }
 
   /** Cancels a query at the end of this turn. The peer searches all its queries once for each message, so they go together. */
@@ -189,7 +189,7 @@ export class Lane<Called extends Call = Call> {
   }
 
   #postCancelled(): void {
-    this.#post({ kind: "cancel", ids: this.#cancelled });
+    this.#end.send({ kind: "cancel", ids: this.#cancelled });
     this.#cancelled = [];
   }
 
@@ -225,7 +225,7 @@ export class Lane<Called extends Call = Call> {
       data.push(call.data);
     }
     const packed = packRanges(inSession ? EntryKind.sessionCommand : EntryKind.command, data);
-    this.#post({ kind: "propose", firstId, count: this.#sent.next - firstId, packed, tellAppended }, packed.buffer);
+    this.#end.send({ kind: "propose", firstId, count: this.#sent.next - firstId, packed, tellAppended });
     return at;
   }
 
@@ -244,10 +244,14 @@ export class Lane<Called extends Call = Call> {
       bytes += rangeBytes(call.data);
     }
     const packed = packQueries(queries);
-    this.#post(
-      { kind: "query", firstId, count: queries.length, packed, consistency: kind as Consistency, minIndex },
-      packed.buffer,
-    );
+    this.#end.send({
+      kind: "query",
+      firstId,
+      count: queries.length,
+      packed,
+      consistency: kind as Consistency,
+      minIndex,
+    });
     return at;
   }
 
@@ -256,10 +260,6 @@ export class Lane<Called extends Call = Call> {
     this.#unsent = [];
     this.#added = 0;
     return unsent;
-  }
-
-  #post(request: LaneRequest, ...transfer: ArrayBufferLike[]): void {
-    this.#port.postMessage(request, transfer as ArrayBuffer[]);
   }
 
   #onClose(): void {
@@ -271,10 +271,6 @@ export class Lane<Called extends Call = Call> {
     this.#sent.clear();
     this.#owner.onClosed(this, unsent, sent);
     this.#resolveClosed();
-  }
-
-  #onReplies(replies: readonly LaneReply[]): void {
-    for (const reply of replies) this.#onReply(reply);
   }
 
   #onReply(reply: LaneReply): void {

@@ -83,8 +83,8 @@ export class Proposer implements LaneOwner<WaitingCall> {
   }
 
   /** A thread of `peer` was started. `ring` wakes it after a message was posted. */
-  addLane(peer: PeerId, port: MessagePort, ring: () => void): void {
-    this.#lanes.set(peer, new Lane(peer, port, ring, this));
+  addLane(peer: PeerId, port: MessagePort, ring: () => void, memory?: SharedArrayBuffer): void {
+    this.#lanes.set(peer, new Lane(peer, port, ring, this, memory));
   }
 
   /** The thread of `peer` has ended. */

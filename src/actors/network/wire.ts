@@ -1,4 +1,4 @@
-import { copyShared, getUint32 } from "../../raft/bytes.ts";
+import { copyShared, getUint32, small } from "../../raft/bytes.ts";
 import { parseBatches } from "../../raft/entry.ts";
 import { InvariantError, invariant } from "../../raft/errors.ts";
 import type { InstallSnapshot, Message, MessageType, PeerId } from "../../raft/message.ts";
@@ -159,8 +159,7 @@ class Cursor {
   number(): number {
     const value = this.#view.getFloat64(this.#offset, true);
     this.#offset += 8;
-    // See `getFloat64`.
-    return (value | 0) === value ? value | 0 : value;
+    return small(value);
   }
 
   flag(): boolean {

@@ -1,6 +1,5 @@
 import type { PeerId } from "../../raft/message.ts";
 import { isQuorum } from "../../raft/quorum.ts";
-import { unfilledBytes } from "../../raft/unfilled-bytes.ts";
 import { type Bundle, type Delivery, framesBytes, TYPE_CODES, writeFrames } from "../network/wire.ts";
 import { ring } from "../shared/bell.ts";
 import { type LinkMemory, LinkTable } from "../shared/link-memory.ts";
@@ -124,7 +123,7 @@ export class DirectLinks implements Links {
   #receiveFrom({ id: from, reader, itself }: Neighbour): Delivery | undefined {
     const { id: to, incarnation } = this.#options;
     const header = this.#header;
-    for (let bytes = reader.read(newBody); bytes !== undefined; bytes = reader.read(newBody)) {
+    for (let bytes = reader.read(); bytes !== undefined; bytes = reader.read()) {
       const { fromIncarnation, toIncarnation, isQuiet } = header;
       // The packet may be older than this peer's thread, or its sender may have died since.
       if (toIncarnation !== incarnation || fromIncarnation !== this.#table.receiver(itself)) continue;
@@ -152,9 +151,4 @@ export class DirectLinks implements Links {
     this.#table.countBytes(linkTo, byteLength);
     return true;
   }
-}
-
-/** Allocates memory for a packet. V8 keeps short ones in its heap, which takes less time than memory outside of it. */
-function newBody(byteLength: number): Uint8Array<ArrayBuffer> {
-  return byteLength <= 64 ? new Uint8Array(byteLength) : unfilledBytes(byteLength);
 }

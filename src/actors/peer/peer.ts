@@ -12,6 +12,7 @@ import { RecordedRaft } from "../recording/recorded-raft.ts";
 import { rings, sleep } from "../shared/bell.ts";
 import { Board } from "../shared/board.ts";
 import { Fence } from "../shared/fence.ts";
+import { PeerEnd } from "../shared/lane-ends.ts";
 import { MachineCalls } from "../shared/machine-calls.ts";
 import { monotonicNow } from "../shared/monotonic.ts";
 import { fallAsleep, freezeIfAsked, isFrozen } from "../shared/pause.ts";
@@ -85,6 +86,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     bells,
     otherwise: new SupervisedLinks(data.rpc),
   });
+  const lane = new PeerEnd(data.lane, data.laneMemory);
   const shell = new Shell({
     raft: {
       ...DEFAULT_LIMITS,
@@ -104,7 +106,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     release: freeBuffer,
     reply: (_client, replies) => {
       pass();
-      data.lane.postMessage(replies);
+      lane.send(replies);
     },
     calls,
     snapshotEvery,
@@ -132,7 +134,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
       weigh: (message) => bytesOf(message as Delivery),
     },
     {
-      next: mailOf(data.lane),
+      next: () => lane.receive(),
       receive: (message) => shell.request(APP, message as LaneRequest),
       weigh: (message) => bytesOf(message as LaneRequest),
     },

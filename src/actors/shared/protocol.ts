@@ -205,6 +205,8 @@ export interface PeerData {
   readonly rpc: MessagePort;
   /** The port to the app's thread. */
   readonly lane: MessagePort;
+  /** See lane-ends.ts. */
+  readonly laneMemory: SharedArrayBuffer;
 }
 
 /** The memory that all threads of a supervisor share. */
@@ -386,8 +388,8 @@ export function eventOf(event: EventData): ClusterEvent {
 
 /** A message from the supervisor's thread to the app's. */
 export type News =
-  /** A peer's thread was started. `port` is the app's end of its lane. */
-  | { readonly kind: "lane"; readonly peer: PeerId; readonly port: MessagePort }
+  /** A peer's thread was started. `port` and `memory` are the app's end of its lane. */
+  | { readonly kind: "lane"; readonly peer: PeerId; readonly port: MessagePort; readonly memory: SharedArrayBuffer }
   | { readonly kind: "event"; readonly event: EventData }
   /** Another process has taken the directory, so the cluster has ended. */
   | { readonly kind: "lost"; readonly error: ErrorData };

@@ -1,4 +1,5 @@
 import { copyShared } from "../../raft/bytes.ts";
+import { unfilledBytes } from "../../raft/unfilled-bytes.ts";
 
 /*
  * A queue of messages in shared memory, from one thread to one other. The memory begins with two words, each in a cache line of its
@@ -92,10 +93,9 @@ export class QueueWriter extends End {
 export class QueueReader extends End {
   /**
    * Takes the next message out, and puts its header in place.
-   * @param make allocates memory for the body.
    * @returns the body; undefined when the queue is empty.
    */
-  read(make: (bodyBytes: number) => Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> | undefined {
+  read(): Uint8Array<ArrayBuffer> | undefined {
     const { words, ring, ringWords, header } = this;
     let read = Atomics.load(words, READ);
     if (read === Atomics.load(words, WRITTEN)) return undefined;
@@ -107,9 +107,14 @@ export class QueueReader extends End {
     const bodyBytes = ringWords[at >> 2] ?? 0;
     const bodyAt = at + LENGTH_BYTES + header.byteLength;
     header.set(ring.subarray(at + LENGTH_BYTES, bodyAt));
-    const body = make(bodyBytes);
+    const body = newBody(bodyBytes);
     copyShared(ring.subarray(bodyAt, bodyAt + bodyBytes), body, 0);
     Atomics.store(words, READ, (read + this.spaceFor(bodyBytes)) | 0);
     return body;
   }
+}
+
+/** Allocates memory for a body. V8 keeps short ones in its heap, which takes less time than memory outside of it. */
+function newBody(byteLength: number): Uint8Array<ArrayBuffer> {
+  return byteLength <= 64 ? new Uint8Array(byteLength) : unfilledBytes(byteLength);
 }

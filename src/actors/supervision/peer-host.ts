@@ -55,7 +55,7 @@ export interface PeerHostOptions {
    */
   readonly verify: ((signal: AbortSignal) => Promise<void>) | undefined;
   /** The data for a new thread, except for what the host adds. */
-  readonly data: () => Omit<PeerData, "gate" | "coldStart" | "leftOut" | "rpc" | "lane">;
+  readonly data: () => Omit<PeerData, "gate" | "coldStart" | "leftOut" | "rpc" | "lane" | "laneMemory">;
   readonly preloads: Preloads;
   readonly gates: Int32Array;
   readonly pauses: Int32Array;
@@ -68,7 +68,7 @@ export interface PeerHostOptions {
   /** Called when the store is open. It notes on disk that the store exists, before the peer sends anything. */
   readonly born: () => void;
   /** Called with the app's end of a new thread's lane. */
-  readonly lane: (port: MessagePort) => void;
+  readonly lane: (port: MessagePort, memory: SharedArrayBuffer) => void;
   readonly tell: (event: EventData) => void;
 }
 

@@ -1,6 +1,7 @@
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
 import { RaftError } from "../../raft/errors.ts";
 import type { Packet } from "../network/wire.ts";
+import { createLaneMemory } from "../shared/lane-ends.ts";
 import type { PeerData, PeerNotice } from "../shared/protocol.ts";
 import { spawnThread } from "../threads/thread.ts";
 
@@ -32,11 +33,11 @@ export interface PeerProcess {
 }
 
 interface PeerProcessOptions {
-  readonly data: Omit<PeerData, "rpc" | "lane">;
+  readonly data: Omit<PeerData, "rpc" | "lane" | "laneMemory">;
   /** Flags of Node for the thread. */
   readonly flags: readonly string[];
   /** Called with the app's end of the thread's lane. */
-  readonly lane: (port: MessagePort) => void;
+  readonly lane: (port: MessagePort, memory: SharedArrayBuffer) => void;
   readonly onPackets: (packets: readonly Packet[]) => void;
   readonly onNotice: (notice: PeerNotice) => void;
   /** Called when the thread has ended, before `exited` resolves. */
@@ -53,16 +54,17 @@ export function startProcess(options: PeerProcessOptions): PeerProcess {
   const { data, flags, lane: announce, onPackets, onNotice, onExit, watch } = options;
   const rpc = new MessageChannel();
   const lane = new MessageChannel();
+  const laneMemory = createLaneMemory();
   const worker = spawnThread(
     "peer/peer",
     {
       name: `flotilla ${data.id}`,
-      workerData: { ...data, rpc: rpc.port2, lane: lane.port2 } satisfies PeerData,
+      workerData: { ...data, rpc: rpc.port2, lane: lane.port2, laneMemory } satisfies PeerData,
       transferList: [rpc.port2, lane.port2],
     },
     flags,
   );
-  announce(lane.port1);
+  announce(lane.port1, laneMemory);
   const unwatch = watch();
   const up = deferred<void>();
   // If no caller waits for the peer, a failed start must not be an unhandled rejection.

@@ -108,7 +108,7 @@ class Ward {
           if (!isBorn) markBorn(data.directory, id);
           isBorn = true;
         },
-        lane: (port) => this.#publish({ kind: "lane", peer: id, port }, [port]),
+        lane: (port, memory) => this.#publish({ kind: "lane", peer: id, port, memory }, [port]),
         tell: (event) => this.#tell(event),
       });
       this.#hosts.set(id, host);

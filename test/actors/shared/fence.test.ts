@@ -8,10 +8,11 @@ import { ring } from "../../../src/actors/shared/bell.ts";
 import { createBoard } from "../../../src/actors/shared/board.ts";
 import { createFence, Fence } from "../../../src/actors/shared/fence.ts";
 import { createGates, nextGate } from "../../../src/actors/shared/gates.ts";
+import { AppEnd, createLaneMemory } from "../../../src/actors/shared/lane-ends.ts";
 import { createLinks } from "../../../src/actors/shared/link-memory.ts";
 import { createMachineCalls } from "../../../src/actors/shared/machine-calls.ts";
 import { momentNow } from "../../../src/actors/shared/moment.ts";
-import type { LaneReply, LaneRequest, PeerData, PeerNotice, PeerOrder } from "../../../src/actors/shared/protocol.ts";
+import type { LaneReply, PeerData, PeerNotice, PeerOrder } from "../../../src/actors/shared/protocol.ts";
 import type { Settings } from "../../../src/actors/shared/settings.ts";
 import { spawnThread } from "../../../src/actors/threads/thread.ts";
 import { pack } from "../../../src/machine/codec.ts";
@@ -38,6 +39,7 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
     ...{ id: "a", peers: ["a"], path, born: false, coldStart: true, settings, shared, leftOut: [] },
     ...{ identity: { cluster: "c", peer: "a", store: "s" }, former: [], configuration: { voters: ["a"] } },
     ...{ gate: nextGate(new Int32Array(shared.gates)) ?? 0, rpc: rpc.port2, lane: lane.port2 },
+    laneMemory: createLaneMemory(),
   };
   const thread = spawnThread("peer/peer", { workerData: data, transferList: [rpc.port2, lane.port2] });
   onTestFinished(async () => {
@@ -53,7 +55,7 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
     if (kind === "opened") thread.postMessage({ kind: "speak" } satisfies PeerOrder);
   });
   const replies: LaneReply[] = [];
-  lane.port1.on("message", (all: readonly LaneReply[]) => replies.push(...all));
+  const app = new AppEnd(lane.port1, data.laneMemory, (reply) => replies.push(reply));
   const fence = new Fence(shared.fence);
   /** Holds it open until that has happened. */
   const openUntil = (isSo: () => boolean) =>
@@ -75,7 +77,7 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
 
   fence.close();
   const packed = packEntries(EntryKind.command, [pack({ op: "put", key: "key", value: 1 })]);
-  lane.port1.postMessage({ kind: "propose", firstId: 1, count: 1, packed, tellAppended: true } satisfies LaneRequest);
+  app.send({ kind: "propose", firstId: 1, count: 1, packed, tellAppended: true });
   ring(new Int32Array(shared.bells), 0);
   await delay(MS);
   const answers = () => replies.filter(({ kind }) => kind !== "leader").map(({ kind }) => kind);

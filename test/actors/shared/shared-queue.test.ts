@@ -11,8 +11,6 @@ function ends(ringBytes: number) {
   return { writer, reader, sent, received };
 }
 
-const make = (byteLength: number) => new Uint8Array(byteLength);
-
 function write(to: QueueWriter, body: Uint8Array): boolean {
   const at = to.begin(body.byteLength);
   if (at === undefined) return false;
@@ -36,7 +34,7 @@ it("brings messages of all lengths in their order, with their headers, however o
         written++;
       }
     } else {
-      const body = from.read(make);
+      const body = from.read();
       const next = waiting.shift();
       expect(body).toEqual(next?.body);
       if (next !== undefined) expect(received[3]).toBe(next.header);
@@ -52,17 +50,17 @@ it("refuses what has no room, and takes it when there is some", () => {
   expect(write(to, new Uint8Array(120))).toBe(true);
   expect(write(to, new Uint8Array(120))).toBe(true);
   expect(write(to, new Uint8Array(0))).toBe(false);
-  expect(from.read(make)?.byteLength).toBe(120);
+  expect(from.read()?.byteLength).toBe(120);
   expect(write(to, new Uint8Array(0))).toBe(true);
-  expect([from.read(make)?.byteLength, from.read(make)?.byteLength, from.read(make)]).toEqual([120, 0, undefined]);
+  expect([from.read()?.byteLength, from.read()?.byteLength, from.read()]).toEqual([120, 0, undefined]);
 });
 
 it("goes on after its writer or its reader was replaced", () => {
   const { writer, reader } = ends(256);
   write(writer(), Uint8Array.of(1));
   write(writer(), Uint8Array.of(2));
-  expect([...(reader().read(make) ?? [])]).toEqual([1]);
-  expect([...(reader().read(make) ?? [])]).toEqual([2]);
+  expect([...(reader().read() ?? [])]).toEqual([1]);
+  expect([...(reader().read() ?? [])]).toEqual([2]);
 });
 
 it("brings everything whole from one thread to another", async () => {
@@ -86,7 +84,7 @@ it("brings everything whole from one thread to another", async () => {
   onTestFinished(() => worker.terminate().then(() => {}));
   const from = new QueueReader(memory, 0, ringBytes, new Uint8Array(4));
   for (let number = 0; number < 5_000; ) {
-    const body = from.read(make);
+    const body = from.read();
     if (body === undefined) {
       await new Promise((resolve) => setImmediate(resolve));
       continue;

@@ -1,0 +1,185 @@
+import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
+import { small } from "../../raft/bytes.ts";
+import type { Consistency, LaneReply, LaneRequest } from "./protocol.ts";
+import { SHORTCUT_BYTES, ShortcutReader, ShortcutWriter } from "./shortcut.ts";
+
+/*
+ * The two ends of a lane. A lane is a MessagePort with a shortcut in each direction (shortcut.ts), which these messages take:
+ *
+ *     message   numbers                                             bytes
+ *     propose   PROPOSE, firstId, count, tellAppended               packed
+ *     query     QUERY,   firstId, count, consistency, minIndex      packed
+ *     results   RESULTS, firstId, count, index,       term          results
+ *     answers   ANSWERS, firstId, 0,     index                      answers
+ */
+
+const PROPOSE = 0;
+const QUERY = 1;
+const RESULTS = 2;
+const ANSWERS = 3;
+const CONSISTENCIES: readonly Consistency[] = ["linearizable", "lease", "local"];
+
+const REQUESTS_AT = 0;
+const REPLIES_AT = SHORTCUT_BYTES;
+
+/** Creates the shared memory of a lane. */
+export function createLaneMemory(): SharedArrayBuffer {
+  return new SharedArrayBuffer(2 * SHORTCUT_BYTES);
+}
+
+/** What a peer posts: replies, or null to wake the app for those in the shortcut. */
+type Posted = readonly LaneReply[] | null;
+
+/** The app's end of a lane. */
+export class AppEnd {
+  readonly #port: MessagePort;
+  readonly #requests: ShortcutWriter | undefined;
+  readonly #replies: ShortcutReader | undefined;
+  readonly #onReply: (reply: LaneReply) => void;
+  #isClosed = false;
+
+  /**
+   * @param memory undefined if the other end is a bare port, as that of a host is.
+   * @param onReply gets the peer's replies, in order.
+   */
+  constructor(port: MessagePort, memory: SharedArrayBuffer | undefined, onReply: (reply: LaneReply) => void) {
+    this.#port = port;
+    this.#requests = memory && new ShortcutWriter(memory, REQUESTS_AT);
+    this.#replies = memory && new ShortcutReader(memory, REPLIES_AT);
+    this.#onReply = onReply;
+    port.on("message", (replies: Posted) => this.#onPosted(replies));
+    port.on("close", () => {
+      this.#isClosed = true;
+    });
+  }
+
+  /** Sends a request. The caller must not use its bytes afterwards. */
+  send(request: LaneRequest): void {
+    if (request.kind !== "cancel" && this.#write(request)) return;
+    this.#requests?.willPost();
+    this.#port.postMessage(request, request.kind === "cancel" ? [] : [request.packed.buffer as ArrayBuffer]);
+  }
+
+  /** Handles the replies that wait. */
+  drain(): void {
+    // Node.js crashes if a port is read while it reports that it is closed.
+    while (!this.#isClosed) {
+      const mail = receiveMessageOnPort(this.#port);
+      if (mail === undefined) break;
+      this.#onPosted(mail.message as Posted);
+    }
+    this.#readShortcut();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#port.close();
+  }
+
+  #write(request: Exclude<LaneRequest, { kind: "cancel" }>): boolean {
+    if (this.#requests === undefined) return false;
+    const { numbers } = this.#requests;
+    numbers[1] = request.firstId;
+    numbers[2] = request.count;
+    if (request.kind === "propose") {
+      numbers[0] = PROPOSE;
+      numbers[3] = request.tellAppended ? 1 : 0;
+    } else {
+      numbers[0] = QUERY;
+      numbers[3] = CONSISTENCIES.indexOf(request.consistency);
+      numbers[4] = request.minIndex;
+    }
+    return this.#requests.write(request.packed);
+  }
+
+  #onPosted(replies: Posted): void {
+    this.#readShortcut();
+    if (replies === null) return;
+    this.#replies?.tookPosted();
+    for (const reply of replies) this.#onReply(reply);
+  }
+
+  #readShortcut(): void {
+    if (this.#replies === undefined) return;
+    const { numbers } = this.#replies;
+    for (let bytes = this.#replies.read(); bytes !== undefined; bytes = this.#replies.read()) {
+      const firstId = small(numbers[1] as number);
+      const index = small(numbers[3] as number);
+      if (numbers[0] === ANSWERS) this.#onReply({ kind: "answers", firstId, answers: bytes, index });
+      else
+        this.#onReply({
+          kind: "results",
+          firstId,
+          count: small(numbers[2] as number),
+          index,
+          term: small(numbers[4] as number),
+          results: bytes,
+        });
+    }
+  }
+}
+
+/** The peer's end of a lane. */
+export class PeerEnd {
+  readonly #port: MessagePort;
+  readonly #requests: ShortcutReader;
+  readonly #replies: ShortcutWriter;
+
+  constructor(port: MessagePort, memory: SharedArrayBuffer) {
+    this.#port = port;
+    this.#requests = new ShortcutReader(memory, REQUESTS_AT);
+    this.#replies = new ShortcutWriter(memory, REPLIES_AT);
+  }
+
+  /** Takes out the next request. @returns undefined if there is none. */
+  receive(): LaneRequest | undefined {
+    const requests = this.#requests;
+    const { isPosted, numbers } = requests;
+    const packed = requests.read();
+    if (packed === undefined) return isPosted ? this.#takePosted() : undefined;
+    const firstId = small(numbers[1] as number);
+    const count = small(numbers[2] as number);
+    if (numbers[0] === PROPOSE) return { kind: "propose", firstId, count, packed, tellAppended: numbers[3] === 1 };
+    const consistency = CONSISTENCIES[numbers[3] as number] as Consistency;
+    return { kind: "query", firstId, count, packed, consistency, minIndex: small(numbers[4] as number) };
+  }
+
+  /** Sends the replies of a turn. Results stay in one message with the events that belong to them. */
+  send(replies: readonly LaneReply[]): void {
+    let written = 0;
+    if (replies.every(isShort))
+      while (written < replies.length && this.#write(replies[written] as ShortReply)) written++;
+    if (written === replies.length) this.#port.postMessage(null);
+    else {
+      this.#replies.willPost();
+      this.#port.postMessage(replies.slice(written));
+    }
+  }
+
+  #takePosted(): LaneRequest | undefined {
+    const mail = receiveMessageOnPort(this.#port);
+    if (mail !== undefined) this.#requests.tookPosted();
+    return mail?.message;
+  }
+
+  #write(reply: ShortReply): boolean {
+    const { numbers } = this.#replies;
+    numbers[1] = reply.firstId;
+    numbers[3] = reply.index;
+    if (reply.kind === "answers") {
+      numbers[0] = ANSWERS;
+      return this.#replies.write(reply.answers);
+    }
+    numbers[0] = RESULTS;
+    numbers[2] = reply.count;
+    numbers[4] = reply.term;
+    return this.#replies.write(reply.results);
+  }
+}
+
+/** A reply that may take the shortcut. */
+type ShortReply = Extract<LaneReply, { kind: "results" | "answers" }>;
+
+function isShort(reply: LaneReply): reply is ShortReply {
+  return reply.kind === "results" || reply.kind === "answers";
+}
