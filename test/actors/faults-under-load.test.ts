@@ -29,3 +29,25 @@ it("a fault that is injected under full load holds from the next message on, and
   isOver = true;
   await Promise.all(clients);
 });
+
+it("under load the follower that no commit has needed takes over when the other stands still, and answers with all that was written", async () => {
+  const supervisor = await startPatient();
+  onTestFinished(() => supervisor.stop());
+  const followers = othersOf(supervisor, await allFollow(supervisor));
+  const session = supervisor.session();
+  const write = async (commands: number) => {
+    let index = 0;
+    for (let n = 0; n < commands; n++) ({ index } = await session.propose({ op: "put", key: "k", value: n }));
+    return index;
+  };
+  for (const follower of [...followers, ...followers]) {
+    await write(100);
+    const load = write(100);
+    await follower.pause();
+    const minIndex = await load;
+    await follower.resume();
+    for (const peer of followers) {
+      expect(await peer.query({ op: "get", key: "k" }, { consistency: "local", minIndex })).toBe(99);
+    }
+  }
+});

@@ -42,7 +42,7 @@ export function packetOf({ from, to, fromIncarnation, toIncarnation, isQuiet, me
 
 /** What the network delivers to a peer. */
 export type Delivery =
-  /** `arrivedAt`: when a quiet packet arrived in the inbox, by the clock of the peer's timers. */
+  /** `arrivedAt`: when a packet that did not wake the peer arrived in its inbox, by the clock of the peer's timers. */
   | (Packet & { readonly arrivedAt?: number | undefined })
   /** That incarnation of `peer` has died. */
   | { readonly kind: "down"; readonly peer: PeerId; readonly incarnation: number }

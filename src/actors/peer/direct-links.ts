@@ -3,8 +3,8 @@ import { isQuorum } from "../../raft/quorum.ts";
 import { type Bundle, type Delivery, framesBytes, TYPE_CODES, writeFrames } from "../network/wire.ts";
 import { ring } from "../shared/bell.ts";
 import { type LinkMemory, LinkTable } from "../shared/link-memory.ts";
-import { monotonicNow } from "../shared/monotonic.ts";
 import { QueueReader, QueueWriter } from "../shared/shared-queue.ts";
+import { Doze, type DozeTimes } from "./doze.ts";
 import type { Links } from "./links.ts";
 
 /** The fields of a packet that travel in front of its bytes. */
@@ -12,16 +12,16 @@ class Header {
   readonly bytes = new Uint8Array(20);
   readonly #view = new DataView(this.bytes.buffer);
 
-  set(fromIncarnation: number, toIncarnation: number, isQuiet: boolean): void {
-    // Only for quiet packets does it matter how long they lay in the inbox.
-    this.#view.setFloat64(0, isQuiet ? monotonicNow() : 0);
+  set(fromIncarnation: number, toIncarnation: number, isQuiet: boolean, sentAt: number): void {
+    this.#view.setFloat64(0, sentAt);
     this.#view.setInt32(8, fromIncarnation);
     this.#view.setInt32(12, toIncarnation);
     this.#view.setInt32(16, isQuiet ? 1 : 0);
   }
 
-  get sentAt(): number {
-    return this.#view.getFloat64(0);
+  /** When the packet was sent, if that did not wake the receiver. Only then does it matter how long it lay in the inbox. */
+  get sentAt(): number | undefined {
+    return this.#view.getFloat64(0) || undefined;
   }
 
   get fromIncarnation(): number {
@@ -45,6 +45,9 @@ export interface DirectLinksOptions {
   readonly incarnation: number;
   /** See bell.ts. */
   readonly bells: Int32Array;
+  readonly doze: DozeTimes;
+  /** The clock that all threads share. */
+  readonly now: () => number;
   /** Takes the messages that cannot go directly: the link is closed, or its queue is full. */
   readonly otherwise: Links;
 }
@@ -57,6 +60,7 @@ interface Neighbour {
   readonly linkFrom: number;
   readonly writer: QueueWriter;
   readonly reader: QueueReader;
+  readonly doze: Doze;
   /** The neighbour's link to itself; see `LinkMemory.receivers`. */
   readonly itself: number;
 }
@@ -70,6 +74,7 @@ export class DirectLinks implements Links {
   readonly #byId: ReadonlyMap<PeerId, Neighbour>;
   /** The neighbour whose queue is read next, so that none is left out when there is much to read. */
   #next = 0;
+  #isAwaited: boolean | undefined;
 
   constructor(options: DirectLinksOptions) {
     const { memory, peers, id } = options;
@@ -84,7 +89,8 @@ export class DirectLinks implements Links {
         const linkFrom = table.link(peer, id);
         const writer = new QueueWriter(queues, table.queueAt(linkTo), ringBytes, bytes);
         const reader = new QueueReader(queues, table.queueAt(linkFrom), ringBytes, bytes);
-        return { id: peer, position, linkTo, linkFrom, writer, reader, itself: table.link(peer, peer) };
+        const doze = new Doze(options.doze);
+        return { id: peer, position, linkTo, linkFrom, writer, reader, doze, itself: table.link(peer, peer) };
       })
       .filter((neighbour) => neighbour.id !== id);
     this.#byId = new Map(this.#neighbours.map((neighbour) => [neighbour.id, neighbour]));
@@ -93,6 +99,28 @@ export class DirectLinks implements Links {
   send(bundles: readonly Bundle[]): void {
     const others = bundles.filter((bundle) => !this.#pass(bundle));
     if (others.length > 0) this.#options.otherwise.send(others);
+  }
+
+  /** Wakes the followers that have dozed long enough. @returns when this must be called next. */
+  wakeDozing(now: number): number {
+    let next = Number.POSITIVE_INFINITY;
+    for (const neighbour of this.#neighbours) {
+      if (now >= neighbour.doze.wakeAt) this.#wake(neighbour, now);
+      next = Math.min(next, neighbour.doze.wakeAt);
+    }
+    return next;
+  }
+
+  /**
+   * Says whether somebody waits for what this peer applies. It does not doze then.
+   * @returns whether that has just begun. The caller must then look for packets once more before it sleeps.
+   */
+  setAwaited(isAwaited: boolean): boolean {
+    if (isAwaited === this.#isAwaited) return false;
+    const { peers, id } = this.#options;
+    this.#isAwaited = isAwaited;
+    this.#table.setAwaited(peers.indexOf(id), isAwaited);
+    return isAwaited;
   }
 
   /**
@@ -124,10 +152,9 @@ export class DirectLinks implements Links {
     const { id: to, incarnation } = this.#options;
     const header = this.#header;
     for (let bytes = reader.read(); bytes !== undefined; bytes = reader.read()) {
-      const { fromIncarnation, toIncarnation, isQuiet } = header;
+      const { fromIncarnation, toIncarnation, isQuiet, sentAt: arrivedAt } = header;
       // The packet may be older than this peer's thread, or its sender may have died since.
       if (toIncarnation !== incarnation || fromIncarnation !== this.#table.receiver(itself)) continue;
-      const arrivedAt = isQuiet ? header.sentAt : undefined;
       return { kind: "packet", from, to, fromIncarnation, toIncarnation, isQuiet, bytes, arrivedAt };
     }
     return undefined;
@@ -137,18 +164,25 @@ export class DirectLinks implements Links {
   #pass({ to, fromIncarnation, toIncarnation, isQuiet, messages }: Bundle): boolean {
     const neighbour = this.#byId.get(to);
     if (neighbour === undefined) return false;
-    const { linkTo, writer, position } = neighbour;
+    const { linkTo, writer, position, doze } = neighbour;
     const receiver = this.#table.receiver(linkTo);
     if (receiver === 0 || (toIncarnation !== 0 && toIncarnation !== receiver)) return false;
-    this.#header.set(fromIncarnation, receiver, isQuiet);
     const byteLength = framesBytes(messages);
+    const now = this.#options.now();
+    const mayWait = isQuiet || doze.admits(messages, byteLength, now);
+    this.#header.set(fromIncarnation, receiver, isQuiet, mayWait ? now : 0);
     const at = writer.begin(byteLength);
     if (at === undefined) return false;
     writeFrames(messages, writer.bytes, at);
     writer.commit();
-    if (!isQuiet) ring(this.#options.bells, position);
+    if (!mayWait || (!isQuiet && this.#table.isAwaited(position))) this.#wake(neighbour, now);
     for (const { type } of messages) this.#table.countMessage(linkTo, TYPE_CODES[type]);
     this.#table.countBytes(linkTo, byteLength);
     return true;
+  }
+
+  #wake({ position, doze }: Neighbour, now: number): void {
+    ring(this.#options.bells, position);
+    doze.woken(now);
   }
 }

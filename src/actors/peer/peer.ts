@@ -25,7 +25,7 @@ import { SupervisedLinks } from "./links.ts";
 import { Mailbox, mailOf } from "./mailbox.ts";
 import { rehearse } from "./rehearsal.ts";
 import { Shell } from "./shell.ts";
-import { timingOf } from "./timing.ts";
+import { dozeTimesOf, timingOf } from "./timing.ts";
 
 // The thread of a peer: opens the store, loads the state machine, and then runs the shell in a loop.
 
@@ -84,6 +84,8 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     id,
     incarnation: store.state.incarnation,
     bells,
+    doze: dozeTimesOf(settings),
+    now: monotonicNow,
     otherwise: new SupervisedLinks(data.rpc),
   });
   const lane = new PeerEnd(data.lane, data.laneMemory);
@@ -163,12 +165,13 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
       if (isStopped) return;
       shell.turn();
       const now = monotonicNow();
+      const wakeAt = Math.min(shell.wakeAt, links.wakeDozing(now));
       if (now >= began + (calls.count === called ? IDLE_EVENT_LOOP_EVERY_MS : EVENT_LOOP_EVERY_MS)) return;
-      if (!isEmpty || shell.isBusy) continue;
+      if (links.setAwaited(shell.isAwaited) || !isEmpty || shell.isBusy) continue;
       if (now >= rehearseAt) {
         rehearseAt = Number.POSITIVE_INFINITY;
         if (shell.raft.role === "follower") rehearse();
-      } else fallAsleep(pauses, position, () => sleep(bells, position, heard, shell.wakeAt - now));
+      } else fallAsleep(pauses, position, () => sleep(bells, position, heard, wakeAt - now));
     }
   }
 

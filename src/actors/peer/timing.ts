@@ -1,8 +1,12 @@
 import type { RaftOptions } from "../../raft/options.ts";
 import type { Settings } from "../shared/settings.ts";
+import type { DozeTimes } from "./doze.ts";
 
 /** The part of a heartbeat interval for which news may wait for another message: short, and such messages are rare beside the others. */
 const NEWS_PART = 0.1;
+
+/** A longer doze would save little more, and the follower's status would be that much older. */
+const MAX_DOZE_MS = 25;
 
 /** The part of the entries between two snapshots that stays in the log, for followers that missed a few rounds. */
 const SNAPSHOT_TAIL_PART = 0.1;
@@ -22,4 +26,9 @@ export function timingOf({ heartbeatMs, electionMs, maxClockDrift, snapshotEvery
     snapshotTail: Math.floor(snapshotEvery * SNAPSHOT_TAIL_PART),
     snapshotTailMax: snapshotEvery,
   } satisfies Partial<RaftOptions>;
+}
+
+/** How long a follower may doze: at most half a heartbeat interval, and only until the next packet with news is overdue. */
+export function dozeTimesOf({ heartbeatMs }: Timing): DozeTimes {
+  return { longestMs: Math.min(MAX_DOZE_MS, heartbeatMs / 2), afterLastMs: 1.5 * heartbeatMs * NEWS_PART };
 }

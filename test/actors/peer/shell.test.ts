@@ -171,6 +171,18 @@ describe("a turn of the shell", () => {
     expect(refused).toMatchObject([1, 2, 3].map((firstId) => ({ firstId, error: { code: "ERR_ABORTED" } })));
   });
 
+  it("is awaited while a query waits for an entry, and while somebody watches its steps", () => {
+    const { shell } = setUp(["a", "b", "c"]);
+    expect(shell.isAwaited).toBe(false);
+    shell.request(CLIENT, query(1, ["all"], { consistency: "local", minIndex: 99 }));
+    shell.turn();
+    expect(shell.isAwaited).toBe(true);
+    shell.request(CLIENT, { kind: "cancel", ids: [1] });
+    expect(shell.isAwaited).toBe(false);
+    shell.watch(true);
+    expect(shell.isAwaited).toBe(true);
+  });
+
   it("answers a linearizable query after a round of heartbeats, and a local one at once", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.elect();
