@@ -5,7 +5,7 @@ import type { DozeTimes } from "./doze.ts";
 /** The part of a heartbeat interval for which news may wait for another message: short, and such messages are rare beside the others. */
 const NEWS_PART = 0.1;
 
-/** A longer doze would save little more, and the follower's status would be that much older. */
+/** The longest doze in milliseconds, whatever the heartbeat interval. The follower's status may be that much older. */
 const MAX_DOZE_MS = 25;
 
 /** The part of the entries between two snapshots that stays in the log, for followers that missed a few rounds. */

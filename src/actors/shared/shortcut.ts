@@ -14,7 +14,7 @@ import { QueueReader, QueueWriter, queueBytes } from "./shared-queue.ts";
 
 const POSTED = 0;
 const QUEUE_AT = 64;
-/** The queue takes messages of up to half this size. To transfer a longer one takes less time than to copy it twice. */
+/** The queue takes messages of up to half this size. A longer one goes through the port, which need not copy a request. */
 const RING_BYTES = 64 << 10;
 const NUMBERS = 5;
 
