@@ -1,0 +1,36 @@
+import { type AnyNode, parseExpressionAt } from "acorn";
+import { loweredFieldOf } from "./lowered-fields.ts";
+
+/** The source is parsed out of its context, so it may refer to `import.meta`, `super` and an outer class's private names. */
+const OUT_OF_CONTEXT = {
+  ecmaVersion: "latest",
+  allowImportExportEverywhere: true,
+  allowSuperOutsideMethod: true,
+  checkPrivateFields: false,
+} as const;
+
+/** For source that cannot be parsed: any private name that is not followed by a parenthesis, even in a string. */
+const PRIVATE_NAME = /#[\p{ID_Start}$_][\p{ID_Continue}$]*(?![\p{ID_Continue}$]|\s*\()/u;
+
+/**
+ * Returns the name of the first private instance field that a class declares, such as "#total", also if a compiler has
+ * lowered it. Base classes, private methods, private accessors and static fields do not count.
+ */
+export function privateFieldOf(Class: object): string | undefined {
+  const source = Function.prototype.toString.call(Class);
+  let root: AnyNode;
+  try {
+    root = parseExpressionAt(source, 0, OUT_OF_CONTEXT);
+  } catch {
+    return PRIVATE_NAME.exec(source)?.[0];
+  }
+  if (root.type === "FunctionExpression") return loweredFieldOf(root, root);
+  if (root.type !== "ClassExpression") return undefined;
+  let initializer: AnyNode | undefined;
+  for (const member of root.body.body) {
+    if (member.type === "MethodDefinition" && member.kind === "constructor") initializer = member.value;
+    if (member.type !== "PropertyDefinition" || member.static) continue;
+    if (member.key.type === "PrivateIdentifier") return `#${member.key.name}`;
+  }
+  return initializer && loweredFieldOf(root, initializer);
+}
