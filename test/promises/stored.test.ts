@@ -28,6 +28,7 @@ function moveToThisBoot(directory: string): void {
   const path = join(directory, "cluster.json");
   const bootId = existsSync(BOOT_ID) ? readFileSync(BOOT_ID, "utf8").trim() : undefined;
   writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, "utf8")), bootId }));
+  rmSync(join(directory, ".boot-id"), { force: true });
 }
 
 /** Runs the command, which must succeed. @returns its output. */

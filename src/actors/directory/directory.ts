@@ -14,8 +14,9 @@ import { hasDataFile, renewLockFile } from "../../storage/lmdb/lmdb-file.ts";
 import { readBootId } from "../../storage/lock/holder.ts";
 import type { Durability } from "../../storage/store.ts";
 import type { HeldLock } from "../shared/held-lock.ts";
+import { readBootMarker, writeBootMarker } from "./boot-marker.ts";
 import { type DirectoryLock, lockDirectory } from "./directory-lock.ts";
-import { makeDirectorySynced, replaceSynced, syncNames } from "./durable-files.ts";
+import { keepSynced, makeDirectorySynced, replaceSynced, syncNames } from "./durable-files.ts";
 import { isRestoreUnfinished } from "./unfinished-restore.ts";
 
 /** A peer's folder, as it was when the cluster's directory was opened. */
@@ -77,11 +78,7 @@ const identitySchema = v.object({
   peers: v.record(v.string(), v.object({ store: v.string(), born: v.boolean() })),
   /** Only in a cluster that was made from a backup. */
   former: v.optional(v.array(v.object({ cluster: v.string(), lastIndex: v.number() }))),
-  /**
-   * The boot of the machine in which the stores are written without flushes. It is noted before the first such write,
-   * and removed after the stores were flushed. If the machine has started again since, the stores may be damaged,
-   * because LMDB relies on the order of its flushes.
-   */
+  /** Only in directories of earlier versions, in place of the boot marker; see boot-marker.ts. */
   bootId: v.optional(v.string()),
 });
 /** The content of `cluster.json`: the ids of the cluster and of each peer's store. */
@@ -89,7 +86,7 @@ export type Identity = v.InferOutput<typeof identitySchema>;
 
 /**
  * Opens and locks the folder of a cluster. Creates the folder and `cluster.json` if they do not exist. When it returns,
- * both are on disk.
+ * both are on disk. An existing `cluster.json` is not modified, since file watchers would restart the app.
  *
  * The durability may differ from that of the last run. After a run with "process", a clean stop has flushed the stores.
  * After any other end, the system still has all writes in memory until the machine stops, and opening with "disk"
@@ -136,7 +133,7 @@ async function lockAndOpen(path: string, temporary: boolean, options: DirectoryO
         released ??= explainErrors(`cannot release ${path}`, async () => {
           if (!(await lock.takeBack())) await lock.release();
           else if (remove) await removeAll(path, lock, options.peers);
-          else await close(path, lock);
+          else await close(path, lock, options.peers);
         });
         return released;
       },
@@ -147,14 +144,12 @@ async function lockAndOpen(path: string, temporary: boolean, options: DirectoryO
   }
 }
 
-async function close(path: string, lock: DirectoryLock): Promise<void> {
+async function close(path: string, lock: DirectoryLock, peers: readonly string[]): Promise<void> {
   try {
-    // The file is read again, since peers may have been born after the directory was opened.
-    const { bootId, ...identity } = readIdentity(path);
-    // Without a flush the note of the boot stays, as after a crash.
-    if (bootId === undefined || !canFlush()) return;
-    for (const peer of Object.keys(identity.peers)) await syncStore(join(path, peer));
-    writeIdentity(path, identity);
+    // Without a flush the marker stays, as after a crash.
+    if (readBootMarker(path) === undefined || !canFlush()) return;
+    for (const peer of peers) await syncStore(join(path, peer));
+    writeBootMarker(path, undefined);
   } finally {
     await lock.release();
   }
@@ -168,6 +163,7 @@ export async function removeAll(path: string, lock: DirectoryLock, peers: readon
   try {
     for (const peer of peers) await rm(join(path, peer), { recursive: true, force: true });
     for (const name of [IDENTITY_FILE, `.${IDENTITY_FILE}.new`]) await rm(join(path, name), { force: true });
+    if (existsSync(path)) writeBootMarker(path, undefined);
   } finally {
     await lock.release();
   }
@@ -244,11 +240,14 @@ async function openIdentity(path: string, { peers, durability }: DirectoryOption
   }
   const folders = peers.map((peer) => join(path, peer));
   const unsynced = durability === "process" ? bootId : undefined;
-  if (found?.bootId !== undefined && unsynced === undefined) {
+  if (found !== undefined && unflushedBootOf(path, found) !== undefined && unsynced === undefined) {
     for (const folder of folders) await syncStore(folder);
   }
-  const identity = { ...(found ?? newIdentity(peers)), bootId: unsynced };
-  writeIdentity(path, identity);
+  // The marker comes first: it replaces the boot id in `cluster.json`, and a new cluster must not inherit a stale one.
+  writeBootMarker(path, unsynced);
+  const identity = { ...(found ?? newIdentity(peers)), bootId: undefined };
+  if (found === undefined || found.bootId !== undefined) writeIdentity(path, identity);
+  else keepSynced(join(path, IDENTITY_FILE));
   for (const folder of folders) makeDirectorySynced(folder);
   return identity;
 }
@@ -315,8 +314,14 @@ function refuseOtherPeers(path: string, identity: Identity, peers: readonly stri
   );
 }
 
+/** The boot in which the stores were written without flushes. Undefined if they are on disk. */
+function unflushedBootOf(path: string, identity: Identity): string | undefined {
+  return identity.bootId ?? readBootMarker(path);
+}
+
 function refuseOtherBoot(path: string, identity: Identity, bootId: string | undefined): void {
-  if (identity.bootId === undefined || identity.bootId === bootId) return;
+  const unflushed = unflushedBootOf(path, identity);
+  if (unflushed === undefined || unflushed === bootId) return;
   throw new RaftError(
     "ERR_STORAGE_LOST",
     `${path} was written with durability "process", and the machine went down before it was stopped: writes that ` +

@@ -1,6 +1,6 @@
 import { closeSync, mkdirSync, openSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { syncFolder, syncOpen } from "../../storage/files/sync.ts";
+import { syncFile, syncFolder, syncOpen } from "../../storage/files/sync.ts";
 
 /**
  * Writes a new file. When it returns, the content is on disk, but the name may not be.
@@ -21,11 +21,32 @@ export function createSynced(file: string, text: string): void {
  * returns, the new content is on disk. Only one thread at a time may call it for a file.
  */
 export function replaceSynced(file: string, text: string): void {
-  const aside = join(dirname(file), `.${basename(file)}.new`);
+  const aside = asideOf(file);
   // A process that died in this function may have left the file.
   rmSync(aside, { force: true });
   createSynced(aside, text);
   renameSynced(aside, file);
+}
+
+/**
+ * Gives the guarantee of {@link replaceSynced} for a file that already has the right content, without modifying it. The
+ * file may not be on disk yet: it may be a copy, or its writer may have died before the flush.
+ */
+export function keepSynced(file: string): void {
+  rmSync(asideOf(file), { force: true });
+  syncFile(file);
+  syncFolder(dirname(file));
+}
+
+/** Removes a file that {@link replaceSynced} wrote, if it exists. When it returns, the removal is on disk. */
+export function removeSynced(file: string): void {
+  rmSync(asideOf(file), { force: true });
+  rmSync(file, { force: true });
+  syncFolder(dirname(file));
+}
+
+function asideOf(file: string): string {
+  return join(dirname(file), `.${basename(file)}.new`);
 }
 
 /**

@@ -243,22 +243,42 @@ describe("markBorn", () => {
 describe.runIf(hasBoots)('with durability "process"', () => {
   const process_ = { durability: "process" } as const;
 
+  const markerOf = ({ path }: ClusterDirectory) => join(path, ".boot-id");
+  const thisBoot = () => readFile("/proc/sys/kernel/random/boot_id", "utf8");
+
   /** Makes it look as if the process had died, and the computer had been restarted if `reboot`. */
   async function abandon(directory: ClusterDirectory, reboot: boolean): Promise<void> {
-    const identity = await identityOf(directory);
     await directory.release();
-    const bootId = reboot ? "another boot" : identity.bootId;
-    await writeFile(join(directory.path, "cluster.json"), JSON.stringify({ ...identity, bootId }));
+    await writeFile(markerOf(directory), reboot ? "another boot" : await thisBoot());
   }
 
-  test("cluster.json holds the id of the boot while the directory is open, but not after a clean stop", async () => {
+  test("a marker holds the id of the boot while the directory is open, but not after a clean stop", async () => {
     const directory = await open(process_);
-    const bootId = (await readFile("/proc/sys/kernel/random/boot_id", "utf8")).trim();
     markBorn(directory.path, "a");
-    expect(await identityOf(directory)).toMatchObject({ bootId });
+    expect(await readFile(markerOf(directory), "utf8")).toBe(await thisBoot());
     await directory.release();
-    expect(await identityOf(directory)).not.toHaveProperty("bootId");
+    expect(existsSync(markerOf(directory))).toBe(false);
     expect(await identityOf(directory)).toMatchObject({ peers: { a: { born: true } } });
+  });
+
+  test("the boot id that an earlier version left in cluster.json is checked, and moves to the marker", async () => {
+    const first = await open();
+    await first.release();
+    const identity = await identityOf(first);
+    const leave = (bootId: string) =>
+      writeFile(join(first.path, "cluster.json"), JSON.stringify({ ...identity, bootId }));
+    await leave("another boot");
+    await expectRefusal("ERR_STORAGE_LOST", "the machine went down");
+    await leave((await thisBoot()).trim());
+    expect(await identityOf(await open(process_))).toEqual(identity);
+    expect(existsSync(markerOf(first))).toBe(true);
+  });
+
+  test("a new cluster ignores the marker of a deleted one", async () => {
+    const first = await open(process_);
+    await abandon(first, true);
+    await rm(join(first.path, "cluster.json"));
+    expect(existsSync(markerOf(await open()))).toBe(false);
   });
 
   test.each(["disk", "process"] as const)(
@@ -276,7 +296,7 @@ describe.runIf(hasBoots)('with durability "process"', () => {
     await abandon(first, false);
     const second = await open(process_);
     expect(second.cluster).toBe(first.cluster);
-    expect(await identityOf(second)).toHaveProperty("bootId");
+    expect(existsSync(markerOf(second))).toBe(true);
   });
 
   test('"disk" flushes the existing files after an unclean stop without a reboot', async () => {
@@ -284,7 +304,7 @@ describe.runIf(hasBoots)('with durability "process"', () => {
     await writeFile(join(first.path, "a/data.mdb"), "unsynced");
     await rm(join(first.path, "b"), { recursive: true });
     await abandon(first, false);
-    expect(await identityOf(await open({ durability: "disk" }))).not.toHaveProperty("bootId");
+    expect(existsSync(markerOf(await open({ durability: "disk" })))).toBe(false);
   });
 
   test.each(["disk", "process"] as const)(
@@ -295,14 +315,14 @@ describe.runIf(hasBoots)('with durability "process"', () => {
       await writeFile(join(first.path, "a/data.mdb"), "unsynced");
       handles.failNextFlush();
       await expect(first.release()).rejects.toMatchObject({ code: "ERR_STORAGE_FAILED", cause: { code: "EIO" } });
-      expect(await identityOf(first)).toHaveProperty("bootId");
+      expect(existsSync(markerOf(first))).toBe(true);
       await (await open({ durability })).release();
-      expect(await identityOf(first)).not.toHaveProperty("bootId");
+      expect(existsSync(markerOf(first))).toBe(false);
       expect(handles.takeWritten()).toBe("unsynced".length);
     },
   );
 
   test('"disk" stores no id of the boot', async () => {
-    expect(await identityOf(await open())).not.toHaveProperty("bootId");
+    expect(existsSync(markerOf(await open()))).toBe(false);
   });
 });
