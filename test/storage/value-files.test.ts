@@ -418,6 +418,27 @@ describe("a store's value files", () => {
     expect(valueFiles().length).toBeLessThanOrEqual(ROW_FILES + 2);
   });
 
+  it("are reused while the state is frozen for a snapshot", async () => {
+    const store = await open();
+    const frozen = store.machine.freeze();
+    churn(store, lastBatch(store, 1), 2 * ROW_FILES);
+    expect(valueFiles().length).toBeLessThanOrEqual(ROW_FILES + 2);
+    frozen.release();
+  });
+
+  it.each([1, 2])("are not reused if there is a reader beside %i frozen states", async (count) => {
+    const store = await open();
+    const last = appendLong(store, lastBatch(store, 1), 1);
+    for (let view = 0; view < count; view++) store.machine.freeze();
+    const records = await openForReading(path);
+    try {
+      churn(store, last, 2 * ROW_FILES);
+      expect(valueFiles().length).toBeGreaterThanOrEqual(2 * ROW_FILES);
+    } finally {
+      await records.close();
+    }
+  });
+
   it("are also not reused if a reader has begun between their choice and the transaction that names them", () => {
     mkdirSync(path);
     writeFileSync(join(path, "values.3"), "what is read");

@@ -37,6 +37,7 @@ export interface TableRecords extends Records {
   places(): [key: number, place: Place][];
   /**
    * Whether any read transaction is open, in this process or another one. It may see the tables as they were before.
+   * Frozen tables do not count, since they read nothing from value files.
    */
   isRead(): boolean;
 }
@@ -102,7 +103,8 @@ function lmdbRecords(
       }
     });
   const reader = readerOf(tables);
-  const views = new Set<FrozenTable>();
+  /** The frozen tables, with their read transactions. Several may share one. */
+  const views = new Map<FrozenTable, unknown>();
   const apply = ({ table, key, value, append }: RecordWrite): unknown => {
     if (table === "machine") {
       if (value !== undefined) return tables.machine.putSync(keyBytes(String(key)), value);
@@ -127,7 +129,7 @@ function lmdbRecords(
           if (views.delete(frozen)) reading(() => transaction.done());
         },
       };
-      views.add(frozen);
+      views.set(frozen, transaction);
       return frozen;
     },
     places: () => reading(() => placesIn(tables.places)),
@@ -135,7 +137,7 @@ function lmdbRecords(
       native(() => {
         // Removes the readers of dead processes from the list.
         root.readerCheck();
-        return OPEN_READER.test(root.readerList());
+        return (root.readerList().match(OPEN_READER)?.length ?? 0) > new Set(views.values()).size;
       }),
     commit(writes, places = []) {
       const transaction = () =>
@@ -157,7 +159,7 @@ function lmdbRecords(
       if (result === ABORT) throw corrupt("the tables on disk have changed since the store was opened");
     },
     async close() {
-      for (const frozen of views) frozen.release();
+      for (const frozen of views.keys()) frozen.release();
       // All writes are synchronous, so lmdb closes the environment before this call returns, inside the gate.
       try {
         await native(() => root.close());
@@ -174,4 +176,4 @@ const APPEND = { append: true };
  * An open read transaction in LMDB's list of readers. A line has the process, the thread, and the transaction or a
  * dash.
  */
-const OPEN_READER = /^ *\d+ +[\da-f]+ +\d+$/m;
+const OPEN_READER = /^ *\d+ +[\da-f]+ +\d+$/gm;
