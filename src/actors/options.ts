@@ -103,6 +103,9 @@ export interface SupervisorOptions {
    *
    * It bounds the log: up to twice as many entries are kept, and are applied again after a restart. A snapshot writes
    * the whole state, so choose a larger number for a larger state. Default 10,000.
+   *
+   * Unless it is 0, a snapshot is also due when the log since the last one exceeds both 64 MiB and four times the size of
+   * that snapshot.
    */
   readonly snapshotEvery?: number | undefined;
   /**

@@ -98,6 +98,15 @@ export class Log {
   }
 
   /**
+   * The bytes of log up to the entry at `index`, counted since the log began. Only whole batches count. It may read from the
+   * store.
+   */
+  positionAfter(index: number): number {
+    if (index >= this.#lastIndex) return this.#endPosition;
+    return index < this.#firstIndex ? this.#firstPosition : batchPosition(this.#holding(index + 1));
+  }
+
+  /**
    * The term of the entry at `index`; undefined if the log has no such entry. The term of the last compacted entry is known,
    * since AppendEntries compares it (§7). The term of index 0, before the first entry of every log, is 0.
    */

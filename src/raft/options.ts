@@ -32,6 +32,11 @@ export interface RaftOptions {
   readonly snapshotTail: number;
   /** The most entries before a snapshot's index that a leader keeps for a live follower that still needs them. */
   readonly snapshotTailMax: number;
+  /**
+   * Limits both tails to about this many bytes, or to the size of the snapshot if that is larger: a longer tail costs more to
+   * send than the snapshot. Default: no limit.
+   */
+  readonly snapshotTailBytes?: number | undefined;
   /** How much of the log's end is kept in memory. Older entries are read from the store when they are needed. */
   readonly cacheBytes: number;
   /**

@@ -131,7 +131,7 @@ export class Raft {
 
   get log(): Pick<
     Log,
-    "firstIndex" | "lastIndex" | "lastTerm" | "bytes" | "termAt" | "read" | "batchesFrom" | "isCached"
+    "firstIndex" | "lastIndex" | "lastTerm" | "bytes" | "positionAfter" | "termAt" | "read" | "batchesFrom" | "isCached"
   > {
     return this.#state.log;
   }

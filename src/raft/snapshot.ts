@@ -33,7 +33,7 @@ function mayBegin(state: State): boolean {
 /**
  * Makes the staged chunks the current snapshot with the next save, and compacts the log. The last `snapshotTail` entries that
  * the snapshot covers stay, for followers that are slightly behind. A leader also keeps the entries that live followers still
- * need, up to `snapshotTailMax`: they are cheaper to send than a whole state.
+ * need, up to `snapshotTailMax`: they are cheaper to send than a whole state. `snapshotTailBytes` limits both.
  */
 export function completeSnapshot(state: State, info: SnapshotInfo, now: number): void {
   invariant(
@@ -50,7 +50,24 @@ export function completeSnapshot(state: State, info: SnapshotInfo, now: number):
     const isHeard = now - progress.lastContact <= electionMs[1];
     if (isHeard) keepFrom = Math.min(keepFrom, Math.max(progress.matchIndex, info.index - snapshotTailMax));
   }
+  keepFrom = limitTail(state, info, keepFrom);
   state.log.compactTo(Math.max(0, keepFrom));
+}
+
+/** The lowest index from `keepFrom` on after which the entries up to the snapshot fit into `snapshotTailBytes`. */
+function limitTail({ log, options }: State, info: SnapshotInfo, keepFrom: number): number {
+  const maxBytes = Math.max(options.snapshotTailBytes ?? Number.POSITIVE_INFINITY, info.bytes);
+  if (log.bytes <= maxBytes) return keepFrom;
+  const minPosition = log.positionAfter(info.index) - maxBytes;
+  if (log.positionAfter(keepFrom) >= minPosition) return keepFrom;
+  let low = keepFrom;
+  let high = info.index;
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2);
+    if (log.positionAfter(middle) < minPosition) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }
 
 // ---- the leader's side of InstallSnapshot (Figure 13)

@@ -188,6 +188,19 @@ describe("§7 how much of the log a leader keeps", () => {
     expect(range(peer)).toEqual([6, 9]);
   });
 
+  it("it keeps no more bytes than the limit, or than the snapshot has", () => {
+    const kept = (snapshotTailBytes: number) => {
+      const peer = leader(40, { snapshotTail: 30, snapshotTailMax: 40, snapshotTailBytes, cacheBytes: 0 });
+      acknowledge(peer, "c", 2);
+      const entryBytes = peer.raft.log.positionAfter(40) - peer.raft.log.positionAfter(39);
+      peer.takeSnapshot();
+      const maxBytes = Math.max(snapshotTailBytes, peer.raft.snapshot?.bytes ?? 0);
+      expect(range(peer)).toEqual([41 - Math.floor(maxBytes / entryBytes), 40]);
+    };
+    kept(1_000);
+    kept(0);
+  });
+
   it("it keeps at least the tail, even when all followers have everything", () => {
     const peer = leader(9, options);
     acknowledge(peer, "c", 9);

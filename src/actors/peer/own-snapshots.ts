@@ -5,11 +5,17 @@ import type { MachineCalls } from "../shared/machine-calls.ts";
 import type { Replica } from "./replica.ts";
 import { Snapshotter } from "./snapshotter.ts";
 
+/** A snapshot is due when the log since the last one exceeds this size, and this multiple of that snapshot (dissertation 5.1.2). */
+const LONG_LOG_BYTES = 64 << 20;
+const EXPANSION_FACTOR = 4;
+
 /**
  * A snapshot is not replaced while it is being sent to a follower, unless this many times `snapshotEvery` entries were applied since:
  * otherwise the log could grow without end.
  */
 const MAX_POSTPONED = 10;
+/** The same for the size of the log, as a multiple of the size at which a snapshot is due. */
+const MAX_POSTPONED_SIZE = 3;
 
 /** The surroundings of a peer's own snapshots. */
 export interface OwnSnapshotsOptions {
@@ -37,18 +43,6 @@ export function nextSnapshot(last: number, every: number, position: number, peer
   return last + every - ((last - shift + every) % every);
 }
 
-/** The log of a durable state machine is long if it has more bytes than this, and than so many times its snapshot (dissertation 5.1.2). */
-const LONG_LOG_BYTES = 256 << 20;
-const EXPANSION_FACTOR = 4;
-
-/**
- * Whether the steps within entries count towards the next snapshot. An entry may have the work of many, and after a crash a state machine
- * in memory does all of it again. A durable one does not: its snapshot is worth the writing only to shorten a long log.
- */
-export function countsSteps(isDurable: boolean, logBytes: number, snapshotBytes: number): boolean {
-  return !isDurable || logBytes > Math.max(LONG_LOG_BYTES, EXPANSION_FACTOR * snapshotBytes);
-}
-
 /** Takes snapshots of a peer's own state (§7), one at a time and in small steps. */
 export class OwnSnapshots {
   readonly #options: OwnSnapshotsOptions;
@@ -60,6 +54,8 @@ export class OwnSnapshots {
   #lastAttempt = 0;
   /** The entry of the latest snapshot or attempt, and `Replica.steps` when it was noticed. */
   #latest = { index: 0, steps: 0 };
+  /** Caches the log position of that entry, which may have to be read from the store. */
+  #measuredFrom = { index: -1, position: 0 };
   /** The last entry at which no snapshot was due. None is before another entry is applied. */
   #undueAt = -1;
 
@@ -87,18 +83,24 @@ export class OwnSnapshots {
     const { voters } = raft.configuration;
     const position = voters.indexOf(id);
     if (last !== this.#latest.index) this.#latest = { index: last, steps: replica.steps };
-    const counts = countsSteps(replica.isDurable, raft.log.bytes, raft.snapshot?.bytes ?? 0);
-    const steps = counts ? replica.steps - this.#latest.steps : 0;
+    // Steps bound the work that is repeated after a crash. A durable state machine repeats none.
+    const steps = replica.isDurable ? 0 : replica.steps - this.#latest.steps;
+    const longBytes = Math.max(LONG_LOG_BYTES, EXPANSION_FACTOR * (raft.snapshot?.bytes ?? 0));
+    const bytes = snapshotEvery > 0 ? this.#bytesAppliedSince(last) : 0;
+    const stagger = 1 + position / voters.length;
     const isDue =
       snapshotEvery > 0 &&
       (index >= nextSnapshot(last, snapshotEvery, position, voters.length) ||
-        steps >= snapshotEvery * (1 + position / voters.length));
+        steps >= snapshotEvery * stagger ||
+        bytes >= longBytes * stagger);
     if (!isDue) this.#undueAt = index;
     // A snapshot that was completed since the request may cover everything.
     if (this.#isWanted) this.#isWanted = this.#hasNews;
     if (this.#snapshotter !== undefined || !(isDue || this.#isWanted)) return;
     if (raft.isReceivingSnapshot) return;
-    if (raft.isSendingSnapshot(now) && Math.max(index - last, steps) < MAX_POSTPONED * snapshotEvery) return;
+    const mayWait =
+      Math.max(index - last, steps) < MAX_POSTPONED * snapshotEvery && bytes < MAX_POSTPONED_SIZE * longBytes;
+    if (mayWait && raft.isSendingSnapshot(now)) return;
     const term = raft.log.termAt(index);
     if (term === undefined) return;
     this.#wasWanted = this.#isWanted;
@@ -115,8 +117,10 @@ export class OwnSnapshots {
   continue(now: () => number): void {
     const snapshotter = this.#snapshotter;
     if (snapshotter === undefined) return;
+    // The log grows until the snapshot is complete. Once it has grown long, the snapshot must keep pace with it.
+    const minBytes = (this.#bytesAppliedSince(snapshotter.index) - LONG_LOG_BYTES) / EXPANSION_FACTOR;
     this.#attempt(() => {
-      if (!snapshotter.step(this.#options.raft, now)) return;
+      if (!snapshotter.step(this.#options.raft, now, minBytes)) return;
       // The leader's snapshot has taken its place, but may never be complete. The request must still be met.
       if (!snapshotter.isComplete) this.#isWanted ||= this.#wasWanted;
       this.end();
@@ -134,6 +138,17 @@ export class OwnSnapshots {
   end(): void {
     this.#snapshotter = undefined;
     this.#options.replica.releaseSnapshot();
+  }
+
+  /**
+   * The size of the entries that were applied after `index`; 0 while the whole log is short. Other entries do
+   * not count: the next snapshot would not remove them, and would be due again at once.
+   */
+  #bytesAppliedSince(index: number): number {
+    const { raft, replica } = this.#options;
+    if (raft.log.bytes < LONG_LOG_BYTES) return 0;
+    if (index !== this.#measuredFrom.index) this.#measuredFrom = { index, position: raft.log.positionAfter(index) };
+    return raft.log.positionAfter(replica.lastApplied) - this.#measuredFrom.position;
   }
 
   get #hasNews(): boolean {

@@ -91,15 +91,24 @@ export class Snapshotter {
   }
 
   /**
-   * Encodes a part of the state, unless it is too early. Stages at most one chunk, so that one save can carry it.
+   * Encodes a part of the state, unless it is too early. Stages at most one chunk, so that the save stays short.
+   * @param minBytes the size that the snapshot must have reached after this step, however long that takes and however many chunks.
    * @returns whether the snapshot has ended: it is complete, or a snapshot of the leader has replaced it.
    * @throws RaftError `ERR_MACHINE_THREW` if the state machine's iterator throws. The previous snapshot stays.
    */
-  step(taker: ChunkTaker, now: () => number): boolean {
+  step(taker: ChunkTaker, now: () => number, minBytes = 0): boolean {
+    while (this.#bytes < minBytes) {
+      if (this.#encodeChunk(taker, now, Number.POSITIVE_INFINITY)) return true;
+      // The staged chunk is not saved yet, so its memory cannot be reused.
+      this.#chunk = new Uint8Array(this.#chunkBytes);
+    }
     const start = now();
     this.#hasWorked = start >= this.#restsUntil;
-    if (!this.#hasWorked) return false;
-    const deadline = start + BUDGET_MS;
+    return this.#hasWorked && this.#encodeChunk(taker, now, start + BUDGET_MS);
+  }
+
+  /** Fills the chunk until `deadline`, and stages it if it is full or the last one. @returns whether the snapshot has ended. */
+  #encodeChunk(taker: ChunkTaker, now: () => number, deadline: number): boolean {
     let done = false;
     while (!done && this.#filled < this.#chunkBytes && now() < deadline) done = this.#fill();
     if (!done && this.#filled < this.#chunkBytes) return false;

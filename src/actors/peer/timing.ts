@@ -11,6 +11,9 @@ const MAX_DOZE_MS = 25;
 /** The part of the entries between two snapshots that stays in the log, for followers that missed a few rounds. */
 const SNAPSHOT_TAIL_PART = 0.1;
 
+/** The most bytes of those entries, unless the snapshot is larger. */
+const SNAPSHOT_TAIL_BYTES = 16 << 20;
+
 /** The settings that decide the timing of the algorithm. */
 type Timing = Pick<Settings, "heartbeatMs" | "electionMs" | "maxClockDrift" | "snapshotEvery">;
 
@@ -25,6 +28,7 @@ export function timingOf({ heartbeatMs, electionMs, maxClockDrift, snapshotEvery
     majorityFirstMs: heartbeatMs * NEWS_PART,
     snapshotTail: Math.floor(snapshotEvery * SNAPSHOT_TAIL_PART),
     snapshotTailMax: snapshotEvery,
+    snapshotTailBytes: SNAPSHOT_TAIL_BYTES,
   } satisfies Partial<RaftOptions>;
 }
 

@@ -1,14 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { countsSteps, nextSnapshot } from "../../../src/actors/peer/own-snapshots.ts";
-
-it("the steps of a durable state machine count only when its log is long, and much longer than its snapshot", () => {
-  const MB = 1 << 20;
-  expect(countsSteps(false, 0, 500 * MB)).toBe(true);
-  expect(countsSteps(true, 100 * MB, 0)).toBe(false);
-  expect(countsSteps(true, 300 * MB, 0)).toBe(true);
-  expect(countsSteps(true, 300 * MB, 100 * MB)).toBe(false);
-});
+import { nextSnapshot } from "../../../src/actors/peer/own-snapshots.ts";
 
 describe("nextSnapshot", () => {
   it("spreads the peers' snapshots evenly over the entries between two snapshots of one peer", () => {

@@ -12,6 +12,7 @@ export function life(incarnation: number, more: Partial<Subject["raft"]> = {}): 
     read: () => [],
     batchesFrom: () => [],
     isCached: () => true,
+    positionAfter: () => 0,
   };
   const raft = { role: "follower", currentTerm: 1, votedFor: undefined, leader: "p2", commitIndex: 1 } as const;
   return {
