@@ -8,6 +8,7 @@ const MODULES = [
   "actors/peer/peer",
   "etcd/machine",
   "machine/durable-key-value",
+  "object/store/object-store",
 ];
 
 const [dist = "dist"] = process.argv.slice(2);

@@ -8,6 +8,7 @@ const FROM_SOURCE = ["test/actors/supervisor.test.ts"];
 /** What starts threads and processes, by the folder that imports it, and what takes its place in tests. */
 const REPLACED = [
   ["src/actors", "/thread.ts", "thread.ts"],
+  ["src/object", "/threads/thread.ts", "thread.ts"],
   ["src/storage", "/reading-program.ts", "reading-program.ts"],
   ["test/storage", "/fixtures/thread.ts", "storage-thread.ts"],
   ["test/soak/apps", "/program.ts", "app.ts"],

@@ -52,9 +52,10 @@ export type {
   StateReader,
   StateWriter,
 } from "./machine/state-machine.ts";
+export { emit } from "./object/emit.ts";
 export type { ObjectEvent, ObjectEventsOptions } from "./object/events.ts";
+export type { ObjectCallOptions, ObjectReadOptions } from "./object/executor/call-queue.ts";
 export type { ReplicatedOnHosts } from "./object/on-hosts.ts";
-export type { ObjectCallOptions, ObjectReadOptions } from "./object/remote.ts";
 export { type ReplicateOnHostsOptions, type ReplicateOptions, replicate } from "./object/replicate.ts";
 export type { Replicated, ReplicatedObject } from "./object/replicated.ts";
 export { type Outcome, RaftError, type RaftErrorCode, type RaftErrorInfo } from "./raft/errors.ts";

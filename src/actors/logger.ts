@@ -32,6 +32,11 @@ export function logEnd(logger: Logger, error: RaftError): void {
   log(logger, { level: "error", message: error.message }, { error });
 }
 
+/** Logs a problem that flotilla recovers from by itself. */
+export function logWarning(logger: Logger, error: RaftError): void {
+  log(logger, { level: "warn", message: error.message }, { error });
+}
+
 /** An error of the logger becomes an uncaught exception of its own, so that it does not interrupt the caller. */
 function log(logger: Logger, { level, message }: Line, fields: object): void {
   try {

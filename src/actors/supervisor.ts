@@ -26,7 +26,7 @@ import { type ParsedOptions, parseOptions, type SupervisorOptions, settingsOf } 
 import { type Internals, Peer } from "./peer-handle.ts";
 import { ring } from "./shared/bell.ts";
 import { Board, createBoard } from "./shared/board.ts";
-import { createFence } from "./shared/fence.ts";
+import { createFence, Fence } from "./shared/fence.ts";
 import { createGates, guardExit } from "./shared/gates.ts";
 import { createLinks, LinkTable } from "./shared/link-memory.ts";
 import { createMachineCalls } from "./shared/machine-calls.ts";
@@ -43,6 +43,9 @@ import type { SupervisorApi } from "./supervision/supervisor-thread.ts";
 import { appFlags } from "./threads/app-flags.ts";
 import { spawnThread } from "./threads/thread.ts";
 
+/** Whether a supervisor is running, and no other one can have its directory at this moment. */
+export let ownsDirectory: (supervisor: Supervisor) => boolean;
+
 /**
  * A cluster in this process. Each peer has a thread of its own, and is started again when it dies. Another thread
  * starts the peers and carries their messages, so an app that blocks its own thread does not disturb the cluster.
@@ -50,6 +53,10 @@ import { spawnThread } from "./threads/thread.ts";
  * Do not end a worker thread that holds a supervisor with `terminate()`: that is not supported. Call `stop()` first.
  */
 export class Supervisor implements Engine {
+  static {
+    ownsDirectory = (supervisor) => supervisor.#stopped === undefined && supervisor.#fence.isOpen;
+  }
+
   /** All peers, in the order of the option `peers`. */
   readonly peers: readonly Peer[];
   /** Injects faults into the network, for tests. */
@@ -60,6 +67,7 @@ export class Supervisor implements Engine {
   readonly #control: Control<SupervisorApi>;
   readonly #news: MessagePort;
   readonly #board: Board;
+  readonly #fence: Fence;
   readonly #links: LinkTable;
   readonly #bells: Int32Array;
   readonly #proposer: Proposer;
@@ -113,6 +121,7 @@ export class Supervisor implements Engine {
       watchers: new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT),
     };
     this.#board = new Board(shared.board, ids);
+    this.#fence = new Fence(shared.fence);
     this.#links = new LinkTable(shared.links, ids);
     this.#bells = new Int32Array(shared.bells);
     const watchers = new Int32Array(shared.watchers);

@@ -1,4 +1,5 @@
 import { createRequire } from "node:module";
+import { isAbsolute } from "node:path";
 import { pathToFileURL } from "node:url";
 import { RaftError } from "../raft/errors.ts";
 import { construct, type FormerCluster, seedCommands, whileLoading } from "./command-clock.ts";
@@ -99,10 +100,19 @@ export function isDurable(machine: AnyStateMachine): machine is DurableStateMach
  */
 export async function importClass(href: string, leftOut: readonly string[]): Promise<StateMachineClass> {
   replaceClocks();
-  const withoutTsx = needsTsx(href, leftOut) ? await registerTsx(href) : undefined;
+  return importDefaultClass(href, leftOut, () => whileLoading(() => import(/* @vite-ignore */ href)));
+}
+
+/** Like {@link importClass}, but leaves the thread's clocks and random numbers as they are. */
+export async function importDefaultClass(
+  href: string,
+  leftOut: readonly string[],
+  load: () => Promise<{ default?: unknown }> = () => import(/* @vite-ignore */ href),
+): Promise<StateMachineClass> {
+  const withoutTsx = needsTsx(href, leftOut) ? await registerTsx(href, leftOut) : undefined;
   let exports: { default?: unknown };
   try {
-    exports = await whileLoading(() => import(/* @vite-ignore */ href));
+    exports = await load();
   } catch (cause) {
     if (withoutTsx !== undefined && (cause as { code?: unknown } | undefined)?.code === "ERR_UNKNOWN_FILE_EXTENSION") {
       const advice = "compile it, install tsx beside it, or use Node 22.18 or later";
@@ -137,21 +147,28 @@ function isTsx(flag: string): boolean {
 }
 
 /**
- * Makes this thread load TypeScript with the tsx that is installed beside the state machine's module. This must happen
- * before the first import, since Node.js remembers a failed one. Both halves of tsx are needed, since the module may be
+ * Makes this thread load TypeScript with the tsx that is installed beside the state machine's module, or else with the one
+ * that the app runs under. This must happen before the first import, since Node.js remembers a failed one. Both halves of tsx are needed, since the module may be
  * CommonJS.
  * @returns the error if tsx cannot be used.
  */
-async function registerTsx(href: string): Promise<unknown> {
+async function registerTsx(href: string, leftOut: readonly string[]): Promise<unknown> {
+  const preloaded = [...leftOut, ...process.execArgv].filter(isTsx).map((flag) => flag.replace(/^--[\w-]+=/, ""));
+  const error = await registerTsxNear(href);
+  const [file] = preloaded.filter((path) => path.startsWith("file:") || isAbsolute(path));
+  return error !== undefined && file !== undefined ? registerTsxNear(file) : error;
+}
+
+async function registerTsxNear(file: string): Promise<unknown> {
   try {
-    const require = createRequire(href);
+    const require = createRequire(file);
     const packageFile = require.resolve("tsx/package.json");
     const { exports } = require(packageFile) as { exports: Record<string, { import: { default: string } }> };
     for (const half of ["./esm/api", "./cjs/api"]) {
       // `require.resolve` finds only the CommonJS build, which cannot register hooks for ES modules. So this takes the
       // file from the package's exports.
-      const file = exports[half]?.import.default ?? half;
-      const api: { register(): unknown } = await import(new URL(file, pathToFileURL(packageFile)).href);
+      const entry = exports[half]?.import.default ?? half;
+      const api: { register(): unknown } = await import(new URL(entry, pathToFileURL(packageFile)).href);
       api.register();
     }
     return undefined;

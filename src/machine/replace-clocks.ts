@@ -11,8 +11,7 @@ let isDone = false;
 export function replaceClocks(): void {
   if (isDone) return;
   isDone = true;
-  replaceDate();
-  replace(performance, "now", (real) => () => commandTime() ?? real.call(performance));
+  replaceTime();
   replace(Math, "random", (real) => () => {
     const high = commandWord();
     return high === undefined ? real() : ((high >>> 5) * 2 ** 26 + ((commandWord() ?? 0) >>> 6)) / 2 ** 53;
@@ -29,6 +28,12 @@ export function replaceClocks(): void {
     return fill(array) ? array : real.call(webcrypto, array);
   });
   syncBuiltinESMExports();
+}
+
+/** Replaces only the clocks. They stand still from `beginCommand` to `endCommand`. */
+export function replaceTime(): void {
+  replaceDate();
+  replace(performance, "now", (real) => () => commandTime() ?? real.call(performance));
 }
 
 function replace<Owner extends object, Name extends keyof Owner>(

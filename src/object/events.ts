@@ -2,22 +2,23 @@ import { inspect } from "node:util";
 import type { QueryOptions } from "../actors/client/call-options.ts";
 import type { Session } from "../actors/client/session.ts";
 import { RaftError } from "../raft/errors.ts";
-import type { EventPage } from "./object-machine.ts";
-import { open } from "./remote.ts";
+import type { EventPage, Query } from "./store/protocol.ts";
+import type { Classes } from "./values/classes.ts";
+import { deserialize } from "./values/copy.ts";
 
 /** How long one peer is asked, in milliseconds: it may have been cut off from the others. */
 const PATIENCE_MS = 1_000;
 
-/** An event that a method has yielded. */
+/** An event that a method has emitted or yielded. */
 export interface ObjectEvent<Event> {
   readonly event: Event;
-  /** Numbers the events from 1. Give it to a later `events` as `after`, to go on behind this event. */
+  /** Numbers the events from 1. Give it to a later `events` as `after`, to resume after this event. */
   readonly position: number;
 }
 
 /** The options of `events`. */
 export interface ObjectEventsOptions {
-  /** The position of the last event that is known already; 0 for all that are kept. Default: only new events are told. */
+  /** The position of the last event that is known already; 0 for all that are kept. Default: only new events. */
   readonly after?: number | undefined;
   /** Ends the iteration, without an error. */
   readonly signal?: AbortSignal | undefined;
@@ -26,11 +27,12 @@ export interface ObjectEventsOptions {
 /**
  * Reads the events of an object, each once and in order.
  *
- * A question for more waits at a peer until it has applied the next entry. A question names the last event that was told, so it does not
+ * A query for more waits at a peer until it has applied the next entry. It names the last event that was read, so it does not
  * matter which peer answers, or how often.
  */
 export async function* readEvents<Event>(
   session: Pick<Session, "read">,
+  classes: Classes,
   { after, signal }: ObjectEventsOptions,
 ): AsyncGenerator<ObjectEvent<Event>, void, undefined> {
   if (after !== undefined && !(Number.isSafeInteger(after) && after >= 0)) {
@@ -40,23 +42,23 @@ export async function* readEvents<Event>(
     );
   }
   const ask = async (position: number | undefined, options: QueryOptions) => {
-    const question = { ask: "events", after: position };
-    const { answer, index } = await session.read(question, { ...options, ...(signal && { signal }) });
-    return { ...(open(answer) as EventPage), index };
+    const query: Query = { ask: "events", after: position };
+    const { answer, index } = await session.read<EventPage>(query, { ...options, ...(signal && { signal }) });
+    return { ...answer, index };
   };
   try {
     let page = await ask(after, {});
     let position = after ?? page.last;
     if (position > page.last) {
-      const message = `after: there is no event ${position} yet, the last is ${page.last}; it was noted of another cluster`;
+      const message = `after: there is no event ${position} yet, the last is ${page.last}; this position belongs to another cluster`;
       throw new RaftError("ERR_UNKNOWN_POSITION", message);
     }
     for (;;) {
       if (page.events.length > 0 && page.first > position + 1) {
-        const message = `the events behind ${position} are not kept any more; the first that is left is ${page.first}`;
+        const message = `the events after ${position} are no longer kept; the oldest one is ${page.first}`;
         throw new RaftError("ERR_COMPACTED", message, { firstIndex: page.first });
       }
-      for (const event of page.events) yield { event: event as Event, position: ++position };
+      for (const event of page.events) yield { event: deserialize(event, classes) as Event, position: ++position };
       const isMore = position < page.last;
       const { index } = page;
       const next = { consistency: "local", minIndex: isMore ? index : index + 1, timeoutMs: PATIENCE_MS } as const;

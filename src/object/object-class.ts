@@ -1,104 +1,89 @@
 import { inspect } from "node:util";
-import { construct } from "../machine/command-clock.ts";
-import { importClass } from "../machine/load.ts";
 import { RaftError } from "../raft/errors.ts";
-import { hashCode } from "./code.ts";
-import { watchForLater } from "./synchronous.ts";
+import { privateFieldOf } from "./private-fields.ts";
+import { Classes } from "./values/classes.ts";
+import { isObject } from "./values/format.ts";
 
-/** Which class the peers replicate. */
-export interface ObjectSpec {
-  /** The URL of the module whose default export is the class. */
-  readonly class: string;
-  /** What the constructor is given. */
-  readonly argument: unknown;
-}
+type Constructor = new (argument: unknown) => object;
 
-/** An instance of the user's class. */
-export type Instance = Record<string, (...given: unknown[]) => unknown>;
+export type Method = (...given: unknown[]) => unknown;
 
-/** A method of the class. */
-export interface Method {
-  /** The name for errors. */
-  readonly label: string;
-  readonly call: (...given: unknown[]) => unknown;
-}
-
-/** The user's class, as a peer has loaded it. */
+/** The user's class, checked. */
 export interface ObjectClass {
   readonly name: string;
-  /** Says which code it is: other files or another argument give another hash. */
-  readonly code: string;
   readonly version: number;
   /** By name, the methods that an app can call. */
   readonly methods: ReadonlyMap<string, Method>;
-  /** The names of those that change nothing. */
+  /** The names of those that must change nothing. */
   readonly reads: readonly string[];
-  readonly make: () => Instance;
+  /** The classes in `static classes`. */
+  readonly classes: Classes;
+  readonly Class: Constructor;
 }
 
 /** Methods that no app can call. */
 const NOT_REMOTE = ["constructor", "migrate"];
-/** The declaration of a private field. Private methods do no harm. */
-const PRIVATE_FIELD = /(?<=[{};\n]\s*(?:static\s+)?)#[\w$]+(?=\s*(?:[=;}\n]|$))/;
 
-/** @throws RaftError `ERR_MACHINE_MODULE` for a module that cannot be loaded, or a class that cannot be replicated. */
-export async function loadObjectClass(spec: ObjectSpec, leftOut: readonly string[]): Promise<ObjectClass> {
-  const loaded = await importClass(spec.class, leftOut);
-  const argument = inspect(spec.argument, { depth: null, maxArrayLength: null, maxStringLength: null });
-  return readClass(loaded, spec, `${hashCode(spec.class)} ${argument}`);
-}
-
-/**
- * Finds out what there is to know of a class.
- * @param code see `ObjectClass`.
- * @throws RaftError `ERR_MACHINE_MODULE` for a class that cannot be replicated.
- */
-export function readClass(loaded: unknown, { class: href, argument }: ObjectSpec, code: string): ObjectClass {
-  watchForLater();
-  const Class = loaded as (new (argument: unknown) => Instance) & { reads?: unknown; version?: unknown };
-  const { name = "the class", reads = [], version = 0 } = Class;
-  const refuse = (problem: string) =>
-    new RaftError("ERR_MACHINE_MODULE", `${name} of ${href} cannot be replicated: ${problem}`);
+/** @throws RaftError `ERR_MACHINE_MODULE` for a class that cannot be replicated. */
+export function readClass(given: unknown): ObjectClass {
+  const Class = given as Constructor & { reads?: unknown; version?: unknown; classes?: unknown };
+  const { reads = [], version = 0, classes = {} } = Class;
+  const name = Class.name || "the class";
+  const refuse = (problem: string) => new RaftError("ERR_MACHINE_MODULE", `${name} cannot be replicated: ${problem}`);
+  if (!isClass(Class)) throw refuse("it is a function, not a class");
   const methods = methodsOf(Class.prototype);
   if (methods.has("then")) throw refuse("a method named `then` would make a promise of the object");
   if (!Array.isArray(reads)) throw refuse(`reads: expected names of methods, got ${inspect(reads)}`);
-  const unknown = reads.find((read) => !methods.has(read));
-  if (unknown !== undefined) throw refuse(`reads: there is no method ${inspect(unknown)}`);
+  for (const read of reads) if (!methods.has(read)) throw refuse(`reads: there is no method ${inspect(read)}`);
   if (!Number.isSafeInteger(version) || (version as number) < 0) {
     throw refuse(`version: expected a whole number, 0 or more, got ${inspect(version)}`);
   }
-  const hidden = privateFieldOf(Class);
-  if (hidden !== undefined) {
-    throw refuse(`no snapshot can hold the private field ${hidden}; TypeScript's \`private\` is fine`);
+  const listed = listedClasses(classes);
+  if (listed === undefined) {
+    throw refuse(`classes: expected different classes by name, such as { Money }, got ${inspect(classes)}`);
   }
-  const make = () => construct(() => new Class(argument));
-  return {
-    name,
-    code,
-    version: version as number,
-    methods,
-    reads,
-    make,
-  };
+  for (const stored of [Class, ...listed.values()]) {
+    const problem = hiddenStateOf(stored);
+    if (problem !== undefined) throw refuse(problem);
+  }
+  const prototypes = Array.from(listed, ([key, { prototype }]) => [key, prototype] as const);
+  return { name, version: version as number, methods, reads, classes: new Classes(prototypes), Class };
+}
+
+function isClass(value: unknown): value is Constructor {
+  return typeof value === "function" && isObject(value.prototype);
+}
+
+/** The classes of an array or an object by their stored names; undefined unless names and classes are all different. */
+function listedClasses(classes: unknown): Map<string, Constructor> | undefined {
+  if (!isObject(classes) || !Object.values(classes).every(isClass)) return undefined;
+  const entries: [string, Constructor][] = Object.entries(classes);
+  const listed = new Map(Array.isArray(classes) ? entries.map(([, Class]) => [Class.name, Class]) : entries);
+  return new Set(listed.values()).size === entries.length ? listed : undefined;
 }
 
 /** Those of base classes included. */
 function methodsOf(prototype: object): Map<string, Method> {
   const methods = new Map<string, Method>();
-  for (let owner = prototype; owner !== Object.prototype && owner !== null; owner = Object.getPrototypeOf(owner)) {
+  for (let owner = prototype; owner !== null && Object.getPrototypeOf(owner) !== null; ) {
     for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
-      if (typeof value !== "function" || methods.has(name) || NOT_REMOTE.includes(name)) continue;
-      methods.set(name, { label: `${name}()`, call: value });
+      if (typeof value === "function" && !methods.has(name) && !NOT_REMOTE.includes(name)) methods.set(name, value);
     }
+    owner = Object.getPrototypeOf(owner);
   }
   return methods;
 }
 
-/** The first private field of a class or its base classes. Only their text tells of these. */
-function privateFieldOf(Class: object): string | undefined {
-  for (let owner = Class; typeof owner === "function"; owner = Object.getPrototypeOf(owner)) {
-    const found = PRIVATE_FIELD.exec(Function.prototype.toString.call(owner));
-    if (found !== null) return found[0];
+/** Describes state that instances of a class have outside their properties; undefined if there is none. */
+function hiddenStateOf(Class: Constructor): string | undefined {
+  for (let owner = Class; isClass(owner) && owner.name !== "Object"; owner = Object.getPrototypeOf(owner)) {
+    if (/\{\s*\[native code\]\s*\}$/.test(Function.prototype.toString.call(owner))) {
+      return `${Class.name} is a kind of ${owner.name}, whose contents are not in fields; keep the ${owner.name} in a field`;
+    }
+    const field = privateFieldOf(owner);
+    if (field !== undefined) {
+      return `the private field ${field} of ${owner.name} cannot be stored; TypeScript's \`private\` is fine`;
+    }
   }
   return undefined;
 }

@@ -1,12 +1,9 @@
-import type { Session } from "../actors/client/session.ts";
 import { Host } from "../hosts/host.ts";
-import type { HostOptions } from "../hosts/options.ts";
-import { RaftError } from "../raft/errors.ts";
-import { hashSeed } from "../raft/random.ts";
-import { proposeBegin } from "./begin.ts";
-import type { Description } from "./object-machine.ts";
+import { type HostOptions, parseHostOptions } from "../hosts/options.ts";
 import { ReplicatedObject } from "./replicated.ts";
-import type { Replicable } from "./types.ts";
+import { loadClass, type Served, serve } from "./serve.ts";
+import { withObjectStore } from "./store/engine-options.ts";
+import type { ClassSource, Replicable } from "./types.ts";
 
 /** A replicated object that several hosts share, through an etcd cluster. */
 export class ReplicatedOnHosts<Class extends Replicable> extends ReplicatedObject<Class> {
@@ -14,31 +11,25 @@ export class ReplicatedOnHosts<Class extends Replicable> extends ReplicatedObjec
   readonly host: Host;
 
   /** @internal Use `replicate`. */
-  constructor(host: Host, session: Session, description: Description) {
-    super(session, description, () => host.stop());
-    this.host = host;
+  constructor(served: Served<Host>) {
+    super(served);
+    this.host = served.engine;
   }
 }
 
 /** @throws RaftError as `replicate` does. */
 export async function replicateOnHosts<Class extends Replicable>(
+  { source, argument }: ClassSource,
   options: HostOptions,
 ): Promise<ReplicatedOnHosts<Class>> {
-  const host = await Host.start(options);
+  const settings = parseHostOptions(options);
+  const loaded = await loadClass(source, argument, settings);
+  let host: Host | undefined;
   try {
-    const session = host.session();
-    const { description } = await proposeBegin(session, hashSeed(host.cluster));
-    return new ReplicatedOnHosts<Class>(host, session, description);
+    host = await Host.start(withObjectStore(options, settings.stuckMs, { isShared: true }));
+    return new ReplicatedOnHosts<Class>(await serve(host, loaded, settings));
   } catch (error) {
-    await host.stop();
-    throw refusalIn(error) ?? error;
+    await Promise.all([loaded.runner.close(), host?.stop()]);
+    throw error;
   }
-}
-
-/** A replica that refuses the class ends its host, and that settles the calls. */
-function refusalIn(error: unknown): RaftError | undefined {
-  for (let cause = error; cause instanceof RaftError; cause = cause.cause) {
-    if (cause.code === "ERR_MACHINE_MODULE") return cause;
-  }
-  return undefined;
 }

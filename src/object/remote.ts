@@ -1,60 +1,66 @@
-import type { QueryOptions } from "../actors/client/call-options.ts";
-import type { Caller, CallerOptions } from "../actors/client/caller.ts";
+import { invalidFreshness, invalidTimeout } from "../actors/client/call-options.ts";
 import { RaftError } from "../raft/errors.ts";
-import type { Description } from "./object-machine.ts";
-import { receive, send, Thrown } from "./sent.ts";
+import type { ObjectReadOptions } from "./executor/call-queue.ts";
+import type { Executor } from "./executor/executor.ts";
+import { isCopied } from "./runner/instance-runner.ts";
+import type { Description } from "./runner/runner.ts";
+import { serializeSized } from "./values/copy.ts";
 
-/** The options of a call of a method. */
-export type ObjectCallOptions = CallerOptions;
+/** What the calls of an object go through. */
+export interface Target {
+  readonly executor: Executor;
+  readonly description: Description;
+  /** The limit on the arguments of a call. */
+  readonly maxCommandBytes: number;
+}
 
-/** The options of a call of a method that is listed in `reads`. */
-export type ObjectReadOptions = ObjectCallOptions & Pick<QueryOptions, "consistency">;
-
-/**
- * The methods of a replicated object, to be called in the app. Those that are listed in `reads` are queries.
- * @param caller returns what a call goes through, or throws if there can be no more.
- */
+/** The methods of a replicated object, to be called in the app. Each copies its arguments at once. */
 export function remoteMethods(
-  caller: () => Caller,
-  { methods, reads }: Description,
+  target: Target,
   options: ObjectReadOptions = {},
 ): Record<string, (...given: unknown[]) => Promise<unknown>> {
-  const call = (method: string): ((...given: unknown[]) => Promise<unknown>) => {
-    if (reads.includes(method))
-      return async (...given) => open(await caller().session.query(pack(method, given), options));
+  const { executor, description } = target;
+  const { timeoutMs = 0 } = options;
+  const invalid = invalidTimeout(timeoutMs) ?? invalidFreshness(options);
+  const remote = (method: string) => {
+    const isRead = description.reads.includes(method);
     // Not an async function: that would add two promises to every call.
-    return (...given) =>
+    return (...values: unknown[]) =>
       new Promise((resolve, reject) => {
-        const settle = (result: unknown) => {
-          try {
-            resolve(open(result));
-          } catch (error) {
-            reject(error);
-          }
-        };
-        caller().add({ command: pack(method, given), resolve: settle, reject }, options);
+        if (invalid !== undefined) throw invalid;
+        const { given, bytes } = copyArguments(method, values, target);
+        executor.submit({
+          method,
+          given,
+          isRead,
+          options,
+          bytes,
+          resolve,
+          reject,
+          number: 0,
+          madeAt: 0,
+          isSettled: false,
+          onAbort: undefined,
+        });
       });
   };
-  return Object.fromEntries(methods.map((method) => [method, call(method)]));
+  return Object.fromEntries(description.methods.map((method) => [method, remote(method)]));
 }
 
-/** @throws RaftError `ERR_INVALID_COMMAND` for an argument that cannot be sent, with its path. */
-function pack(method: string, given: readonly unknown[]): unknown[] {
-  try {
-    return [method, ...(given.some(needsSend) ? (send(given, `${method}: arguments`) as unknown[]) : given)];
-  } catch (cause) {
-    throw new RaftError("ERR_INVALID_COMMAND", (cause as Error).message, { cause });
+/** @throws RaftError `ERR_INVALID_COMMAND` for arguments that are too large, or cannot be copied. */
+function copyArguments(method: string, values: readonly unknown[], { description, maxCommandBytes }: Target) {
+  let given: string | readonly unknown[] = values;
+  let bytes = 0;
+  if (values.some(isCopied)) {
+    try {
+      ({ text: given, bytes } = serializeSized(values, `${method}: arguments`, description.classes));
+    } catch (cause) {
+      throw new RaftError("ERR_INVALID_COMMAND", (cause as Error).message, { cause });
+    }
+  } else {
+    for (const value of values) bytes += typeof value === "string" ? value.length : 1;
   }
-}
-
-/** Whether an argument needs `send`. The codec itself encodes all others, and refuses those that cannot be sent. */
-function needsSend(value: unknown): boolean {
-  return typeof value === "object" || typeof value === "bigint";
-}
-
-/** @returns what the method returned. @throws what the method threw. */
-export function open(sent: unknown): unknown {
-  const result = receive(sent);
-  if (result instanceof Thrown) throw result.error;
-  return result;
+  if (bytes <= maxCommandBytes) return { given, bytes };
+  const message = `${method}: arguments: ${bytes} bytes or more, expected at most ${maxCommandBytes}; raise maxCommandBytes`;
+  throw new RaftError("ERR_INVALID_COMMAND", message);
 }

@@ -3,6 +3,12 @@
 /** A class that can be replicated. */
 export type Replicable = new (argument: never) => object;
 
+/** A class or the URL of its module, and what its constructor is given. */
+export interface ClassSource {
+  readonly source: Replicable | string;
+  readonly argument: unknown;
+}
+
 /** A class whose static field `reads`, if it has one, names methods of its own. */
 export interface WithReads<Class extends Replicable> {
   readonly reads?: readonly MethodName<InstanceType<Class>>[];
@@ -29,8 +35,10 @@ export type Methods<Instance, Names extends keyof Instance = MethodName<Instance
 /** What a call resolves with. A method that yields events is a generator. */
 type Returned<Result> = Result extends Generator<unknown, infer Value, unknown> ? Value : Result;
 
-/** What the methods of a class yield. */
-export type EventOf<Instance> = {
+/** What the methods of a class yield; unknown if none is a generator. */
+export type EventOf<Instance> = [Yielded<Instance>] extends [never] ? unknown : Yielded<Instance>;
+
+type Yielded<Instance> = {
   [Name in MethodName<Instance>]: Instance[Name] extends (...given: never[]) => Generator<infer Event, unknown, unknown>
     ? Event
     : never;

@@ -7,7 +7,7 @@ const ROOT = new URL("../../", import.meta.url).href;
 
 /** Replaces src/actors/threads/thread.ts in tests. */
 export function spawnThread(module: string, options: WorkerOptions, flags = appFlags().common): Worker {
-  const path = module.startsWith("hosts/") ? module : `actors/${module}`;
+  const path = /^(hosts|object)\//.test(module) ? module : `actors/${module}`;
   const url = new URL(`src/${path}.js`, inject("built"));
   return new Worker(url, { ...options, ...onlyWith(flags), workerData: withBuiltMachine(options.workerData) });
 }

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
-import { readClass } from "../../src/object/object-class.ts";
-import ObjectMachine from "../../src/object/object-machine.ts";
-import { open } from "../../src/object/remote.ts";
+import { readClass } from "../../src/object/legacy/object-class.ts";
+import ObjectMachine from "../../src/object/legacy/object-machine.ts";
+import { open } from "../../src/object/legacy/remote.ts";
 import { replicate } from "../../src/object/replicate.ts";
 import type Clocks from "./fixtures/clocks.ts";
 import type Odd from "./fixtures/odd.ts";

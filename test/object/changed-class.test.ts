@@ -4,9 +4,9 @@ import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, inject, onTestFinished, test } from "vitest";
+import { receive } from "../../src/object/legacy/sent.ts";
 import { type ReplicateOptions, replicate } from "../../src/object/replicate.ts";
 import type { Replicated } from "../../src/object/replicated.ts";
-import { receive } from "../../src/object/sent.ts";
 
 /** What all versions of the class have. */
 declare class Total {

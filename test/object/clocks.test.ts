@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { restore } from "../../src/actors/backups.ts";
+import { receive } from "../../src/object/legacy/sent.ts";
 import { replicate } from "../../src/object/replicate.ts";
-import { receive } from "../../src/object/sent.ts";
 import type Clocks from "./fixtures/clocks.ts";
 
 const CLOCKS = new URL("./fixtures/clocks.ts", import.meta.url);

@@ -6,9 +6,9 @@ import ShoppingCart from "../../examples/shopping-cart.ts";
 import { applyCommand } from "../../src/machine/apply.ts";
 import { decode, pack } from "../../src/machine/codec.ts";
 import { replaceClocks } from "../../src/machine/replace-clocks.ts";
-import { readClass } from "../../src/object/object-class.ts";
-import ObjectMachine from "../../src/object/object-machine.ts";
-import { open } from "../../src/object/remote.ts";
+import { readClass } from "../../src/object/legacy/object-class.ts";
+import ObjectMachine from "../../src/object/legacy/object-machine.ts";
+import { open } from "../../src/object/legacy/remote.ts";
 import type { Methods, Replicable } from "../../src/object/types.ts";
 
 /** A peer's instance of a class, without the peer. Calls return at once, and happen at the time that `at` was given. */

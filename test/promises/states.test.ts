@@ -6,7 +6,7 @@ import { startEtcd } from "../../src/etcd/index.ts";
 import { etcdMachine } from "../../src/etcd/machine.ts";
 import { Host } from "../../src/hosts/index.ts";
 import { replicate, Supervisor } from "../../src/index.ts";
-import { receive } from "../../src/object/sent.ts";
+import { receive } from "../../src/object/legacy/sent.ts";
 import {
   ARGUMENT,
   ETCD_COMMANDS,

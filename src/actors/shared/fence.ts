@@ -41,6 +41,12 @@ export class Fence {
     this.#moveTo(0);
   }
 
+  /** Whether the directory certainly belongs to this supervisor now. */
+  get isOpen(): boolean {
+    const { monotonic, wall } = momentNow();
+    return isAhead(Atomics.load(this.#words, MONOTONIC), monotonic) && isAhead(Atomics.load(this.#words, WALL), wall);
+  }
+
   /**
    * Returns as soon as the directory certainly belongs to this supervisor, and never if another one has it. Blocks this
    * thread until then.
@@ -48,8 +54,7 @@ export class Fence {
   pass(): void {
     for (;;) {
       const seen = Atomics.load(this.#words, MONOTONIC);
-      const now = momentNow();
-      if (isAhead(seen, now.monotonic) && isAhead(Atomics.load(this.#words, WALL), now.wall)) return;
+      if (this.isOpen) return;
       Atomics.wait(this.#words, MONOTONIC, seen, FRESH_MS);
     }
   }

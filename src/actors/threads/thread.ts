@@ -10,11 +10,16 @@ import { asModule, loaderForThreads } from "./loader.ts";
  * @param flags the flags of Node for the thread. Default: those that apply to every thread, without the app's preloads.
  */
 export function spawnThread(
-  module: "supervision/supervisor-thread" | "peer/peer" | "threads/task-thread" | "hosts/replica-thread",
+  module:
+    | "supervision/supervisor-thread"
+    | "peer/peer"
+    | "threads/task-thread"
+    | "hosts/replica-thread"
+    | "object/runner/runner-thread",
   options: WorkerOptions,
   flags: readonly string[] = appFlags().common,
 ): Worker {
-  const path = module.startsWith("hosts/") ? module : `actors/${module}`;
+  const path = /^(hosts|object)\//.test(module) ? module : `actors/${module}`;
   const peer = module === "peer/peer" ? joinedPeer(options.workerData) : undefined;
   const url = (module === "peer/peer" ? peer?.url : joined(path)) ?? ownModule(path);
   const loader = loaderForThreads();

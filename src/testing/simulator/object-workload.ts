@@ -1,9 +1,9 @@
 import { crc32 } from "node:zlib";
 import { importClass, type MachineSpec } from "../../machine/load.ts";
 import type { ApplyContext } from "../../machine/state-machine.ts";
-import { type ObjectClass, readClass } from "../../object/object-class.ts";
-import ObjectMachine from "../../object/object-machine.ts";
-import { open } from "../../object/remote.ts";
+import { type ObjectClass, readClass } from "../../object/legacy/object-class.ts";
+import ObjectMachine from "../../object/legacy/object-machine.ts";
+import { open } from "../../object/legacy/remote.ts";
 import type { MethodName } from "../../object/types.ts";
 import type { Random } from "../../raft/random.ts";
 import type { Simulated } from "./run.ts";

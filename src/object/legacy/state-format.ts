@@ -1,5 +1,5 @@
-import { decodeWithin, packBriefly } from "../machine/codec.ts";
-import { joinRows, RowFinder } from "../machine/rows.ts";
+import { decodeWithin, packBriefly } from "../../machine/codec.ts";
+import { joinRows, RowFinder } from "../../machine/rows.ts";
 import { receive, send } from "./sent.ts";
 
 /*

@@ -1,11 +1,11 @@
-import type { Session } from "../actors/client/session.ts";
-import type { SupervisorOptions } from "../actors/options.ts";
-import { Supervisor } from "../actors/supervisor.ts";
-import { RaftError } from "../raft/errors.ts";
-import type { PeerId } from "../raft/message.ts";
-import { majority } from "../raft/quorum.ts";
-import { hashSeed } from "../raft/random.ts";
-import { delay, performance } from "../timers.ts";
+import type { Session } from "../../actors/client/session.ts";
+import type { SupervisorOptions } from "../../actors/options.ts";
+import { Supervisor } from "../../actors/supervisor.ts";
+import { RaftError } from "../../raft/errors.ts";
+import type { PeerId } from "../../raft/message.ts";
+import { majority } from "../../raft/quorum.ts";
+import { hashSeed } from "../../raft/random.ts";
+import { delay, performance } from "../../timers.ts";
 import type { Begin, Description } from "./object-machine.ts";
 import { open } from "./remote.ts";
 

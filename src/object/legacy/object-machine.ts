@@ -1,8 +1,8 @@
 import { types } from "node:util";
-import { CannotApply } from "../machine/apply.ts";
-import { beginStep, setCommandSeed } from "../machine/command-clock.ts";
-import { CODE, LOAD } from "../machine/load.ts";
-import type { ApplyContext, Restoration, StateMachine } from "../machine/state-machine.ts";
+import { CannotApply } from "../../machine/apply.ts";
+import { beginStep, setCommandSeed } from "../../machine/command-clock.ts";
+import { CODE, LOAD } from "../../machine/load.ts";
+import type { ApplyContext, Restoration, StateMachine } from "../../machine/state-machine.ts";
 import { Changes, type Undoable } from "./changes.ts";
 import { TrackedMap } from "./collections.ts";
 import { Field, type Fields, trackFields } from "./fields.ts";

@@ -1,6 +1,6 @@
 import { types } from "node:util";
-import { withoutStack } from "../actors/client/without-stack.ts";
-import { MAX_DEPTH } from "../machine/codec.ts";
+import { withoutStack } from "../../actors/client/without-stack.ts";
+import { MAX_DEPTH } from "../../machine/codec.ts";
 import { Misuse } from "./misuse.ts";
 import { copyValue, type Form } from "./values.ts";
 

@@ -1,6 +1,6 @@
 import { inspect, types } from "node:util";
-import { isPlain, MAX_DEPTH } from "../machine/codec.ts";
-import { isWellFormed } from "../machine/well-formed.ts";
+import { isPlain, MAX_DEPTH } from "../../machine/codec.ts";
+import { isWellFormed } from "../../machine/well-formed.ts";
 
 // The values that fields, arguments and results may hold, and the one way to go through them.
 

@@ -1,0 +1,201 @@
+import { aborted, callError, verdict } from "../../actors/client/call-errors.ts";
+import type { QueryOptions, WaitOptions } from "../../actors/client/call-options.ts";
+import { PLAIN } from "../../actors/client/waiting-call.ts";
+import { forgetAbort, whenAborted } from "../../actors/shared/abort.ts";
+import type { RaftError } from "../../raft/errors.ts";
+import type { Invocation } from "../runner/runner.ts";
+import type { Clock } from "./clock.ts";
+
+/**
+ * The options of a call of a method. Without `timeoutMs`, a call fails when the cluster has made no progress for 5 seconds;
+ * the time that methods take does not count.
+ */
+export type ObjectCallOptions = Pick<WaitOptions, "signal" | "timeoutMs">;
+
+/** The options of a call of a method that is listed in `reads`. */
+export type ObjectReadOptions = ObjectCallOptions & Pick<QueryOptions, "consistency">;
+
+/** What a call counts for besides its arguments, in bytes. */
+const CALL_BYTES = 256;
+/** The shortest time between two checks of all deadlines. */
+const CHECK_MS = 5;
+/** A call whose deadline is this near to that of the request in flight waits for its error, which names the cause. */
+const SLACK_MS = 100;
+
+/** A call from when the app makes it until its promise is settled. */
+export interface Call extends Invocation {
+  readonly options: ObjectReadOptions;
+  readonly bytes: number;
+  readonly resolve: (result: unknown) => void;
+  readonly reject: (error: unknown) => void;
+  /** Counts the calls of an executor. */
+  number: number;
+  madeAt: number;
+  isSettled: boolean;
+  onAbort: (() => void) | undefined;
+}
+
+/** The calls that wait or run, with their deadlines and signals. */
+export class CallQueue {
+  readonly #clock: Clock;
+  readonly #maxBytes: number;
+  #waiting: Call[] = [];
+  /** The calls that were taken. Their changes may be committed. */
+  #taken: readonly Call[] = [];
+  #unsettled = 0;
+  #bytes = 0;
+  /** When the cluster last made progress; Infinity while the executor waits for nothing but its runner. */
+  #progressAt = 0;
+  /** The deadline of the request in flight. */
+  #requestEndsAt = Number.NEGATIVE_INFINITY;
+  #timer: { readonly at: number; readonly cancel: () => void } | undefined;
+  #onEmpty: (() => void) | undefined;
+  /** The number of the last call. */
+  last = 0;
+
+  constructor(clock: Clock, maxBytes: number) {
+    this.#clock = clock;
+    this.#maxBytes = maxBytes;
+  }
+
+  /** Whether no call is unsettled. */
+  get isEmpty(): boolean {
+    return this.#unsettled === 0;
+  }
+
+  /** The calls that wait, in order. Some may be settled. */
+  get waiting(): readonly Call[] {
+    return this.#waiting;
+  }
+
+  unsettled(): Call[] {
+    return [...this.#taken, ...this.#waiting].filter(isOpen);
+  }
+
+  /** @throws RaftError `ERR_ABORTED`, `ERR_OVERLOADED`, or `ERR_INVALID_OPTION` for the signal. */
+  add(call: Call): void {
+    const { signal } = call.options;
+    if (signal?.aborted) throw aborted(signal);
+    if (this.#bytes + call.bytes > this.#maxBytes) {
+      const message = `${this.#bytes} bytes of calls are waiting already, of ${this.#maxBytes} allowed`;
+      throw callError("ERR_OVERLOADED", message);
+    }
+    if (signal !== undefined) {
+      call.onAbort = () => this.#abandon(call, aborted(signal));
+      whenAborted(signal, call.onAbort);
+    }
+    call.number = ++this.last;
+    call.madeAt = this.#clock.now();
+    this.#unsettled++;
+    this.#bytes += call.bytes + CALL_BYTES;
+    this.#waiting.push(call);
+    this.#checkAt(call.madeAt + (call.options.timeoutMs ?? PLAIN.timeoutMs));
+  }
+
+  /** Takes the first unsettled calls, up to the one with the number `last`. They stay taken until `putBack`. */
+  take(count: number, last: number): readonly Call[] {
+    const waiting = this.#waiting;
+    let end = 0;
+    while (end < count && end < waiting.length && (waiting[end] as Call).number <= last) end++;
+    this.#taken = waiting.splice(0, end).filter(isOpen);
+    return this.#taken;
+  }
+
+  /** Lets the taken calls from this place on wait again, unless they are settled. Nothing of them can be committed. */
+  putBack(from = 0): void {
+    const open = this.#taken.slice(from).filter(isOpen);
+    this.#taken = this.#taken.slice(0, from);
+    if (open.length > 0) this.#waiting = open.concat(this.#waiting);
+    if (this.isEmpty) this.#waiting = [];
+  }
+
+  resolve(call: Call, result: unknown): void {
+    if (this.#settle(call)) call.resolve(result);
+  }
+
+  reject(call: Call, error: unknown): void {
+    if (this.#settle(call)) call.reject(error);
+  }
+
+  /** Rejects the calls that wait. */
+  rejectWaiting(error: unknown): void {
+    for (const call of this.#waiting.splice(0)) this.reject(call, error);
+  }
+
+  /** The executor begins to wait for its runner only, which does not count against default deadlines. */
+  pause(): void {
+    this.#progressAt = Number.POSITIVE_INFINITY;
+  }
+
+  /** Restarts the default deadlines, `extraMs` from now. */
+  progress(extraMs = 0): void {
+    this.#progressAt = this.#clock.now() + extraMs;
+  }
+
+  /** The timeout for a request to the cluster: the time that is left to the most patient of these calls. */
+  timeoutFor(calls: readonly Call[]): number {
+    const now = this.#clock.now();
+    let latest = now;
+    for (const call of calls) if (!call.isSettled) latest = Math.max(latest, this.#deadlineOf(call));
+    this.#requestEndsAt = latest;
+    return latest - now;
+  }
+
+  /** Rejects the waiting calls that are overdue with the error of a request that has failed. */
+  expire(error: RaftError): void {
+    const now = this.#clock.now() + CHECK_MS;
+    for (const call of this.#waiting) if (this.#deadlineOf(call) <= now) this.reject(call, error);
+    this.#waiting = this.#waiting.filter(isOpen);
+  }
+
+  /** Resolves when no call is unsettled. */
+  async drain(): Promise<void> {
+    if (!this.isEmpty) await new Promise<void>((resolve) => (this.#onEmpty = resolve));
+    this.#timer?.cancel();
+    this.#timer = undefined;
+  }
+
+  #deadlineOf({ madeAt, options: { timeoutMs } }: Call): number {
+    return timeoutMs === undefined ? Math.max(madeAt, this.#progressAt) + PLAIN.timeoutMs : madeAt + timeoutMs;
+  }
+
+  #settle(call: Call): boolean {
+    if (call.isSettled) return false;
+    call.isSettled = true;
+    if (call.onAbort !== undefined) forgetAbort(call.options.signal, call.onAbort);
+    this.#bytes -= call.bytes + CALL_BYTES;
+    if (--this.#unsettled === 0) this.#onEmpty?.();
+    return true;
+  }
+
+  #abandon(call: Call, cause: RaftError): void {
+    this.reject(call, verdict(!call.isRead && this.#taken.includes(call), cause));
+  }
+
+  #checkAt(at: number): void {
+    if (this.#timer !== undefined && this.#timer.at <= at) return;
+    this.#timer?.cancel();
+    this.#timer = { at, cancel: this.#clock.after(at - this.#clock.now(), () => this.#check()) };
+  }
+
+  /** Rejects the calls that are overdue. */
+  #check(): void {
+    this.#timer = undefined;
+    const now = this.#clock.now();
+    // Default deadlines may move closer again when a pause ends.
+    let next = now + PLAIN.timeoutMs;
+    for (const call of this.unsettled()) {
+      const deadline = this.#deadlineOf(call);
+      const due = Math.abs(deadline - this.#requestEndsAt) < SLACK_MS ? deadline + 2 * SLACK_MS : deadline;
+      const message = `no answer within ${call.options.timeoutMs ?? PLAIN.timeoutMs} ms`;
+      if (due <= now) this.#abandon(call, callError("ERR_TIMEOUT", message));
+      else next = Math.min(next, due);
+    }
+    this.#waiting = this.#waiting.filter(isOpen);
+    if (!this.isEmpty) this.#checkAt(Math.max(next, now + CHECK_MS));
+  }
+}
+
+function isOpen({ isSettled }: Call): boolean {
+  return !isSettled;
+}

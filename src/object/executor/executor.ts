@@ -1,0 +1,374 @@
+import { PLAIN } from "../../actors/client/waiting-call.ts";
+import type { Consistency } from "../../actors/shared/protocol.ts";
+import { RaftError, type RaftErrorCode } from "../../raft/errors.ts";
+import { type Batch, type Outcome, type Runner, RunnerLost } from "../runner/runner.ts";
+import type { Changes } from "../store/protocol.ts";
+import type { Classes } from "../values/classes.ts";
+import { deserialize } from "../values/copy.ts";
+import { isObject } from "../values/format.ts";
+import { type Call, CallQueue } from "./call-queue.ts";
+import type { Clock } from "./clock.ts";
+import { notApplied, type Patience, type StoreClient } from "./store-client.ts";
+
+/** The most calls in a batch. */
+const BATCH_CALLS = 1_024;
+/** Reads need no I/O, so a loop of them would starve the event loop. It gets an iteration after this time. */
+const YIELD_MS = 2;
+/** How long a local read waits for its place in the order before it is answered from the committed state. */
+const PEEK_MS = 20;
+/** The turn that an executor asks for, besides twice the time that its last attempt took. */
+const TURN_MS = 250;
+/** The pause after a request has failed. */
+const RETRY_MS = 10;
+/** How long opening waits for each answer of the cluster, whose peers may have a long log to apply first. */
+const OPEN_MS = 60_000;
+
+/** Calls fail when the runner's thread has ended so often in a row before it could run them. */
+const MAX_LOSSES = 3;
+
+/** Errors of a request that the next attempt need not meet. */
+const TRANSIENT: ReadonlySet<RaftErrorCode> = new Set([
+  "ERR_TIMEOUT",
+  "ERR_NOT_LEADER",
+  "ERR_PEER_DOWN",
+  "ERR_UNKNOWN_OUTCOME",
+  "ERR_SESSION_EXPIRED",
+]);
+
+/** The surroundings of an {@link Executor}. */
+export interface ExecutorOptions {
+  readonly runner: Runner;
+  readonly store: StoreClient;
+  readonly clock: Clock;
+  /** For results. */
+  readonly classes: Classes;
+  readonly maxPendingBytes: number;
+  /** Whether it is certain at this moment that no other executor can commit. Undefined if the object is shared. */
+  readonly isAlone: (() => boolean) | undefined;
+}
+
+/**
+ * Runs the calls of an app on an instance, and commits what they have changed. It repeats one cycle: bring the instance up
+ * to date, run the waiting calls as a batch, commit the batch, release the outcomes.
+ *
+ * Invariants:
+ * - At most one commit is in flight. Without it, the instance is the committed state at `store.version`.
+ * - A commit applies only if the object still has that version. After a conflict its calls run again.
+ * - An outcome is released when the state that the call saw is committed, and was the latest at some moment after the call
+ *   was made. So calls are linearizable.
+ */
+export class Executor {
+  readonly #options: ExecutorOptions;
+  readonly #runner: Runner;
+  readonly #store: StoreClient;
+  readonly #clock: Clock;
+  readonly #queue: CallQueue;
+  /** Whether the instance is loaded and what `adopt` made of it is committed. */
+  #isAdopted = false;
+  /** Whether a commit may be applied without this executor's knowledge. */
+  #isInDoubt: boolean;
+  /** Whether this executor is in the store's queue for a turn. */
+  #isQueued = false;
+  /** The calls up to this number were made before the instance was last known to be the latest state. */
+  #current = 0;
+  /** How long the last commit took from the beginning of its batch, if it had a conflict. */
+  #attemptMs = 0;
+  /** How often the runner's thread has ended since it last ran a batch, through no call's fault. */
+  #losses = 0;
+  #wake: (() => void) | undefined;
+  #cancelPeek: (() => void) | undefined;
+  #yieldedAt = 0;
+  /** Why no more calls are accepted. */
+  #refusal: RaftError | undefined;
+  #stopped: Promise<void> | undefined;
+
+  constructor(options: ExecutorOptions) {
+    this.#options = options;
+    this.#runner = options.runner;
+    this.#store = options.store;
+    this.#clock = options.clock;
+    this.#queue = new CallQueue(options.clock, options.maxPendingBytes);
+    // The directory's last owner may have left a turn or staged parts.
+    this.#isInDoubt = options.isAlone !== undefined;
+  }
+
+  /**
+   * Loads the object, creates or migrates it if necessary, and begins to serve calls.
+   * @throws RaftError `ERR_MACHINE_MODULE` if the class cannot go on with the state; the errors of `Session`.
+   */
+  async open(): Promise<void> {
+    let timeoutMs = OPEN_MS;
+    const progress = (extraMs = 0) => {
+      timeoutMs = OPEN_MS + extraMs;
+    };
+    const patience = { timeoutMs: () => timeoutMs, progress };
+    try {
+      do await this.#prepare("linearizable", patience);
+      while (!this.#isReady);
+    } catch (error) {
+      throw error instanceof RunnerLost ? error.error : error;
+    }
+    void this.#serve();
+  }
+
+  /** Adds a call. @throws RaftError `ERR_STOPPED`, and as `CallQueue.add` does. */
+  submit(call: Call): void {
+    if (this.#refusal !== undefined) throw this.#refusal;
+    this.#queue.add(call);
+    this.#wake?.();
+    this.#wake = undefined;
+    if (isLocal(call)) this.#peekSoon();
+  }
+
+  /** Refuses further calls with this error. Resolves when the earlier ones are settled and the runner is closed. */
+  stop(reason: RaftError): Promise<void> {
+    this.#refusal ??= reason;
+    this.#stopped ??= this.#finish();
+    return this.#stopped;
+  }
+
+  async #finish(): Promise<void> {
+    this.#runner.hurry();
+    await this.#queue.drain();
+    this.#cancelPeek?.();
+    this.#wake?.();
+    await this.#runner.close();
+  }
+
+  get #isReady(): boolean {
+    return this.#isAdopted && this.#runner.isLoaded;
+  }
+
+  async #serve(): Promise<void> {
+    const queue = this.#queue;
+    for (;;) {
+      if (queue.isEmpty && this.#refusal === undefined) await new Promise<void>((wake) => (this.#wake = wake));
+      if (queue.isEmpty && this.#refusal !== undefined) return;
+      try {
+        if (this.#clock.now() - this.#yieldedAt > YIELD_MS) await this.#yield();
+        await this.#cycle();
+      } catch (error) {
+        await this.#recover(error);
+      }
+    }
+  }
+
+  async #yield(): Promise<void> {
+    await this.#clock.nextIteration();
+    this.#yieldedAt = this.#clock.now();
+  }
+
+  async #cycle(): Promise<void> {
+    const queue = this.#queue;
+    const { isAlone } = this.#options;
+    if (queue.isEmpty) return;
+    // A commit checks the version anyway, so before a write a local read suffices. It avoids most conflicts.
+    const isExact = isAlone !== undefined || queue.waiting.every((call) => call.isRead && !isLocal(call));
+    if (this.#isReady && !this.#isInDoubt && !this.#isQueued && isAlone?.()) this.#current = queue.last;
+    else await this.#prepare(isExact ? "linearizable" : "local", this.#patienceOf(queue.waiting));
+    if (!this.#isReady) return;
+
+    const taken = queue.take(BATCH_CALLS, isExact ? this.#current : queue.last);
+    const began = this.#clock.now();
+    const batch = await this.#paused(() => this.#run(taken));
+    const calls = taken.slice(0, batch.outcomes.length);
+    queue.putBack(calls.length);
+    if (isEmpty(batch)) await this.#releaseUnchanged(calls, batch.outcomes);
+    else if (await this.#commitCalls(batch, calls, began)) this.#release(calls, batch.outcomes);
+    queue.putBack();
+    if (this.#isQueued && (isEmpty(batch) || queue.isEmpty)) await this.#leaveQueue(PLAIN.timeoutMs);
+  }
+
+  async #run(calls: readonly Call[]): Promise<Batch> {
+    try {
+      const batch = await this.#runner.run(calls);
+      this.#losses = 0;
+      return batch;
+    } catch (error) {
+      if (!this.#blame(error, calls)) throw error;
+      return { outcomes: [], rows: "", events: [] };
+    }
+  }
+
+  /** Brings the instance up to date. It is not ready afterwards if a conflict or a lost instance needs another attempt. */
+  async #prepare(consistency: Consistency, patience: Patience): Promise<void> {
+    if (this.#isInDoubt) await this.#leaveQueue(patience.timeoutMs());
+    if (this.#runner.isLoaded) await this.#catchUp(consistency, patience);
+    else await this.#load(patience);
+    this.#isInDoubt = false;
+    if (this.#isAdopted || !this.#runner.isLoaded) return;
+    const began = this.#clock.now();
+    const batch = await this.#paused(() => this.#runner.adopt());
+    if (isEmpty(batch)) this.#runner.keep();
+    this.#isAdopted = isEmpty(batch) || (await this.#commit(batch, began, patience));
+    if (this.#isAdopted && this.#isQueued) await this.#leaveQueue(patience.timeoutMs());
+  }
+
+  async #load({ timeoutMs, progress }: Patience): Promise<void> {
+    const last = this.#queue.last;
+    // It goes on when the calls have given up, or else calls with short timeouts could never succeed.
+    const stored = await this.#store.readAll({ timeoutMs: () => Math.max(timeoutMs(), PLAIN.timeoutMs), progress });
+    this.#isAdopted = false;
+    await this.#paused(() => this.#runner.load(stored.rows, stored.mayRepeat));
+    this.#store.version = stored.version;
+    this.#current = last;
+  }
+
+  /** Applies what others have committed to the instance, or loads a new one. */
+  async #follow({ rows, version }: Changes, patience: Patience): Promise<void> {
+    if (rows === undefined || !this.#runner.isLoaded) return this.#load(patience);
+    if (rows !== "") await this.#paused(() => this.#runner.patch(rows));
+    this.#store.version = version;
+  }
+
+  /** Follows what others have committed. If this executor is queued, it goes on doing so until its turn has come. */
+  async #catchUp(consistency: Consistency, patience: Patience): Promise<void> {
+    const store = this.#store;
+    const last = this.#queue.last;
+    let changes = await store.changes({ consistency, timeoutMs: patience.timeoutMs() });
+    for (let holder = "", until = 0; ; ) {
+      const { turn, index } = changes;
+      await this.#follow(changes, patience);
+      if (consistency !== "local") this.#current = Math.max(this.#current, last);
+      if (!this.#isQueued || !this.#runner.isLoaded || turn === undefined || turn[0] === store.id) return;
+      if (turn[0] !== holder) [holder, until] = [turn[0], this.#clock.now() + turn[1]];
+      const timeoutMs = Math.max(0, until - this.#clock.now());
+      patience.progress(timeoutMs);
+      const next = await store.changes({ consistency: "local", minIndex: index + 1, timeoutMs }).catch(unlessTransient);
+      patience.progress();
+      // The holder may have died. The next commit ends its turn.
+      if (next === undefined) return;
+      changes = next;
+    }
+  }
+
+  /** Releases the outcomes of calls that have changed nothing, as far as they saw the latest state. */
+  async #releaseUnchanged(calls: readonly Call[], outcomes: readonly Outcome[]): Promise<void> {
+    const stale = calls.findIndex((call) => call.number > this.#current && !isLocal(call));
+    this.#release(calls, stale < 0 ? outcomes : outcomes.slice(0, stale));
+    if (stale < 0) return;
+    const last = this.#queue.last;
+    const patience = this.#patienceOf(calls);
+    const changes = await this.#store.changes({ consistency: "linearizable", timeoutMs: patience.timeoutMs() });
+    if (changes.version === this.#store.version) this.#release(calls, outcomes);
+    else await this.#follow(changes, patience);
+    this.#current = Math.max(this.#current, last);
+  }
+
+  /** @returns false if the calls must run again, as far as they are not rejected. */
+  async #commitCalls(batch: Batch, calls: readonly Call[], began: number): Promise<boolean> {
+    try {
+      return await this.#commit(batch, began, this.#patienceOf(calls));
+    } catch (error) {
+      const { code, outcome } = error as RaftError;
+      if (code === "ERR_SESSION_EXPIRED" && outcome === "not-applied") return false;
+      for (const call of calls) if (!call.isRead) this.#queue.reject(call, error);
+      throw error;
+    }
+  }
+
+  /** Commits a batch, or rolls it back. @param began when the batch began to run. @returns false after a conflict. */
+  async #commit(batch: Batch, began: number, patience: Patience): Promise<boolean> {
+    const last = this.#queue.last;
+    const turnMs = Math.ceil(TURN_MS + 2 * Math.max(this.#attemptMs, this.#clock.now() - began));
+    let isApplied = false;
+    try {
+      isApplied = await this.#store.commit(batch, turnMs, patience);
+      patience.progress();
+      this.#isQueued = !isApplied;
+      // A turn must last for staging too, which this attempt has measured.
+      this.#attemptMs = isApplied ? 0 : this.#clock.now() - began;
+    } catch (error) {
+      this.#isInDoubt ||= (error as RaftError).outcome === "unknown";
+      throw error;
+    } finally {
+      this.#yieldedAt = this.#clock.now();
+      if (isApplied) this.#runner.keep();
+      else await this.#runner.rollBack();
+    }
+    if (isApplied) this.#current = last;
+    return isApplied;
+  }
+
+  async #leaveQueue(timeoutMs: number): Promise<void> {
+    this.#isQueued = false;
+    await this.#store.release(this.#options.isAlone !== undefined, timeoutMs);
+  }
+
+  /** Handles the error that has ended a cycle. The calls that it has left unsettled are not applied. */
+  async #recover(thrown: unknown): Promise<void> {
+    const queue = this.#queue;
+    queue.putBack();
+    if (thrown instanceof RunnerLost && ++this.#losses % MAX_LOSSES !== 0) return;
+    const error = thrown instanceof RunnerLost ? thrown.error : thrown;
+    if (error instanceof RaftError && TRANSIENT.has(error.code)) {
+      queue.expire(notApplied(error));
+      if (!queue.isEmpty) await new Promise<void>((resolve) => this.#clock.after(RETRY_MS, resolve));
+    } else {
+      queue.rejectWaiting(error instanceof RaftError ? notApplied(error) : error);
+    }
+  }
+
+  #peekSoon(): void {
+    this.#cancelPeek ??= this.#clock.after(PEEK_MS, () => void this.#peek());
+  }
+
+  /** Answers the local reads that are held up by a request to the cluster. */
+  async #peek(): Promise<void> {
+    const reads = () => this.#queue.unsettled().filter(isLocal);
+    const calls = this.#isReady ? reads() : [];
+    try {
+      if (calls.length > 0) this.#release(calls, await this.#runner.peek(calls));
+    } catch (error) {
+      this.#blame(error, calls);
+    }
+    this.#cancelPeek = undefined;
+    if (reads().length > 0) this.#peekSoon();
+  }
+
+  #release(calls: readonly Call[], outcomes: readonly Outcome[]): void {
+    const queue = this.#queue;
+    for (let at = 0; at < outcomes.length; at++) {
+      const call = calls[at] as Call;
+      const outcome = outcomes[at];
+      if (!isObject(outcome)) queue.resolve(call, outcome);
+      else if ("thrown" in outcome) queue.reject(call, outcome.thrown);
+      else queue.resolve(call, deserialize(outcome.serialized, this.#options.classes));
+    }
+  }
+
+  /** Rejects the call that has ended the runner's thread. The others run again. @returns whether there is one. */
+  #blame(lost: unknown, calls: readonly Call[]): boolean {
+    const call = lost instanceof RunnerLost ? calls[lost.culprit ?? -1] : undefined;
+    if (call === undefined) return false;
+    const { code, message, cause } = (lost as RunnerLost).error;
+    this.#queue.reject(call, new RaftError(code, `${call.method}(): ${message}`, cause === undefined ? {} : { cause }));
+    return true;
+  }
+
+  #patienceOf(calls: readonly Call[]): Patience {
+    return { timeoutMs: () => this.#queue.timeoutFor(calls), progress: (ms) => this.#queue.progress(ms) };
+  }
+
+  async #paused<Result>(work: () => Result | Promise<Result>): Promise<Result> {
+    this.#queue.pause();
+    try {
+      return await work();
+    } finally {
+      this.#queue.progress();
+    }
+  }
+}
+
+function isLocal({ isRead, options }: Call): boolean {
+  return isRead && options.consistency === "local";
+}
+
+function isEmpty({ rows, events }: Batch): boolean {
+  return rows === "" && events.length === 0;
+}
+
+function unlessTransient(error: unknown): undefined {
+  if (error instanceof RaftError && TRANSIENT.has(error.code)) return undefined;
+  throw error;
+}

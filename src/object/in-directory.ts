@@ -1,0 +1,30 @@
+import { parseOptions, type SupervisorOptions } from "../actors/options.ts";
+import { ownsDirectory, Supervisor } from "../actors/supervisor.ts";
+import { replacing } from "./hot-reload.ts";
+import { Replicated } from "./replicated.ts";
+import { loadClass, type Served, serve } from "./serve.ts";
+import { withObjectStore } from "./store/engine-options.ts";
+import type { ClassSource, Replicable } from "./types.ts";
+
+/** @throws RaftError as `replicate` does. */
+export async function replicateInDirectory<Class extends Replicable>(
+  { source, argument }: ClassSource,
+  options: SupervisorOptions,
+): Promise<Replicated<Class>> {
+  const settings = parseOptions(options);
+  const loaded = await loadClass(source, argument, settings);
+  const open = async (): Promise<Served<Supervisor>> => {
+    let supervisor: Supervisor | undefined;
+    try {
+      supervisor = await Supervisor.start(withObjectStore(options, settings.stuckMs, { isShared: false }));
+      return await serve(supervisor, loaded, settings, ownsDirectory);
+    } catch (error) {
+      await Promise.all([loaded.runner.close(), supervisor?.stop()]);
+      throw error;
+    }
+  };
+  const { directory } = settings;
+  return new Replicated(
+    await (typeof source === "string" || directory === undefined ? open() : replacing(directory, open)),
+  );
+}

@@ -1,0 +1,200 @@
+import type { Worker } from "node:worker_threads";
+import { createMachineCalls, MachineCalls } from "../../actors/shared/machine-calls.ts";
+import { watchCalls } from "../../actors/supervision/watchdog.ts";
+import { appFlags } from "../../actors/threads/app-flags.ts";
+import { Preloads } from "../../actors/threads/preloads.ts";
+import { spawnThread } from "../../actors/threads/thread.ts";
+import { RaftError } from "../../raft/errors.ts";
+import type { Lines } from "../store/protocol.ts";
+import { isObject } from "../values/format.ts";
+import { type Batch, type Invocation, type Outcome, type Runner, RunnerLost } from "./runner.ts";
+import {
+  NO_CALL,
+  type RunnerData,
+  type RunnerReply,
+  type RunnerRequest,
+  type SentDescription,
+} from "./thread-protocol.ts";
+import { receiveThrown, type SentThrown } from "./thrown.ts";
+
+/** How long a call may take once the app is stopping, if `stuckMs` sets no limit. */
+const STOPPING_STUCK_MS = 10_000;
+
+/** The surroundings of a {@link ThreadRunner}. */
+export interface ThreadRunnerOptions extends Pick<RunnerData, "module" | "argument"> {
+  /** How long the user's code may run at a time; 0 for any time. */
+  readonly stuckMs: number;
+  /** Called when the thread has ended by itself. */
+  readonly onLost: (error: RaftError) => void;
+}
+
+/** A started thread. */
+interface Thread {
+  readonly worker: Worker;
+  readonly calls: MachineCalls;
+  /** The requests without a reply, in order. */
+  readonly waiting: { readonly resolve: (reply: RunnerReply) => void; readonly reject: (lost: RunnerLost) => void }[];
+  unwatch: () => void;
+  /** Why it is ending. */
+  error: RaftError | undefined;
+}
+
+/** Runs methods in a thread of their own. If a method hangs or ends the thread, the next `load` starts another one. */
+export class ThreadRunner implements Runner {
+  readonly #options: ThreadRunnerOptions;
+  readonly #preloads = new Preloads(appFlags().preloads);
+  #stuckMs: number;
+  #thread: Thread | undefined;
+  #isClosed = false;
+  isLoaded = false;
+
+  constructor(options: ThreadRunnerOptions) {
+    this.#options = options;
+    this.#stuckMs = options.stuckMs;
+  }
+
+  /** Starts the thread. @throws RaftError `ERR_MACHINE_MODULE` if the class cannot be loaded or replicated. */
+  async start(): Promise<SentDescription> {
+    if (this.#isClosed) throw stopped();
+    this.#spawn();
+    const reply = await this.#send(["describe"]).catch((lost: RunnerLost) => {
+      const cause = this.#preloads.blame(lost.error);
+      throw new RaftError("ERR_MACHINE_MODULE", `${this.#options.module} cannot be loaded: ${cause.message}`, {
+        cause,
+      });
+    });
+    if ("result" in reply) {
+      this.#preloads.haveWorked();
+      return reply.result as SentDescription;
+    }
+    await this.#end();
+    const error = receiveThrown(reply.failure) as RaftError;
+    if (!reply.mayNeedPreloads || this.#preloads.leftOut.length === 0) throw error;
+    this.#preloads.need(error);
+    return this.start();
+  }
+
+  async load(rows: readonly Lines[], mayRepeat: boolean): Promise<void> {
+    if (this.#thread === undefined) await this.start();
+    await this.#request(["load", rows, mayRepeat]);
+  }
+
+  patch(rows: Lines): Promise<void> {
+    return this.#request(["patch", rows]);
+  }
+
+  adopt(): Promise<Batch> {
+    return this.#request(["adopt"]);
+  }
+
+  async run(calls: readonly Invocation[]): Promise<Batch> {
+    const batch = await this.#request<Batch>(["run", calls.map(invocationOf)]);
+    return { ...batch, outcomes: batch.outcomes.map(receiveOutcome) };
+  }
+
+  async peek(calls: readonly Invocation[]): Promise<readonly Outcome[]> {
+    return (await this.#request<Outcome[]>(["peek", calls.map(invocationOf)])).map(receiveOutcome);
+  }
+
+  keep(): void {
+    // If the thread has ended, the next instance is loaded from what is committed.
+    this.#request(["keep"]).catch(() => {});
+  }
+
+  async rollBack(): Promise<void> {
+    await this.#request(["rollBack"]).catch(() => {});
+  }
+
+  hurry(): void {
+    if (this.#stuckMs > 0) return;
+    this.#stuckMs = STOPPING_STUCK_MS;
+    if (this.#thread !== undefined) this.#watch(this.#thread);
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return this.#end();
+  }
+
+  async #end(): Promise<void> {
+    const thread = this.#thread;
+    if (thread === undefined) return;
+    thread.error ??= stopped();
+    await thread.worker.terminate();
+  }
+
+  async #request<Result>(request: RunnerRequest): Promise<Result> {
+    const reply = await this.#send(request);
+    if ("failure" in reply) throw receiveThrown(reply.failure);
+    return reply.result as Result;
+  }
+
+  #send(request: RunnerRequest): Promise<RunnerReply> {
+    return new Promise((resolve, reject) => {
+      const thread = this.#thread;
+      if (thread === undefined) throw new RunnerLost(undefined, stopped());
+      thread.waiting.push({ resolve, reject });
+      thread.worker.postMessage(request);
+    });
+  }
+
+  #spawn(): void {
+    const { module, argument } = this.#options;
+    const memory = createMachineCalls(1);
+    const data: RunnerData = { module, argument, calls: memory, leftOut: this.#preloads.leftOut };
+    const options = { name: "flotilla object", workerData: data };
+    let worker: Worker;
+    try {
+      worker = spawnThread("object/runner/runner-thread", options, this.#preloads.flags);
+    } catch (cause) {
+      throw new RaftError("ERR_STOPPED", `the object's thread cannot be started: ${(cause as Error).message}`, {
+        cause,
+      });
+    }
+    const thread: Thread = { worker, calls: new MachineCalls(memory, 0), waiting: [], unwatch() {}, error: undefined };
+    thread.calls.enter("none", NO_CALL);
+    this.#thread = thread;
+    this.#watch(thread);
+    worker.on("message", (reply: RunnerReply) => {
+      this.isLoaded = reply.isLoaded;
+      thread.waiting.shift()?.resolve(reply);
+    });
+    worker.on("error", (cause: unknown) => {
+      const message = `the object's thread has ended: ${cause instanceof Error ? cause.message : String(cause)}`;
+      thread.error ??= new RaftError("ERR_MACHINE_THREW", message, { cause });
+    });
+    worker.on("exit", (code) => this.#onExit(thread, code));
+  }
+
+  #watch(thread: Thread): void {
+    const stuckMs = this.#stuckMs;
+    thread.unwatch = watchCalls(thread.calls, stuckMs, () => {
+      const message = `the object's thread was ended: its code has not returned within stuckMs, ${stuckMs} ms`;
+      thread.error ??= new RaftError("ERR_MACHINE_STUCK", message);
+      void thread.worker.terminate();
+    });
+  }
+
+  #onExit({ calls, waiting, unwatch, error: known }: Thread, code: number): void {
+    unwatch();
+    this.#thread = undefined;
+    this.isLoaded = false;
+    const error = known ?? new RaftError("ERR_MACHINE_THREW", `the object's thread has ended with exit code ${code}`);
+    const { index } = calls.current;
+    const lost = new RunnerLost(index === NO_CALL ? undefined : index, error);
+    for (const { reject } of waiting) reject(lost);
+    if (error.code !== "ERR_STOPPED") this.#options.onLost(error);
+  }
+}
+
+function invocationOf({ method, given, isRead }: Invocation): Invocation {
+  return { method, given, isRead };
+}
+
+function receiveOutcome(outcome: Outcome): Outcome {
+  return isObject(outcome) && "thrown" in outcome ? { thrown: receiveThrown(outcome.thrown as SentThrown) } : outcome;
+}
+
+function stopped(): RaftError {
+  return new RaftError("ERR_STOPPED", "the replicated object was stopped");
+}

@@ -1,0 +1,102 @@
+import { types } from "node:util";
+import { RaftError } from "../../raft/errors.ts";
+import { isObject } from "../values/format.ts";
+
+// What a method throws in its own thread travels to the app's as data. `structuredClone` would drop an error's name and
+// properties, and refuse the whole error for one function in it.
+
+/** Values that are nested deeper are left out, so that no stack overflows. */
+const MAX_DEPTH = 200;
+
+const BUILT_IN = { Error, EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError, RaftError };
+
+type Property = readonly [name: string, value: unknown, isEnumerable: boolean];
+
+/** A thrown value that can be cloned. Each error in it is an empty object, which `errors` describes. */
+export interface SentThrown {
+  readonly value: unknown;
+  readonly errors: ReadonlyMap<object, { readonly kind: string; readonly properties: Property[] }>;
+}
+
+/** Describes a thrown value with all of its data. Functions and symbols are left out. It never throws. */
+export function sendThrown(thrown: unknown): SentThrown {
+  const errors = new Map<object, { kind: string; properties: Property[] }>();
+  const value = copyGraph(thrown, (original, register, copy) => {
+    if (!(original instanceof Error || types.isNativeError(original))) return undefined;
+    const kind = Object.entries(BUILT_IN).findLast(([, Class]) => original instanceof Class)?.[0] ?? "Error";
+    const description = { kind, properties: [] as Property[] };
+    const placeholder = register({});
+    errors.set(placeholder, description);
+    for (const name of namesOf(original)) {
+      const inner = attempt(() => Reflect.get(original, name));
+      const isEnumerable = Object.prototype.propertyIsEnumerable.call(original, name);
+      if (typeof inner !== "function") description.properties.push([name, copy(inner), isEnumerable]);
+    }
+    return placeholder;
+  });
+  return { value, errors };
+}
+
+/** The value that `sendThrown` has described. An error is an instance of the built-in class that its own class extends. */
+export function receiveThrown({ value, errors }: SentThrown): unknown {
+  return copyGraph(value, (original, register, copy) => {
+    const description = errors.get(original);
+    if (description === undefined) return undefined;
+    const error = register(Reflect.construct(Error, [], BUILT_IN[description.kind as keyof typeof BUILT_IN]));
+    for (const [name, inner, enumerable] of description.properties) {
+      Object.defineProperty(error, name, { value: copy(inner), enumerable, writable: true, configurable: true });
+    }
+    return error;
+  });
+}
+
+/** Copies an object in a way of its own, or returns undefined. It must `register` the copy before it copies any part. */
+type Special = (original: object, register: (copy: object) => object, copy: (inner: unknown) => unknown) => unknown;
+
+/** Copies a value with its cycles. Instances of classes become plain objects. */
+function copyGraph(root: unknown, special: Special): unknown {
+  const copies = new Map<object, object>();
+  const copyAt = (value: unknown, depth: number): unknown => {
+    if (!isObject(value)) return typeof value === "function" || typeof value === "symbol" ? undefined : value;
+    if (copies.has(value) || depth > MAX_DEPTH) return copies.get(value);
+    const copy = (inner: unknown) => attempt(() => copyAt(inner, depth + 1));
+    const register = <Copy extends object>(made: Copy) => {
+      copies.set(value, made);
+      return made;
+    };
+    const made = special(value, register, copy);
+    if (made !== undefined) return made;
+    if (types.isDate(value) || types.isRegExp(value) || ArrayBuffer.isView(value)) return structuredClone(value);
+    if (types.isMap(value)) return [...value].reduce((map, [k, v]) => map.set(copy(k), copy(v)), register(new Map()));
+    if (types.isSet(value))
+      return [...value].reduce((set: Set<unknown>, item) => set.add(copy(item)), register(new Set()));
+    const fields = register(Array.isArray(value) ? [] : {});
+    for (const [key, inner] of Object.entries(value)) {
+      if (typeof inner === "function") continue;
+      Object.defineProperty(fields, key, { value: copy(inner), enumerable: true, writable: true, configurable: true });
+    }
+    return fields;
+  };
+  return attempt(() => copyAt(root, 0));
+}
+
+/** The names of an error's own properties, and of the getters of its classes, such as `code` of a DOMException. */
+function namesOf(error: object): Set<string> {
+  const names = new Set(["name", "message", ...Object.getOwnPropertyNames(error)]);
+  for (
+    let owner = Object.getPrototypeOf(error);
+    owner && Object.getPrototypeOf(owner);
+    owner = Object.getPrototypeOf(owner)
+  ) {
+    for (const [name, { get }] of Object.entries(Object.getOwnPropertyDescriptors(owner))) if (get) names.add(name);
+  }
+  return names;
+}
+
+function attempt(read: () => unknown): unknown {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}

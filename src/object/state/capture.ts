@@ -1,0 +1,194 @@
+import { types } from "node:util";
+import type { Classes } from "../values/classes.ts";
+import { Encoder } from "../values/encoder.ts";
+import { Refusal } from "../values/refusal.ts";
+import { Field } from "./fields.ts";
+import type { Graph } from "./graph.ts";
+import { INSTANCE_ID, NO_REFS, Node, type Row, tableText } from "./rows.ts";
+import { restamp, type Stamp } from "./stamp.ts";
+import { type Collection, Entry, Table } from "./table.ts";
+import { observerOf } from "./tracked-collection.ts";
+
+/** A Map or a Set becomes a table if it is the value of a field, or has so many entries. */
+const TABLE_SIZE = 128;
+
+/** An encoding while it is made. */
+interface Draft extends Stamp {
+  text: string;
+  refs: readonly Node[];
+}
+
+/**
+ * Encodes the rows that a call has touched, as they are now. A pass starts from the touched rows that are certainly alive,
+ * and follows references. An object that it meets twice becomes a node, and the pass is repeated. Touched rows that the
+ * last pass has not reached no longer exist.
+ */
+export class Capture extends Encoder {
+  readonly #graph: Graph;
+  #pass = 0;
+  /** The rows that this pass has reached, in order. */
+  #drafts: Draft[] = [];
+  #draft: Draft | undefined;
+  /** Of each touched node: how often touched rows referred to it before the call. Reached nodes are removed. */
+  readonly #unreached = new Map<Node, number>();
+  /** The touched entries of tables that are not reached yet. */
+  readonly #waiting = new Map<Table, Entry[]>();
+  #views: NodeJS.TypedArray[] = [];
+  #mustRepeat = false;
+  #isReadOnly = false;
+
+  constructor(graph: Graph, classes: Classes) {
+    super(classes, true);
+    this.#graph = graph;
+  }
+
+  /**
+   * @param isReadOnly whether to leave the division into rows as it is, as far as possible.
+   * @returns the encodings of the touched rows that still exist.
+   * @throws Refusal
+   */
+  run(isReadOnly: boolean): readonly Stamp[] {
+    this.#isReadOnly = isReadOnly;
+    do {
+      this.#begin();
+      for (let at = 0; at < this.#drafts.length; at++) this.#encodeRow(this.#drafts[at] as Draft);
+      if (this.#unreached.size > 0 && !this.#mustRepeat) this.#dropTables();
+    } while (this.#mustRepeat);
+    if (this.#views.length > 1) refuseOverlaps(this.#views);
+    return this.#drafts;
+  }
+
+  #begin(): void {
+    this.#pass++;
+    this.#drafts = [];
+    this.#mustRepeat = false;
+    const unreached = this.#unreached;
+    if (unreached.size > 0) unreached.clear();
+    if (this.#waiting.size > 0) this.#waiting.clear();
+    if (this.#views.length > 0) this.#views = [];
+    for (const row of this.#graph.touched) {
+      for (const node of row.stored?.refs ?? NO_REFS) unreached.set(node, (unreached.get(node) ?? 0) + 1);
+      if (row instanceof Node) unreached.set(row, unreached.get(row) ?? 0);
+      else if (row.isDeleted) continue;
+      else if (row instanceof Entry && row.table.isTouched) this.#defer(row);
+      else this.#enqueue(row);
+    }
+    // A row that was not touched still refers to these.
+    if (unreached.size > 0) for (const [node, touched] of unreached) if (node.references > touched) this.#reach(node);
+  }
+
+  #defer(entry: Entry): void {
+    const waiting = this.#waiting.get(entry.table);
+    if (waiting === undefined) this.#waiting.set(entry.table, [entry]);
+    else waiting.push(entry);
+  }
+
+  #enqueue(row: Row): void {
+    this.#drafts.push({ row, text: "", refs: NO_REFS, owner: this.#graph, pass: this.#pass });
+  }
+
+  #reach(node: Node): void {
+    if (!this.#unreached.delete(node)) return;
+    this.#enqueue(node);
+    if (node instanceof Table) for (const entry of this.#waiting.get(node) ?? []) this.#enqueue(entry);
+  }
+
+  /** The entries of a table go with it, and so may the nodes that they refer to. */
+  #dropTables(): void {
+    const { length } = this.#graph.touched;
+    for (const node of this.#unreached.keys()) if (node instanceof Table) this.#graph.touchEntries(node);
+    this.#mustRepeat = this.#graph.touched.length > length;
+  }
+
+  #encodeRow(draft: Draft): void {
+    const { row } = draft;
+    this.#draft = draft;
+    if (row instanceof Entry) {
+      const { table, item } = row;
+      // An object as a key keeps its identity when the entry is decoded again.
+      const key = this.encode(item, 0, true);
+      draft.text = JSON.stringify(table.isMap ? [key, this.encode(table.valueAt(item))] : [key]);
+    } else if (row instanceof Field) {
+      draft.text = JSON.stringify(this.encode(row.value, 0, canBeTable(row.value)));
+    } else if (row instanceof Table) {
+      draft.text = tableText(row.isMap ? "Map" : "Set");
+    } else if (row instanceof Node) {
+      // A frozen object cannot be given new children by an undo, so they are changed in place.
+      draft.text = JSON.stringify(this.encodeBody(row.value, 0, !Object.isExtensible(row.value)));
+    } else {
+      draft.text = JSON.stringify(this.#graph.root.shape);
+    }
+  }
+
+  protected link(value: object, isForced: boolean): number | undefined {
+    const graph = this.#graph;
+    if (value === graph.root.instance) return INSTANCE_ID;
+    const draft = this.#draft as Draft;
+    let node = graph.nodeOf(value);
+    if (node === undefined) {
+      const before = restamp(value, draft);
+      const isOurs = before?.owner === graph;
+      const isShared = isOurs && before.pass === this.#pass;
+      // The call got the object from outside the state, as from a module's constant, and another row holds it too.
+      if (isOurs && before.row.stored === before) this.#include(before.row);
+      if (!isShared && !isForced && !this.#isLarge(value)) return undefined;
+      this.#mustRepeat ||= isShared;
+      node = this.#promote(value);
+      // A shared object was encoded in place already. Its children would seem shared too if this pass reached it again.
+      if (!isShared) this.#unreached.set(node, 0);
+    }
+    if (!(node instanceof Table)) this.#include(node);
+    this.#reach(node);
+    if (draft.refs === NO_REFS) draft.refs = [node];
+    else (draft.refs as Node[]).push(node);
+    return node.id;
+  }
+
+  protected override onBytes(view: NodeJS.TypedArray): void {
+    this.#views.push(view);
+  }
+
+  #include(row: Row): void {
+    if (row.isTouched) return;
+    this.#graph.touch(row);
+    this.#mustRepeat = true;
+  }
+
+  #isLarge(value: object): boolean {
+    const isCollection = value instanceof Map || value instanceof Set;
+    return isCollection && !this.#isReadOnly && value.size >= TABLE_SIZE && canBeTable(value);
+  }
+
+  #promote(value: object): Node {
+    const graph = this.#graph;
+    if (observerOf(value) !== undefined) throw new Refusal(value, "a collection of another replicated object");
+    const node = canBeTable(value) ? new Table(graph, graph.newId(), value) : new Node(graph.newId(), value);
+    graph.add(node);
+    graph.touch(node);
+    if (node instanceof Table) {
+      const { length } = graph.touched;
+      graph.touchEntries(node);
+      this.#waiting.set(node, graph.touched.slice(length) as Entry[]);
+    }
+    return node;
+  }
+}
+
+/** Whether this is a Map or a Set as its constructor makes it, of any realm. */
+function canBeTable(value: unknown): value is Collection {
+  const kind = types.isMap(value) ? "Map" : types.isSet(value) ? "Set" : undefined;
+  if (kind === undefined || !Object.isExtensible(value) || Object.keys(value as object).length > 0) return false;
+  return Object.hasOwn(Object.getPrototypeOf(value) ?? {}, Symbol.toStringTag);
+}
+
+/** Two typed arrays that share memory would be independent after a restart. */
+function refuseOverlaps(views: readonly NodeJS.TypedArray[]): void {
+  const ends = new Map<ArrayBufferLike, number>();
+  for (const view of views.toSorted((one, other) => one.byteOffset - other.byteOffset)) {
+    if (view.byteLength === 0) continue;
+    if (view.byteOffset < (ends.get(view.buffer) ?? 0)) {
+      throw new Refusal(view, "a view of the same memory as another typed array", "store a copy");
+    }
+    ends.set(view.buffer, view.byteOffset + view.byteLength);
+  }
+}

@@ -1,0 +1,86 @@
+import { Misuse } from "../values/refusal.ts";
+import { type Field, Root } from "./fields.ts";
+import { INSTANCE_ID, NO_REFS, type Node, type Row, type Tracker } from "./rows.ts";
+import { Table } from "./table.ts";
+
+const OUTSIDE =
+  "the state of a replicated object was changed after its method had returned: " +
+  "do what takes time in the app, and pass the result to a method";
+
+/** The rows of one instance, and which of them the running call has touched. */
+export class Graph implements Tracker {
+  readonly root: Root;
+  readonly fields = new Map<number, Field>();
+  readonly nodes = new Map<number, Node>();
+  readonly #byValue = new Map<object, Node>();
+  /** Invariant: with a row it has all nodes that the row refers to, since the call can reach those too. */
+  touched: Row[] = [];
+  /** The tables that the running call has read from fields. */
+  accessed: Table[] = [];
+  isOpen = false;
+  nextId = INSTANCE_ID + 1;
+
+  constructor(instance: object) {
+    this.root = new Root(this, instance);
+  }
+
+  newId(): number {
+    return this.nextId++;
+  }
+
+  touch(row: Row): void {
+    if (!this.isOpen) throw new Misuse(OUTSIDE);
+    if (row.isTouched) return;
+    const { touched } = this;
+    row.isTouched = true;
+    // Not recursive: a chain of nodes may be of any length.
+    for (let at = touched.push(row) - 1; at < touched.length; at++) {
+      for (const node of touched[at]?.stored?.refs ?? NO_REFS) {
+        if (node.isTouched) continue;
+        node.isTouched = true;
+        touched.push(node);
+      }
+    }
+  }
+
+  access(table: Table): void {
+    if (!this.accessed.includes(table)) this.accessed.push(table);
+  }
+
+  /** Touches all entries of a table. */
+  touchEntries(table: Table): void {
+    for (const item of table.items()) table.onWrite(item);
+  }
+
+  /**
+   * Touches the nodes that no field leads to, so that the next capture removes them. Reference counts miss only those in a
+   * cycle through an entry of a table, since a call does not touch all entries.
+   */
+  touchUnreachable(): void {
+    const reached = new Set<Row>(this.fields.values());
+    for (const row of reached) {
+      for (const node of row.stored?.refs ?? NO_REFS) reached.add(node);
+      if (row instanceof Table) for (const entry of row.rows()) if (entry.stored?.refs.length) reached.add(entry);
+    }
+    for (const node of this.nodes.values()) {
+      if (reached.has(node)) continue;
+      this.touch(node);
+      if (node instanceof Table) this.touchEntries(node);
+    }
+  }
+
+  nodeOf(value: object): Node | undefined {
+    return this.#byValue.get(value);
+  }
+
+  add(node: Node): void {
+    this.nodes.set(node.id, node);
+    this.#byValue.set(node.value, node);
+  }
+
+  remove(node: Node): void {
+    this.nodes.delete(node.id);
+    this.#byValue.delete(node.value);
+    if (node instanceof Table) node.release();
+  }
+}

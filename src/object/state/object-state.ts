@@ -1,0 +1,225 @@
+import { type Lines, lineOf } from "../store/protocol.ts";
+import type { Classes } from "../values/classes.ts";
+import { Misuse, Refusal } from "../values/refusal.ts";
+import { Capture } from "./capture.ts";
+import { Field, type Root } from "./fields.ts";
+import { Graph } from "./graph.ts";
+import { Pages } from "./pages.ts";
+import { Patch, removalOf } from "./patch.ts";
+import { type Encoding, NEXT_KEY, Node, type Row, type RowSource } from "./rows.ts";
+import { Entry, Table } from "./table.ts";
+
+const READ_ONLY = "a method that is listed in `reads` must not change the state";
+
+/** What a batch has made of a row. Either text may be a removal. */
+interface Change {
+  readonly key: string;
+  readonly before: string;
+  readonly after: string;
+}
+
+/**
+ * An instance of the user's class, and the rows that it is stored as.
+ *
+ * Calls run in transactions, and the transactions since the last `seal` form a batch. A sealed batch is then either kept
+ * or rolled back, before the next transaction begins.
+ */
+export class ObjectState {
+  readonly #graph: Graph;
+  readonly #classes: Classes;
+  readonly #capture: Capture;
+  readonly #pages = new Pages();
+  /** The rows that the open batch has changed, and what each was before it. */
+  #dirty: { readonly row: Row; readonly before: Encoding | undefined }[] = [];
+  #sealed: readonly Change[] = [];
+  /** `Graph.nextId` as it is committed, and as the sealed batch has it. */
+  #storedNextId = 0;
+  #sealedNextId = 0;
+  /** How many characters the transactions of the open batch have encoded for rows that changed. */
+  changedLength = 0;
+  /** False after an undo has failed, as for an object that the call froze. The instance must be replaced then. */
+  isSound = true;
+
+  /** @param instance loses its properties; the fields come from `patch` and from transactions. */
+  constructor(instance: object, classes: Classes) {
+    this.#graph = new Graph(instance);
+    this.#classes = classes;
+    this.#capture = new Capture(this.#graph, classes);
+    if (!this.root.install([]))
+      throw new Misuse("a replicated object cannot be frozen, sealed or have fixed properties");
+  }
+
+  get root(): Root {
+    return this.#graph.root;
+  }
+
+  /**
+   * Runs `work`, and adds what it has changed to the batch. If anything throws, nothing has changed.
+   * @throws what `work` throws; TypeError with the path of a value that cannot be stored.
+   */
+  transact<Result>(work: () => Result, isReadOnly: boolean): Result {
+    const graph = this.#graph;
+    graph.isOpen = true;
+    try {
+      const result = work();
+      this.#record(isReadOnly);
+      return result;
+    } catch (thrown) {
+      const error = thrown instanceof Refusal ? thrown.locate(this.root.values(), "") : thrown;
+      graph.isOpen = false;
+      this.#inspectTables();
+      if (!new Patch(graph, this.#classes, true).undo(graph.touched)) this.isSound = false;
+      throw error;
+    } finally {
+      graph.isOpen = false;
+      this.#untouch();
+    }
+  }
+
+  /** Within a transaction: sets what the root row says of the class, and removes rows that nothing leads to. */
+  declare(version: number, declared: readonly string[]): void {
+    this.#graph.touch(this.root);
+    this.root.version = version;
+    this.root.declared = declared;
+    this.#graph.touchUnreachable();
+  }
+
+  /** Ends the batch. @returns the lines that commit it; none if it has changed nothing. */
+  seal(): Lines {
+    if (this.#dirty.length === 0) return "";
+    const changes: Change[] = [];
+    let lines = "";
+    for (const { row, before } of this.#dirty) {
+      const after = row.stored;
+      row.isDirty = false;
+      if (row instanceof Entry) row.table.compact(row);
+      const either = before ?? after;
+      if (either === undefined || before?.text === after?.text) continue;
+      const change = {
+        key: row.key,
+        before: before?.text ?? removalOf(either),
+        after: after?.text ?? removalOf(either),
+      };
+      changes.push(change);
+      lines += this.#pages.write(change.key, change.after);
+    }
+    this.#dirty = [];
+    this.#sealed = changes;
+    this.changedLength = 0;
+    if (lines === "") return lines;
+    this.#sealedNextId = this.#graph.nextId;
+    return this.#sealedNextId === this.#storedNextId ? lines : lines + lineOf(NEXT_KEY, String(this.#sealedNextId));
+  }
+
+  /** The sealed batch is committed. */
+  keep(): void {
+    this.#pages.keep();
+    this.#storedNextId = this.#sealedNextId;
+    this.#sealed = [];
+  }
+
+  /** The sealed batch is not committed. */
+  rollBack(): void {
+    this.#move(this.#sealed, "before");
+    this.#pages.discard();
+    this.#sealedNextId = this.#storedNextId;
+    this.#sealed = [];
+  }
+
+  /** Runs read-only transactions on the state as it was before the sealed batch. @returns undefined if that is impossible. */
+  beforeBatch<Result>(read: () => Result): Result | undefined {
+    this.#move(this.#sealed, "before");
+    const result = this.isSound ? read() : undefined;
+    this.#move(this.#sealed, "after");
+    return result;
+  }
+
+  /** Applies committed rows, of which each key occurs once. */
+  patch(rows: RowSource): void {
+    // It stays false if the rows are damaged.
+    this.isSound = false;
+    this.isSound = new Patch(this.#graph, this.#classes, false).apply(this.#pages.read(rows));
+  }
+
+  /** Ends the tracking of collections, which a module's variable may still hold. */
+  close(): void {
+    for (const node of this.#graph.nodes.values()) if (node instanceof Table) node.release();
+  }
+
+  #move(changes: readonly Change[], side: "before" | "after"): void {
+    if (changes.length === 0 || !this.isSound) return;
+    const rows: RowSource = (visit) => {
+      for (const change of changes) visit(change.key, change[side]);
+    };
+    this.isSound = new Patch(this.#graph, this.#classes, side === "before").apply(rows);
+  }
+
+  /** Finds what the running call has changed. It changes no row's `stored` until nothing can fail any more. */
+  #record(isReadOnly: boolean): void {
+    const graph = this.#graph;
+    graph.isOpen = false;
+    const { isIntact } = this.root;
+    graph.isOpen = true;
+    if (!isIntact) this.root.reconcile();
+    const refusal = this.#inspectTables();
+    if (refusal !== undefined) throw refusal;
+    if (graph.touched.length === 0) return;
+    const encodings = this.#capture.run(isReadOnly);
+    const isAnyRemoved = encodings.length < graph.touched.length;
+    if (isReadOnly && (isAnyRemoved || encodings.some(({ row, text }) => text !== row.stored?.text))) {
+      throw new Misuse(READ_ONLY);
+    }
+    if (isAnyRemoved) {
+      const alive = new Set(encodings.map(({ row }) => row));
+      for (const row of graph.touched) if (!alive.has(row)) this.#store(row, undefined);
+    }
+    for (const encoding of encodings) this.#store(encoding.row, encoding);
+  }
+
+  /** Looks for changes to the call's tables that their methods have not seen, and removes them as far as possible. */
+  #inspectTables(): Refusal | undefined {
+    const { accessed, touched } = this.#graph;
+    let refusal: Refusal | undefined;
+    for (const table of accessed) refusal = this.#inspect(table) ?? refusal;
+    for (const row of touched) if (row instanceof Table) refusal = this.#inspect(row) ?? refusal;
+    return refusal;
+  }
+
+  #inspect(table: Table): Refusal | undefined {
+    const kind = table.isMap ? "Map" : "Set";
+    if (table.wasBypassed) {
+      this.isSound = false;
+      return new Refusal(table.value, `a ${kind} that is changed through ${kind}.prototype`, "call its methods");
+    }
+    const [name] = table.removeProperties();
+    if (name === undefined) return undefined;
+    return new Refusal(table.value, `a ${kind} with the property ${name}`, `use ${table.isMap ? "set" : "add"}()`);
+  }
+
+  #store(row: Row, encoding: Encoding | undefined): void {
+    const before = row.stored;
+    row.store(encoding);
+    if (row instanceof Node && encoding === undefined) this.#graph.remove(row);
+    if (row instanceof Field) {
+      if (encoding === undefined) this.#graph.fields.delete(row.id);
+      else if (before === undefined) this.#graph.fields.set(row.id, row);
+    }
+    if (before?.text === encoding?.text) return;
+    this.changedLength += (encoding?.text.length ?? 0) + 16;
+    if (row.isDirty) return;
+    row.isDirty = true;
+    this.#dirty.push({ row, before });
+  }
+
+  #untouch(): void {
+    const graph = this.#graph;
+    if (graph.accessed.length > 0) graph.accessed = [];
+    if (graph.touched.length === 0) return;
+    for (const row of graph.touched) {
+      row.isTouched = false;
+      row.isDeleted = false;
+      if (row instanceof Entry && !row.isDirty) row.table.compact(row);
+    }
+    graph.touched = [];
+  }
+}

@@ -1,0 +1,16 @@
+import type { MachineOptions } from "../../actors/options.ts";
+import { ownModule } from "../../home.ts";
+import type { ObjectStoreOptions } from "./object-store.ts";
+
+/** The default of `stuckMs`. A shorter one is meant for methods, and replicas run none. */
+const MIN_STUCK_MS = 10_000;
+
+/** The options of an engine that runs the object store. The limits on calls are the executor's, so they are left out. */
+export function withObjectStore<Options extends { maxCommandBytes?: unknown; maxPendingBytes?: unknown }>(
+  { maxCommandBytes: _command, maxPendingBytes: _pending, ...options }: Options,
+  stuckMs: number,
+  storeOptions: ObjectStoreOptions,
+) {
+  const machine: MachineOptions = { module: ownModule("object/store/object-store"), options: storeOptions };
+  return { ...options, machine, stuckMs: stuckMs && Math.max(stuckMs, MIN_STUCK_MS) };
+}

@@ -1,0 +1,45 @@
+import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
+import { TURNS } from "./keys.ts";
+import type { Turn } from "./protocol.ts";
+
+// With optimistic commits alone, an executor that is busy wins every conflict and the others starve. So one that loses
+// joins a queue, and while there is a queue only its head may commit. A turn expires by the log's time, since its holder
+// may have died. Turns affect fairness only: safety rests on versions.
+
+/** The queue, and since when its head has had the turn. */
+type Turns = readonly [queue: readonly Turn[], since: number];
+
+/** Whose turn it is; undefined if no executor waits. */
+export function currentTurn(state: StateReader): Turn | undefined {
+  return (state.get(TURNS) as Turns | undefined)?.[0][0];
+}
+
+/**
+ * Decides whether an executor may commit, and updates the queue.
+ * @param isCurrent whether its commit expects the present versions.
+ */
+export function takeTurn(state: StateWriter, turn: Turn, isCurrent: boolean, time: number): boolean {
+  const stored = state.get(TURNS) as Turns | undefined;
+  if (stored === undefined && isCurrent) return true;
+  const [executor] = turn;
+  let [queue, since] = stored ?? [[], time];
+  const [head] = queue;
+  if (head !== undefined && head[0] !== executor && time - since >= head[1]) [queue, since] = [queue.slice(1), time];
+  const isGranted = isCurrent && (queue[0]?.[0] ?? executor) === executor;
+  if (isGranted) [queue, since] = [queue.slice(1), time];
+  else if (!queue.some(([waiting]) => waiting === executor)) queue = [...queue, turn];
+  save(state, [queue, since]);
+  return isGranted;
+}
+
+/** Removes the executors for which `leaves` is true from the queue. */
+export function leaveQueue(state: StateWriter, leaves: (executor: string) => boolean, time: number): void {
+  const [queue, since] = (state.get(TURNS) as Turns | undefined) ?? [[], time];
+  const rest = queue.filter(([executor]) => !leaves(executor));
+  save(state, [rest, rest[0] === queue[0] ? since : time]);
+}
+
+function save(state: StateWriter, turns: Turns): void {
+  if (turns[0].length > 0) state.put(TURNS, turns);
+  else state.delete(TURNS);
+}
