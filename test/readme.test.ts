@@ -20,13 +20,10 @@ function codeBlocks(markdown: string, kind = "ts"): string[] {
   );
 }
 
-test.each(["ts", "js"])(
-  "the README shows examples/stock.%s and quickstart.%s as they are, which are run elsewhere",
-  async (kind) => {
-    const examples = [await read(`examples/stock.${kind}`), await read(`examples/quickstart.${kind}`)];
-    expect(codeBlocks(await read("README.md"), kind)).toEqual(examples);
-  },
-);
+test.each(["ts", "js"])("the README shows examples/quickstart.%s as it is, which is run elsewhere", async (kind) => {
+  const examples = [await read(`examples/quickstart.${kind}`)];
+  expect(codeBlocks(await read("README.md"), kind)).toEqual(examples);
+});
 
 test("docs/testing.md shows examples/leader-lost.ts, which another test runs", async () => {
   expect(codeBlocks(await read("docs/testing.md"))).toContain(await read("examples/leader-lost.ts"));
@@ -59,10 +56,7 @@ test.each([
   ["page.md", ["live-page.ts"]],
   ["architecture.md", ["one-command.ts"]],
   ["state-machines.md", ["counter-machine.ts", "inventory-machine.ts", "ledger-machine.ts"]],
-  [
-    "objects.md",
-    ["stock.ts", "quickstart.ts", "rate-limiter.ts", "job-queue.ts", "fenced-lock.ts", "shopping-cart.ts"],
-  ],
+  ["objects.md", ["quickstart.ts", "rate-limiter.ts", "job-queue.ts"]],
   ["checking.md", ["check-history.ts"]],
   ["recording.md", ["recording.ts"]],
   ["key-value.md", ["key-value.ts"]],

@@ -1,42 +1,18 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import FencedLock from "../../examples/fenced-lock.ts";
 import JobQueue from "../../examples/job-queue.ts";
 import RateLimiter from "../../examples/rate-limiter.ts";
 import ShoppingCart from "../../examples/shopping-cart.ts";
-import { applyCommand } from "../../src/machine/apply.ts";
-import { decode, pack } from "../../src/machine/codec.ts";
-import { replaceClocks } from "../../src/machine/replace-clocks.ts";
-import { readClass } from "../../src/object/legacy/object-class.ts";
-import ObjectMachine from "../../src/object/legacy/object-machine.ts";
-import { open } from "../../src/object/legacy/remote.ts";
-import type { Methods, Replicable } from "../../src/object/types.ts";
+import { MemoryCluster } from "./memory-cluster.ts";
 
-/** A peer's instance of a class, without the peer. Calls return at once, and happen at the time that `at` was given. */
-function instanceOf<Class extends Replicable>(Class: Class) {
-  replaceClocks();
-  const machine = new ObjectMachine(readClass(Class, { class: "", argument: undefined }, "code"));
-  let index = 0;
-  const apply = (command: unknown, time: number) =>
-    applyCommand(machine, decode(pack(command)), { index: ++index, term: 1, time }).result;
-  apply({ begin: "code" }, 0);
-  type Now = {
-    [Name in keyof Methods<InstanceType<Class>>]: Methods<InstanceType<Class>>[Name] extends (
-      ...given: infer Given
-    ) => Promise<infer Result>
-      ? (...given: Given) => Result
-      : never;
+/** A plain instance of a class, whose calls happen at the time that `at` was given. */
+function instanceOf<Instance>(Class: new () => Instance) {
+  onTestFinished(() => void vi.useRealTimers());
+  const instance = new Class();
+  return (time: number) => {
+    vi.setSystemTime(time);
+    return instance;
   };
-  const at = (time: number) =>
-    new Proxy(
-      {},
-      {
-        get:
-          (_, method) =>
-          (...given: unknown[]) =>
-            open(apply([method, ...given], time)),
-      },
-    ) as Now;
-  return at;
 }
 
 test("the rate limiter allows ten at once, and one more each second", () => {
@@ -81,16 +57,16 @@ test("the lock has a greater token for each holder", () => {
   expect(at(200).acquire("door", 1)).toBe(4);
 });
 
-test("the shop sells a whole cart or nothing", () => {
-  const at = instanceOf(ShoppingCart);
-  at(0).deliver("apple", 3);
-  at(0).deliver("pear", 1);
-  at(0).add("ann", "apple", 2);
-  at(0).add("ann", "pear", 2);
-  expect(() => at(0).checkOut("ann")).toThrow("there are only 1 of pear");
-  at(0).add("bob", "apple", 3);
-  expect(at(0).show("bob")).toEqual(new Map([["apple", 3]]));
-  at(0).checkOut("bob");
-  expect(at(0).show("bob")).toEqual(new Map());
-  expect(() => at(0).checkOut("ann")).toThrow("there are only 0 of apple");
+test("the shop sells a whole cart or nothing", async () => {
+  const { object: shop } = await new MemoryCluster().open(ShoppingCart);
+  await shop.deliver("apple", 3);
+  await shop.deliver("pear", 1);
+  await shop.add("ann", "apple", 2);
+  await shop.add("ann", "pear", 2);
+  await expect(shop.checkOut("ann")).rejects.toThrow("there are only 1 of pear");
+  await shop.add("bob", "apple", 3);
+  expect(await shop.show("bob")).toEqual(new Map([["apple", 3]]));
+  await shop.checkOut("bob");
+  expect(await shop.show("bob")).toEqual(new Map());
+  await expect(shop.checkOut("ann")).rejects.toThrow("there are only 0 of apple");
 });

@@ -1,6 +1,3 @@
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { startEtcd } from "../../src/etcd/index.ts";
 import { replicate } from "../../src/object/replicate.ts";
@@ -29,35 +26,35 @@ test("several hosts share an object", async () => {
   expect(await last).toBe(13);
 });
 
-/** What both versions of the class have. */
-declare class Total {
-  add(count: number): number;
-}
-
-test("a changed class takes over from the hosts that are up, with their state", async () => {
+test("a migrate that throws changes nothing, and after one that succeeds the old hosts get a clear error", async () => {
   const etcd = await etcdOptions();
-  const folder = await mkdtemp(join(tmpdir(), "flotilla-on-hosts-"));
-  onTestFinished(() => rm(folder, { recursive: true, force: true }));
-  const write = async (name: string, factor: number) => {
-    const source = `export default class { total = 0; add(count) { return (this.total += ${factor} * count); } }`;
-    await writeFile(join(folder, name), source);
-    return join(folder, name);
-  };
-  const old = await replicate<typeof Total>(await write("old.mjs", 1), { name: "old", etcd });
-  onTestFinished(() => old.stop());
-  const events = old.host.events();
-  expect(await old.object.add(5)).toBe(5);
-  const next = await replicate<typeof Total>(await write("next.mjs", 100), { name: "next", etcd });
-  onTestFinished(() => next.stop());
-  expect(await next.object.add(1)).toBe(105);
-  for await (const event of events) {
-    if (event.type !== "given-up") continue;
-    expect(event.error).toMatchObject({ code: "ERR_MACHINE_MODULE" });
-    break;
+  class Total {
+    total = 0;
+    add(count: number): number {
+      this.total += count;
+      return this.total;
+    }
   }
-  await expect(old.object.add(1)).rejects.toMatchObject({ code: "ERR_STOPPED" });
-  await expect(replicate<typeof Total>(join(folder, "old.mjs"), { etcd })).rejects.toMatchObject({
+  const migrating = (factor: () => number) =>
+    class extends Total {
+      static readonly version = 1;
+      migrate(): void {
+        this.total *= 10;
+        this.total *= factor();
+      }
+    };
+  await using old = await replicate(Total, { etcd });
+  await old.object.add(1);
+  const broken = migrating(() => JSON.parse("{"));
+  await expect(replicate(broken, { etcd })).rejects.toMatchObject({ code: "ERR_MACHINE_MODULE" });
+  expect(await old.object.add(1)).toBe(2);
+  await using next = await replicate(
+    migrating(() => 10),
+    { etcd },
+  );
+  await expect(old.object.add(1)).rejects.toMatchObject({
     code: "ERR_MACHINE_MODULE",
-    message: expect.stringContaining("has taken over"),
+    message: expect.stringContaining("written by version 1 of Total, and this is version 0"),
   });
+  expect(await next.object.add(1)).toBe(201);
 });

@@ -4,14 +4,17 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { replicate } from "../../src/object/replicate.ts";
 import type { Replicated } from "../../src/object/replicated.ts";
-import type Stock from "./fixtures/stock.ts";
+import Stock from "./fixtures/stock.ts";
 
 const STOCK = new URL("./fixtures/stock.ts", import.meta.url);
 
-describe("a replicated object", () => {
+describe.each([
+  ["its class", Stock],
+  ["its module", STOCK],
+])("a replicated object that is given by %s", (_, source) => {
   let stock: Replicated<typeof Stock>;
   beforeAll(async () => {
-    stock = await replicate<typeof Stock>(STOCK);
+    stock = await replicate<typeof Stock>(source);
   });
   afterAll(() => stock.stop());
 
@@ -54,8 +57,10 @@ describe("a replicated object", () => {
   test.each([
     [() => stock.object.echo(1, { x: [new URL("a:b")] }), "echo: arguments[1].x[0]: an instance of URL cannot be"],
     [() => stock.object.nothing(), "nothing(): a function cannot be"],
-    [() => stock.object.push("x"), "a value in a replicated object is frozen: put a changed copy in its place"],
-    [() => stock.object.touch(), "changed by its methods alone"],
+    [() => stock.object.later(), "later() is async: a method must finish its work before it returns"],
+    [() => stock.object.touch(), "a method that is listed in `reads` must not change the state"],
+    [() => stock.object.echo("x".repeat(2 << 20)), "expected at most 1048576; raise maxCommandBytes"],
+    [() => stock.with({ timeoutMs: -1 }).count("bolt"), "timeoutMs: expected a number of milliseconds"],
   ])("says what is wrong: %s", async (call, message) => {
     await expect(call()).rejects.toThrow(message);
   });
@@ -65,6 +70,31 @@ describe("a replicated object", () => {
     await (await stock.supervisor.leader()).crash();
     expect((await Promise.all(calls)).at(-1)).toBe(200);
     expect(await stock.object.count("screw")).toBe(200);
+  });
+
+  test("commits calls that are made together in one entry, and none for calls that change nothing", async () => {
+    const { object, supervisor } = stock;
+    const entries = async () => (await supervisor.session().read({ ask: "events" })).index;
+    const before = await entries();
+    const ended = await Promise.allSettled([object.receive("pin", 1), object.ship("pin", 2), object.receive("pin", 1)]);
+    expect(ended).toMatchObject([{ value: 1 }, { reason: { name: "SoldOut" } }, { value: 2 }]);
+    await Promise.all([object.receive("pin", 0), object.echo(1)]);
+    expect(await entries()).toBe(before + 1);
+  });
+
+  test("without a majority releases nothing that is not committed, and still answers local reads", async () => {
+    const { object, supervisor } = stock;
+    await object.receive("nail", 1);
+    await supervisor.faults.partition(["p1"], ["p2"], ["p3"]);
+    const abort = new AbortController();
+    const doubtful = stock.with({ signal: abort.signal, timeoutMs: 60_000 }).receive("nail", 10);
+    expect(await stock.with({ consistency: "local", timeoutMs: 60_000 }).count("nail")).toBe(1);
+    await expect(stock.with({ timeoutMs: 50 }).count("nail")).rejects.toMatchObject({ outcome: "not-applied" });
+    await expect(stock.with({ timeoutMs: 50 }).receive("nail", 100)).rejects.toMatchObject({ outcome: "not-applied" });
+    abort.abort();
+    await expect(doubtful).rejects.toMatchObject({ code: "ERR_UNKNOWN_OUTCOME" });
+    await supervisor.faults.heal();
+    expect([1, 11]).toContain(await stock.with({ timeoutMs: 60_000 }).count("nail"));
   });
 
   test("takes options for a call", async () => {
@@ -127,7 +157,7 @@ test("goes on with the events behind a position after a restart of the app", asy
 test.each([
   ["a function", "items = [1, { f: () => 1 }];", "items[1].f: a function cannot be a part of a replicated object"],
   ["an instance", "url = new URL('a:b');", "url: an instance of URL cannot be"],
-  ["a private field", "#total = 0;", "no snapshot can hold the private field #total"],
+  ["a private field", "#total = 0;", "the private field #total of Flawed cannot be stored"],
   ["a method `then`", "then() {}", "a method named `then` would make a promise of the object"],
   ["a read that is no method", "static reads = ['cuont'];", "reads: there is no method 'cuont'"],
 ])("refuses a class with %s", async (_, body, message) => {
@@ -144,4 +174,43 @@ test("stop() finishes the calls that were made before, also without a directory"
   const calls = [1, 2, 3].map((count) => stock.object.receive("bolt", count));
   await stock.stop();
   expect(await Promise.all(calls)).toEqual([1, 3, 6]);
+});
+
+test("calls fail once the supervisor has been stopped", async () => {
+  const stock = await replicate(Stock, { peers: 1 });
+  await stock.supervisor.stop();
+  await expect(stock.object.count("bolt")).rejects.toMatchObject({ code: "ERR_STOPPED" });
+  await expect(stock.object.receive("bolt", 1)).rejects.toMatchObject({ code: "ERR_STOPPED" });
+});
+
+test("calls beyond maxPendingBytes are refused, and the others go on", async () => {
+  await using stock = await replicate(Stock, { peers: 1, maxCommandBytes: 1_000, maxPendingBytes: 10_000 });
+  const ended = await Promise.allSettled(Array.from({ length: 100 }, () => stock.object.receive("bolt", 1)));
+  expect(ended.at(-1)).toMatchObject({ reason: { code: "ERR_OVERLOADED", outcome: "not-applied" } });
+  expect(await stock.object.count("bolt")).toBe(ended.filter(({ status }) => status === "fulfilled").length);
+});
+
+test("a loop of reads lets timers run", async () => {
+  await using stock = await replicate(Stock, { peers: 1 });
+  setTimeout(() => stock.object.receive("bolt", 1), 1);
+  while ((await stock.object.count("bolt")) === 0);
+  expect(await stock.object.count("bolt")).toBe(1);
+});
+
+test("a second replicate of a directory replaces an object that was given by its class, and no other", async () => {
+  const directory = await mkdtemp(join(tmpdir(), "flotilla-object-"));
+  onTestFinished(() => rm(directory, { recursive: true, force: true }));
+  const options = { directory, peers: 1 };
+  const first = await replicate(Stock, options);
+  const made = first.object.receive("bolt", 1);
+  class Reloaded extends Stock {}
+  const [second, third] = await Promise.all([replicate(Reloaded, options), replicate(Reloaded, options)]);
+  expect([await made, await third.object.receive("bolt", 1)]).toEqual([1, 2]);
+  for (const replaced of [first, second]) {
+    await expect(replaced.object.count("bolt")).rejects.toThrow("has replaced this object");
+  }
+  await expect(replicate(STOCK, options)).rejects.toMatchObject({ code: "ERR_DIRECTORY_IN_USE" });
+  await third.stop();
+  await using _byModule = await replicate(STOCK, options);
+  await expect(replicate(Stock, options)).rejects.toMatchObject({ code: "ERR_DIRECTORY_IN_USE" });
 });

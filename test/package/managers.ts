@@ -32,7 +32,7 @@ async function install(name: string, program: string, args: readonly string[]): 
   await mkdir(project);
   await writeFile(join(project, "package.json"), JSON.stringify({ private: true, type: "module" }));
   await run(program, args, { cwd: project });
-  for (const file of ["quickstart.js", "stock.js"]) await cp(join(ROOT, "examples", file), join(project, file));
+  await cp(join(ROOT, "examples", "quickstart.js"), join(project, "quickstart.js"));
   const { stdout } = await run(process.execPath, ["quickstart.js"], { cwd: project });
   return stdout.trim().split("\n").at(-1) ?? "";
 }

@@ -36,7 +36,6 @@ async function check(version: string, tarball: string): Promise<void> {
   await run("npm", ["install", "--no-audit", "--no-fund", ...packages], { cwd: project });
   for (const [example, name] of [
     ["quickstart.js", "quickstart.js"],
-    ["stock.js", "stock.js"],
     ["leader-lost.ts", "leader-lost.js"],
     ["counter.ts", "counter.ts"],
     ["counter-machine.ts", "counter-machine.ts"],

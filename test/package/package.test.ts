@@ -119,11 +119,9 @@ describe("the package", { timeout: LONG_MS }, () => {
     ["JavaScript", "js", []],
     ["TypeScript", "ts", ["--import", "tsx"]],
   ])("runs the README's first example as it is in %s, and again", async (_, kind, flags) => {
-    for (const name of [`quickstart.${kind}`, `stock.${kind}`]) {
-      await cp(join(ROOT, "examples", name), join(project, name));
-    }
-    expect(await node(...flags, `quickstart.${kind}`)).toBe("there are 10 bolts\n");
-    expect(await node(...flags, `quickstart.${kind}`)).toBe("there are 20 bolts\n");
+    await cp(join(ROOT, "examples", `quickstart.${kind}`), join(project, `quickstart.${kind}`));
+    expect(await node(...flags, `quickstart.${kind}`)).toBe("lines in ada's cart: 1\n");
+    expect(await node(...flags, `quickstart.${kind}`)).toBe("lines in ada's cart: 2\n");
     await rm(join(project, "data"), { recursive: true });
   });
 
