@@ -1,9 +1,19 @@
 import { replicate } from "flotilla";
 
-const stock = await replicate(new URL("./stock.js", import.meta.url), { directory: "./data" });
+class Shop {
+  carts = new Map();
+
+  add(customer, item) {
+    const cart = this.carts.get(customer) ?? { lines: [] };
+    this.carts.set(customer, cart);
+    return cart.lines.push(item);
+  }
+}
+
+const shop = await replicate(Shop, { directory: "./data" });
 try {
-  await stock.object.receive("bolt", 10); // on a majority's disks, carried out exactly once
-  console.log(`there are ${await stock.object.count("bolt")} bolts`);
+  const lines = await shop.object.add("ada", "bolt"); // on a majority's disks, exactly once
+  console.log(`lines in ada's cart: ${lines}`);
 } finally {
-  await stock.stop();
+  await shop.stop();
 }

@@ -1,10 +1,15 @@
 import { replicate } from "flotilla";
-import type Stock from "./stock.ts";
 
-const stock = await replicate<typeof Stock>(new URL("./stock.ts", import.meta.url), { directory: "./data" });
-try {
-  await stock.object.receive("bolt", 10); // on a majority's disks, carried out exactly once
-  console.log(`there are ${await stock.object.count("bolt")} bolts`);
-} finally {
-  await stock.stop();
+class Shop {
+  carts = new Map<string, { lines: string[] }>();
+
+  add(customer: string, item: string): number {
+    const cart = this.carts.get(customer) ?? { lines: [] };
+    this.carts.set(customer, cart);
+    return cart.lines.push(item);
+  }
 }
+
+await using shop = await replicate(Shop, { directory: "./data" });
+const lines = await shop.object.add("ada", "bolt"); // on a majority's disks, exactly once
+console.log(`lines in ada's cart: ${lines}`);

@@ -9,7 +9,7 @@ export default class RateLimiter {
 
   /** Takes a request. Returns 0 if it is allowed, or how many milliseconds the client has to wait. */
   take(client: string): number {
-    const now = Date.now(); // the same on every peer
+    const now = Date.now();
     const until = Math.max(now, this.used.get(client) ?? 0) + EVERY_MS;
     const waitMs = until - now - BURST * EVERY_MS;
     if (waitMs > 0) return waitMs;

@@ -1,16 +1,14 @@
 /** A shop that never sells what it has not got. */
 export default class ShoppingCart {
-  static readonly reads = ["show"] as const;
   stock = new Map<string, number>();
-  carts = new Map<string, ReadonlyMap<string, number>>();
+  carts = new Map<string, Map<string, number>>();
 
   deliver(item: string, count: number): void {
     this.stock.set(item, (this.stock.get(item) ?? 0) + count);
   }
 
   add(customer: string, item: string, count: number): void {
-    // A value in a field is frozen, so a changed copy takes the cart's place.
-    const cart = new Map(this.carts.get(customer));
+    const cart = this.carts.get(customer) ?? new Map<string, number>();
     this.carts.set(customer, cart.set(item, (cart.get(item) ?? 0) + count));
   }
 

@@ -99,8 +99,6 @@ export interface SupervisorOptions {
    * The most entries that a peer applies between two snapshots of its state machine. The peers take turns. 0: only
    * `peer.snapshot()` takes snapshots.
    *
-   * Calls of a replicated object that share an entry count one by one.
-   *
    * It bounds the log: up to twice as many entries are kept, and are applied again after a restart. A snapshot writes
    * the whole state, so choose a larger number for a larger state. Default 10,000.
    *
