@@ -2,7 +2,7 @@ import { randomInt } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import _ from "lodash";
 import { nanoid } from "nanoid";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { emit } from "../../src/index.ts";
 import { MemoryCluster } from "./memory-cluster.ts";
@@ -193,4 +193,14 @@ test("events are bounded in bytes", async () => {
   const { cluster, run } = await openSteps();
   for (let count = 0; count < 100; count++) await run(() => emit("x".repeat(500_000)));
   expect(cluster.events()).toMatchObject({ first: 34, last: 100 });
+});
+
+test("a date of fake timers is stored as a date", async () => {
+  onTestFinished(() => void vi.useRealTimers());
+  const { cluster, run } = await openSteps();
+  vi.useFakeTimers({ now: 5, toFake: ["Date"] });
+  await run(set(() => ({ at: new Date() })));
+  vi.useRealTimers();
+  expect(await run((self) => self.at.setTime(self.at.getTime() + 1))).toBe(6);
+  expect(await (await openSteps(cluster)).run((self) => self.at)).toEqual(new Date(6));
 });

@@ -175,13 +175,16 @@ export class CallQueue {
   #checkAt(at: number): void {
     if (this.#timer !== undefined && this.#timer.at <= at) return;
     this.#timer?.cancel();
-    this.#timer = { at, cancel: this.#clock.after(at - this.#clock.now(), () => this.#check()) };
+    this.#timer = { at, cancel: this.#clock.after(at - this.#clock.now(), () => void this.#check()) };
   }
 
   /** Rejects the calls that are overdue. */
-  #check(): void {
-    this.#timer = undefined;
+  async #check(): Promise<void> {
     const now = this.#clock.now();
+    // If the app has blocked its thread, timers fire before the answers that have arrived meanwhile are read.
+    await this.#clock.nextIteration();
+    this.#timer?.cancel();
+    this.#timer = undefined;
     // Default deadlines may move closer again when a pause ends.
     let next = now + PLAIN.timeoutMs;
     for (const call of this.unsettled()) {

@@ -1,6 +1,7 @@
 import { types } from "node:util";
 import type { Classes } from "../values/classes.ts";
 import { Encoder } from "../values/encoder.ts";
+import { isObject } from "../values/format.ts";
 import { Refusal } from "../values/refusal.ts";
 import { Field } from "./fields.ts";
 import type { Graph } from "./graph.ts";
@@ -104,10 +105,7 @@ export class Capture extends Encoder {
     const { row } = draft;
     this.#draft = draft;
     if (row instanceof Entry) {
-      const { table, item } = row;
-      // An object as a key keeps its identity when the entry is decoded again.
-      const key = this.encode(item, 0, true);
-      draft.text = JSON.stringify(table.isMap ? [key, this.encode(table.valueAt(item))] : [key]);
+      draft.text = this.#entryText(row);
     } else if (row instanceof Field) {
       draft.text = JSON.stringify(this.encode(row.value, 0, canBeTable(row.value)));
     } else if (row instanceof Table) {
@@ -118,6 +116,15 @@ export class Capture extends Encoder {
     } else {
       draft.text = JSON.stringify(this.#graph.root.shape);
     }
+  }
+
+  #entryText(entry: Entry): string {
+    const { table, item } = entry;
+    const value = table.valueAt(item);
+    if (!isObject(item) && !isObject(value)) return entry.textWith(value);
+    // An object as a key keeps its identity when the entry is decoded again.
+    const key = this.encode(item, 0, true);
+    return JSON.stringify(table.isMap ? [key, this.encode(value)] : [key]);
   }
 
   protected link(value: object, isForced: boolean): number | undefined {

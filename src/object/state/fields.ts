@@ -1,3 +1,4 @@
+import { hasSymbols } from "../values/encoder.ts";
 import { isObject } from "../values/format.ts";
 import { Misuse } from "../values/refusal.ts";
 import { FIELD_PREFIX, ROOT_KEY, Row, type Shape, type Tracker } from "./rows.ts";
@@ -62,8 +63,8 @@ export class Root extends Row {
   /** Whether the instance has exactly the accessors of its fields. No call may be running. */
   get isIntact(): boolean {
     const { instance } = this;
-    const keys = Reflect.ownKeys(instance);
-    if (keys.length !== this.#properties.length || !Object.isExtensible(instance)) return false;
+    const keys = Object.getOwnPropertyNames(instance);
+    if (keys.length !== this.#properties.length || hasSymbols(instance) || !Object.isExtensible(instance)) return false;
     return this.#properties.every(({ name, field }, at) => {
       if (keys[at] !== name) return false;
       this.#probed = undefined;

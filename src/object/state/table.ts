@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { encodePrimitive } from "../values/encoder.ts";
+import { primitiveText } from "../values/encoder.ts";
 import { isObject } from "../values/format.ts";
 import { entryKey, NO_REFS, Node, Row, type Tracker } from "./rows.ts";
 import { intercept, type Observer, stopIntercepting } from "./tracked-collection.ts";
@@ -12,6 +12,7 @@ export class Entry extends Row {
   readonly id: number;
   /** The key in a Map, or the item in a Set. */
   readonly item: unknown;
+  #itemText: string | undefined;
 
   constructor(table: Table, id: number, item: unknown) {
     super();
@@ -22,6 +23,12 @@ export class Entry extends Row {
 
   get key(): string {
     return entryKey(this.table.id, this.id);
+  }
+
+  /** Its text, if neither its key nor this value is an object. */
+  textWith(value: unknown): string {
+    this.#itemText ??= primitiveText(this.item);
+    return this.table.isMap ? `[${this.#itemText},${primitiveText(value)}]` : `[${this.#itemText}]`;
   }
 }
 
@@ -94,7 +101,7 @@ export class Table extends Node implements Observer {
     const known = this.#entries.get(item);
     if (typeof known !== "number") return known;
     const entry = new Entry(this, known, item === 0 ? 0 : item);
-    entry.stored = { row: entry, text: this.primitiveText(entry.item), refs: NO_REFS };
+    entry.stored = { row: entry, text: entry.textWith(this.valueAt(item)), refs: NO_REFS };
     this.#entries.set(item, entry);
     return entry;
   }
@@ -102,12 +109,6 @@ export class Table extends Node implements Observer {
   /** The entries that are kept as rows, among them all that hold objects. */
   *rows(): Generator<Entry> {
     for (const entry of this.#entries.values()) if (typeof entry === "object") yield entry;
-  }
-
-  /** The text of an entry that holds no object. */
-  primitiveText(item: unknown): string {
-    const key = encodePrimitive(item);
-    return JSON.stringify(this.isMap ? [key, encodePrimitive(this.valueAt(item))] : [key]);
   }
 
   /** Keeps only the id of an entry, if it holds no object. */

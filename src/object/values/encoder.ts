@@ -106,8 +106,7 @@ export abstract class Encoder {
   #builtIn(value: object, depth: number): Tagged {
     if (types.isTypedArray(value)) return this.#bytes(value);
     const kind = types.isMap(value) ? "Map" : types.isSet(value) ? "Set" : types.isDate(value) ? "Date" : undefined;
-    if (kind === undefined || (this.#isExact && classNameOf(Object.getPrototypeOf(value)) !== kind))
-      throw notListed(value);
+    if (kind === undefined || (this.#isExact && !isDirectInstance(value, kind))) throw notListed(value);
     if (this.#isExact && Object.keys(value).length > 0)
       throw new Refusal(value, `a ${kind} with properties of its own`);
     if (kind === "Date") return { $: kind, of: Date.prototype.getTime.call(value) };
@@ -149,6 +148,23 @@ export function encodePrimitive(value: unknown): Json {
   }
 }
 
+/** Together with `Object.getOwnPropertyNames` this takes half the time of `Reflect.ownKeys`. */
+export function hasSymbols(value: object): boolean {
+  return Object.getOwnPropertySymbols(value).length > 0;
+}
+
+/** The JSON text of a value that is no object. @throws Refusal as `encodePrimitive` does. */
+export function primitiveText(value: unknown): string {
+  const json = encodePrimitive(value);
+  return typeof json === "number" ? `${json}` : JSON.stringify(json);
+}
+
+/** Whether a Map, Set or Date is of no subclass. That of a test's fake timers does not count as one. */
+function isDirectInstance(value: object, kind: string): boolean {
+  const prototype: object = Object.getPrototypeOf(value);
+  return classNameOf(prototype) === kind || prototype === Date.prototype || value.constructor?.name === kind;
+}
+
 function lockOf(value: object): Lock | undefined {
   if (Object.isExtensible(value)) return undefined;
   return Object.isFrozen(value) ? "freeze" : Object.isSealed(value) ? "seal" : "preventExtensions";
@@ -161,9 +177,8 @@ function isObjectPrototype(prototype: object): boolean {
 
 /** Refuses properties that would not be restored as they are. */
 function checkProperties(value: object, keys: readonly string[]): void {
-  const all = Reflect.ownKeys(value);
-  if (all.length !== keys.length + (Array.isArray(value) ? 1 : 0)) {
-    const hidden = all.findLast((key) => typeof key === "symbol" || !keys.includes(key));
+  if (Object.getOwnPropertyNames(value).length !== keys.length + (Array.isArray(value) ? 1 : 0) || hasSymbols(value)) {
+    const hidden = Reflect.ownKeys(value).findLast((key) => typeof key === "symbol" || !keys.includes(key));
     throw new Refusal(value, `an object with the hidden property ${String(hidden)}`);
   }
   const isLocked = !Object.isExtensible(value);
@@ -186,7 +201,7 @@ function hasHoles(items: readonly unknown[]): boolean {
 /** Whether an array without holes has properties besides its elements, as the result of `match` has. */
 function hasNamedProperties(items: readonly unknown[]): boolean {
   if (items.length > SHORT_ARRAY) return !isDeepStrictEqual(items, items.slice());
-  return Reflect.ownKeys(items).length !== items.length + 1;
+  return Object.keys(items).length !== items.length || hasSymbols(items);
 }
 
 function notListed(value: object): Refusal {
