@@ -49,11 +49,12 @@ export async function* readEvents<Event>(
   try {
     let page = await ask(after, {});
     let position = after ?? page.last;
-    if (position > page.last) {
-      const message = `after: there is no event ${position} yet, the last is ${page.last}; this position belongs to another cluster`;
-      throw new RaftError("ERR_UNKNOWN_POSITION", message);
-    }
     for (;;) {
+      if (position > page.last) {
+        const problem = `there is no event ${position}, the last is ${page.last}`;
+        const message = `after: ${problem}; this position belongs to another cluster, or a backup was restored`;
+        throw new RaftError("ERR_UNKNOWN_POSITION", message);
+      }
       if (page.events.length > 0 && page.first > position + 1) {
         const message = `the events after ${position} are no longer kept; the oldest one is ${page.first}`;
         throw new RaftError("ERR_COMPACTED", message, { firstIndex: page.first });
@@ -62,12 +63,17 @@ export async function* readEvents<Event>(
       const isMore = position < page.last;
       const { index } = page;
       const next = { consistency: "local", minIndex: isMore ? index : index + 1, timeoutMs: PATIENCE_MS } as const;
-      page = await ask(position, next).catch((error: unknown) => {
-        if (!(error instanceof RaftError) || error.code !== "ERR_TIMEOUT") throw error;
-        return ask(position, {});
-      });
+      let answer = await ask(position, next).catch(unlessUnreachable);
+      // The reader waits as long as the cluster is away.
+      while (answer === undefined) answer = await ask(position, {}).catch(unlessUnreachable);
+      page = answer;
     }
   } catch (error) {
     if (!signal?.aborted) throw error;
   }
+}
+
+function unlessUnreachable(error: unknown): undefined {
+  if (error instanceof RaftError && (error.code === "ERR_TIMEOUT" || error.code === "ERR_NOT_LEADER")) return undefined;
+  throw error;
 }

@@ -1,4 +1,8 @@
-import { expect, onTestFinished, test } from "vitest";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { restore } from "../../src/actors/backups.ts";
 import { startEtcd } from "../../src/etcd/index.ts";
 import { replicate } from "../../src/object/replicate.ts";
 import type Stock from "./fixtures/stock.ts";
@@ -46,7 +50,7 @@ test("a migrate that throws changes nothing, and after one that succeeds the old
   await using old = await replicate(Total, { etcd });
   await old.object.add(1);
   const broken = migrating(() => JSON.parse("{"));
-  await expect(replicate(broken, { etcd })).rejects.toMatchObject({ code: "ERR_MACHINE_MODULE" });
+  await expect(replicate(broken, { etcd })).rejects.toThrow("migrate() from version 0 has failed");
   expect(await old.object.add(1)).toBe(2);
   await using next = await replicate(
     migrating(() => 10),
@@ -57,4 +61,25 @@ test("a migrate that throws changes nothing, and after one that succeeds the old
     message: expect.stringContaining("written by version 1 of Total, and this is version 0"),
   });
   expect(await next.object.add(1)).toBe(201);
+});
+
+test("an object goes on after etcd was restored from a backup", async () => {
+  const folder = await mkdtemp(join(tmpdir(), "flotilla-on-hosts-"));
+  onTestFinished(() => rm(folder, { recursive: true, force: true }));
+  const start = async (name: string, port = 0) => {
+    const started = await startEtcd({ peers: 1, directory: join(folder, name), port });
+    onTestFinished(() => started.stop());
+    return started;
+  };
+  const first = await start("first");
+  const port = Number(first.hosts[0]?.split(":").at(-1));
+  await using stock = await replicate<typeof Stock>(STOCK, { etcd: { hosts: first.hosts, prefix: "object/" } });
+  await stock.object.receive("bolt", 1);
+  await first.supervisor.backup(join(folder, "backup"));
+  for (let calls = 0; calls < 3; calls++) await stock.object.receive("bolt", 10);
+  await first.stop();
+  await restore(join(folder, "backup"), join(folder, "restored"));
+  await start("restored", port);
+  await vi.waitFor(() => stock.with({ timeoutMs: 2_000 }).receive("nut", 1), 90_000);
+  expect(await stock.with({ timeoutMs: 60_000 }).count("bolt")).toBe(1);
 });

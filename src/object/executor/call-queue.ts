@@ -138,7 +138,7 @@ export class CallQueue {
     let latest = now;
     for (const call of calls) if (!call.isSettled) latest = Math.max(latest, this.#deadlineOf(call));
     this.#requestEndsAt = latest;
-    return latest - now;
+    return Math.ceil(latest - now);
   }
 
   /** Rejects the waiting calls that are overdue with the error of a request that has failed. */

@@ -18,6 +18,8 @@ const BATCH_MS = 20;
 const SYNCHRONOUS =
   "a method must finish its work before it returns: await in the app, and pass the result to the method";
 
+const NEWER = "deploy that version or a later one, or restore a backup from before the migration";
+
 /** The surroundings of an {@link InstanceRunner}. */
 export interface InstanceRunnerOptions {
   readonly class: ObjectClass;
@@ -81,7 +83,9 @@ export class InstanceRunner implements Runner {
     const migrate: unknown = Reflect.get(instance, "migrate");
     this.#refusingClass(() => {
       if (from > version) {
-        throw new Error(`the state was written by version ${from} of ${name}, and this is version ${version}`);
+        throw new Error(
+          `the state was written by version ${from} of ${name}, and this is version ${version}: ${NEWER}`,
+        );
       }
       if (isOlder && typeof migrate !== "function") {
         throw new Error(
@@ -101,7 +105,7 @@ export class InstanceRunner implements Runner {
           if (!Object.hasOwn(instance, field)) Object.defineProperty(instance, field, fields[field] ?? {});
         }
         state.declare(version, declared);
-        if (isOlder) this.#enter(-1, () => this.#invoke(migrate as Method, "migrate", instance, [from, old]));
+        if (isOlder) this.#migrate(migrate as Method, instance, from, old);
       }, false);
     });
     return { outcomes: [], rows: state.seal(), events: this.#takeEvents() };
@@ -138,6 +142,15 @@ export class InstanceRunner implements Runner {
     this.#hasMigrated = false;
   }
 
+  #migrate(migrate: Method, instance: object, from: number, old: object): void {
+    try {
+      this.#enter(-1, () => this.#invoke(migrate, "migrate", instance, [from, old]));
+    } catch (cause) {
+      const message = `migrate() from version ${from} has failed, and nothing has changed: ${String(cause)}`;
+      throw new Error(message, { cause });
+    }
+  }
+
   #loaded(): ObjectState {
     if (this.#state === undefined) throw new RaftError("ERR_STOPPED", "the replicated object was stopped");
     return this.#state;
@@ -165,6 +178,8 @@ export class InstanceRunner implements Runner {
       const result = this.#enter(place, () => this.#invoke(method, name, state.root.instance, values));
       if (isRead && this.#events.length > events)
         throw new Misuse(`${name}() is listed in \`reads\`, and emits an event`);
+      if (result === state.root.instance)
+        throw new Misuse(`${name}() returns the object itself: return its data, or nothing`);
       return isCopied(result) ? { serialized: serialize(result, `${name}()`, classes) } : (result as Outcome);
     };
     try {
