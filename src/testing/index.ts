@@ -63,7 +63,7 @@ export { ReplayError } from "./replay-error.ts";
 export type { CheckName } from "./simulator/checks/violation.ts";
 export { drawFailure } from "./simulator/failure-page.ts";
 export type { SimulationFailure } from "./simulator/investigate.ts";
-export type { ObjectWorkload } from "./simulator/object-workload.ts";
+export type { ObjectCall, ObjectOutput, ObjectWorkload } from "./simulator/object-workload.ts";
 export type { RunResult } from "./simulator/run.ts";
 export type { Reduction } from "./simulator/shrink.ts";
 export { type SimulateOptions, type SimulationReport, simulate } from "./simulator/simulate.ts";

@@ -1,5 +1,6 @@
 /**
- * A known bug of some Raft implementation, as changes to the source. Each `find` must occur exactly once in the file.
+ * A known bug of some Raft implementation, or a likely one of replicated objects, as changes to the source. Each `find`
+ * must occur exactly once in the file.
  */
 export interface Mutant {
   readonly name: string;
@@ -522,6 +523,71 @@ const STORAGE: readonly Mutant[] = [
   ]),
 ];
 
+const EXECUTOR = "object/executor/executor.ts";
+
+const OBJECTS: readonly Mutant[] = [
+  mutant("object/store/object-store.ts", "objects: a commit ignores the version", [
+    "versionOf(state, object) === expected",
+    "true",
+  ]),
+  mutant("object/store/recent-changes.ts", "objects: only the last of several changes is sent", [
+    "rows += commit.rows;",
+    "rows = commit.rows;",
+  ]),
+  mutant("object/store/object-store.ts", "objects: removed rows stay in the store", [
+    "if (text.startsWith(REMOVED)) state.delete(prefix + key);\n    else state",
+    "if (!text.startsWith(REMOVED)) state",
+  ]),
+  mutant(EXECUTOR, "objects: unchanged calls are released without a check of the version", [
+    "call.number > this.#current && !isLocal(call)",
+    "false",
+  ]),
+  mutant(EXECUTOR, "objects: reads catch up with a local query", [
+    'isExact ? "linearizable" : "local", this.#patienceOf(queue.waiting));',
+    '"local", this.#patienceOf(queue.waiting));\n    if (isExact) this.#current = queue.last;',
+  ]),
+  mutant(EXECUTOR, "objects: calls made during a query count as checked by it", [
+    'if (consistency !== "local") this.#current = Math.max(this.#current, last);',
+    'if (consistency !== "local") this.#current = this.#queue.last;',
+  ]),
+  mutant(EXECUTOR, "objects: no rollback after a conflict", [
+    "else await this.#runner.rollBack();",
+    "else if (this.#isAdopted) this.#runner.keep();\n      else await this.#runner.rollBack();",
+  ]),
+  mutant(EXECUTOR, "objects: outcomes are released after a conflict", [
+    "else if (await this.#commitCalls(batch, calls, began))",
+    "else if ((await this.#commitCalls(batch, calls, began)) || true)",
+  ]),
+  mutant(EXECUTOR, "objects: calls run again after an unknown outcome", [
+    "      for (const call of calls) if (!call.isRead) this.#queue.reject(call, error);\n",
+    "",
+  ]),
+  mutant(EXECUTOR, "objects: a sole owner ignores a commit of unknown outcome", [
+    '      this.#isInDoubt ||= (error as RaftError).outcome === "unknown";\n',
+    "",
+  ]),
+  mutant(EXECUTOR, "objects: a sole owner does not wait out a commit of unknown outcome", [
+    "    if (this.#isInDoubt) await this.#leaveQueue(patience.timeoutMs());\n",
+    "",
+  ]),
+  mutant("object/executor/call-queue.ts", "objects: a call that is abandoned during its commit counts as not applied", [
+    "!call.isRead && this.#taken.includes(call)",
+    "false",
+  ]),
+  mutant("object/runner/instance-runner.ts", "objects: local reads see the batch in flight", [
+    "state?.beforeBatch(() => this.#runSome(state, calls))",
+    "(state && this.#runSome(state, calls))",
+  ]),
+  mutant("object/state/object-state.ts", "objects: a call that throws is not undone", [
+    "      if (!new Patch(graph, this.#classes, true).undo(graph.touched)) this.isSound = false;\n",
+    "",
+  ]),
+  mutant("object/state/object-state.ts", "objects: the pages of a rolled-back batch count as stored", [
+    "this.#pages.discard();",
+    "this.#pages.keep();",
+  ]),
+];
+
 /*
  * Known bugs that are not in this list, because other parts of the design make them harmless here:
  *
@@ -544,4 +610,12 @@ const STORAGE: readonly Mutant[] = [
  */
 
 /** The bugs that test/mutants/run.ts plants, one at a time. */
-export const MUTANTS: readonly Mutant[] = [...VOTES, ...REPLICATION, ...SNAPSHOTS, ...APPLYING, ...READS, ...STORAGE];
+export const MUTANTS: readonly Mutant[] = [
+  ...VOTES,
+  ...REPLICATION,
+  ...SNAPSHOTS,
+  ...APPLYING,
+  ...READS,
+  ...STORAGE,
+  ...OBJECTS,
+];

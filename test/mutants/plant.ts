@@ -4,6 +4,8 @@ import { fileURLToPath } from "node:url";
 import type { Mutant } from "./mutants.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+/** The class with which mutants of replicated objects are simulated. */
+export const OBJECT_FIXTURE = "test/object/fixtures/accounts.ts";
 
 /**
  * Copies the source to `folder`, with this bug in it.
@@ -12,7 +14,7 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 export function plant({ name, file, edits }: Mutant, folder: string): void {
   mkdirSync(folder, { recursive: true });
   cpSync(join(ROOT, "src"), join(folder, "src"), { recursive: true });
-  for (const each of ["package.json", "tsconfig.json"]) cpSync(join(ROOT, each), join(folder, each));
+  for (const each of ["package.json", "tsconfig.json", OBJECT_FIXTURE]) cpSync(join(ROOT, each), join(folder, each));
   symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"));
   writeFileSync(join(folder, file), mutated({ name, file, edits }));
 }

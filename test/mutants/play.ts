@@ -4,18 +4,21 @@ import { pathToFileURL } from "node:url";
 /*
  * Runs seeds with the simulator in a copy of the source until a check fails, and prints the result as JSON.
  *
- *     node --import tsx test/mutants/play.ts <folder> <first seed> <last seed> <milliseconds>
+ *     node --import tsx test/mutants/play.ts <folder> <first seed> <last seed> <milliseconds> [<module in the folder>]
  */
-const [folder = "", first = "1", last = "1", forMs = "10000"] = process.argv.slice(2);
-const load = async <Module>(file: string): Promise<Module> => await import(pathToFileURL(join(folder, file)).href);
+const [folder = "", first = "1", last = "1", forMs = "10000", file] = process.argv.slice(2);
+const urlOf = (path: string) => pathToFileURL(join(folder, path)).href;
+const load = async <Module>(path: string): Promise<Module> => await import(urlOf(path));
 
-const { KeyValueMap } = await load<typeof import("../../src/machine/key-value.ts")>("src/machine/key-value.ts");
+const { loadSimulated } = await load<typeof import("../../src/testing/simulator/worker.ts")>(
+  "src/testing/simulator/worker.ts",
+);
 const { drawPlan } = await load<typeof import("../../src/testing/simulator/plan.ts")>("src/testing/simulator/plan.ts");
 const { runPlan } = await load<typeof import("../../src/testing/simulator/run.ts")>("src/testing/simulator/run.ts");
 
+const simulated = await loadSimulated({ module: file === undefined ? undefined : urlOf(file) });
 let found: { seeds: number; check: string; message: string } | undefined;
 for (let seed = Number(first); seed <= Number(last) && found === undefined; seed++) {
-  const simulated = { createMachine: () => new KeyValueMap(), workload: undefined };
   const { violation } = await runPlan(drawPlan(seed, { forMs: Number(forMs) }), simulated);
   if (violation !== undefined) found = { ...violation, seeds: seed - Number(first) + 1 };
 }

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs, promisify } from "node:util";
 import { MUTANTS, type Mutant } from "./mutants.ts";
-import { plant } from "./plant.ts";
+import { OBJECT_FIXTURE, plant } from "./plant.ts";
 
 /*
  * Plants known bugs, one at a time, and shows how many seeds the simulator needs to find each. Some bugs need a rare
@@ -47,6 +47,7 @@ async function play(mutant: Mutant, at: number, forMs: number): Promise<Found | 
     args.first,
     String(last),
     String(forMs),
+    ...(mutant.file.startsWith("src/object/") ? [OBJECT_FIXTURE] : []),
   ]);
   rmSync(folder, { recursive: true });
   return JSON.parse(stdout) as Found | null;

@@ -1,30 +1,47 @@
 import { expect, test } from "vitest";
-import { simulate } from "../../src/testing/simulator/simulate.ts";
+import type { RunResult } from "../../src/testing/simulator/run.ts";
+import { type SimulateOptions, simulate } from "../../src/testing/simulator/simulate.ts";
 
-const FLAWED = new URL("./fixtures/flawed.ts", import.meta.url);
-
-function play(flaw?: string) {
-  return simulate({
-    machine: { module: FLAWED, options: flaw },
-    seeds: [1, 6],
-    forMs: 3_000,
-    threads: 0,
-    shrink: false,
+async function play(fixture: string, argument?: unknown, more: SimulateOptions = {}) {
+  const results: RunResult[] = [];
+  const { failures } = await simulate({
+    machine: { module: new URL(`./fixtures/${fixture}.ts`, import.meta.url), options: argument },
+    ...{ seeds: [1, 4], forMs: 3_000, threads: 0, shrink: false, onResult: (result) => results.push(result) },
+    ...more,
   });
+  return { results, failures, violation: failures[0]?.result.violation };
 }
 
-test("a sound object passes", async () => {
-  expect((await play()).failures).toEqual([]);
+test("the histories of an object are linearizable under faults", async () => {
+  const { results, violation } = await play("accounts", undefined, { seeds: [1, 16], forMs: 5_000 });
+  expect(violation).toBeUndefined();
+  expect(results.reduce((sum, { completed }) => sum + completed, 0)).toBeGreaterThan(500);
 });
 
-test("a clock that was read at load is found, with the method that differs", async () => {
-  const [failure] = (await play("load")).failures;
-  expect(failure?.result.violation?.message).toMatch(
-    /come to different results .* The command is \[ 'reset', 'n\d+' \]/,
-  );
+test("a seed always leads to the same run", async () => {
+  expect((await play("accounts")).results).toEqual((await play("accounts")).results);
 });
 
-test("a change made in a `.then` is found, with the method", async () => {
-  const [failure] = (await play("then")).failures;
-  expect(failure?.result.violation?.message).toMatch(/p\d: add\(\): a promise in a method/);
+test.each(["flawed", "tokens"])("a sound class passes, deterministic or not: %s", async (fixture) => {
+  expect((await play(fixture)).violation).toBeUndefined();
+});
+
+test.each([
+  ["function", "the machine's own check", /^add\(\): last\.name: a function/],
+  ["promise", "the machine's own check", /^add\(\): add\(\) has returned a promise/],
+  ["read", "the machine's own check", /^count\(\): a method that is listed in `reads` must not change/],
+  ["then", "the machine's own check", /add\(\)/],
+  ["later", "instance equals its rows", /reset\(\).* the instance differs from what is stored: last has `name: 'n/],
+])("the flaw %j is found, with its method", async (flaw, check, message) => {
+  expect((await play("flawed", flaw)).violation).toMatchObject({ check, message: expect.stringMatching(message) });
+});
+
+test("results that the model does not allow are found, and the failure is shrunk", async () => {
+  const { violation, failures } = await play("wrong-model", undefined, { shrink: true });
+  expect(violation).toMatchObject({ check: "linearizability", message: expect.stringContaining("method: 'next'") });
+  expect(failures[0]?.faults).toEqual([]);
+});
+
+test("a class whose constructor throws is refused", async () => {
+  await expect(play("flawed", "constructor")).rejects.toMatchObject({ code: "ERR_MACHINE_MODULE" });
 });

@@ -1,16 +1,14 @@
 import { inspect } from "node:util";
 import type { MachineSpec } from "../../machine/load.ts";
 import { RaftError } from "../../raft/errors.ts";
-import { isObjectWorkload, type SampleCalls } from "./object-workload.ts";
+import { type AnyObjectWorkload, isObjectWorkload } from "./object-workload.ts";
 import type { Workload } from "./workload.ts";
 
 /**
  * The workload that a machine's module exports as `simulation`; undefined for the key-value map that ships.
  * @throws RaftError `ERR_MACHINE_MODULE` if the module exports none.
  */
-export async function loadWorkload({
-  module: href,
-}: MachineSpec): Promise<Workload | { readonly calls: SampleCalls } | undefined> {
+export async function loadWorkload({ module: href }: MachineSpec): Promise<Workload | AnyObjectWorkload | undefined> {
   if (href === undefined) return undefined;
   const exports: { simulation?: unknown } = await import(/* @vite-ignore */ href);
   const workload = exports.simulation;

@@ -71,6 +71,8 @@ export class Clients {
   #count = 0;
   #isStopped = false;
   readonly #clients: Client[];
+  /** The receivers of attached clients, whose numbers follow that of the prober. */
+  readonly #attached: ((reply: LaneReply) => void)[] = [];
 
   constructor(options: ClientsOptions) {
     this.#options = options;
@@ -79,6 +81,11 @@ export class Clients {
 
   start(): void {
     for (const client of this.#clients) client.scheduleNext();
+  }
+
+  /** Adds a client that sends its own requests. @returns its number. */
+  attach(receive: (reply: LaneReply) => void): number {
+    return PROBER + this.#attached.push(receive);
   }
 
   /** Lets clients begin no new operations. Those under way go on. */
@@ -144,6 +151,7 @@ export class Clients {
 
   receive(client: number, replies: readonly LaneReply[]): void {
     if (client === PROBER) for (const reply of replies) this.#checkProbe(reply);
+    if (client > PROBER) for (const reply of replies) this.#attached[client - PROBER - 1]?.(reply);
     const receiver = this.#clients[client - 1];
     for (const reply of replies) receiver?.receive(reply);
   }

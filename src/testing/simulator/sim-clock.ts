@@ -1,7 +1,7 @@
 import type { Clock } from "../../actors/peer/shell.ts";
 
 /** The wall-clock time at which every run begins: 2026-01-01. */
-const BEGIN_MS = 1_767_225_600_000;
+export const BEGIN_MS = 1_767_225_600_000;
 
 /**
  * The clock of a peer. It has a speed of its own, and faults can make it jump. It goes on when the peer's process dies.

@@ -1,6 +1,7 @@
 import { loadFactory, type MachineSpec, mayNeedPreloads } from "../../machine/load.ts";
 import { loadWorkload } from "./load-workload.ts";
-import { isObjectWorkload, loadSimulatedObject } from "./object-workload.ts";
+import { isObjectWorkload } from "./object-workload.ts";
+import { loadSimulatedObject } from "./objects/load.ts";
 import { drawPlan, type PlanOptions } from "./plan.ts";
 import { play } from "./play.ts";
 import type { RunResult, Simulated } from "./run.ts";
@@ -22,7 +23,7 @@ export interface Task {
 export async function loadSimulated(machine: MachineSpec, leftOut?: readonly string[]): Promise<Simulated> {
   const createMachine = await loadFactory(machine, leftOut);
   const workload = await loadWorkload(machine);
-  if (isObjectWorkload(workload)) return loadSimulatedObject(machine, workload, leftOut ?? []);
+  if (isObjectWorkload(workload)) return { object: await loadSimulatedObject(machine, workload, leftOut ?? []) };
   return { createMachine, workload };
 }
 
@@ -37,11 +38,13 @@ export default async function work(task: Task): Promise<RunResult[] | undefined>
     throw error;
   });
   if (simulated === undefined) return undefined;
+  // The methods of an object run once, so they need not be deterministic.
+  const isCompared = twice && !("object" in simulated);
   const results: RunResult[] = [];
   for (const seed of seeds) {
     const plan = drawPlan(seed, options);
     const result = await play(plan, simulated, { conformance });
-    results.push(twice ? compare(result, await play(plan, simulated, { conformance: false })) : result);
+    results.push(isCompared ? compare(result, await play(plan, simulated, { conformance: false })) : result);
   }
   return results;
 }

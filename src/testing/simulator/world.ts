@@ -1,7 +1,7 @@
 import { crc32 } from "node:zlib";
 import type { Delivery, Packet } from "../../actors/network/wire.ts";
 import { createRaft as createTraced, type RaftFactory } from "../../actors/recording/traced-raft.ts";
-import type { LaneReply, TraceStep } from "../../actors/shared/protocol.ts";
+import type { LaneReply, LaneRequest, TraceStep } from "../../actors/shared/protocol.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { majority } from "../../raft/quorum.ts";
@@ -26,7 +26,7 @@ import { TraceHash } from "./trace-hash.ts";
 import type { NextStep, Workload } from "./workload.ts";
 
 /** The shortest and the longest time that a message between a client and a peer takes. */
-const LANE_MS = [0.05, 3] as const;
+export const LANE_MS = [0.05, 3] as const;
 
 /** Is told of a run's events as they happen. */
 export interface Watcher {
@@ -42,6 +42,8 @@ export interface Watcher {
 export interface WorldOptions {
   readonly plan: Plan;
   readonly createMachine: () => AnyStateMachine;
+  /** The machine of the full replay. Default: one of `createMachine`. */
+  readonly reference?: AnyStateMachine;
   readonly next: NextStep;
   /**
    * Creates the algorithm for each life of a peer, which `options.id` and `options.incarnation` identify. With a
@@ -91,7 +93,7 @@ export class World {
     const report = (violation: unknown) => {
       this.#violation ??= violation;
     };
-    this.checker = new Checker(ids, createMachine(), plan, report);
+    this.checker = new Checker(ids, options.reference ?? createMachine(), plan, report);
     this.network = new SimNetwork({
       ...{ peers: plan.peers, queue: this.queue, noise: plan.noise, hash: this.hash, tellsLoss: plan.tellsLoss },
       draw: new Draw(plan.seed, "network"),
@@ -113,15 +115,7 @@ export class World {
       ...{ plan, queue: this.queue, next, history: this.history, report },
       staleLeaders: () => this.#staleLeaders(),
       draw: new Draw(plan.seed, "clients"),
-      send: (client, to, request) => {
-        this.queue.add(this.queue.now + this.#draw.between(LANE_MS), () => {
-          const peer = this.peers[to];
-          if (peer?.process === undefined) return;
-          this.checker.takes(peer.process, client, request);
-          peer.process.takeRequest(client, request);
-          peer.notify(peer.process);
-        });
-      },
+      send: (client, to, request) => this.request(client, to, request),
     });
     for (const peer of this.peers) this.queue.add(this.#draw.between([0, 5]), () => peer.start());
     for (const fault of plan.faults)
@@ -147,6 +141,22 @@ export class World {
       if (this.#violation !== undefined) throw this.#violation;
       if (!more || isDone?.()) return;
     }
+  }
+
+  /** Sends a client's request to a peer. It is lost if the peer is down when it arrives. */
+  request(client: number, to: number, request: LaneRequest): void {
+    this.queue.add(this.queue.now + this.#draw.between(LANE_MS), () => {
+      const peer = this.peers[to];
+      if (peer?.process === undefined) return;
+      this.checker.takes(peer.process, client, request);
+      peer.process.takeRequest(client, request);
+      peer.notify(peer.process);
+    });
+  }
+
+  /** Adds a remark to the trace. */
+  note(text: string): void {
+    this.#note(undefined, text);
   }
 
   /** Ends all faults of these peers and of the links between them. All other faults become permanent. */

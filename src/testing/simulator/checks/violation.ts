@@ -13,6 +13,8 @@ export type CheckName =
   | "acknowledged stays"
   | "what was saved is there"
   | "each entry once"
+  | "each call once"
+  | "instance equals its rows"
   | "equal state"
   | "equal results"
   | "bounded memory"

@@ -1,0 +1,197 @@
+import { inspect } from "node:util";
+import type { ObjectReadOptions } from "../../../object/executor/call-queue.ts";
+import type { Clock } from "../../../object/executor/clock.ts";
+import { Executor } from "../../../object/executor/executor.ts";
+import { type Channel, StoreClient } from "../../../object/executor/store-client.ts";
+import type { ObjectClass } from "../../../object/object-class.ts";
+import { remoteMethods, type Target } from "../../../object/remote.ts";
+import { RELEASE } from "../../../object/store/protocol.ts";
+import type { Classes } from "../../../object/values/classes.ts";
+import { deserialize, serialize } from "../../../object/values/copy.ts";
+import { RaftError, type RaftErrorCode } from "../../../raft/errors.ts";
+import type { Completion, History, Invocation } from "../../history.ts";
+import { Violation } from "../checks/violation.ts";
+import type { AnyCall, ObjectOutput } from "../object-workload.ts";
+import type { CallChecks, TracedCall } from "./call-checks.ts";
+import type { SimChannel } from "./channel.ts";
+import { InstanceCheck } from "./instance-check.ts";
+import type { Ledger } from "./ledger.ts";
+import type { SimulatedObject } from "./load.ts";
+import type { ObjectPlan } from "./plan.ts";
+import type { Scheduler } from "./scheduler.ts";
+import { WatchedRunner } from "./watched-runner.ts";
+
+/** The errors that faults explain. */
+const EXPECTED: readonly RaftErrorCode[] = ["ERR_TIMEOUT", "ERR_UNKNOWN_OUTCOME", "ERR_ABORTED", "ERR_SESSION_EXPIRED"];
+const UNLIMITED = Number.POSITIVE_INFINITY;
+
+/** What all apps of a run share. */
+export interface Shared {
+  readonly object: SimulatedObject;
+  readonly plan: ObjectPlan;
+  readonly scheduler: Scheduler;
+  readonly ledger: Ledger;
+  readonly checks: CallChecks;
+  readonly history: History<AnyCall, ObjectOutput>;
+  /** Is called with the methods of each batch. */
+  readonly onRun: (methods: readonly string[]) => void;
+}
+
+/** Options of an {@link App}. */
+export interface AppOptions {
+  readonly id: string;
+  readonly class: ObjectClass;
+  readonly channel: SimChannel;
+  /** Is called whenever the app proposes a command. */
+  readonly onCommand: () => void;
+}
+
+/** A process with the real executor, from its start until it is killed. */
+export class App {
+  readonly id: string;
+  readonly #shared: Shared;
+  readonly #options: AppOptions;
+  readonly #runner: WatchedRunner;
+  readonly #target: Target;
+  readonly #traced = new WeakMap<object, TracedCall>();
+  /** The unsettled calls, with their places in the history. */
+  readonly #open = new Map<TracedCall, Invocation | undefined>();
+  #calls = 0;
+  isOpen = false;
+  isDead = false;
+
+  constructor(shared: Shared, options: AppOptions) {
+    const { object, plan, scheduler, ledger, onRun } = shared;
+    const { id, class: loaded } = options;
+    this.id = id;
+    this.#shared = shared;
+    this.#options = options;
+    const store = new StoreClient(this.#channel(), id, plan.commandBytes);
+    const runner = new WatchedRunner({
+      ...{ class: loaded, argument: object.argument, scheduler, slow: plan.slow, calls: this.#traced, onRun },
+      check: new InstanceCheck(object, ledger, id),
+      version: () => store.version,
+    });
+    this.#runner = runner;
+    const { classes, reads, methods } = loaded;
+    const isAlone = plan.isAlone ? () => true : undefined;
+    this.#target = {
+      executor: new Executor({ runner, store, clock: this.#clock(), classes, maxPendingBytes: UNLIMITED, isAlone }),
+      description: { methods: [...methods.keys()], reads, classes },
+      maxCommandBytes: UNLIMITED,
+    };
+  }
+
+  /** Whether the app is ready for calls, and has none in flight. */
+  get isIdle(): boolean {
+    return this.isOpen && this.#open.size === 0;
+  }
+
+  /** @returns false if the cluster has not answered in time. */
+  async open(): Promise<boolean> {
+    this.#shared.scheduler.wake();
+    try {
+      await this.#target.executor.open();
+      this.isOpen = true;
+    } catch (error) {
+      this.#expect(error, "opening");
+    }
+    return this.isOpen;
+  }
+
+  /** Stops the app at once. None of its promises settles any more. */
+  kill(): void {
+    this.isOpen = false;
+    this.isDead = true;
+    this.#options.channel.abandon();
+    this.#runner.close();
+    for (const call of this.#open.keys()) this.#end(call, { outcome: "unknown" });
+  }
+
+  /** Makes a call, and checks how it ends. @returns whether it has got the result or the error of its method. */
+  async call({ method, args }: AnyCall, options: ObjectReadOptions): Promise<boolean> {
+    const { object, scheduler, checks, history } = this.#shared;
+    const [theirs, ours] = [object.class.classes, this.#options.class.classes];
+    scheduler.wake();
+    const isRead = object.class.reads.includes(method);
+    const isLocal = isRead && options.consistency === "local";
+    const call: TracedCall = { method, app: this.id, isRead, floor: checks.floorOf(this.id, isLocal), executions: [] };
+    const given = copy(args, `${method}: arguments`, theirs, ours) as unknown[];
+    this.#traced.set(options, call);
+    // Local reads may be stale, so they are not in the history.
+    this.#open.set(call, isLocal ? undefined : history.invoke(`${this.id}/${++this.#calls}`, { method, args }));
+    let output: ObjectOutput;
+    try {
+      const result = await remoteMethods(this.#target, options)[method]?.(...given);
+      output = { result: copy(result, `${method}()`, ours, theirs) };
+    } catch (thrown) {
+      const failure = call.executions.at(-1)?.failure;
+      if (failure === undefined || !Object.is(failure.thrown, thrown)) {
+        this.#expect(thrown, `${method}()`);
+        this.#end(call, { outcome: (thrown as RaftError).outcome === "not-applied" ? "failed" : "unknown" });
+        return false;
+      }
+      output = { thrown };
+    }
+    this.#end(call, { outcome: "ok", output });
+    return true;
+  }
+
+  /** Compares the instance of an idle app with the stored rows. @throws Violation */
+  compare(): void {
+    this.#runner.compare();
+  }
+
+  #end(call: TracedCall, completion: Completion<ObjectOutput>): void {
+    const { scheduler, checks, history } = this.#shared;
+    const invocation = this.#open.get(call);
+    this.#open.delete(call);
+    scheduler.world.hash.addText(`${call.app} ${call.method} ${completion.outcome}`);
+    scheduler.check(() => checks.ended(call, completion.outcome));
+    // A call that was in no commit has had no effect. Leaving it open would only make the history harder to decide.
+    const isVoid = completion.outcome === "unknown" && (call.isRead || !call.executions.some(({ commit }) => commit));
+    if (invocation !== undefined) history.complete(invocation, isVoid ? { outcome: "failed" } : completion);
+  }
+
+  #expect(error: unknown, during: string): void {
+    if (error instanceof RaftError && EXPECTED.includes(error.code)) return;
+    this.#shared.scheduler.report(new Violation("no crash of the code", `${this.id}: ${during}: ${inspect(error)}`));
+  }
+
+  #channel(): Channel {
+    const { channel, onCommand } = this.#options;
+    return {
+      read: (query, options) => channel.read(query, options),
+      propose: (command, options) => {
+        if (command[0] !== RELEASE) this.#runner.committing(command[2]);
+        onCommand();
+        return channel.propose(command, options);
+      },
+    };
+  }
+
+  #clock(): Clock {
+    const { scheduler } = this.#shared;
+    const after = (ms: number, task: () => void) => {
+      let isCancelled = false;
+      scheduler.after(ms, () => {
+        if (isCancelled || this.isDead) return;
+        scheduler.wake();
+        task();
+      });
+      return () => {
+        isCancelled = true;
+      };
+    };
+    return {
+      now: () => scheduler.world.queue.now,
+      after: (ms, task) => after(Math.max(1, Math.ceil(ms)), task),
+      nextIteration: () => new Promise((resolve) => after(scheduler.draw.skewed([0.01, 2]), resolve)),
+    };
+  }
+}
+
+/** Copies a value from one copy of the class's module to another, which has other prototypes. */
+function copy(value: unknown, name: string, from: Classes, to: Classes): unknown {
+  return deserialize(serialize(value, name, from), to);
+}

@@ -1,0 +1,127 @@
+import type { ObjectReadOptions } from "../../../object/executor/call-queue.ts";
+import type { ObjectClass } from "../../../object/object-class.ts";
+import { Misuse } from "../../../object/values/refusal.ts";
+import { expectThat, Violation } from "../checks/violation.ts";
+import { Draw } from "../draw.ts";
+import { App, type Shared } from "./app.ts";
+import { SimChannel } from "./channel.ts";
+
+/** How long it takes until a killed app is replaced. */
+const DOWN_MS = [1, 500] as const;
+/** The timeouts of impatient calls. */
+const IMPATIENT_MS = [0, 300] as const;
+
+/** The apps that share an object, and their callers. Apps are killed and replaced until the world's clients stop. */
+export class Apps {
+  readonly #shared: Shared;
+  /** The latest app in each place. */
+  readonly #apps: App[] = [];
+  /** A sequence of its own, so that the workload's use of it changes nothing else. */
+  readonly #arguments: Draw;
+  #started = 0;
+  #count = 0;
+  /** How many calls have got the result or the error of their method. */
+  completed = 0;
+
+  constructor(shared: Shared) {
+    const { scheduler, plan, object } = shared;
+    this.#shared = shared;
+    this.#arguments = new Draw(scheduler.world.plan.seed, "arguments");
+    for (const [place, loaded] of object.copies.slice(0, plan.apps).entries()) {
+      this.#start(place, loaded, new SimChannel(scheduler));
+    }
+  }
+
+  /**
+   * Checks in a healed cluster that all calls settle, and that each app then answers a new one and has the stored state.
+   * @throws Violation
+   */
+  async finish(timeoutMs: number): Promise<void> {
+    const { scheduler } = this.#shared;
+    const { queue } = scheduler.world;
+    await scheduler.run(queue.now + timeoutMs, () => this.#apps.every(({ isIdle }) => isIdle));
+    for (const { id, isOpen, isIdle } of this.#apps) {
+      expectThat(
+        isIdle,
+        "liveness",
+        () => `all peers are well, and ${id} ${isOpen ? "has unsettled calls" : "does not open"}`,
+      );
+    }
+    for (const app of this.#apps) {
+      let isAnswered: boolean | undefined;
+      this.#call(app, { timeoutMs }, (answered) => {
+        isAnswered = answered;
+      });
+      await scheduler.run(queue.now + timeoutMs, () => isAnswered !== undefined);
+      expectThat(isAnswered === true, "liveness", () => `all peers are well, and ${app.id} does not answer a call`);
+      app.compare();
+    }
+    for (const app of this.#apps) app.kill();
+  }
+
+  #start(place: number, loaded: ObjectClass, channel: SimChannel): void {
+    const { scheduler, plan } = this.#shared;
+    const { world, draw } = scheduler;
+    const replace = () => {
+      world.note(`app ${app.id} is killed`);
+      app.kill();
+      // A sole owner dies together with its peers, so none of its commands can overtake those of the next owner. Here
+      // the peers live on, and the same session gives that order.
+      const next = plan.isAlone ? channel : new SimChannel(scheduler);
+      scheduler.after(draw.skewed(DOWN_MS), () => this.#start(place, loaded, next));
+    };
+    const killAfter = (ms: number) =>
+      scheduler.after(ms, () => {
+        if (!app.isDead && !world.clients.isStopped) replace();
+      });
+    const onCommand = () => {
+      if (draw.chance(plan.killOnCommand)) killAfter(draw.skewed([0, 20]));
+    };
+    const app = new App(this.#shared, { id: `a${++this.#started}`, class: loaded, channel, onCommand });
+    this.#apps[place] = app;
+    if (plan.lifeMs !== undefined) killAfter(draw.between([0, 2 * plan.lifeMs]));
+    void app.open().then((isOpen) => {
+      if (isOpen) for (let caller = 0; caller < plan.callers; caller++) this.#callLater(app);
+      else replace();
+    });
+  }
+
+  /** One caller: it makes a call after a while, and the next one when that has ended. */
+  #callLater(app: App): void {
+    const { scheduler, plan } = this.#shared;
+    scheduler.after(scheduler.draw.skewed([0, 4 * plan.gapMs]), () => {
+      if (app.isDead || scheduler.world.clients.isStopped) return;
+      this.#call(app, this.#drawOptions(), () => this.#callLater(app));
+    });
+  }
+
+  #drawOptions(): ObjectReadOptions {
+    const { scheduler, plan } = this.#shared;
+    const { draw } = scheduler;
+    const options: ObjectReadOptions = draw.chance(plan.local) ? { consistency: "local" } : {};
+    if (!draw.chance(plan.impatient)) return options;
+    const timeoutMs = draw.skewed(IMPATIENT_MS);
+    if (draw.chance(0.5)) return { ...options, timeoutMs };
+    const controller = new AbortController();
+    scheduler.after(timeoutMs, () => {
+      scheduler.wake();
+      controller.abort();
+    });
+    return { ...options, signal: controller.signal };
+  }
+
+  #call(app: App, options: ObjectReadOptions, onEnd: (isAnswered: boolean) => void): void {
+    const { object, scheduler } = this.#shared;
+    const method = this.#arguments.pick(object.methods);
+    const args = object.workload.calls[method]?.(this.#arguments.random, ++this.#count) ?? [];
+    app.call({ method, args }, options).then(
+      (isAnswered) => {
+        if (isAnswered) this.completed++;
+        onEnd(isAnswered);
+      },
+      // Arguments that cannot be copied are a misuse.
+      (error: unknown) =>
+        scheduler.report(error instanceof Misuse ? new Violation("the machine's own check", error.message) : error),
+    );
+  }
+}

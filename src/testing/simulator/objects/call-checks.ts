@@ -1,0 +1,83 @@
+import type { Version } from "../../../object/store/protocol.ts";
+import type { OperationOutcome } from "../../history.ts";
+import { expectThat } from "../checks/violation.ts";
+import type { Ledger } from "./ledger.ts";
+
+/** One execution of a method. After a conflict a call has another. */
+export interface Execution {
+  /** The version that the executor had when the batch began. */
+  readonly base: Version;
+  /** Whether the batch has changed anything. */
+  readonly isWrite: boolean;
+  /** The id of the batch's commit, once a command of it was proposed. */
+  commit: Version | undefined;
+  /** What the method has thrown, if it has. */
+  readonly failure: { readonly thrown: unknown } | undefined;
+}
+
+/** A call, and what its app has done with it. */
+export interface TracedCall {
+  readonly method: string;
+  /** The id of its app. */
+  readonly app: string;
+  /** Whether the method is listed in `reads`. */
+  readonly isRead: boolean;
+  /** The call must see the version at this position, or a later one. */
+  readonly floor: number;
+  readonly executions: Execution[];
+}
+
+/** Checks calls against the order of the object's versions. This needs no knowledge of what the methods do. */
+export class CallChecks {
+  readonly #ledger: Ledger;
+  /** The position of the latest version that an answered call has seen: in any app, and by app. */
+  #seen = 0;
+  readonly #seenBy = new Map<string, number>();
+  readonly #writes: { readonly call: TracedCall; readonly outcome: OperationOutcome }[] = [];
+
+  constructor(ledger: Ledger) {
+    this.#ledger = ledger;
+  }
+
+  /** The floor of a call that begins now. A local read may be stale, but must not go back within its app. */
+  floorOf(app: string, isLocal: boolean): number {
+    return isLocal ? (this.#seenBy.get(app) ?? 0) : this.#seen;
+  }
+
+  /** A call has ended. With `ok`, it has the result or the error of its last execution. @throws Violation */
+  ended(call: TracedCall, outcome: OperationOutcome): void {
+    if (!call.isRead) this.#writes.push({ call, outcome });
+    if (outcome !== "ok") return;
+    const execution = call.executions.at(-1);
+    expectThat(execution !== undefined, "replies are true", () => `${nameOf(call)} is answered, and has never run`);
+    const base = this.#ledger.positionOf(execution.base);
+    const { isWrite, commit } = execution;
+    const seen = isWrite ? (commit === undefined ? undefined : this.#ledger.positionOf(commit)) : base;
+    expectThat(base !== undefined && seen !== undefined, "replies are true", () => {
+      return `${nameOf(call)} is answered with a state that is not committed`;
+    });
+    expectThat(!isWrite || seen === base + 1, "linearizability", () => {
+      return `${nameOf(call)} has run on version ${base} of the object, and is committed as version ${seen}`;
+    });
+    expectThat(base >= call.floor, "real-time order", () => {
+      return `${nameOf(call)} has run on version ${base} of the object, and began after a call had seen version ${call.floor}`;
+    });
+    this.#seen = Math.max(this.#seen, seen);
+    this.#seenBy.set(call.app, Math.max(this.floorOf(call.app, true), seen));
+  }
+
+  /** Checks at the end of a run that no call is committed twice, and none that was reported as not applied. */
+  checkCommits(): void {
+    for (const { call, outcome } of this.#writes) {
+      const { length } = call.executions.filter(({ commit }) => commit && this.#ledger.positionOf(commit));
+      expectThat(length <= 1, "each call once", () => `${nameOf(call)} is committed ${length} times`);
+      expectThat(length === 0 || outcome !== "failed", "replies are true", () => {
+        return `${nameOf(call)} has failed as not applied, and is committed`;
+      });
+    }
+  }
+}
+
+function nameOf({ app, method }: TracedCall): string {
+  return `${app}: ${method}()`;
+}

@@ -1,0 +1,50 @@
+import { Draw } from "../draw.ts";
+
+/** The most apps that run at the same time. */
+export const MAX_APPS = 4;
+/** The commit that creates the object has about this many parts at most, so that a large object opens in time. */
+const MAX_INITIAL_PARTS = 16;
+
+/** What a seed decides about the apps that share an object. */
+export interface ObjectPlan {
+  /** Whether one app owns the object, as it does in a directory. */
+  readonly isAlone: boolean;
+  readonly apps: number;
+  /** How many calls each app has in flight at most. */
+  readonly callers: number;
+  /** The mean time between two calls of a caller. */
+  readonly gapMs: number;
+  /** Larger commits are staged in parts. */
+  readonly commandBytes: number;
+  /** The share of calls that have a short timeout, or are aborted. */
+  readonly impatient: number;
+  /** The share of listed reads that are local. */
+  readonly local: number;
+  /** The probability that a method takes so long that its batch ends early. */
+  readonly slow: number;
+  /** The mean lifetime of an app; undefined if apps are not killed at random times. */
+  readonly lifeMs: number | undefined;
+  /** The probability that an app is killed just after it has sent a command. */
+  readonly killOnCommand: number;
+}
+
+/** @param initialBytes the size of the commit that creates the object. */
+export function drawObjectPlan(seed: number, initialBytes: number): ObjectPlan {
+  const draw = new Draw(seed, "object plan");
+  const isAlone = draw.chance(0.25);
+  const apps = isAlone ? 1 : draw.integer(2, MAX_APPS);
+  const callers = draw.integer(2, 4);
+  const callsPerSecond = draw.pick([10, 30, 100]);
+  return {
+    isAlone,
+    apps,
+    callers,
+    gapMs: (1_000 * apps * callers) / callsPerSecond,
+    commandBytes: Math.max(draw.pick([320, 1 << 10, 512 << 10]), Math.ceil(initialBytes / MAX_INITIAL_PARTS) + 256),
+    impatient: draw.pick([0, 0.05, 0.3]),
+    local: draw.pick([0, 0.1, 0.5]),
+    slow: draw.pick([0, 0, 0.3]),
+    lifeMs: draw.chance(0.5) ? draw.between([1_000, 10_000]) : undefined,
+    killOnCommand: draw.pick([0, 0.005, 0.03]),
+  };
+}

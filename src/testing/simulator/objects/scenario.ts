@@ -1,0 +1,74 @@
+import ObjectStore from "../../../object/store/object-store.ts";
+import { ABSENT, type Command, type Query, RELEASE } from "../../../object/store/protocol.ts";
+import { Misuse } from "../../../object/values/refusal.ts";
+import { History } from "../../history.ts";
+import { checkHistory } from "../checks/history.ts";
+import { Violation } from "../checks/violation.ts";
+import type { AnyCall, ObjectOutput } from "../object-workload.ts";
+import type { Plan } from "../plan.ts";
+import type { Scenario, ScenarioOptions } from "../scenario.ts";
+import type { NextStep } from "../workload.ts";
+import { World } from "../world.ts";
+import { Apps } from "./apps.ts";
+import { CallChecks } from "./call-checks.ts";
+import { Ledger } from "./ledger.ts";
+import type { SimulatedObject } from "./load.ts";
+import { drawObjectPlan } from "./plan.ts";
+import { Scheduler } from "./scheduler.ts";
+
+/** The rate of the world's own clients. They keep the log growing when the calls change nothing. */
+const BACKGROUND_PER_SECOND = 5;
+
+/** The steps of the world's own clients, probes and bursts. None of them affects the object. */
+const backgroundSteps: NextStep = (_draw, wanted) => {
+  if (wanted === "query") return { query: { ask: "changes", object: "-", since: ABSENT } satisfies Query };
+  return { command: [RELEASE, "-".repeat(wanted === "command" ? 1 : wanted.bytes), false] satisfies Command };
+};
+
+/** Peers run the object store, and apps run the class in real executors. */
+export function objectScenario(worldPlan: Plan, object: SimulatedObject, more: ScenarioOptions): Scenario {
+  const plan = drawObjectPlan(worldPlan.seed, object.initialBytes);
+  const ledger = new Ledger();
+  const world = new World({
+    plan: { ...worldPlan, commandsPerSecond: BACKGROUND_PER_SECOND },
+    createMachine: () => new ObjectStore({ isShared: !plan.isAlone }),
+    reference: ledger,
+    next: backgroundSteps,
+    ...more,
+  });
+  const scheduler = new Scheduler(world);
+  const checks = new CallChecks(ledger);
+  const history = new History<AnyCall, ObjectOutput>(() => BigInt(Math.round(world.queue.now * 1e6)));
+  /** The methods that have run since the last event. */
+  let latest = { at: 0, methods: new Set<string>() };
+  const onRun = (methods: readonly string[]) => {
+    if (latest.at !== world.queue.now) latest = { at: world.queue.now, methods: new Set() };
+    for (const method of methods) latest.methods.add(`${method}()`);
+  };
+  const apps = new Apps({ object, plan, scheduler, ledger, checks, history, onRun });
+
+  // A promise callback that changes the state after its method has returned gets a `Misuse`, which nobody handles.
+  const onRejection = (reason: unknown) => {
+    if (reason instanceof Misuse) {
+      const message = `${[...latest.methods].join(" or ")}: ${reason.message}`;
+      scheduler.report(new Violation("the machine's own check", message));
+    } else if (process.listenerCount("unhandledRejection") === 1) {
+      scheduler.report(reason);
+    }
+  };
+  const watching = async (work: () => Promise<void>) => {
+    process.on("unhandledRejection", onRejection);
+    await work().finally(() => process.off("unhandledRejection", onRejection));
+  };
+  return {
+    world,
+    completed: () => apps.completed,
+    run: (until, isDone) => watching(() => scheduler.run(until, isDone)),
+    finish: (timeoutMs) => watching(() => apps.finish(timeoutMs)),
+    async check() {
+      checks.checkCommits();
+      const { model } = object.workload;
+      if (model !== undefined) await checkHistory(history.operations, model);
+    },
+  };
+}

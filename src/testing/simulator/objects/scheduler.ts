@@ -1,0 +1,57 @@
+import { nextTurn } from "../../../timers.ts";
+import { Draw } from "../draw.ts";
+import type { World } from "../world.ts";
+
+/**
+ * Runs promise-based code in a world. After an event that has settled a promise, all microtasks run before the next event
+ * does, so virtual time stands still meanwhile and the run stays deterministic.
+ */
+export class Scheduler {
+  readonly world: World;
+  readonly draw: Draw;
+  #isAwake = false;
+  #failure: unknown;
+
+  constructor(world: World) {
+    this.world = world;
+    this.draw = new Draw(world.plan.seed, "apps");
+  }
+
+  /** Adds an event. It must call `wake` if it settles a promise. */
+  after(ms: number, task: () => void): void {
+    const { queue } = this.world;
+    queue.add(queue.now + ms, task);
+  }
+
+  /** Lets the microtasks run after the current event. */
+  wake(): void {
+    this.#isAwake = true;
+  }
+
+  /** Ends the run with this error. Throwing it would not do: the code under test catches errors. */
+  report(failure: unknown): void {
+    this.#failure ??= failure;
+    this.wake();
+  }
+
+  /** Runs a check, and reports what it throws. */
+  check(check: () => void): void {
+    try {
+      check();
+    } catch (failure) {
+      this.report(failure);
+    }
+  }
+
+  /** Like `World.run`. */
+  async run(until: number, isDone?: () => boolean): Promise<void> {
+    for (;;) {
+      if (!this.#isAwake) this.world.run(until, () => this.#isAwake || isDone?.() === true);
+      if (!this.#isAwake) return;
+      await nextTurn();
+      this.#isAwake = false;
+      if (this.#failure !== undefined) throw this.#failure;
+      if (isDone?.()) return;
+    }
+  }
+}

@@ -1,0 +1,114 @@
+import { beginCommand, endCommand } from "../../../machine/command-clock.ts";
+import type { Call } from "../../../object/executor/call-queue.ts";
+import type { ObjectClass } from "../../../object/object-class.ts";
+import { InstanceRunner } from "../../../object/runner/instance-runner.ts";
+import type { Batch, Invocation, Outcome } from "../../../object/runner/runner.ts";
+import type { Lines, Version } from "../../../object/store/protocol.ts";
+import { isObject } from "../../../object/values/format.ts";
+import { Misuse } from "../../../object/values/refusal.ts";
+import { Violation } from "../checks/violation.ts";
+import { BEGIN_MS } from "../sim-clock.ts";
+import type { Execution, TracedCall } from "./call-checks.ts";
+import type { InstanceCheck } from "./instance-check.ts";
+import type { Scheduler } from "./scheduler.ts";
+
+/** A method that takes this long ends its batch. */
+const SLOW_MS = 1_000;
+
+/** The surroundings of a {@link WatchedRunner}. */
+export interface WatchedRunnerOptions {
+  readonly class: ObjectClass;
+  readonly argument: unknown;
+  readonly scheduler: Scheduler;
+  readonly check: InstanceCheck;
+  /** See `ObjectPlan`. */
+  readonly slow: number;
+  /** The version that the executor has. */
+  readonly version: () => Version;
+  /** The calls, by their options. */
+  readonly calls: WeakMap<object, TracedCall>;
+  /** Is called with the methods of each batch. */
+  readonly onRun: (methods: readonly string[]) => void;
+}
+
+/** The real runner. Its methods see virtual time and seeded random numbers, and their executions are recorded. */
+export class WatchedRunner extends InstanceRunner {
+  readonly #options: WatchedRunnerOptions;
+  /** What the user's code has returned last. */
+  readonly #last: { result?: unknown };
+  #instance: unknown;
+  /** The executions of the batch that ran last. */
+  #batch: readonly Execution[] = [];
+
+  constructor(options: WatchedRunnerOptions) {
+    const { world, draw } = options.scheduler;
+    const last: { result?: unknown } = {};
+    let spentMs = 0;
+    const enter = <Result>(_place: number, code: () => Result): Result => {
+      if (draw.chance(options.slow)) spentMs += SLOW_MS;
+      // The index selects the random numbers.
+      const index = draw.integer(0, 2 ** 20) * 2 ** 32 + draw.integer(0, 2 ** 32 - 1);
+      beginCommand({ index, time: Math.floor(BEGIN_MS + world.queue.now) });
+      try {
+        const result = code();
+        last.result = result;
+        return result;
+      } finally {
+        endCommand();
+      }
+    };
+    super({ class: options.class, argument: options.argument, now: () => spentMs, enter });
+    this.#options = options;
+    this.#last = last;
+  }
+
+  override load(rows: readonly Lines[], mayRepeat: boolean): void {
+    super.load(rows, mayRepeat);
+    this.#instance = this.#last.result;
+  }
+
+  override adopt(): Batch {
+    this.#batch = [];
+    return super.adopt();
+  }
+
+  override run(calls: readonly Invocation[]): Batch {
+    const { check, scheduler, version } = this.#options;
+    scheduler.check(() => check.sample(this.#instance, version()));
+    const batch = super.run(calls);
+    this.#batch = this.#record(calls, batch.outcomes, batch.rows !== "" || batch.events.length > 0);
+    return batch;
+  }
+
+  override peek(calls: readonly Invocation[]): readonly Outcome[] {
+    const outcomes = super.peek(calls);
+    this.#record(calls, outcomes, false);
+    return outcomes;
+  }
+
+  /** A command of the last batch's commit is being proposed. */
+  committing(commit: Version): void {
+    for (const execution of this.#batch) execution.commit = commit;
+  }
+
+  /** Compares the instance with the stored rows. The executor must be idle. @throws Violation */
+  compare(): void {
+    if (this.isLoaded) this.#options.check.compare(this.#instance, this.#options.version());
+  }
+
+  #record(calls: readonly Invocation[], outcomes: readonly Outcome[], isWrite: boolean): Execution[] {
+    const { check, scheduler, version, onRun } = this.#options;
+    onRun(calls.slice(0, outcomes.length).map(({ method }) => method));
+    return outcomes.map((outcome, at) => {
+      const { method, options } = calls[at] as Call;
+      const failure = isObject(outcome) && "thrown" in outcome ? outcome : undefined;
+      if (failure?.thrown instanceof Misuse) {
+        scheduler.report(new Violation("the machine's own check", `${method}(): ${failure.thrown.message}`));
+      }
+      check.ran(method);
+      const execution = { base: version(), isWrite, commit: undefined, failure };
+      this.#options.calls.get(options)?.executions.push(execution);
+      return execution;
+    });
+  }
+}
