@@ -24,7 +24,9 @@ export function takeTurn(state: StateWriter, turn: Turn, isCurrent: boolean, tim
   const [executor] = turn;
   let [queue, since] = stored ?? [[], time];
   const [head] = queue;
-  if (head !== undefined && head[0] !== executor && time - since >= head[1]) [queue, since] = [queue.slice(1), time];
+  // The log's time stands still after a clock was set back. An executor in the queue has waited out the turn by its own.
+  const isOver = time - since >= (head?.[1] ?? 0) || queue.some(([waiting]) => waiting === executor);
+  if (head !== undefined && head[0] !== executor && isOver) [queue, since] = [queue.slice(1), time];
   const isGranted = isCurrent && (queue[0]?.[0] ?? executor) === executor;
   if (isGranted) [queue, since] = [queue.slice(1), time];
   else if (!queue.some(([waiting]) => waiting === executor)) queue = [...queue, turn];
