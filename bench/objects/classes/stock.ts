@@ -1,0 +1,15 @@
+/** Counters in a `Map`. */
+export default class Stock {
+  static readonly reads = ["count"] as const;
+  items = new Map<string, number>();
+
+  receive(item: string, count: number): number {
+    const total = this.count(item) + count;
+    this.items.set(item, total);
+    return total;
+  }
+
+  count(item: string): number {
+    return this.items.get(item) ?? 0;
+  }
+}

@@ -1,0 +1,65 @@
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { pathToFileURL } from "node:url";
+import type * as flotilla from "../../src/index.ts";
+import { runLoad } from "./load.ts";
+import type { FlotillaSubject, Memory, Setup } from "./subject.ts";
+import { type Client, WORKLOADS } from "./workloads.ts";
+
+const STATUS = "/proc/self/status";
+
+/** Opens a replicated object in this process. */
+export async function openFlotilla(setup: Setup): Promise<FlotillaSubject> {
+  const { contestant, size, directory, options } = setup;
+  const { replicate }: typeof flotilla = await import(pathToFileURL(contestant.path).href);
+  const source = await sourceOf(setup);
+  const openedAt = performance.now();
+  const replicated = await replicate(source, { directory, ...options });
+  const { supervisor } = replicated;
+  const client = replicated.object as Client;
+  const workload = WORKLOADS[setup.workload];
+  const call = () => workload.call(client, size);
+  const leaderStatus = async () => (await supervisor.leader()).status();
+  return {
+    fill: () => workload.fill(client, size),
+    load: (load) => runLoad(call, load),
+    stop: () => replicated.stop(),
+    async timeOfStart() {
+      if ((await client.count(`item ${size - 1}`)) === 0) throw new Error("the last entry is missing after a restart");
+      return performance.now() - openedAt;
+    },
+    async timeOfStop({ outstanding, seconds }) {
+      const loading = runLoad(call, { outstanding, seconds: Number.POSITIVE_INFINITY }).catch((error) => {
+        if (error.code !== "ERR_STOPPED") throw error;
+      });
+      await Promise.race([loading, sleep(seconds * 1_000)]);
+      const began = performance.now();
+      await Promise.all([replicated.stop(), loading]);
+      return performance.now() - began;
+    },
+    async memory() {
+      const { commitIndex } = await leaderStatus();
+      for (const peer of supervisor.peers) {
+        await peer.start();
+        while ((await peer.status()).lastApplied < commitIndex) await sleep(10);
+      }
+      return memoryNow();
+    },
+    logBytes: async () => (await leaderStatus()).logBytes,
+  };
+}
+
+/** The first argument of `replicate`. */
+async function sourceOf({ contestant, compiled, workload }: Setup): Promise<URL | (new () => object)> {
+  const { module } = WORKLOADS[workload];
+  const suffix = contestant.name === "before" && module !== "stock" ? "-copy-on-write" : "";
+  const url = pathToFileURL(join(compiled, "classes", `${module}${suffix}.mjs`));
+  return contestant.name === "direct" ? (await import(url.href)).default : url;
+}
+
+function memoryNow(): Memory {
+  const status = existsSync(STATUS) ? readFileSync(STATUS, "utf8") : "";
+  const anonymousKib = Number(/^RssAnon:\s*(\d+)/m.exec(status)?.[1]);
+  return { resident: process.memoryUsage.rss() / 1e6, anonymous: (anonymousKib * 1_024) / 1e6 };
+}

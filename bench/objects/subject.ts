@@ -1,0 +1,43 @@
+import type { Contestant } from "./contestants.ts";
+import type { Load, LoadResult } from "./load.ts";
+import type { WorkloadName } from "./workloads.ts";
+
+/** What to open. It is sent to the contestant's process as JSON. */
+export interface Setup {
+  readonly contestant: Contestant;
+  /** The output of `compile`. */
+  readonly compiled: string;
+  readonly workload: WorkloadName;
+  /** The number of entries. */
+  readonly size: number;
+  /** An existing folder for the data. */
+  readonly directory: string;
+  /** Options of `replicate`. */
+  readonly options?: { readonly snapshotEvery: number };
+}
+
+/** A contestant that has opened its data. */
+export interface Subject {
+  fill(): Promise<void>;
+  load(load: Load): Promise<LoadResult>;
+  stop(): Promise<void>;
+}
+
+/** Resident memory, in MB. */
+export interface Memory {
+  readonly resident: number;
+  /** Without mapped files, such as LMDB's. NaN except on Linux. */
+  readonly anonymous: number;
+}
+
+/** A build of flotilla that has opened its data. */
+export interface FlotillaSubject extends Subject {
+  /** The milliseconds from the call of `replicate` until the first read was answered. Call it first. */
+  timeOfStart(): Promise<number>;
+  /** The milliseconds that `stop()` takes when it is called at the end of this load, with its calls outstanding. */
+  timeOfStop(load: Load): Promise<number>;
+  /** The memory of the process, once all peers have applied the log. */
+  memory(): Promise<Memory>;
+  /** The size of the leader's log since its last snapshot. */
+  logBytes(): Promise<number>;
+}

@@ -1,0 +1,37 @@
+import { copyFile } from "node:fs/promises";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { freePorts, startProcess } from "../../../src/cli/bench/versus/process.ts";
+import type { LoadResult } from "../load.ts";
+import type { Setup, Subject } from "../subject.ts";
+import type { Job } from "./worker.ts";
+
+/** Starts a fresh workerd on a free port of 127.0.0.1. Disposing of it ends the process. */
+export async function startWorkerd(setup: Setup): Promise<Subject & AsyncDisposable> {
+  const { contestant, compiled, directory, workload, size } = setup;
+  const config = join(compiled, "workerd", "config.capnp");
+  await copyFile(new URL("config.capnp", import.meta.url), config);
+  const program: string = createRequire(import.meta.url)(contestant.path).default;
+  const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+  const flags = [`--socket-addr=http=${address}`, `--directory-path=disk=${directory}`];
+  const server = startProcess(program, ["serve", config, ...flags]);
+  let hasEnded = false;
+  void server.ended.then(() => (hasEnded = true));
+  const url = `http://${address}/`;
+  while (!(await fetch(url, { method: "HEAD" }).catch(() => undefined))) {
+    if (hasEnded) throw new Error(`workerd did not start: ${server.output()}`);
+    await sleep(20);
+  }
+  const run = async (job: Job) => {
+    const response = await fetch(url, { method: "POST", body: JSON.stringify(job), headers: { connection: "close" } });
+    if (!response.ok) throw new Error(`workerd answered ${response.status}: ${server.output()}`);
+    return response.json();
+  };
+  return {
+    fill: async () => void (await run({ workload, size })),
+    load: async (load) => (await run({ workload, size, load })) as LoadResult,
+    stop: server.stop,
+    [Symbol.asyncDispose]: server.stop,
+  };
+}

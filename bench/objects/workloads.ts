@@ -1,0 +1,67 @@
+/** The methods of the classes in `classes/`, as a client calls them. A workload uses those of one class. */
+export interface Client {
+  receive(item: string, count: number): Promise<number>;
+  count(item: string): Promise<number>;
+  create(id: string): Promise<void>;
+  add(id: string, item: string, cents: number): Promise<number>;
+  append(values: readonly unknown[]): Promise<void>;
+  push(value: unknown): Promise<number>;
+}
+
+export interface Workload {
+  /** The module in `classes/`. */
+  readonly module: "stock" | "carts" | "list";
+  /** Creates `size` entries. */
+  fill(client: Client, size: number): Promise<void>;
+  /** Makes one call on an object that has been filled. */
+  call(client: Client, size: number): Promise<unknown>;
+}
+
+const FILL_OUTSTANDING = 1_000;
+const APPENDED_AT_ONCE = 10_000;
+const CART_ITEMS = 1_000;
+
+const stock: Workload = {
+  module: "stock",
+  fill: (client, size) => forEachIndex(size, (at) => client.receive(`item ${at}`, 1)),
+  call: (client, size) => client.receive(`item ${pick(size)}`, 1),
+};
+
+export const WORKLOADS = {
+  stock,
+  read: { ...stock, call: (client, size) => client.count(`item ${pick(size)}`) },
+  carts: {
+    module: "carts",
+    fill: (client, size) => forEachIndex(size, (at) => client.create(`cart ${at}`)),
+    call: (client, size) => client.add(`cart ${pick(size)}`, `item ${pick(CART_ITEMS)}`, 199),
+  },
+  numbers: listOf((at) => at),
+  objects: listOf((at) => ({ id: at, item: `item ${at}` })),
+} satisfies Record<string, Workload>;
+
+export type WorkloadName = keyof typeof WORKLOADS;
+
+function listOf(valueAt: (at: number) => unknown): Workload {
+  return {
+    module: "list",
+    async fill(client, size) {
+      for (let from = 0; from < size; from += APPENDED_AT_ONCE) {
+        const length = Math.min(APPENDED_AT_ONCE, size - from);
+        await client.append(Array.from({ length }, (_, at) => valueAt(from + at)));
+      }
+    },
+    call: (client, size) => client.push(valueAt(pick(size))),
+  };
+}
+
+async function forEachIndex(size: number, call: (at: number) => Promise<unknown>): Promise<void> {
+  let next = 0;
+  const caller = async () => {
+    while (next < size) await call(next++);
+  };
+  await Promise.all(Array.from({ length: FILL_OUTSTANDING }, caller));
+}
+
+function pick(size: number): number {
+  return Math.floor(Math.random() * size);
+}
