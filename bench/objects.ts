@@ -12,6 +12,7 @@ import type { Case } from "./objects/trial.ts";
 //     npm run build && npx tsx bench/objects.ts [options] [cases]
 //
 //     cases                   names from objects/cases.ts, such as `stock-64`, or `stock` for all three; default: all
+//                             `hosts` and `killed-host` need `etcd` in the PATH
 //     --contestants a,b       direct   this checkout's build, given the class
 //                             url      the same, given the URL of the class's module
 //                             before   an earlier build, by URL and with copy-on-write classes
@@ -27,6 +28,8 @@ const options = readOptions();
 const found = options.contestants.map((name) => findContestant(name, options.folders));
 const contestants = found.filter((one) => typeof one !== "string");
 const notes = found.filter((one) => typeof one === "string");
+const cases = options.cases.filter(([, { skipped }]) => skipped === undefined);
+for (const [name, { skipped }] of options.cases) if (skipped) notes.push(`${name} is skipped: ${skipped}.`);
 const results = new Results();
 
 await using compiled = await temporaryFolder(options.directory);
@@ -35,7 +38,7 @@ await compile(compiled.path);
 for (let round = 1; round <= options.rounds; round++) {
   // The order alternates, so that a drift in the machine's speed favours no contestant.
   const order = round % 2 === 1 ? contestants : contestants.toReversed();
-  for (const [name, benchCase] of options.cases) {
+  for (const [name, benchCase] of cases) {
     for (const contestant of order) {
       if (benchCase.contestants.includes(contestant.name)) await runTrial(round, name, benchCase, contestant);
     }

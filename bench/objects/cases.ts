@@ -2,6 +2,7 @@ import { mkdtemp } from "node:fs/promises";
 import { join } from "node:path";
 import { CONTESTANTS } from "./contestants.ts";
 import { forkSubject } from "./fork-subject.ts";
+import { hotObject, killedHost } from "./host-cases.ts";
 import type { Memory } from "./subject.ts";
 import { BUILDS, type Case, type Figures, type Trial } from "./trial.ts";
 import { startWorkerd } from "./workerd/start.ts";
@@ -27,6 +28,9 @@ export const CASES: Readonly<Record<string, Case>> = {
   million: { contestants: BUILDS, run: million },
   "push-numbers": push("numbers"),
   "push-objects": push("objects"),
+  "hosts-1": hotObject(1),
+  "hosts-64": hotObject(64),
+  "killed-host": killedHost(64),
 };
 
 function throughput(workload: WorkloadName, size: number, outstanding: number): Case {

@@ -15,12 +15,17 @@ export async function openFlotilla(setup: Setup): Promise<FlotillaSubject> {
   const { replicate }: typeof flotilla = await import(pathToFileURL(contestant.path).href);
   const source = await sourceOf(setup);
   const openedAt = performance.now();
-  const replicated = await replicate(source, { directory, ...options });
-  const { supervisor } = replicated;
+  const replicated = await (options && "etcd" in options
+    ? replicate(source, options)
+    : replicate(source, { directory, ...options }));
+  const supervisor = () => {
+    if ("supervisor" in replicated) return replicated.supervisor;
+    throw new Error("a host has no peers to measure");
+  };
   const client = replicated.object as Client;
   const workload = WORKLOADS[setup.workload];
   const call = () => workload.call(client, size);
-  const leaderStatus = async () => (await supervisor.leader()).status();
+  const leaderStatus = async () => (await supervisor().leader()).status();
   return {
     fill: () => workload.fill(client, size),
     load: (load) => runLoad(call, load),
@@ -40,13 +45,14 @@ export async function openFlotilla(setup: Setup): Promise<FlotillaSubject> {
     },
     async memory() {
       const { commitIndex } = await leaderStatus();
-      for (const peer of supervisor.peers) {
+      for (const peer of supervisor().peers) {
         await peer.start();
         while ((await peer.status()).lastApplied < commitIndex) await sleep(10);
       }
       return memoryNow();
     },
     logBytes: async () => (await leaderStatus()).logBytes,
+    total: () => client.total(),
   };
 }
 

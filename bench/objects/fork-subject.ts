@@ -5,7 +5,10 @@ import type { FlotillaSubject, Setup } from "./subject.ts";
 import type { Request } from "./subject-process.ts";
 
 /** A contestant in a process of its own. Make one request at a time. Disposing of it ends the process. */
-export interface ForkedSubject extends FlotillaSubject, AsyncDisposable {}
+export interface ForkedSubject extends FlotillaSubject, AsyncDisposable {
+  /** Sends SIGKILL. A request in flight rejects. */
+  kill(): void;
+}
 
 /** Opens flotilla or SQLite in a fresh process. @param execArgv flags for Node. */
 export async function forkSubject(setup: Setup, execArgv: readonly string[]): Promise<ForkedSubject> {
@@ -32,6 +35,8 @@ export async function forkSubject(setup: Setup, execArgv: readonly string[]): Pr
     timeOfStop: remote("timeOfStop"),
     memory: remote("memory"),
     logBytes: remote("logBytes"),
+    total: remote("total"),
+    kill: () => void child.kill("SIGKILL"),
     async [Symbol.asyncDispose]() {
       if (child.connected) child.disconnect();
       await exited;

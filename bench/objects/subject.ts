@@ -1,3 +1,4 @@
+import type { EtcdOptions } from "../../src/hosts/options.ts";
 import type { Contestant } from "./contestants.ts";
 import type { Load, LoadResult } from "./load.ts";
 import type { WorkloadName } from "./workloads.ts";
@@ -12,8 +13,8 @@ export interface Setup {
   readonly size: number;
   /** An existing folder for the data. */
   readonly directory: string;
-  /** Options of `replicate`. */
-  readonly options?: { readonly snapshotEvery: number };
+  /** Options of `replicate`. With `etcd`, the directory is not used. */
+  readonly options?: { readonly snapshotEvery: number } | { readonly etcd: EtcdOptions };
 }
 
 /** A contestant that has opened its data. */
@@ -40,4 +41,6 @@ export interface FlotillaSubject extends Subject {
   memory(): Promise<Memory>;
   /** The size of the leader's log since its last snapshot. */
   logBytes(): Promise<number>;
+  /** The sum of all counters of the stock. */
+  total(): Promise<number>;
 }

@@ -18,6 +18,8 @@ export type Figures = Readonly<Record<string, number>>;
 
 export interface Case {
   readonly contestants: readonly ContestantName[];
+  /** Why it cannot run on this machine. */
+  readonly skipped?: string | undefined;
   run(trial: Trial): Promise<Figures>;
 }
 

@@ -2,6 +2,7 @@
 export interface Client {
   receive(item: string, count: number): Promise<number>;
   count(item: string): Promise<number>;
+  total(): Promise<number>;
   create(id: string): Promise<void>;
   add(id: string, item: string, cents: number): Promise<number>;
   append(values: readonly unknown[]): Promise<void>;

@@ -46,6 +46,7 @@ export const SLOW: readonly string[] = [
   "test/object/changed-class.test.ts",
   "test/etcd/faults.test.ts",
   "test/hosts/move.test.ts",
+  "test/object/deploy.test.ts",
   "test/kv/client.test.ts",
   "test/actors/crash-loop.test.ts",
   "test/hosts/crash.test.ts",

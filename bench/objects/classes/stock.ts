@@ -1,6 +1,6 @@
 /** Counters in a `Map`. */
 export default class Stock {
-  static readonly reads = ["count"] as const;
+  static readonly reads = ["count", "total"] as const;
   items = new Map<string, number>();
 
   receive(item: string, count: number): number {
@@ -11,5 +11,9 @@ export default class Stock {
 
   count(item: string): number {
     return this.items.get(item) ?? 0;
+  }
+
+  total(): number {
+    return Array.from(this.items.values()).reduce((sum, count) => sum + count, 0);
   }
 }

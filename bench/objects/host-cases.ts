@@ -1,0 +1,84 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { EtcdServers, hasEtcd } from "../../test/hosts/etcd-servers.ts";
+import { type ForkedSubject, forkSubject } from "./fork-subject.ts";
+import type { LoadResult } from "./load.ts";
+import { BUILDS, type Case, type Figures, type Trial } from "./trial.ts";
+
+// Hosts, each in a process of its own, write to one object on an etcd of three members.
+
+const ITEMS = 1_000;
+const ON_ETCD = { contestants: BUILDS, skipped: hasEtcd ? undefined : "etcd is not in the PATH" };
+
+type Hosts = readonly [ForkedSubject, ...ForkedSubject[]];
+
+/** One host beside three. @param outstanding for each host. */
+export function hotObject(outstanding: number): Case {
+  const measure = (trial: Trial, count: number) =>
+    withHosts(trial, count, outstanding, async (hosts) => {
+      const before = await hosts[0].total();
+      const results = await loadAll(hosts, outstanding, trial.seconds);
+      const applied = (await hosts[0].total()) - before;
+      const acknowledged = results.reduce((sum, { calls }) => sum + calls, 0);
+      if (applied !== acknowledged) throw new Error(`${acknowledged} calls were acknowledged, and ${applied} applied`);
+      return results;
+    });
+  return {
+    ...ON_ETCD,
+    run: async (trial) => ({
+      ...figuresOf("one host", await measure(trial, 1)),
+      ...figuresOf("three hosts", await measure(trial, 3)),
+    }),
+  };
+}
+
+/** One of three hosts gets SIGKILL halfway through the measurement. The trial fails if a call of another host does. */
+export function killedHost(outstanding: number): Case {
+  return {
+    ...ON_ETCD,
+    run: (trial) =>
+      withHosts(trial, 3, outstanding, async ([victim, ...survivors]) => {
+        // Its load would last beyond the kill, so it always rejects.
+        victim.load({ outstanding, seconds: 2 * trial.seconds }).catch(() => {});
+        const killing = sleep(trial.seconds * 500).then(victim.kill);
+        const [results] = await Promise.all([loadAll(survivors, outstanding, trial.seconds), killing]);
+        return figuresOf("two survivors", results);
+      }),
+  };
+}
+
+/** Starts a fresh etcd and its hosts, warms them up, and ends all of them after `use`. */
+async function withHosts<Result>(
+  trial: Trial,
+  count: number,
+  outstanding: number,
+  use: (hosts: Hosts) => Promise<Result>,
+): Promise<Result> {
+  const servers = await EtcdServers.start();
+  const options = { etcd: { hosts: servers.hosts, prefix: "bench/" } };
+  const start = () => forkSubject({ ...trial, workload: "stock", size: ITEMS, options }, trial.execArgv);
+  const others: ForkedSubject[] = [];
+  try {
+    await using first = await start();
+    await first.fill();
+    while (others.length < count - 1) others.push(await start());
+    await loadAll([first, ...others], outstanding, trial.warmUpSeconds);
+    return await use([first, ...others]);
+  } finally {
+    await Promise.all(others.map((host) => host[Symbol.asyncDispose]()));
+    await servers.stop();
+  }
+}
+
+function loadAll(hosts: readonly ForkedSubject[], outstanding: number, seconds: number): Promise<LoadResult[]> {
+  return Promise.all(hosts.map((host) => host.load({ outstanding, seconds })));
+}
+
+function figuresOf(who: string, results: readonly LoadResult[]): Figures {
+  const rates = results.map(({ rate }) => rate).toSorted((one, other) => other - one);
+  const each = rates.length > 1 ? rates.map((rate, at) => [`${who}, host ${at + 1} by rate, calls/s`, rate]) : [];
+  return {
+    [`${who}, calls/s`]: rates.reduce((sum, rate) => sum + rate),
+    ...Object.fromEntries(each),
+    [`${who}, longest call, ms`]: Math.max(...results.map(({ longestMs }) => longestMs)),
+  };
+}
