@@ -1,8 +1,10 @@
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { brotliCompressSync, constants } from "node:zlib";
 import type * as etcd from "../../src/etcd/index.ts";
@@ -17,6 +19,7 @@ import {
   HOSTS_PREFIX,
   LEDGER,
   type Ledger,
+  OBJECT_PREFIXES,
 } from "./states.ts";
 
 // Makes a version of flotilla write the directories that `states.test.ts` reads; see README.md.
@@ -46,6 +49,16 @@ await make("ledger-log", async (directory) => {
   const drawn = await Promise.all([object.draw(), object.draw()]);
   await Promise.all(drawn.map((draw) => object.tell(draw)));
   await supervisor.stop();
+});
+
+await make("ledger-killed", (directory) => writeAndKill("ledger", { directory }));
+
+await make("spinner-killed", (directory) => writeAndKill("spinner", { directory }));
+
+await make("backup-of-ledger", async (folder) => {
+  const directory = join(folder, "running");
+  await writeAndKill("ledger", { directory }, join(folder, "backup"));
+  await rm(directory, { recursive: true });
 });
 
 if (existsSync(join(checkout, "dist/etcd"))) {
@@ -82,6 +95,27 @@ if (existsSync(join(checkout, "dist/hosts"))) {
     await server.stop();
     await second.stop();
   });
+
+  await make("objects-on-hosts", async (directory) => {
+    const server = await startEtcd({ peers: 1, directory });
+    const at = (prefix: string) => ({ name: "host", etcd: { hosts: server.hosts, prefix } });
+    const ledger = await replicate<typeof Ledger>(LEDGER, { ...at(OBJECT_PREFIXES.stopped), argument: ARGUMENT });
+    await fillLedger(ledger.object);
+    await ledger.stop();
+    await writeAndKill("ledger", at(OBJECT_PREFIXES.killed));
+    await writeAndKill("spinner", at(OBJECT_PREFIXES.hanging));
+    // Until the leases of the killed hosts have expired.
+    await delay(12_000);
+    await server.stop();
+  });
+}
+
+/** Runs `object-writer.ts`. */
+async function writeAndKill(name: string, options: object, ...more: string[]): Promise<void> {
+  const writer = fileURLToPath(new URL("object-writer.ts", import.meta.url));
+  const given = [...process.execArgv, writer, checkout, name, JSON.stringify(options), ...more];
+  const [, signal] = await once(spawn(process.execPath, given, { stdio: "inherit" }), "exit");
+  if (signal !== "SIGKILL") throw new Error(`the ${name} was not written`);
 }
 
 function pathOf(name: string, ending: string): string {
@@ -95,6 +129,8 @@ async function make(name: string, work: (directory: string) => Promise<void>): P
   const directory = await mkdtemp(join(tmpdir(), "flotilla-promises-"));
   try {
     await work(directory);
+    // The lock of a killed process names its machine, and another machine would wait for it to expire.
+    await rm(join(directory, "lock"), { force: true });
     const tar = execFileSync("tar", ["-C", directory, "-c", "--owner=0", "--group=0", "--numeric-owner", "."], {
       maxBuffer: Number.POSITIVE_INFINITY,
     });

@@ -19,6 +19,15 @@ export declare class Ledger {
   all(): { readonly drawn: readonly unknown[]; readonly told: readonly unknown[] };
 }
 
+/** The types of `spinner.js`. */
+export declare class Spinner {
+  static readonly reads: readonly ["all"];
+  add(item: string): void;
+  spin(): void;
+  all(): string[];
+}
+
+export const SPINNER: URL = new URL("spinner.js", import.meta.url);
 export const LEDGER: URL = new URL("ledger.js", import.meta.url);
 export const ARGUMENT = { name: "ledger", limits: [1, -1.5, null] };
 
@@ -108,6 +117,9 @@ export const ETCD_QUERIES: readonly EtcdQuery[] = [
   request("UserGet", { name: "reader" }),
   request("RoleGet", { role: "reader" }),
 ];
+
+/** The prefixes of objects in etcd: a ledger whose host was stopped, one whose host was killed, and a spinner that hangs. */
+export const OBJECT_PREFIXES = { stopped: "stopped/", killed: "killed/", hanging: "hanging/" } as const;
 
 export const HOSTS_PREFIX = "stored/";
 /** The first two are in a state, and the others in the log. */

@@ -1,0 +1,32 @@
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { pathToFileURL } from "node:url";
+import type * as flotilla from "../../src/index.ts";
+import { ARGUMENT, fillLedger, LEDGER, type Ledger, SPINNER, type Spinner } from "./states.ts";
+
+// Writes an object with the flotilla of a checkout, and then kills its own process. `make-states.ts` runs it.
+//
+//   object-writer.ts <checkout> <ledger | spinner> <options of replicate as JSON> [file for a backup]
+
+const [checkout = "", name, json = "", backupFile] = process.argv.slice(2);
+const { backup, replicate }: typeof flotilla = await import(pathToFileURL(join(checkout, "dist/index.js")).href);
+const options: flotilla.ReplicateOptions<typeof Ledger> = JSON.parse(json);
+
+if (name === "ledger") {
+  // A snapshot has the first calls, and the log has the others.
+  const first = await replicate<typeof Ledger>(LEDGER, { ...options, argument: ARGUMENT });
+  await first.object.tell(await first.object.draw());
+  await first.stop();
+  const { object } = await replicate<typeof Ledger>(LEDGER, { ...options, argument: ARGUMENT });
+  await fillLedger(object);
+  const drawn = await Promise.all([object.draw(), object.draw()]);
+  await Promise.all(drawn.map((draw) => object.tell(draw)));
+  if (backupFile !== undefined) await backup(options.directory ?? "", backupFile);
+} else {
+  const { object } = await replicate<typeof Spinner>(SPINNER, JSON.parse(json));
+  await object.add("a");
+  await object.add("b");
+  void object.spin();
+  await delay(1_000);
+}
+process.kill(process.pid, "SIGKILL");
