@@ -55,6 +55,7 @@ export type {
 export { emit } from "./object/emit.ts";
 export type { ObjectEvent, ObjectEventsOptions } from "./object/events.ts";
 export type { ObjectCallOptions, ObjectReadOptions } from "./object/executor/call-queue.ts";
+export type { UpgradeOptions } from "./object/legacy/options.ts";
 export type { ReplicatedOnHosts } from "./object/on-hosts.ts";
 export { type ReplicateOnHostsOptions, type ReplicateOptions, replicate } from "./object/replicate.ts";
 export type { Replicated, ReplicatedObject } from "./object/replicated.ts";

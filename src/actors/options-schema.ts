@@ -80,7 +80,7 @@ export function isUrl(input: unknown): input is URL {
 
 const EXPECTED_MODULE = "the file: or data: URL, or the path, of a module that exports a class by default";
 
-const machineModule = v.pipe(
+export const machineModule = v.pipe(
   v.custom<URL | string>((input) => isUrl(input) || (typeof input === "string" && input !== ""), EXPECTED_MODULE),
   v.transform((module) => {
     if (isUrl(module)) return module.href;
@@ -95,10 +95,12 @@ const machineAlone = v.pipe(
   v.transform((module) => ({ module, options: undefined })),
 );
 
+export const cloneable = v.pipe(v.unknown(), where(isCloneable, "something that can be sent to a thread"));
+
 const machineWithOptions = v.strictObject(
   {
     module: machineModule,
-    options: v.optional(v.pipe(v.unknown(), where(isCloneable, "something that can be sent to a thread"))),
+    options: v.optional(cloneable),
   },
   EXPECTED_MODULE,
 );

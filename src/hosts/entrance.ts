@@ -9,6 +9,10 @@ import { type Code, decodeJson, encodeJson, type Guard, isSameCode, type Layout,
 const HAND_OVER_MS = 60_000;
 const LOOK_MS = 200;
 
+/** The beginning of an error's message, by which the upgrade of replicated objects recognizes it. */
+export const NO_FORMER_HOST =
+  "the log in etcd has commands of another version of the state machine, and no host with that version is up";
+
 /** Where a host begins to read: the log at this revision, behind the state of the manifest. */
 export interface Entrance {
   readonly revision: number;
@@ -84,8 +88,7 @@ export async function enter(entering: Entering): Promise<Entrance> {
       if (guard.isClosing) await put(entering, found, { ...guard, isClosing: false });
       throw new RaftError(
         "ERR_MACHINE_MODULE",
-        "the log in etcd has commands of another version of the state machine, and no host with that version is up. " +
-          "Start the app once more with the former version, and stop it with stop(); then start it with this one",
+        `${NO_FORMER_HOST}. Start the app once more with the former version, and stop it with stop(); then start it with this one`,
       );
     }
     if (!guard.isClosing) await put(entering, found, { ...guard, isClosing: true });

@@ -86,7 +86,8 @@ export async function moveFromEtcd(
   });
 }
 
-async function at<Result>(
+/** Connects to etcd for the time of `act`. */
+export async function at<Result>(
   options: EtcdOptions,
   signal: AbortSignal,
   act: (place: Place) => Promise<Result>,

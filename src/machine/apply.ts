@@ -18,11 +18,16 @@ export type Applied =
   | { readonly result: unknown; readonly threw: undefined }
   | { readonly result: undefined; readonly threw: Thrown };
 
+/** A peer and its state machine may be bundled apart, each with its own copy of the class. */
+const CANNOT_APPLY: unique symbol = Symbol.for("flotilla.cannotApply");
+
 /**
  * Thrown by `apply` of a machine that must not carry out the command. It ends the peer. Whatever else `apply` throws is the command's
  * result.
  */
 export class CannotApply extends RaftError {
+  readonly [CANNOT_APPLY] = true;
+
   constructor(message: string) {
     super("ERR_MACHINE_MODULE", message);
   }
@@ -38,7 +43,7 @@ export function applyCommand(machine: Pick<StateMachine, "apply">, command: unkn
     const result = machine.apply(command, context);
     return isObject(result) ? unlessPromise(result, "apply") : { result, threw: undefined };
   } catch (error) {
-    if (error instanceof CannotApply) throw error;
+    if (types.isNativeError(error) && CANNOT_APPLY in error) throw new CannotApply(error.message);
     return { result: undefined, threw: toThrown(error) };
   } finally {
     endCommand();

@@ -1,4 +1,5 @@
 import { APPLY_RUN, type RunTaker } from "./command-run.ts";
+import type { RowPlace } from "./rows.ts";
 import type { StateMachine } from "./state-machine.ts";
 
 /** A state machine that applies encoded commands. */
@@ -15,6 +16,21 @@ export type PreparingMachine = Required<Pick<StateMachine, "prepareQuery">>;
  * the log instead of copies.
  */
 export const BORROWS_BYTES: unique symbol = Symbol.for("flotilla.borrowsBytes");
+
+/**
+ * The method of a durable state machine of flotilla whose predecessor kept its state in memory. It returns a
+ * {@link SnapshotImport} for one snapshot of that predecessor.
+ */
+export const IMPORT_SNAPSHOT: unique symbol = Symbol.for("flotilla.importSnapshot");
+
+/** A key of a durable state, and its value. */
+export type StateRecord = readonly [key: string, value: unknown];
+
+/** Converts the rows of a snapshot into records, in which no key occurs twice. Both methods throw for a foreign snapshot. */
+export interface SnapshotImport {
+  add(row: RowPlace): readonly StateRecord[];
+  finish(): readonly StateRecord[];
+}
 
 /** Whether to give the machine runs of commands before it gets them one by one. */
 export function takesRuns(machine: object): machine is RunTaker {

@@ -3,6 +3,7 @@ import { invalidOption } from "../actors/parse-strictly.ts";
 import { checkHome } from "../home.ts";
 import type { HostOptions } from "../hosts/options.ts";
 import { replicateInDirectory } from "./in-directory.ts";
+import { parseUpgrade, type UpgradeOptions } from "./legacy/options.ts";
 import type { ReplicatedOnHosts } from "./on-hosts.ts";
 import type { Replicated } from "./replicated.ts";
 import type { ClassSource, Replicable, WithReads } from "./types.ts";
@@ -14,6 +15,8 @@ interface ClassOptions<Class extends Replicable> {
    * whatever the argument is.
    */
   readonly argument?: ConstructorParameters<Class>[0];
+  /** How to replay calls that flotilla 0.1.0 has left in the log. It has no effect on other data. */
+  readonly upgrade?: UpgradeOptions | undefined;
 }
 
 /**
@@ -48,13 +51,14 @@ export async function replicate<Class extends Replicable & WithReads<Class>>(
 ): Promise<Replicated<Class>>;
 export async function replicate<Class extends Replicable & WithReads<Class>>(
   source: Class | URL | string,
-  { argument, ...options }: ReplicateOptions<Class> | ReplicateOnHostsOptions<Class> = {},
+  { argument, upgrade: upgradeOptions, ...options }: ReplicateOptions<Class> | ReplicateOnHostsOptions<Class> = {},
 ): Promise<Replicated<Class> | ReplicatedOnHosts<Class>> {
   checkHome();
   const given = parseSource(source, argument);
-  if (!("etcd" in options)) return replicateInDirectory<Class>(given, options);
+  const upgrade = parseUpgrade(upgradeOptions, given);
+  if (!("etcd" in options)) return replicateInDirectory<Class>(given, options, upgrade);
   const { replicateOnHosts } = await import("./on-hosts.ts");
-  return replicateOnHosts<Class>(given, options);
+  return replicateOnHosts<Class>(given, options, upgrade);
 }
 
 /** @throws RaftError `ERR_INVALID_OPTION` */

@@ -27,6 +27,7 @@ export const SLOW: readonly string[] = [
   "test/actors/client/session.test.ts",
   "test/kv/chaos.test.ts",
   "test/page/in-browser.test.ts",
+  "test/object/upgrade.test.ts",
   "test/hosts/members.test.ts",
   "test/lab/key-value.test.ts",
   "test/testing/cluster.test.ts",

@@ -1,12 +1,8 @@
-import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
-import { readClass } from "../../src/object/legacy/object-class.ts";
-import ObjectMachine from "../../src/object/legacy/object-machine.ts";
-import { open } from "../../src/object/legacy/remote.ts";
 import { replicate } from "../../src/object/replicate.ts";
 import type Clocks from "./fixtures/clocks.ts";
 import type Odd from "./fixtures/odd.ts";
-import Stock from "./fixtures/stock.ts";
+import type Stock from "./fixtures/stock.ts";
 
 const STOCK = new URL("./fixtures/stock.ts", import.meta.url);
 
@@ -103,31 +99,3 @@ test("each of the calls that share an entry may read the clock as often as one t
   expect(seen[0]?.[0]).toEqual(seen[1]?.[0]);
   expect(new Set(seen.flatMap((values) => [values[7], values[8]])).size).toBe(4);
 });
-
-test("a command of many calls does what the calls do one after the other", () => {
-  const item = fc.constantFrom("bolt", "nut", "washer");
-  const call = fc.oneof(
-    fc.tuple(fc.constant("receive"), item, fc.integer({ min: 1, max: 5 })),
-    fc.tuple(fc.constant("ship"), item, fc.integer({ min: 1, max: 5 })),
-    fc.tuple(fc.constant("note"), item),
-  );
-  fc.assert(
-    fc.property(fc.array(fc.array(call, { minLength: 1, maxLength: 8 }), { maxLength: 10 }), (commands) => {
-      const [one, other] = [machineOf(), machineOf()];
-      for (const calls of commands) {
-        const together = one.apply(structuredClone(calls), at);
-        expect(together).toEqual(structuredClone(calls).map((alone) => other.apply(alone, at)));
-      }
-      expect(Buffer.concat([...one.snapshot()])).toEqual(Buffer.concat([...other.snapshot()]));
-    }),
-    { seed: 29, numRuns: 200 },
-  );
-});
-
-const at = { index: 7, term: 1, time: 1_000 };
-
-function machineOf(): ObjectMachine {
-  const machine = new ObjectMachine(readClass(Stock, { class: STOCK.href, argument: undefined }, "code"));
-  open(machine.apply({ begin: "code" }, at));
-  return machine;
-}

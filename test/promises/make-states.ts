@@ -17,6 +17,7 @@ import {
   fillLedger,
   HOSTS_COMMANDS,
   HOSTS_PREFIX,
+  KEYS_OF_BYTES,
   LEDGER,
   type Ledger,
   OBJECT_PREFIXES,
@@ -50,6 +51,8 @@ await make("ledger-log", async (directory) => {
   await Promise.all(drawn.map((draw) => object.tell(draw)));
   await supervisor.stop();
 });
+
+await make("ledger-stopped", (directory) => writeAndStop({ directory }));
 
 await make("ledger-killed", (directory) => writeAndKill("ledger", { directory }));
 
@@ -99,15 +102,20 @@ if (existsSync(join(checkout, "dist/hosts"))) {
   await make("objects-on-hosts", async (directory) => {
     const server = await startEtcd({ peers: 1, directory });
     const at = (prefix: string) => ({ name: "host", etcd: { hosts: server.hosts, prefix } });
-    const ledger = await replicate<typeof Ledger>(LEDGER, { ...at(OBJECT_PREFIXES.stopped), argument: ARGUMENT });
-    await fillLedger(ledger.object);
-    await ledger.stop();
+    await writeAndStop(at(OBJECT_PREFIXES.stopped));
     await writeAndKill("ledger", at(OBJECT_PREFIXES.killed));
     await writeAndKill("spinner", at(OBJECT_PREFIXES.hanging));
     // Until the leases of the killed hosts have expired.
     await delay(12_000);
     await server.stop();
   });
+}
+
+async function writeAndStop(options: object): Promise<void> {
+  const ledger = await replicate<typeof Ledger>(LEDGER, { ...options, argument: ARGUMENT });
+  await fillLedger(ledger.object);
+  for (const key of KEYS_OF_BYTES) await ledger.object.strike(key);
+  await ledger.stop();
 }
 
 /** Runs `object-writer.ts`. */

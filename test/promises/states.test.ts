@@ -1,23 +1,13 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { startEtcd } from "../../src/etcd/index.ts";
 import { etcdMachine } from "../../src/etcd/machine.ts";
 import { Host } from "../../src/hosts/index.ts";
-import { replicate, Supervisor } from "../../src/index.ts";
-import { receive } from "../../src/object/legacy/sent.ts";
-import {
-  ARGUMENT,
-  ETCD_COMMANDS,
-  ETCD_QUERIES,
-  HOSTS_PREFIX,
-  LEDGER,
-  LEDGER_EVENTS,
-  LEDGER_STATE,
-  type Ledger,
-} from "./states.ts";
-import { keep, unpackFile } from "./versions.ts";
+import { restore, Supervisor } from "../../src/index.ts";
+import { checkLedger, type LedgerKind, unpackAside } from "./open-states.ts";
+import { ETCD_COMMANDS, ETCD_QUERIES, HOSTS_PREFIX, OBJECT_PREFIXES } from "./states.ts";
+import { keep } from "./versions.ts";
 
 const HERE = new URL(".", import.meta.url);
 const STORED = readdirSync(HERE).flatMap((file) => {
@@ -25,39 +15,35 @@ const STORED = readdirSync(HERE).flatMap((file) => {
   return name === undefined || version === undefined ? [] : [{ name, version, file }];
 });
 
-function unpackAside(file: string): string {
-  const directory = mkdtempSync(join(tmpdir(), "flotilla-promises-test-"));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  unpackFile(new URL(file, HERE), directory);
-  return directory;
-}
-
 test.each(STORED.filter(({ name }) => name.startsWith("ledger")))(
   "a replicated object of version $version is complete, and goes on: $name",
+  ({ name, version, file }) =>
+    keep("stored", version, () =>
+      checkLedger({ directory: unpackAside(file) }, name.slice("ledger-".length) as LedgerKind),
+    ),
+);
+
+test.each(STORED.filter(({ name }) => name === "backup-of-ledger"))(
+  "the backup of a running object of version $version is complete, and goes on",
   ({ version, file }) =>
-    keep("stored", version, async () => {
-      const directory = unpackAside(file);
-      const { object, supervisor, events } = await open(directory);
-      const [first, second] = [await events.next(), await events.next()];
-      expect([first.value, second.value]).toEqual(LEDGER_EVENTS);
-      const { index } = await supervisor.session().read(["all"]);
-      for (const peer of supervisor.peers) {
-        await peer.start();
-        const sent = await peer.query(["all"], { consistency: "local", minIndex: index, timeoutMs: 60_000 });
-        const state = receive(sent) as ReturnType<Ledger["all"]>;
-        expect(state, `the state of ${peer.id}`).toMatchObject(LEDGER_STATE);
-        expect(state.drawn, `what ${peer.id} has drawn again`).toEqual(state.told);
-      }
-      await object.enter("new", 1);
-      expect(await object.strike("new")).toBe(true);
+    keep("backup", version, async () => {
+      const folder = unpackAside(file);
+      const directory = join(folder, "restored");
+      await restore(join(folder, "backup"), directory);
+      await checkLedger({ directory }, "killed");
     }),
 );
 
-async function open(directory: string) {
-  const ledger = await replicate<typeof Ledger>(LEDGER, { directory, argument: ARGUMENT });
-  onTestFinished(() => ledger.stop());
-  return { object: ledger.object, supervisor: ledger.supervisor, events: ledger.events({ after: 0 }) };
-}
+test.each(STORED.filter(({ name }) => name === "objects-on-hosts"))(
+  "the objects that hosts of version $version have in etcd are complete, and go on",
+  ({ version, file }) =>
+    keep("stored", version, async () => {
+      const server = await startEtcd({ peers: 1, directory: unpackAside(file) });
+      onTestFinished(() => server.stop());
+      await checkLedger({ etcd: { hosts: server.hosts, prefix: OBJECT_PREFIXES.stopped } }, "stopped");
+      await checkLedger({ etcd: { hosts: server.hosts, prefix: OBJECT_PREFIXES.killed } }, "killed");
+    }),
+);
 
 test.each(STORED.filter(({ name }) => name === "etcd"))(
   "the state of etcd of version $version is complete, and goes on",

@@ -75,6 +75,11 @@ export const LEDGER_STATE = {
   marks: new Set(KEYS),
   last: EVENTS[1],
 };
+/**
+ * The keys of the entries with typed arrays. Up to 1e97b49 no snapshot could be taken of a `Map` with such entries, so `stop()`
+ * left the calls in the log. Ledgers that are called "stopped" are without them.
+ */
+export const KEYS_OF_BYTES = VALUES.flatMap((value, at) => (ArrayBuffer.isView(value) ? [at] : []));
 export const LEDGER_EVENTS = EVENTS.map((event, at) => ({ event, position: at + 1 }));
 
 const latin1 = (text: string) => Buffer.from(text, "latin1");

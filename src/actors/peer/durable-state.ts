@@ -1,5 +1,5 @@
-import { decodeWithin, packBriefly } from "../../machine/codec.ts";
-import { BORROWS_BYTES } from "../../machine/offers.ts";
+import { decodeWithin, pack, packBriefly } from "../../machine/codec.ts";
+import { BORROWS_BYTES, IMPORT_SNAPSHOT, type SnapshotImport, type StateRecord } from "../../machine/offers.ts";
 import { BEHIND_ALL_KEYS, Overlay, type StateTable } from "../../machine/overlay.ts";
 import { joinRows, RowFinder, type RowPlace } from "../../machine/rows.ts";
 import type { SessionChange, Sessions } from "../../machine/sessions.ts";
@@ -149,12 +149,12 @@ export class DurableState {
   beginReplacement(applied: AppliedState): Required<StateRestoration> {
     const replacement = this.#table.beginReplacement();
     const finder = new RowFinder();
-    const records = new RecordReader();
+    const records = new RecordReader(this.#machine);
     return {
       add: (chunk) => replacement.add(records.read(finder.add(chunk))),
       finish: (sessions) => {
         finder.end();
-        records.end();
+        replacement.add(records.end());
         sessions.noteChanges("nothing");
         replacement.add(sessionRecords(sessions.takeChanges()));
         this.release();
@@ -212,31 +212,53 @@ function* recordsOf(table: Pick<StateTable, "page">): Generator<KeyedRecord> {
   }
 }
 
+type Importer = DurableStateMachine & { [IMPORT_SNAPSHOT]?(): SnapshotImport };
+
 /** Reads the records of a snapshot from its rows. */
 class RecordReader {
   #hasMark = false;
   #count = 0;
   /** The number of records that the last row announces. */
   #end: number | undefined;
+  readonly #machine: Importer;
+  /** Set if the snapshot is one that the state machine imports. */
+  #import: SnapshotImport | undefined;
+
+  constructor(machine: Importer) {
+    this.#machine = machine;
+  }
 
   /** The values are views of the rows. @throws Error if the snapshot is not that of a durable state machine. */
   *read(rows: Iterable<RowPlace>): Generator<KeyedRecord> {
-    for (const { bytes, start, end } of rows) {
+    for (const row of rows) {
+      if (this.#import !== undefined) {
+        yield* encodeRecords(this.#import.add(row));
+        continue;
+      }
+      const { bytes, start, end } = row;
       const decoded = decodeWithin(bytes, start, end, true) as string | number | [key: string, value: Uint8Array];
-      if (!this.#hasMark) {
-        if (decoded !== MARK) throw new Error("it is not that of a durable state machine");
-        this.#hasMark = true;
-      } else if (Array.isArray(decoded)) {
+      if (!this.#hasMark && decoded !== MARK) {
+        this.#import = this.#machine[IMPORT_SNAPSHOT]?.();
+        if (this.#import === undefined) throw new Error("it is not that of a durable state machine");
+        yield* encodeRecords(this.#import.add(row));
+      } else if (!this.#hasMark) this.#hasMark = true;
+      else if (Array.isArray(decoded)) {
         this.#count++;
         yield { key: STATE + decoded[0], value: decoded[1] };
       } else if (typeof decoded === "number") this.#end = decoded;
     }
   }
 
-  /** Must be called after the last row. @throws Error if records are missing. */
-  end(): void {
+  /** Must be called after the last row. @returns the remaining records. @throws Error if records are missing. */
+  end(): readonly KeyedRecord[] {
+    if (this.#import !== undefined) return encodeRecords(this.#import.finish());
     if (this.#end !== this.#count) throw new Error(`it ends after ${this.#count} records, before its end`);
+    return [];
   }
+}
+
+function encodeRecords(records: readonly StateRecord[]): KeyedRecord[] {
+  return records.map(([key, value]) => ({ key: STATE + key, value: pack(value) }));
 }
 
 function* sessionRecords(changes: readonly SessionChange[]): Generator<KeyedRecord> {

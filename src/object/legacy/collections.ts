@@ -83,12 +83,16 @@ export class TrackedMap extends Map<unknown, unknown> {
 
   /** See `Entries.freeze`. */
   freeze(): Iterable<[key: unknown, value: unknown]> {
-    return this.#entries.freeze();
+    return readEach(this.#entries.freeze());
   }
 
   [inspected](): unknown {
     return new Map(this);
   }
+}
+
+function* readEach(entries: Iterable<[key: unknown, kept: unknown]>): Generator<[key: unknown, value: unknown]> {
+  for (const [key, kept] of entries) yield [key, read(kept)];
 }
 
 export class TrackedSet extends Set<unknown> {

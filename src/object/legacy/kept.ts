@@ -7,9 +7,6 @@ const FROZEN =
   "a value in a replicated object is frozen: put a changed copy in its place, " +
   "such as `this.items = [...this.items, item]`";
 
-/** What V8 says when somebody changes a frozen object. */
-const CHANGED = /read only property|not extensible|Cannot delete property|Cannot redefine property/;
-
 const FROZEN_MAP = frozenKind(Map.prototype, ["set", "delete", "clear", "getOrInsert", "getOrInsertComputed"]);
 const FROZEN_SET = frozenKind(Set.prototype, ["add", "delete", "clear"]);
 const FROZEN_DATE = frozenKind(
@@ -56,12 +53,6 @@ export function keep(value: unknown, name: string, key?: unknown): unknown {
 /** What a method finds in the place of a value that {@link keep} has returned. */
 export function read(kept: unknown): unknown {
   return kept instanceof Unfrozen ? copyValue(kept.value, "", KEPT) : kept;
-}
-
-/** Says what to do, if the error comes from a change to a frozen value. */
-export function explainFrozen(error: unknown): unknown {
-  if (!(error instanceof TypeError) || !CHANGED.test(error.message)) return error;
-  return Object.assign(new Misuse(`${error.message}: ${FROZEN}`), { stack: error.stack });
 }
 
 function freezeBoth(copy: object, from: object): object {

@@ -1,5 +1,5 @@
 import { decodeWithin, packBriefly } from "../../machine/codec.ts";
-import { joinRows, RowFinder } from "../../machine/rows.ts";
+import { joinRows, type RowPlace } from "../../machine/rows.ts";
 import { receive, send } from "./sent.ts";
 
 /*
@@ -11,11 +11,14 @@ import { receive, send } from "./sent.ts";
  *     [3, name]                                    a field with a Set; its items follow
  *     [4, [key, value, key, value, ...]]           entries of the collection before; of a Set, the values are undefined
  *
- * Equal states give equal bytes: the simulator compares them.
+ * The last collection has the events by position. Equal states give equal bytes.
  */
 const FORMAT = 1;
 /** Few, since the entries of a record are encoded in one go. */
 const ENTRIES_PER_RECORD = 16;
+
+/** The name under which the events are stored. */
+export const EVENTS_FIELD = "";
 
 /** What a snapshot says of the object besides its fields. */
 export interface Head {
@@ -68,50 +71,31 @@ export interface StateBuilder {
   entry(key: unknown, value: unknown): void;
 }
 
-/** Reads a snapshot whose chunks come one by one, however they are cut. */
-export class StateReader {
-  readonly #builder: StateBuilder;
-  readonly #rows = new RowFinder();
-
-  constructor(builder: StateBuilder) {
-    this.#builder = builder;
-  }
-
-  add(chunk: Uint8Array): void {
-    for (const { bytes, start, end } of this.#rows.add(chunk)) {
-      this.#take(decodeWithin(bytes, start, end) as unknown[]);
+/** Passes the content of a record to the builder. */
+export function readRecord({ bytes, start, end }: RowPlace, builder: StateBuilder): void {
+  const record = decodeWithin(bytes, start, end);
+  const [kind, ...content]: unknown[] = Array.isArray(record) ? record : [];
+  const [name, value] = content;
+  switch (kind) {
+    case 0: {
+      const [format, code, version, lastEvent, seed] = content;
+      if (format !== FORMAT) throw new Error(`a snapshot of format ${format}, expected ${FORMAT}`);
+      builder.head({ code, version, lastEvent, seed } as Head);
+      break;
     }
-  }
-
-  /** @throws Error if the last record is not whole. */
-  finish(): void {
-    this.#rows.end();
-  }
-
-  #take([kind, ...content]: unknown[]): void {
-    const [name, value] = content;
-    switch (kind) {
-      case 0: {
-        const [format, code, version, lastEvent, seed] = content;
-        if (format !== FORMAT) throw new Error(`a snapshot of format ${format}, expected ${FORMAT}`);
-        this.#builder.head({ code, version, lastEvent, seed } as Head);
-        break;
-      }
-      case 1:
-        this.#builder.value(name as string, receive(value));
-        break;
-      case 2:
-      case 3:
-        this.#builder.collection(name as string, kind === 2 ? "Map" : "Set");
-        break;
-      case 4: {
-        const entries = name as unknown[];
-        for (let at = 0; at < entries.length; at += 2)
-          this.#builder.entry(receive(entries[at]), receive(entries[at + 1]));
-        break;
-      }
-      default:
-        throw new Error("no snapshot of an object");
+    case 1:
+      builder.value(name as string, receive(value));
+      break;
+    case 2:
+    case 3:
+      builder.collection(name as string, kind === 2 ? "Map" : "Set");
+      break;
+    case 4: {
+      const entries = name as unknown[];
+      for (let at = 0; at < entries.length; at += 2) builder.entry(receive(entries[at]), receive(entries[at + 1]));
+      break;
     }
+    default:
+      throw new Error("it is not that of a replicated object");
   }
 }

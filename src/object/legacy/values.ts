@@ -80,8 +80,9 @@ function copyObject(value: object, depth: number, form: Form): unknown {
   if (types.isMap(value)) {
     const entries: [unknown, unknown][] = [];
     for (const [key, inner] of value) {
-      steps[depth] = copyKey(key, depth, form.bigint);
-      entries.push([key, copy(inner, depth + 1, form)]);
+      const copiedKey = copyKey(key, depth, form.bigint);
+      steps[depth] = key;
+      entries.push([copiedKey, copy(inner, depth + 1, form)]);
     }
     return form.map(entries, value);
   }

@@ -1,6 +1,7 @@
 /*
  * The keys of the object store, format 2. The name of an object contains no NUL.
  *
+ *     format                     1 after a snapshot of that format was imported; 2 from the first command of format 2 on
  *     v/<object>                 its version; listing these lists the objects
  *     r/<object>\0<row>          the text of a row; see state/rows.ts
  *     e/<position>               an event: [object, text]
@@ -10,6 +11,7 @@
  *     s/<commit>/<part>          a part of one
  */
 
+export const FORMAT = "format";
 export const EVENTS = "events";
 export const TURNS = "turns";
 export const STAGED = "staged";

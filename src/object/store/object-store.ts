@@ -1,9 +1,13 @@
 import { inspect } from "node:util";
+import { CannotApply } from "../../machine/apply.ts";
 import { decode } from "../../machine/codec.ts";
 import { beginStep } from "../../machine/command-clock.ts";
+import { IMPORT_SNAPSHOT, type SnapshotImport } from "../../machine/offers.ts";
 import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../../machine/state-machine.ts";
+import { ObjectImport } from "../legacy/import-snapshot.ts";
+import { NEEDS_REPLAY, SEE_MANUAL } from "../legacy/refusals.ts";
 import { appendEvents, readEventPage } from "./event-log.ts";
-import { rowPrefix, versionKey } from "./keys.ts";
+import { FORMAT, rowPrefix, versionKey } from "./keys.ts";
 import {
   ABSENT,
   type Changes,
@@ -53,8 +57,22 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
     this.#recent = new RecentChanges();
   }
 
-  apply(command: Command, { time }: ApplyContext, state: StateWriter): boolean {
-    switch (command[0]) {
+  [IMPORT_SNAPSHOT](): SnapshotImport {
+    return new ObjectImport();
+  }
+
+  /** An imported state is converted already. Any other one of a lower version belongs to another state machine. */
+  migrate(_from: number, state: StateReader): void {
+    if (state.get(FORMAT) === undefined) throw new Error("it is not that of a replicated object");
+  }
+
+  apply(command: Command, { index, time }: ApplyContext, state: StateWriter): boolean {
+    if (state.get(FORMAT) !== 2) {
+      if (typeof command?.[0] !== "number")
+        throw new CannotApply(`${NEEDS_REPLAY} from entry ${index} on. ${SEE_MANUAL}`);
+      state.put(FORMAT, 2);
+    }
+    switch (command?.[0]) {
       case COMMIT:
         return this.#commit(command, time, state);
       case STAGE:

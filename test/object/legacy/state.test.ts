@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { Changes } from "../../src/object/legacy/changes.ts";
-import { TrackedMap, TrackedSet } from "../../src/object/legacy/collections.ts";
-import { trackFields } from "../../src/object/legacy/fields.ts";
+import { Changes } from "../../../src/object/legacy/changes.ts";
+import { TrackedMap, TrackedSet } from "../../../src/object/legacy/collections.ts";
+import { trackFields } from "../../../src/object/legacy/fields.ts";
 
 /** Does the work of one call. */
 function call(changes: Changes, work: () => void, isKept = true): void {

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
-import { hashCode } from "../../src/object/legacy/code.ts";
+import { hashCode } from "../../../src/object/legacy/code.ts";
 
 const FILES = {
   "app/stock.ts": `import { a } from "./a.js"; import type { T } from './types'; import b from "b/deep"; import "node:fs";`,

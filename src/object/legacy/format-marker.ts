@@ -1,0 +1,43 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { replaceSynced } from "../../actors/directory/durable-files.ts";
+import { RaftError } from "../../raft/errors.ts";
+import type { PeerId } from "../../raft/message.ts";
+import { isFull } from "../../storage/files/room.ts";
+
+/**
+ * No peer can have this name. It is not hidden, so that it is removed and copied with the stores, and file watchers do not
+ * take it for source code.
+ */
+const MARKER_FILE = "object@format";
+
+/** How far the upgrade of a directory has come. A directory without a marker is checked, so losing one costs only time. */
+export interface Marker {
+  /** The cluster that it is about. A restored backup has another id. */
+  readonly cluster: string;
+  /** 2: the peers have snapshots of that format. */
+  readonly format: 1 | 2;
+  /** The peers whose stores are being replaced. */
+  readonly rebuilding?: readonly PeerId[];
+}
+
+/** Undefined if there is no readable marker of this cluster. */
+export function readMarker(directory: string, cluster: string): Marker | undefined {
+  try {
+    const marker: Marker = JSON.parse(readFileSync(join(directory, MARKER_FILE), "utf8"));
+    return marker.cluster === cluster ? marker : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** @throws RaftError `ERR_STORAGE_FULL`, `ERR_STORAGE_FAILED` */
+export function writeMarker(directory: string, marker: Marker): void {
+  const file = join(directory, MARKER_FILE);
+  try {
+    replaceSynced(file, `${JSON.stringify(marker)}\n`);
+  } catch (cause) {
+    const code = isFull(cause) ? "ERR_STORAGE_FULL" : "ERR_STORAGE_FAILED";
+    throw new RaftError(code, `cannot write ${file}: ${(cause as Error).message}`, { cause });
+  }
+}

@@ -1,0 +1,69 @@
+import * as v from "valibot";
+import type { MachineOptions } from "../../actors/options.ts";
+import { cloneable, machineModule } from "../../actors/options-schema.ts";
+import { invalidOption, parseStrictly } from "../../actors/parse-strictly.ts";
+import { ownModule } from "../../home.ts";
+import { RaftError } from "../../raft/errors.ts";
+import { withSource } from "../runner/class-module.ts";
+import type { ClassSource } from "../types.ts";
+import type { ObjectSpec } from "./object-class.ts";
+import { NEEDS_REPLAY, SEE_MANUAL } from "./refusals.ts";
+
+/**
+ * How to replay the calls that flotilla 0.1.0 has left in a log, as after a kill or in the backup of a running app. Other
+ * data is opened without these options; see docs/upgrading.md.
+ */
+export interface UpgradeOptions {
+  /** The module of the class that made the calls. Default: the module that `replicate` is given. */
+  readonly module?: URL | string | undefined;
+  /** What the constructor of that class was given. Default: the option `argument` of `replicate`. */
+  readonly argument?: unknown;
+  /** Whether to replay the calls although the class's files or its argument have changed. Default false. */
+  readonly ignoreCodeHash?: boolean | undefined;
+  /** The indexes of log entries whose calls are dropped, because one of them hangs. The error names the index. */
+  readonly skipEntries?: readonly number[] | undefined;
+}
+
+/** The checked options. `class` is undefined if the class is given directly and no module is named. */
+export type Upgrade = Omit<ObjectSpec, "class" | "posesAs"> & { readonly class: string | undefined };
+
+const EXPECTED = "an object with module, argument, ignoreCodeHash and skipEntries";
+const EXPECTED_INDEX = "the index of a log entry";
+
+const upgrade = v.strictObject(
+  {
+    module: v.optional(machineModule),
+    argument: v.optional(cloneable),
+    ignoreCodeHash: v.optional(v.boolean("true or false"), false),
+    skipEntries: v.optional(
+      v.array(
+        v.pipe(v.number(EXPECTED_INDEX), v.safeInteger(EXPECTED_INDEX), v.minValue(1, EXPECTED_INDEX)),
+        "the indexes of log entries",
+      ),
+      [],
+    ),
+  },
+  EXPECTED,
+);
+
+const schema = v.strictObject({ upgrade: v.optional(upgrade, {}) });
+const KNOWN = { upgrade: Object.keys(upgrade.entries) };
+
+/** @throws RaftError `ERR_INVALID_OPTION` */
+export function parseUpgrade(given: unknown, { source, argument }: ClassSource): Upgrade {
+  if (Array.isArray(given)) throw invalidOption("upgrade", EXPECTED, given);
+  const { module, ...rest } = parseStrictly(schema, KNOWN, { upgrade: given }).upgrade;
+  return { argument, ...rest, class: module ?? (typeof source === "string" ? source : undefined) };
+}
+
+/** The state machine that replays the calls. @throws RaftError `ERR_MACHINE_MODULE` if the old class is unknown. */
+export function replayMachine({ class: href, ...rest }: Upgrade, posesAs?: ObjectSpec["posesAs"]): MachineOptions {
+  if (href === undefined) {
+    const message =
+      `${NEEDS_REPLAY}, which must be replayed once. ` +
+      `Give the module of the class that made them as \`upgrade.module\`. ${SEE_MANUAL}`;
+    throw new RaftError("ERR_MACHINE_MODULE", message);
+  }
+  const options: ObjectSpec = { ...rest, class: withSource(href), posesAs };
+  return { module: ownModule("object/legacy/object-machine"), options };
+}

@@ -1,0 +1,138 @@
+import { rm } from "node:fs/promises";
+import { findIdentity } from "../../actors/directory/directory.ts";
+import type { SupervisorOptions } from "../../actors/options.ts";
+import { Supervisor } from "../../actors/supervisor.ts";
+import type { PeerId } from "../../raft/message.ts";
+import { majority } from "../../raft/quorum.ts";
+import type { Version } from "../store/protocol.ts";
+import { readMarker, writeMarker } from "./format-marker.ts";
+import { replayMachine, type Upgrade } from "./options.ts";
+import { PeerWatch } from "./peer-watch.ts";
+import { explainReplay, NEEDS_REPLAY, says } from "./refusals.ts";
+
+/*
+ * The object store imports a snapshot of format 1 by itself, and refuses calls of that format in a log. So the upgrade is:
+ *
+ * 1. If a majority refuses its logs, the old machine replays them and takes snapshots.
+ * 2. Peers that still refuse, or have come to another state than the others, get a copy of another peer's store.
+ * 3. All peers take snapshots of format 2, which flotilla 0.1.0 refuses. It would ignore commits in a log.
+ * 4. The marker is written.
+ *
+ * Nothing is proposed, and no other snapshot is taken. So after a kill the next start can begin with step 1 again.
+ */
+
+/** The options of the object store's cluster, and the user's `stuckMs`, which limits replayed calls. */
+interface Upgrading {
+  readonly options: SupervisorOptions;
+  readonly stuckMs: number;
+  readonly upgrade: Upgrade;
+}
+
+/**
+ * Starts the object store in a directory, which is upgraded first if flotilla 0.1.0 may have written it.
+ * @throws RaftError as `Supervisor.start` does; `ERR_MACHINE_MODULE` or `ERR_MACHINE_STUCK` if calls cannot be replayed.
+ */
+export async function startUpgraded(directory: string, upgrading: Upgrading): Promise<Supervisor> {
+  const cluster = clusterIn(directory);
+  if (cluster !== undefined) {
+    if (readMarker(directory, cluster)?.format !== 2) await upgradeDirectory(directory, cluster, upgrading);
+    return Supervisor.start(upgrading.options);
+  }
+  const supervisor = await Supervisor.start(upgrading.options);
+  try {
+    await watching(supervisor, upgrading.options.restart !== false, seal);
+    return supervisor;
+  } catch (error) {
+    await supervisor.stop();
+    throw error;
+  }
+}
+
+/** Undefined for a new directory, and for one that `Supervisor.start` will refuse. */
+function clusterIn(directory: string): string | undefined {
+  try {
+    return findIdentity(directory)?.cluster;
+  } catch {
+    return undefined;
+  }
+}
+
+async function upgradeDirectory(directory: string, cluster: string, upgrading: Upgrading): Promise<void> {
+  const { options } = upgrading;
+  let odd = readMarker(directory, cluster)?.rebuilding ?? [];
+  for (let hasReplayed = false; ; ) {
+    if (odd.length > 0) await rebuild(directory, cluster, odd);
+    try {
+      odd = await running(options, sealUnlessOdd);
+      if (odd.length === 0) return;
+    } catch (error) {
+      if (hasReplayed || !says(error, NEEDS_REPLAY)) throw error;
+      await replay(upgrading);
+      [odd, hasReplayed] = [[], true];
+    }
+  }
+}
+
+async function replay({ options, stuckMs, upgrade }: Upgrading): Promise<void> {
+  await running({ ...options, stuckMs, machine: replayMachine(upgrade) }, (_, watch) => watch.snapshot()).catch(
+    (error: unknown) => Promise.reject(explainReplay(error)),
+  );
+}
+
+/** @returns the peers that must be rebuilt first: a minority, since no more can be rebuilt at once. */
+async function sealUnlessOdd(supervisor: Supervisor, watch: PeerWatch): Promise<readonly PeerId[]> {
+  const refusing = [...watch.failures].flatMap(([peer, error]) => (says(error, NEEDS_REPLAY) ? [peer] : []));
+  const odd = [...refusing, ...dissenters(await watch.versions())];
+  if (odd.length === 0) await seal(supervisor, watch);
+  return odd.slice(0, majority(supervisor.peers.length) - 1);
+}
+
+/**
+ * The peers whose state is not the most common one. In format 1 each peer ran the methods, so a class that was not
+ * deterministic has left different states. The store relies on equal ones.
+ */
+function dissenters(versions: ReadonlyMap<PeerId, Version>): PeerId[] {
+  const all = [...versions.values()];
+  const countOf = (version: Version) => all.filter((other) => other === version).length;
+  const [common] = all.toSorted((one, other) => countOf(other) - countOf(one));
+  return [...versions].flatMap(([peer, version]) => (version === common ? [] : [peer]));
+}
+
+async function seal({ directory, cluster }: Supervisor, watch: PeerWatch): Promise<void> {
+  await watch.snapshot();
+  writeMarker(directory, { cluster, format: 2 });
+}
+
+/** A rebuild that is interrupted leaves a peer without a store, so the marker says that it must be repeated. */
+async function rebuild(directory: string, cluster: string, peers: readonly PeerId[]): Promise<void> {
+  const { rebuildPeers } = await import("../../actors/backup/rebuild.ts");
+  writeMarker(directory, { cluster, format: 1, rebuilding: peers });
+  for (const { aside } of await rebuildPeers(directory, peers)) {
+    if (aside !== undefined) await rm(aside, { recursive: true, force: true });
+  }
+  writeMarker(directory, { cluster, format: 1 });
+}
+
+type Work<Result> = (supervisor: Supervisor, watch: PeerWatch) => Promise<Result>;
+
+/** Runs a cluster for one step. Its peers are expected to fail, which the app's logger and recordings are not to show. */
+async function running<Result>(options: SupervisorOptions, work: Work<Result>): Promise<Result> {
+  const quiet = { logger: undefined, record: undefined, trace: false } as const;
+  const supervisor = await Supervisor.start({ ...options, ...quiet, restart: {}, snapshotEvery: 0 });
+  try {
+    return await watching(supervisor, true, work);
+  } finally {
+    await supervisor.stop();
+  }
+}
+
+async function watching<Result>(supervisor: Supervisor, restarts: boolean, work: Work<Result>): Promise<Result> {
+  const over = new AbortController();
+  try {
+    const watch = new PeerWatch(supervisor, restarts, over.signal);
+    await watch.catchUp();
+    return await work(supervisor, watch);
+  } finally {
+    over.abort();
+  }
+}
