@@ -15,7 +15,7 @@ interface ClassOptions<Class extends Replicable> {
    * whatever the argument is.
    */
   readonly argument?: ConstructorParameters<Class>[0];
-  /** How to replay calls that flotilla 0.1.0 has left in the log. It has no effect on other data. */
+  /** How to replay calls that a flotilla of object format 1 has left in the log. It has no effect on other data. */
   readonly upgrade?: UpgradeOptions | undefined;
 }
 

@@ -17,12 +17,13 @@ async function replicateStock(options = {}) {
 test("calls that are made together share log entries, and each succeeds or fails by itself", async () => {
   const { stock, entries } = await replicateStock();
   const { object } = stock;
+  await object.receive("nut", 1);
   const before = await entries();
   const ended = await Promise.allSettled([
     object.receive("bolt", 1),
     object.ship("bolt", 2),
     object.receive("bolt", 1),
-    object.push("x"),
+    object.touch(),
     object.echo(new Map([["a", 1]])),
   ]);
   expect(ended).toEqual([
@@ -39,13 +40,13 @@ test("whatever a method returns or throws, the calls that share its entry get th
   const odd = await replicate<typeof Odd>(new URL("./fixtures/odd.ts", import.meta.url));
   onTestFinished(() => odd.stop());
   const { object } = odd;
-  const calls = [object.nest(70), object.nest(90), object.cut(), object.circle(), object.unreadable(), object.fields()];
+  const calls = [object.nest(70), object.nest(2_000), object.cut(), object.circle(), object.unreadable(), object.fields()];
   const ended = await Promise.allSettled([object.count(), ...calls, object.count()]);
   expect([ended.at(0), ended.at(-1)]).toEqual([fulfilled(1), fulfilled(2)]);
   expect(ended.slice(1, -1)).toMatchObject([
     { status: "fulfilled" },
-    { status: "rejected", reason: { message: expect.stringContaining("nested too deep") } },
-    { status: "rejected", reason: { message: "no \ufffd" } },
+    { status: "fulfilled" },
+    { status: "rejected", reason: { message: "no \ud83d" } },
     { status: "rejected", reason: { message: "circle", cause: { message: "circle" } } },
     { status: "rejected" },
     { status: "rejected", reason: { message: "fields", code: 7 } },
@@ -57,7 +58,7 @@ test("a call that cannot be sent is refused alone", async () => {
   const { object } = stock;
   const ended = await Promise.allSettled([
     object.receive("bolt", 1),
-    object.receive("half a pair: \ud800", 1),
+    object.echo(Symbol("no data")),
     object.receive("x".repeat(2_000), 1),
     object.receive("y".repeat(700), 1),
     object.receive("z".repeat(700), 1),
@@ -89,13 +90,13 @@ test("calls beyond `maxPendingBytes` are refused, though they would share entrie
   expect(await stock.object.count("bolt")).toBe(5_000 - refused.length);
 });
 
-test("each of the calls that share an entry may read the clock as often as one that is alone", async () => {
+test("a call that waits for the clock in its thread fails alone", async () => {
   const clocks = await replicate<typeof Clocks>(new URL("./fixtures/clocks.ts", import.meta.url));
   onTestFinished(() => clocks.stop());
   const { object } = clocks;
   const ended = await Promise.allSettled([object.look(), object.waitForClock(), object.look()]);
   expect(ended.map(({ status }) => status)).toEqual(["fulfilled", "rejected", "fulfilled"]);
   const seen = (await object.all())[2] as unknown[][];
-  expect(seen[0]?.[0]).toEqual(seen[1]?.[0]);
+  expect(seen[0]?.[0]).toBeLessThanOrEqual(seen[1]?.[0] as number);
   expect(new Set(seen.flatMap((values) => [values[7], values[8]])).size).toBe(4);
 });

@@ -109,7 +109,7 @@ function change(random: Random, target: Any, value: () => unknown): void {
 }
 
 /** Describes everything that can be observed of a value, with a number for the identity of each object. */
-export function describe(root: unknown): string {
+function describe(root: unknown): string {
   const numbers = new Map<unknown, number>();
   const name = (value: unknown): string => {
     if (!isObject(value)) return Object.is(value, -0) ? "-0" : `${typeof value} ${JSON.stringify(String(value))}`;

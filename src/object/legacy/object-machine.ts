@@ -36,7 +36,7 @@ interface State extends Head {
 }
 
 /**
- * The state machine of flotilla 0.1.0, reduced to what turns a log of format 1 into a snapshot. Each call must have exactly
+ * The state machine of format 1, reduced to what turns a log of format 1 into a snapshot. Each call must have exactly
  * the effect that it had there. Its client is gone, so there are no results.
  *
  * It refuses calls that other code has made, since it might come to another state.

@@ -10,7 +10,7 @@ import type { ObjectSpec } from "./object-class.ts";
 import { NEEDS_REPLAY, SEE_MANUAL } from "./refusals.ts";
 
 /**
- * How to replay the calls that flotilla 0.1.0 has left in a log, as after a kill or in the backup of a running app. Other
+ * How to replay the calls that a flotilla of object format 1 has left in a log, as after a kill or in the backup of a running app. Other
  * data is opened without these options; see docs/upgrading.md.
  */
 export interface UpgradeOptions {

@@ -4,7 +4,7 @@ import { RaftError } from "../../raft/errors.ts";
 // apart by their text.
 
 /** The object store has met a command of format 1. */
-export const NEEDS_REPLAY = "the log has calls of flotilla 0.1.0";
+export const NEEDS_REPLAY = "the log has calls of an earlier flotilla";
 
 /** The old machine has met a command of format 2. */
 export const IS_UPGRADED = "the object is upgraded already";

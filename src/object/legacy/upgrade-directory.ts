@@ -15,7 +15,7 @@ import { explainReplay, NEEDS_REPLAY, says } from "./refusals.ts";
  *
  * 1. If a majority refuses its logs, the old machine replays them and takes snapshots.
  * 2. Peers that still refuse, or have come to another state than the others, get a copy of another peer's store.
- * 3. All peers take snapshots of format 2, which flotilla 0.1.0 refuses. It would ignore commits in a log.
+ * 3. All peers take snapshots of format 2, which the old machine refuses. It would ignore commits in a log.
  * 4. The marker is written.
  *
  * Nothing is proposed, and no other snapshot is taken. So after a kill the next start can begin with step 1 again.
@@ -29,7 +29,7 @@ interface Upgrading {
 }
 
 /**
- * Starts the object store in a directory, which is upgraded first if flotilla 0.1.0 may have written it.
+ * Starts the object store in a directory, which is upgraded first if it may be of format 1.
  * @throws RaftError as `Supervisor.start` does; `ERR_MACHINE_MODULE` or `ERR_MACHINE_STUCK` if calls cannot be replayed.
  */
 export async function startUpgraded(directory: string, upgrading: Upgrading): Promise<Supervisor> {

@@ -39,7 +39,7 @@ interface Status {
 }
 
 /**
- * Starts a host of the object store, after upgrading what flotilla 0.1.0 has written.
+ * Starts a host of the object store, after upgrading data of format 1.
  * @throws RaftError as `Host.start` does; `ERR_MACHINE_MODULE` or `ERR_MACHINE_STUCK` if calls cannot be replayed.
  */
 export async function startUpgradedHost(upgrading: Upgrading): Promise<Host> {
