@@ -538,6 +538,10 @@ const OBJECTS: readonly Mutant[] = [
     "if (text.startsWith(REMOVED)) state.delete(prefix + key);\n    else state",
     "if (!text.startsWith(REMOVED)) state",
   ]),
+  mutant("object/store/turns.ts", "objects: a turn ends only by the log's time", [
+    " || queue.some(([waiting]) => waiting === executor);",
+    ";",
+  ]),
   mutant(EXECUTOR, "objects: unchanged calls are released without a check of the version", [
     "call.number > this.#current && !isLocal(call)",
     "false",

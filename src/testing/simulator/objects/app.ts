@@ -8,11 +8,13 @@ import { remoteMethods, type Target } from "../../../object/remote.ts";
 import { RELEASE } from "../../../object/store/protocol.ts";
 import type { Classes } from "../../../object/values/classes.ts";
 import { deserialize, serialize } from "../../../object/values/copy.ts";
+import { isObject } from "../../../object/values/format.ts";
 import { RaftError, type RaftErrorCode } from "../../../raft/errors.ts";
-import type { Completion, History, Invocation } from "../../history.ts";
+import type { Completion } from "../../history.ts";
 import { Violation } from "../checks/violation.ts";
 import type { AnyCall, ObjectOutput } from "../object-workload.ts";
-import type { CallChecks, TracedCall } from "./call-checks.ts";
+import type { CallChecks, Execution, TracedCall } from "./call-checks.ts";
+import type { CallHistory } from "./call-history.ts";
 import type { SimChannel } from "./channel.ts";
 import { InstanceCheck } from "./instance-check.ts";
 import type { Ledger } from "./ledger.ts";
@@ -32,7 +34,7 @@ export interface Shared {
   readonly scheduler: Scheduler;
   readonly ledger: Ledger;
   readonly checks: CallChecks;
-  readonly history: History<AnyCall, ObjectOutput>;
+  readonly history: CallHistory;
   /** Is called with the methods of each batch. */
   readonly onRun: (methods: readonly string[]) => void;
 }
@@ -54,9 +56,7 @@ export class App {
   readonly #runner: WatchedRunner;
   readonly #target: Target;
   readonly #traced = new WeakMap<object, TracedCall>();
-  /** The unsettled calls, with their places in the history. */
-  readonly #open = new Map<TracedCall, Invocation | undefined>();
-  #calls = 0;
+  readonly #open = new Set<TracedCall>();
   isOpen = false;
   isDead = false;
 
@@ -105,7 +105,7 @@ export class App {
     this.isDead = true;
     this.#options.channel.abandon();
     this.#runner.close();
-    for (const call of this.#open.keys()) this.#end(call, { outcome: "unknown" });
+    for (const call of this.#open) this.#end(call, { outcome: "unknown" });
   }
 
   /** Makes a call, and checks how it ends. @returns whether it has got the result or the error of its method. */
@@ -118,15 +118,16 @@ export class App {
     const call: TracedCall = { method, app: this.id, isRead, floor: checks.floorOf(this.id, isLocal), executions: [] };
     const given = copy(args, `${method}: arguments`, theirs, ours) as unknown[];
     this.#traced.set(options, call);
+    this.#open.add(call);
     // Local reads may be stale, so they are not in the history.
-    this.#open.set(call, isLocal ? undefined : history.invoke(`${this.id}/${++this.#calls}`, { method, args }));
+    if (!isLocal) history.begin(call, { method, args }, (execution) => outputOf(execution, theirs));
     let output: ObjectOutput;
     try {
       const result = await remoteMethods(this.#target, options)[method]?.(...given);
       output = { result: copy(result, `${method}()`, ours, theirs) };
     } catch (thrown) {
-      const failure = call.executions.at(-1)?.failure;
-      if (failure === undefined || !Object.is(failure.thrown, thrown)) {
+      const outcome = call.executions.at(-1)?.outcome;
+      if (!(isObject(outcome) && "thrown" in outcome && Object.is(outcome.thrown, thrown))) {
         this.#expect(thrown, `${method}()`);
         this.#end(call, { outcome: (thrown as RaftError).outcome === "not-applied" ? "failed" : "unknown" });
         return false;
@@ -144,13 +145,10 @@ export class App {
 
   #end(call: TracedCall, completion: Completion<ObjectOutput>): void {
     const { scheduler, checks, history } = this.#shared;
-    const invocation = this.#open.get(call);
     this.#open.delete(call);
     scheduler.world.hash.addText(`${call.app} ${call.method} ${completion.outcome}`);
     scheduler.check(() => checks.ended(call, completion.outcome));
-    // A call that was in no commit has had no effect. Leaving it open would only make the history harder to decide.
-    const isVoid = completion.outcome === "unknown" && (call.isRead || !call.executions.some(({ commit }) => commit));
-    if (invocation !== undefined) history.complete(invocation, isVoid ? { outcome: "failed" } : completion);
+    history.end(call, completion);
   }
 
   #expect(error: unknown, during: string): void {
@@ -189,6 +187,12 @@ export class App {
       nextIteration: () => new Promise((resolve) => after(scheduler.draw.skewed([0.01, 2]), resolve)),
     };
   }
+}
+
+/** The output that an execution has had, whether or not its caller has received it. */
+function outputOf({ outcome }: Execution, classes: Classes): ObjectOutput {
+  if (!isObject(outcome)) return { result: outcome };
+  return "thrown" in outcome ? outcome : { result: deserialize(outcome.serialized, classes) };
 }
 
 /** Copies a value from one copy of the class's module to another, which has other prototypes. */

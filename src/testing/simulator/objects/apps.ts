@@ -28,7 +28,7 @@ export class Apps {
     this.#shared = shared;
     this.#arguments = new Draw(scheduler.world.plan.seed, "arguments");
     for (const [place, loaded] of object.copies.slice(0, plan.apps).entries()) {
-      this.#start(place, loaded, new SimChannel(scheduler));
+      this.#start(place, loaded, new SimChannel(scheduler, plan.late));
     }
   }
 
@@ -48,15 +48,22 @@ export class Apps {
       );
     }
     for (const app of this.#apps) {
-      let isAnswered: boolean | undefined;
-      this.#call(app, { timeoutMs }, (answered) => {
-        isAnswered = answered;
-      });
-      await scheduler.run(queue.now + timeoutMs, () => isAnswered !== undefined);
-      expectThat(isAnswered === true, "liveness", () => `all peers are well, and ${app.id} does not answer a call`);
+      // A clock that has jumped may have expired the app's session, which the first call finds out.
+      const isAnswered = (await this.#answers(app, timeoutMs)) || (app.isIdle && (await this.#answers(app, timeoutMs)));
+      expectThat(isAnswered, "liveness", () => `all peers are well, and ${app.id} does not answer a call`);
       app.compare();
     }
     for (const app of this.#apps) app.kill();
+  }
+
+  async #answers(app: App, timeoutMs: number): Promise<boolean> {
+    const { scheduler } = this.#shared;
+    let isAnswered: boolean | undefined;
+    this.#call(app, { timeoutMs }, (answered) => {
+      isAnswered = answered;
+    });
+    await scheduler.run(scheduler.world.queue.now + timeoutMs, () => isAnswered !== undefined);
+    return isAnswered === true;
   }
 
   #start(place: number, loaded: ObjectClass, channel: SimChannel): void {
@@ -67,7 +74,7 @@ export class Apps {
       app.kill();
       // A sole owner dies together with its peers, so none of its commands can overtake those of the next owner. Here
       // the peers live on, and the same session gives that order.
-      const next = plan.isAlone ? channel : new SimChannel(scheduler);
+      const next = plan.isAlone ? channel : new SimChannel(scheduler, plan.late);
       scheduler.after(draw.skewed(DOWN_MS), () => this.#start(place, loaded, next));
     };
     const killAfter = (ms: number) =>

@@ -1,3 +1,4 @@
+import type { Outcome } from "../../../object/runner/runner.ts";
 import type { Version } from "../../../object/store/protocol.ts";
 import type { OperationOutcome } from "../../history.ts";
 import { expectThat } from "../checks/violation.ts";
@@ -11,8 +12,7 @@ export interface Execution {
   readonly isWrite: boolean;
   /** The id of the batch's commit, once a command of it was proposed. */
   commit: Version | undefined;
-  /** What the method has thrown, if it has. */
-  readonly failure: { readonly thrown: unknown } | undefined;
+  readonly outcome: Outcome;
 }
 
 /** A call, and what its app has done with it. */
@@ -30,8 +30,7 @@ export interface TracedCall {
 /** Checks calls against the order of the object's versions. This needs no knowledge of what the methods do. */
 export class CallChecks {
   readonly #ledger: Ledger;
-  /** The position of the latest version that an answered call has seen: in any app, and by app. */
-  #seen = 0;
+  /** By app, the position of the latest version that an answered call has seen. */
   readonly #seenBy = new Map<string, number>();
   readonly #writes: { readonly call: TracedCall; readonly outcome: OperationOutcome }[] = [];
 
@@ -39,9 +38,9 @@ export class CallChecks {
     this.#ledger = ledger;
   }
 
-  /** The floor of a call that begins now. A local read may be stale, but must not go back within its app. */
+  /** The floor of a call that begins now: the latest version. A local read may be stale, but never goes back in its app. */
   floorOf(app: string, isLocal: boolean): number {
-    return isLocal ? (this.#seenBy.get(app) ?? 0) : this.#seen;
+    return isLocal ? (this.#seenBy.get(app) ?? 0) : (this.#ledger.positionOf(this.#ledger.latest) ?? 0);
   }
 
   /** A call has ended. With `ok`, it has the result or the error of its last execution. @throws Violation */
@@ -60,9 +59,8 @@ export class CallChecks {
       return `${nameOf(call)} has run on version ${base} of the object, and is committed as version ${seen}`;
     });
     expectThat(base >= call.floor, "real-time order", () => {
-      return `${nameOf(call)} has run on version ${base} of the object, and began after a call had seen version ${call.floor}`;
+      return `${nameOf(call)} has run on version ${base} of the object, and began after version ${call.floor} was committed`;
     });
-    this.#seen = Math.max(this.#seen, seen);
     this.#seenBy.set(call.app, Math.max(this.floorOf(call.app, true), seen));
   }
 

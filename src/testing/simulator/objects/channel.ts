@@ -19,6 +19,8 @@ const MIN_PAUSE_MS = 5;
 const MAX_PAUSE_MS = 200;
 /** The wait for an answer doubles with each attempt, up to this many times the first wait. */
 const MAX_BACKOFF = 16;
+/** How long a late message is held up. */
+const LATE_MS = [5, 300] as const;
 const NO_COMMAND = new Uint8Array();
 
 interface Session {
@@ -47,6 +49,7 @@ interface Exchange {
 export class SimChannel implements Channel {
   readonly #scheduler: Scheduler;
   readonly #client: number;
+  readonly #late: number;
   #session: Session | undefined;
   #exchange: Exchange | undefined;
   /** Rejects the request in flight. */
@@ -55,9 +58,11 @@ export class SimChannel implements Channel {
   #seen = 0;
   #leader = 0;
 
-  constructor(scheduler: Scheduler) {
+  /** @param late see `ObjectPlan`. */
+  constructor(scheduler: Scheduler, late: number) {
+    this.#late = late;
     this.#scheduler = scheduler;
-    this.#client = scheduler.world.clients.attach((reply) => this.#receive(reply));
+    this.#client = scheduler.world.clients.attach((reply) => this.#perhapsLate(() => this.#receive(reply)));
   }
 
   propose(command: Command, { timeoutMs }: { readonly timeoutMs: number }): Promise<{ result: unknown }> {
@@ -145,9 +150,17 @@ export class SimChannel implements Channel {
     if (draw.chance(0.5)) this.#leader = world.clients.leader;
     const to = draw.chance(0.8) ? this.#leader : draw.integer(0, world.plan.peers - 1);
     exchange.attempts.set(id, to);
-    world.request(this.#client, to, exchange.message(id));
+    const send = () => world.request(this.#client, to, exchange.message(id));
+    if (exchange.kind === "query") send();
+    else this.#perhapsLate(send);
     this.#retryAfter(exchange, exchange.waitMs * draw.between([0.5, 1.5]));
     exchange.waitMs = Math.min(2 * exchange.waitMs, MAX_BACKOFF * world.plan.retryMs);
+  }
+
+  #perhapsLate(deliver: () => void): void {
+    const { draw } = this.#scheduler;
+    if (draw.chance(this.#late)) this.#scheduler.after(draw.between(LATE_MS), deliver);
+    else deliver();
   }
 
   #retryAfter(exchange: Exchange, ms: number): void {

@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
 import type { Version } from "../../../object/store/protocol.ts";
-import { expectThat } from "../checks/violation.ts";
+import { expectThat, Violation } from "../checks/violation.ts";
 import type { Ledger } from "./ledger.ts";
 import { plainRunner, type SimulatedObject } from "./load.ts";
 
@@ -29,13 +29,13 @@ export class InstanceCheck {
     this.#methods.add(method);
   }
 
-  /** Compares now and then. No batch may be in flight. @throws Violation */
+  /** Compares now and then. The instance must have no uncommitted changes. @throws Violation */
   sample(instance: unknown, version: Version): void {
     this.#debt = Math.max(0, this.#debt - LENGTH_PER_BATCH);
     if (this.#debt === 0) this.compare(instance, version);
   }
 
-  /** Compares, if the instance has the latest version. No batch may be in flight. @throws Violation */
+  /** Compares, if the instance has the latest version. The instance must have no uncommitted changes. @throws Violation */
   compare(instance: unknown, version: Version): void {
     if (version !== this.#ledger.latest) return;
     const rows = this.#ledger.rows();
@@ -44,7 +44,11 @@ export class InstanceCheck {
     const runner = plainRunner(this.#object.class, this.#object.argument, (made) => {
       stored = made;
     });
-    runner.load([rows], false);
+    try {
+      runner.load([rows], false);
+    } catch (error) {
+      throw new Violation("instance equals its rows", `the stored rows cannot be loaded: ${inspect(error)}`);
+    }
     const [actual, expected] = [print(instance), print(stored)];
     runner.close();
     expectThat(actual === expected, "instance equals its rows", () => {

@@ -5,21 +5,34 @@ import { ABSENT, type Command, type Lines, lineOf, SINGLETON, type Version } fro
 
 /** The object store of the full replay. It knows what is committed before any executor does. */
 export class Ledger extends ObjectStore {
-  readonly #positions = new Map<Version, number>([[ABSENT, 0]]);
+  readonly #versions = new Map([[ABSENT, { position: 0, time: 0 }]]);
+  readonly #now: () => number;
   #state: StateReader | undefined;
   latest: Version = ABSENT;
+
+  constructor(now: () => number) {
+    super();
+    this.#now = now;
+  }
 
   override apply(command: Command, context: ApplyContext, state: StateWriter): boolean {
     const result = super.apply(command, context, state);
     this.#state = state;
     this.latest = (state.get(versionKey(SINGLETON)) as Version | undefined) ?? ABSENT;
-    if (!this.#positions.has(this.latest)) this.#positions.set(this.latest, this.#positions.size);
+    if (!this.#versions.has(this.latest)) {
+      this.#versions.set(this.latest, { position: this.#versions.size, time: this.#now() });
+    }
     return result;
   }
 
   /** How many commits have led to this version; undefined if it is not committed. */
   positionOf(version: Version): number | undefined {
-    return this.#positions.get(version);
+    return this.#versions.get(version)?.position;
+  }
+
+  /** When this version was committed; undefined if it is not. */
+  timeOf(version: Version): number | undefined {
+    return this.#versions.get(version)?.time;
   }
 
   /** The rows of the latest version. */

@@ -22,6 +22,8 @@ export interface ObjectPlan {
   readonly local: number;
   /** The probability that a method takes so long that its batch ends early. */
   readonly slow: number;
+  /** The probability that a command or a reply is held up on its way between an app and a peer. */
+  readonly late: number;
   /** The mean lifetime of an app; undefined if apps are not killed at random times. */
   readonly lifeMs: number | undefined;
   /** The probability that an app is killed just after it has sent a command. */
@@ -46,5 +48,6 @@ export function drawObjectPlan(seed: number, initialBytes: number): ObjectPlan {
     slow: draw.pick([0, 0, 0.3]),
     lifeMs: draw.chance(0.5) ? draw.between([1_000, 10_000]) : undefined,
     killOnCommand: draw.pick([0, 0.005, 0.03]),
+    late: draw.pick([0, 0.02, 0.1]),
   };
 }

@@ -1,16 +1,15 @@
 import ObjectStore from "../../../object/store/object-store.ts";
 import { ABSENT, type Command, type Query, RELEASE } from "../../../object/store/protocol.ts";
 import { Misuse } from "../../../object/values/refusal.ts";
-import { History } from "../../history.ts";
 import { checkHistory } from "../checks/history.ts";
 import { Violation } from "../checks/violation.ts";
-import type { AnyCall, ObjectOutput } from "../object-workload.ts";
 import type { Plan } from "../plan.ts";
 import type { Scenario, ScenarioOptions } from "../scenario.ts";
 import type { NextStep } from "../workload.ts";
 import { World } from "../world.ts";
 import { Apps } from "./apps.ts";
 import { CallChecks } from "./call-checks.ts";
+import { CallHistory } from "./call-history.ts";
 import { Ledger } from "./ledger.ts";
 import type { SimulatedObject } from "./load.ts";
 import { drawObjectPlan } from "./plan.ts";
@@ -28,7 +27,8 @@ const backgroundSteps: NextStep = (_draw, wanted) => {
 /** Peers run the object store, and apps run the class in real executors. */
 export function objectScenario(worldPlan: Plan, object: SimulatedObject, more: ScenarioOptions): Scenario {
   const plan = drawObjectPlan(worldPlan.seed, object.initialBytes);
-  const ledger = new Ledger();
+  const nanoseconds = (): number => Math.round(world.queue.now * 1e6);
+  const ledger = new Ledger(nanoseconds);
   const world = new World({
     plan: { ...worldPlan, commandsPerSecond: BACKGROUND_PER_SECOND },
     createMachine: () => new ObjectStore({ isShared: !plan.isAlone }),
@@ -38,7 +38,7 @@ export function objectScenario(worldPlan: Plan, object: SimulatedObject, more: S
   });
   const scheduler = new Scheduler(world);
   const checks = new CallChecks(ledger);
-  const history = new History<AnyCall, ObjectOutput>(() => BigInt(Math.round(world.queue.now * 1e6)));
+  const history = new CallHistory(ledger, nanoseconds);
   /** The methods that have run since the last event. */
   let latest = { at: 0, methods: new Set<string>() };
   const onRun = (methods: readonly string[]) => {
@@ -68,7 +68,7 @@ export function objectScenario(worldPlan: Plan, object: SimulatedObject, more: S
     async check() {
       checks.checkCommits();
       const { model } = object.workload;
-      if (model !== undefined) await checkHistory(history.operations, model);
+      if (model !== undefined) await checkHistory(history.operations(), model);
     },
   };
 }

@@ -31,18 +31,22 @@ export interface WatchedRunnerOptions {
   readonly onRun: (methods: readonly string[]) => void;
 }
 
+interface Hook {
+  /** Is called with each value that the user's code returns. */
+  onReturn: ((result: unknown) => void) | undefined;
+}
+
 /** The real runner. Its methods see virtual time and seeded random numbers, and their executions are recorded. */
 export class WatchedRunner extends InstanceRunner {
   readonly #options: WatchedRunnerOptions;
-  /** What the user's code has returned last. */
-  readonly #last: { result?: unknown };
+  readonly #hook: Hook;
   #instance: unknown;
   /** The executions of the batch that ran last. */
   #batch: readonly Execution[] = [];
 
   constructor(options: WatchedRunnerOptions) {
     const { world, draw } = options.scheduler;
-    const last: { result?: unknown } = {};
+    const hook: Hook = { onReturn: undefined };
     let spentMs = 0;
     const enter = <Result>(_place: number, code: () => Result): Result => {
       if (draw.chance(options.slow)) spentMs += SLOW_MS;
@@ -51,7 +55,7 @@ export class WatchedRunner extends InstanceRunner {
       beginCommand({ index, time: Math.floor(BEGIN_MS + world.queue.now) });
       try {
         const result = code();
-        last.result = result;
+        hook.onReturn?.(result);
         return result;
       } finally {
         endCommand();
@@ -59,12 +63,14 @@ export class WatchedRunner extends InstanceRunner {
     };
     super({ class: options.class, argument: options.argument, now: () => spentMs, enter });
     this.#options = options;
-    this.#last = last;
+    this.#hook = hook;
   }
 
   override load(rows: readonly Lines[], mayRepeat: boolean): void {
-    super.load(rows, mayRepeat);
-    this.#instance = this.#last.result;
+    const keepInstance = (instance: unknown) => {
+      this.#instance = instance;
+    };
+    this.#observing(keepInstance, () => super.load(rows, mayRepeat));
   }
 
   override adopt(): Batch {
@@ -73,15 +79,15 @@ export class WatchedRunner extends InstanceRunner {
   }
 
   override run(calls: readonly Invocation[]): Batch {
-    const { check, scheduler, version } = this.#options;
-    scheduler.check(() => check.sample(this.#instance, version()));
+    this.#sample();
     const batch = super.run(calls);
     this.#batch = this.#record(calls, batch.outcomes, batch.rows !== "" || batch.events.length > 0);
     return batch;
   }
 
   override peek(calls: readonly Invocation[]): readonly Outcome[] {
-    const outcomes = super.peek(calls);
+    // The batch in flight is undone only while the reads run, so that is when the instance is compared.
+    const outcomes = this.#observing(this.#sample, () => super.peek(calls));
     this.#record(calls, outcomes, false);
     return outcomes;
   }
@@ -96,6 +102,20 @@ export class WatchedRunner extends InstanceRunner {
     if (this.isLoaded) this.#options.check.compare(this.#instance, this.#options.version());
   }
 
+  readonly #sample = (): void => {
+    const { check, scheduler, version } = this.#options;
+    scheduler.check(() => check.sample(this.#instance, version()));
+  };
+
+  #observing<Result>(onReturn: Hook["onReturn"], work: () => Result): Result {
+    this.#hook.onReturn = onReturn;
+    try {
+      return work();
+    } finally {
+      this.#hook.onReturn = undefined;
+    }
+  }
+
   #record(calls: readonly Invocation[], outcomes: readonly Outcome[], isWrite: boolean): Execution[] {
     const { check, scheduler, version, onRun } = this.#options;
     onRun(calls.slice(0, outcomes.length).map(({ method }) => method));
@@ -106,7 +126,7 @@ export class WatchedRunner extends InstanceRunner {
         scheduler.report(new Violation("the machine's own check", `${method}(): ${failure.thrown.message}`));
       }
       check.ran(method);
-      const execution = { base: version(), isWrite, commit: undefined, failure };
+      const execution = { base: version(), isWrite, commit: undefined, outcome };
       this.#options.calls.get(options)?.executions.push(execution);
       return execution;
     });
