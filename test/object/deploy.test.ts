@@ -32,8 +32,8 @@ class History {
 }
 
 /** Starts a host, with clients that write and read without a pause until it is stopped. */
-async function startHost(Shop: typeof OldShop, etcd: EtcdOptions, history: History) {
-  const replicated = await replicate(Shop, { etcd });
+async function startHost(Shop: typeof OldShop | URL, etcd: EtcdOptions, history: History) {
+  const replicated = await replicate<typeof OldShop>(Shop, { etcd });
   const shop = replicated.with(PATIENT);
   const served = { writes: 0, reads: 0 };
   let isStopping = false;
@@ -68,13 +68,13 @@ async function startHost(Shop: typeof OldShop, etcd: EtcdOptions, history: Histo
   return { served, stop };
 }
 
-/** Starts etcd, and three hosts of the old release under load. */
-async function startFleet() {
+/** Starts etcd, and hosts of the old release under load. */
+async function startFleet(count: number) {
   const servers = await EtcdServers.start(1);
   onTestFinished(() => servers.stop());
   const etcd = { hosts: servers.hosts, prefix: "shop/" };
   const history = new History();
-  const hosts = await Promise.all([1, 2, 3].map(() => startHost(OldShop, etcd, history)));
+  const hosts = await Promise.all(Array.from({ length: count }, () => startHost(OldShop, etcd, history)));
   /** Waits until every host has served further writes and reads. */
   const allServe = () => {
     const goals = hosts.map(({ served }) => ({ served, writes: served.writes + 20, reads: served.reads + 3 }));
@@ -87,7 +87,7 @@ async function startFleet() {
 }
 
 test("a rolling deploy, its rollback and a second deploy fail no call and lose nothing", ON_ETCD, async () => {
-  const { etcd, history, hosts, allServe } = await startFleet();
+  const { etcd, history, hosts, allServe } = await startFleet(3);
   for (const Shop of [NewShop, OldShop, NewShop]) {
     for (const [at, host] of hosts.entries()) {
       await host.stop();
@@ -110,12 +110,17 @@ test("a rolling deploy, its rollback and a second deploy fail no call and lose n
 });
 
 test("none of three hosts starves on one hot object", ON_ETCD, async () => {
-  const { history, hosts } = await startFleet();
-  const total = 300;
-  const goal = history.orders.size + total;
+  const { etcd, history, hosts } = await startFleet(2);
+  // Equal hosts share the wins by chance. A slow one loses every conflict unless the others wait for it.
+  // It is given by URL, so that it does not block the thread of the others.
+  hosts.push(await startHost(new URL("./fixtures/slow-shop.ts", import.meta.url), etcd, history));
   const before = hosts.map(({ served }) => served.writes);
-  await history.until(() => history.orders.size >= goal);
-  const writes = hosts.map(({ served }, at) => served.writes - (before[at] ?? 0));
-  // A fair share is a third.
-  expect(Math.min(...writes), `the writes of each host: ${writes}`).toBeGreaterThan(total / 10);
+  const writes = () => hosts.map(({ served }, at) => served.writes - (before[at] ?? 0));
+  // The slow host gets its writes among the first few hundred of all hosts.
+  const [wanted, limit] = [10, history.orders.size + 3_000];
+  await history.until(() => Math.min(...writes()) >= wanted || history.orders.size >= limit);
+  const counted = writes();
+  await Promise.all(hosts.map((host) => host.stop()));
+  expect(Math.min(...counted), `the writes of each host: ${counted}`).toBeGreaterThanOrEqual(wanted);
+  expect(history.failures).toEqual([]);
 });
