@@ -375,7 +375,7 @@ describe("a prefix in etcd", () => {
 
 test.each([
   [true, "upgrade: expected an object"],
-  [{ ignoreHash: true }, "did you mean ignoreCodeHash?"],
+  [{ ignoreCodehash: true }, "did you mean ignoreCodeHash?"],
   [{ ignoreCodeHash: 1 }, "upgrade.ignoreCodeHash: expected true or false"],
   [{ skipEntries: 3 }, "upgrade.skipEntries: expected"],
   [{ skipEntries: [0] }, "upgrade.skipEntries[0]: expected the index"],
