@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import type { Message } from "../etcd/messages.ts";
+import { OBJECT_VERSIONS } from "../machine/offers.ts";
 import { RaftError } from "../raft/errors.ts";
 import type { Clock } from "./clock.ts";
 import type { Insistent } from "./etcd.ts";
@@ -75,6 +76,7 @@ export async function enter(entering: Entering): Promise<Entrance> {
       await put(entering, found, { ...guard, isClosing: false });
       continue;
     }
+    refuseOtherKind(guard.code, code);
     refuseOlder(guard.code, guard.former, code);
     const behind = layout.batches(manifest?.generation ?? 0);
     const { count } = await requests.call("Range", { ...behind, revision, count_only: true });
@@ -101,6 +103,15 @@ function lost(): RaftError {
   return new RaftError(
     "ERR_STORAGE_LOST",
     "the log of this state machine is not in etcd any more: the keys were deleted, or etcd was restored from an older backup",
+  );
+}
+
+/** The object store must not take over from a plain state machine, which could never come back. Old objects have a hash. */
+function refuseOtherKind(present: Code, code: Code): void {
+  if (code.version < OBJECT_VERSIONS || present.version >= OBJECT_VERSIONS || present.hash !== "") return;
+  throw new RaftError(
+    "ERR_INVALID_OPTION",
+    "etcd.prefix: it holds a state machine that is not a replicated object; give the object a prefix of its own",
   );
 }
 

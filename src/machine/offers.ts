@@ -32,6 +32,9 @@ export interface SnapshotImport {
   finish(): readonly StateRecord[];
 }
 
+/** Versions from this one on are those of the object store. They exceed the version of any class that format 1 has stored. */
+export const OBJECT_VERSIONS = 10 ** 15;
+
 /** Whether to give the machine runs of commands before it gets them one by one. */
 export function takesRuns(machine: object): machine is RunTaker {
   return takesEncoded(machine) && offers(machine, APPLY_RUN, "applyEncoded");

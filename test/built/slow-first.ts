@@ -45,6 +45,7 @@ export const SLOW: readonly string[] = [
   "test/actors/power-losses.test.ts",
   "test/raft/log.test.ts",
   "test/object/changed-class.test.ts",
+  "test/object/on-hosts.test.ts",
   "test/etcd/faults.test.ts",
   "test/hosts/move.test.ts",
   "test/object/deploy.test.ts",

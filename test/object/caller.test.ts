@@ -40,7 +40,14 @@ test("whatever a method returns or throws, the calls that share its entry get th
   const odd = await replicate<typeof Odd>(new URL("./fixtures/odd.ts", import.meta.url));
   onTestFinished(() => odd.stop());
   const { object } = odd;
-  const calls = [object.nest(70), object.nest(2_000), object.cut(), object.circle(), object.unreadable(), object.fields()];
+  const calls = [
+    object.nest(70),
+    object.nest(2_000),
+    object.cut(),
+    object.circle(),
+    object.unreadable(),
+    object.fields(),
+  ];
   const ended = await Promise.allSettled([object.count(), ...calls, object.count()]);
   expect([ended.at(0), ended.at(-1)]).toEqual([fulfilled(1), fulfilled(2)]);
   expect(ended.slice(1, -1)).toMatchObject([

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { restore } from "../../src/actors/backups.ts";
 import { startEtcd } from "../../src/etcd/index.ts";
+import { Host } from "../../src/hosts/index.ts";
 import { replicate } from "../../src/object/replicate.ts";
 import type Stock from "./fixtures/stock.ts";
 
@@ -82,4 +83,14 @@ test("an object goes on after etcd was restored from a backup", async () => {
   await start("restored", port);
   await vi.waitFor(() => stock.with({ timeoutMs: 2_000 }).receive("nut", 1), 90_000);
   expect(await stock.with({ timeoutMs: 60_000 }).count("bolt")).toBe(1);
+});
+
+test("the prefix of another state machine is refused, and stays that machine's", async () => {
+  const etcd = await etcdOptions();
+  const owner = await Host.start({ etcd });
+  await owner.propose({ op: "put", key: "key", value: "mine" });
+  await owner.stop();
+  await expect(replicate(STOCK, { etcd })).rejects.toThrow("give the object a prefix of its own");
+  await using again = await Host.start({ etcd });
+  expect(await again.query({ op: "get", key: "key" })).toBe("mine");
 });

@@ -62,7 +62,7 @@ describe("the package", { timeout: LONG_MS }, () => {
     const files = await readdir(join(packed, "dist"), { recursive: true });
     expect(files.filter((file) => /\.\w+$/.test(file) && !/\.(js|d\.ts|js\.map)$/.test(file))).toEqual([]);
     // Threads start from these.
-    expect(files.filter((file) => file.endsWith(".joined.js"))).toHaveLength(4);
+    expect(files.filter((file) => file.endsWith(".joined.js"))).toHaveLength(5);
   });
 
   test("can be imported by every name that it exports", async () => {
@@ -83,6 +83,7 @@ describe("the package", { timeout: LONG_MS }, () => {
       "Supervisor",
       "backup",
       "durableKeyValueMap",
+      "emit",
       "replicate",
       "restore",
     ]);

@@ -2,7 +2,7 @@ import { inspect } from "node:util";
 import { CannotApply } from "../../machine/apply.ts";
 import { decode } from "../../machine/codec.ts";
 import { beginStep } from "../../machine/command-clock.ts";
-import { IMPORT_SNAPSHOT, type SnapshotImport } from "../../machine/offers.ts";
+import { IMPORT_SNAPSHOT, OBJECT_VERSIONS, type SnapshotImport } from "../../machine/offers.ts";
 import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { ObjectImport } from "../legacy/import-snapshot.ts";
 import { NEEDS_REPLAY, SEE_MANUAL } from "../legacy/refusals.ts";
@@ -45,7 +45,7 @@ export interface ObjectStoreOptions {
 export default class ObjectStore implements DurableStateMachine<Command, boolean, Query> {
   readonly durable = true;
   /** Format 2. In format 1 this number was the `version` of the user's class, so it must exceed all of those. */
-  readonly version = 10 ** 15 + 2;
+  readonly version = OBJECT_VERSIONS + 2;
   readonly #isShared: boolean;
   #recent = new RecentChanges();
 
