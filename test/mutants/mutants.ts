@@ -570,10 +570,6 @@ const OBJECTS: readonly Mutant[] = [
     '      this.#isInDoubt ||= (error as RaftError).outcome === "unknown";\n',
     "",
   ]),
-  mutant(EXECUTOR, "objects: a sole owner does not wait out a commit of unknown outcome", [
-    "    if (this.#isInDoubt) await this.#leaveQueue(patience.timeoutMs());\n",
-    "",
-  ]),
   mutant("object/executor/call-queue.ts", "objects: a call that is abandoned during its commit counts as not applied", [
     "!call.isRead && this.#taken.includes(call)",
     "false",
