@@ -1,7 +1,7 @@
 import { RaftError } from "../../raft/errors.ts";
 
-// Why data of format 1 is not opened. Errors from other threads keep only their codes and messages, so these are told
-// apart by their text.
+// Why data of format 1 is not opened. Errors from other threads keep only their codes and messages, so these are
+// distinguished by their text.
 
 /** The object store has met a command of format 1. */
 export const NEEDS_REPLAY = "the log has calls of an earlier flotilla";
