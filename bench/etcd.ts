@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { encode } from "../src/etcd/protobuf.ts";
+import { encode } from "../src/etcd/proto/protobuf.ts";
 import { EtcdClient, type Reply } from "../test/etcd/client.ts";
 
 /*

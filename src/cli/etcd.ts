@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
-import { ETCD_VERSION } from "../etcd/cluster-service.ts";
 import { type KeptHistory, startEtcd } from "../etcd/index.ts";
+import { ETCD_VERSION } from "../etcd/services/cluster.ts";
 import { flagsWithoutEffect, parseFlags } from "./etcd-flags.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { parseInteger, UsageError } from "./usage.ts";

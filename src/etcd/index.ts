@@ -1,6 +1,7 @@
 /** `flotilla/etcd`: a cluster that speaks etcd's v3 API, for the clients of etcd. */
-export type { KeptHistory } from "./auto-compaction.ts";
+
 export { EtcdError } from "./errors.ts";
 export { Etcd, type ServeOptions, type StartOptions, serveEtcd, startEtcd } from "./etcd.ts";
 export type { LimitOptions, Limits } from "./limits.ts";
 export { etcdMachine } from "./machine.ts";
+export type { KeptHistory } from "./member/auto-compaction.ts";

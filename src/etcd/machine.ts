@@ -2,7 +2,19 @@ import { ownModule } from "../home.ts";
 import { beginStep } from "../machine/command-clock.ts";
 import { BORROWS_BYTES } from "../machine/offers.ts";
 import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../machine/state-machine.ts";
-import { Access } from "./access.ts";
+import { EtcdError } from "./errors.ts";
+import { decodePut } from "./proto/frequent-messages.ts";
+import {
+  type Fields,
+  METHODS,
+  type Message,
+  type MethodName,
+  type RequestOf,
+  type ResponseOf,
+} from "./proto/messages.ts";
+import { decode, encode } from "./proto/protobuf.ts";
+import { EMPTY } from "./proto/protobuf-fields.ts";
+import { Access } from "./store/access.ts";
 import {
   authDisable,
   authEnable,
@@ -20,23 +32,18 @@ import {
   userGrantRole,
   userList,
   userRevokeRole,
-} from "./auth.ts";
-import { compact, purge } from "./compaction.ts";
-import { EtcdError } from "./errors.ts";
-import { decodePut } from "./frequent-messages.ts";
-import { changes } from "./history.ts";
-import type { KeyIndex } from "./key-index.ts";
-import { checkPut, deleteRange, put, range } from "./kv.ts";
-import { leaseGrant, leaseLeases, leaseRevoke, leaseTimeToLive } from "./leases.ts";
-import { type Fields, METHODS, type Message, type MethodName, type RequestOf, type ResponseOf } from "./messages.ts";
-import { hashPart, versionsPart } from "./parts.ts";
-import { permitDeleteRange, permitPut, permitTxn } from "./permits.ts";
-import { decode, encode } from "./protobuf.ts";
-import { EMPTY } from "./protobuf-fields.ts";
-import { readIndex } from "./records.ts";
-import { Transaction } from "./transaction.ts";
-import { txn } from "./txn.ts";
-import { NewVersions } from "./versions.ts";
+} from "./store/auth.ts";
+import { compact, purge } from "./store/compaction.ts";
+import { changes } from "./store/history.ts";
+import type { KeyIndex } from "./store/key-index.ts";
+import { checkPut, deleteRange, put, range } from "./store/kv.ts";
+import { leaseGrant, leaseLeases, leaseRevoke, leaseTimeToLive } from "./store/leases.ts";
+import { hashPart, versionsPart } from "./store/parts.ts";
+import { permitDeleteRange, permitPut, permitTxn } from "./store/permits.ts";
+import { readIndex } from "./store/records.ts";
+import { Transaction } from "./store/transaction.ts";
+import { txn } from "./store/txn.ts";
+import { NewVersions } from "./store/versions.ts";
 
 /** For the option `machine` of a cluster that `serveEtcd` is to serve. */
 export const etcdMachine: URL = ownModule("etcd/machine");

@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import type { Message } from "../etcd/messages.ts";
+import type { Message } from "../etcd/proto/messages.ts";
 import { OBJECT_VERSIONS } from "../machine/offers.ts";
 import { RaftError } from "../raft/errors.ts";
 import type { Clock } from "./clock.ts";

@@ -1,6 +1,6 @@
 import type { Code as StatusCode } from "../etcd/errors.ts";
 import { EtcdError } from "../etcd/errors.ts";
-import type { Fields, Message, MethodName, RequestOf, ResponseOf } from "../etcd/messages.ts";
+import type { Fields, Message, MethodName, RequestOf, ResponseOf } from "../etcd/proto/messages.ts";
 import { RaftError } from "../raft/errors.ts";
 import type { Clock } from "./clock.ts";
 

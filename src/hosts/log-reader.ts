@@ -1,5 +1,5 @@
 import { EtcdError } from "../etcd/errors.ts";
-import type { Message } from "../etcd/messages.ts";
+import type { Message } from "../etcd/proto/messages.ts";
 import { RaftError } from "../raft/errors.ts";
 import type { Clock } from "./clock.ts";
 import { type Insistent, isRefusal } from "./etcd.ts";

@@ -1,5 +1,5 @@
 import { EtcdError } from "../etcd/errors.ts";
-import type { Fields } from "../etcd/messages.ts";
+import type { Fields } from "../etcd/proto/messages.ts";
 import type { Clock } from "./clock.ts";
 import { type Etcd, isRefusal } from "./etcd.ts";
 import { encodeBatch, type Layout } from "./layout.ts";

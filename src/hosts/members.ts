@@ -7,8 +7,8 @@ import {
   type MethodName,
   type RequestOf,
   type ResponseOf,
-} from "../etcd/messages.ts";
-import { decode, encode } from "../etcd/protobuf.ts";
+} from "../etcd/proto/messages.ts";
+import { decode, encode } from "../etcd/proto/protobuf.ts";
 import { RaftError } from "../raft/errors.ts";
 import { wallNow } from "../timers.ts";
 import type { Etcd, Watcher } from "./etcd.ts";

@@ -6,7 +6,7 @@ import { formerOf, makeCluster, type RestoreResult } from "../actors/backup/make
 import { readCluster } from "../actors/directory/directory.ts";
 import { lockDirectory } from "../actors/directory/directory-lock.ts";
 import { EtcdError } from "../etcd/errors.ts";
-import type { Fields } from "../etcd/messages.ts";
+import type { Fields } from "../etcd/proto/messages.ts";
 import { type Batch, EntryKind, packEntries, sliceBatch, stampBatch } from "../raft/entry.ts";
 import { RaftError } from "../raft/errors.ts";
 import { BackupEncoder, type BackupHeader } from "../storage/backup/backup-format.ts";

@@ -1,7 +1,7 @@
 import type { Replica } from "../actors/peer/replica.ts";
 import { Snapshotter } from "../actors/peer/snapshotter.ts";
 import { EtcdError } from "../etcd/errors.ts";
-import type { Fields } from "../etcd/messages.ts";
+import type { Fields } from "../etcd/proto/messages.ts";
 import type { Clock } from "./clock.ts";
 import type { Insistent } from "./etcd.ts";
 import { decodeJson, encodeJson, type Guard, type Layout, type Manifest } from "./layout.ts";

@@ -3,7 +3,7 @@ import { type ClientHttp2Session, type ClientSessionOptions, connect } from "nod
 import { type AddressInfo, connect as connectSocket, createServer, type Server } from "node:net";
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { Http2Connection } from "../../src/etcd/http2.ts";
+import { Http2Connection } from "../../src/etcd/transport/http2.ts";
 
 /** Answers with the headers of the request as JSON, and then with its data. */
 describe("a connection of HTTP/2", () => {

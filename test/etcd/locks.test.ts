@@ -8,8 +8,8 @@ import {
   type MethodName,
   type RequestOf,
   type ResponseOf,
-} from "../../src/etcd/messages.ts";
-import { decode, encode } from "../../src/etcd/protobuf.ts";
+} from "../../src/etcd/proto/messages.ts";
+import { decode, encode } from "../../src/etcd/proto/protobuf.ts";
 import { EtcdClient } from "./client.ts";
 
 const PACKAGES = { Lock: "v3lockpb", Election: "v3electionpb" } as const;

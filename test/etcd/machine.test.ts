@@ -2,9 +2,9 @@ import { serialize } from "node:v8";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { EtcdCommand } from "../../src/etcd/machine.ts";
-import { METHODS } from "../../src/etcd/messages.ts";
-import { encode } from "../../src/etcd/protobuf.ts";
-import { COMPACTION } from "../../src/etcd/records.ts";
+import { METHODS } from "../../src/etcd/proto/messages.ts";
+import { encode } from "../../src/etcd/proto/protobuf.ts";
+import { COMPACTION } from "../../src/etcd/store/records.ts";
 import { type Entry, isIn, Model } from "./model.ts";
 import { Peer } from "./peer.ts";
 

@@ -1,4 +1,4 @@
-import type { Message } from "../../src/etcd/messages.ts";
+import type { Message } from "../../src/etcd/proto/messages.ts";
 
 export type Entry = Pick<Message<"KeyValue">, "key" | "create_revision" | "mod_revision" | "version" | "lease"> & {
   readonly value: string;

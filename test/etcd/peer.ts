@@ -11,8 +11,8 @@ import {
   type MethodName,
   type RequestOf,
   type ResponseOf,
-} from "../../src/etcd/messages.ts";
-import { decode, encode } from "../../src/etcd/protobuf.ts";
+} from "../../src/etcd/proto/messages.ts";
+import { decode, encode } from "../../src/etcd/proto/protobuf.ts";
 import { Overlay } from "../../src/machine/overlay.ts";
 
 type Response<Name extends MethodName> = Message<ResponseOf<Name>> & { readonly revision: number };

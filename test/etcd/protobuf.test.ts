@@ -2,9 +2,9 @@ import type { MethodDefinition, ServiceDefinition } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { decodePut, encodeKeyValue, withHeader } from "../../src/etcd/frequent-messages.ts";
-import type { Fields, MessageName } from "../../src/etcd/messages.ts";
-import { decode, encode } from "../../src/etcd/protobuf.ts";
+import { decodePut, encodeKeyValue, withHeader } from "../../src/etcd/proto/frequent-messages.ts";
+import type { Fields, MessageName } from "../../src/etcd/proto/messages.ts";
+import { decode, encode } from "../../src/etcd/proto/protobuf.ts";
 import { PROTO } from "./client.ts";
 
 const api = loadSync(PROTO, { keepCase: true, longs: String, enums: String, defaults: false });

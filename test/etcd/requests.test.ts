@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import type { Fields } from "../../src/etcd/messages.ts";
-import { decode, encode } from "../../src/etcd/protobuf.ts";
-import { checkPutRequest, checkTxnRequest } from "../../src/etcd/requests.ts";
+import type { Fields } from "../../src/etcd/proto/messages.ts";
+import { decode, encode } from "../../src/etcd/proto/protobuf.ts";
+import { checkPutRequest, checkTxnRequest } from "../../src/etcd/store/requests.ts";
 
 const put = (key: string) => ({ request_put: { key } });
 const remove = (key: string, range_end = "") => ({ request_delete_range: { key, range_end } });

@@ -1,10 +1,10 @@
 import { connect } from "node:http2";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Alarms } from "../../src/etcd/alarms.ts";
 import { etcdMachine, serveEtcd } from "../../src/etcd/index.ts";
 import { limitsOf } from "../../src/etcd/limits.ts";
-import { Member } from "../../src/etcd/member.ts";
-import { encode } from "../../src/etcd/protobuf.ts";
+import { Alarms } from "../../src/etcd/member/alarms.ts";
+import { Member } from "../../src/etcd/member/member.ts";
+import { encode } from "../../src/etcd/proto/protobuf.ts";
 import { startCluster } from "../actors/fixtures/cluster.ts";
 import { EtcdClient } from "./client.ts";
 

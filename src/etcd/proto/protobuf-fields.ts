@@ -1,0 +1,228 @@
+import { EtcdError } from "../errors.ts";
+
+/* Reads and writes single fields in the encoding of Protocol Buffers. Each begins with a tag: its number, and how its value is written. */
+
+/** The wire type of numbers. */
+export const VARINT = 0;
+/** The wire type of bytes, strings and messages, which follow their length. */
+export const LENGTH_DELIMITED = 2;
+
+/** No bytes: an empty value, or a message without fields. */
+export const EMPTY = Buffer.alloc(0);
+
+/** Keys of up to this many bytes are written in JavaScript, which is faster than a call into Node.js. */
+const MAX_SHORT_KEY = 32;
+/** The size of a buffer, which many messages share. */
+const SHARED_BYTES = 64 << 10;
+/** The room that is left before a long value, for the fields that follow. */
+const SPARE_BYTES = 4 << 10;
+
+// Node's own methods, called on a Uint8Array, so that no Buffer is created for it.
+const { latin1Slice, utf8Slice } = Buffer.prototype as unknown as Record<
+  "latin1Slice" | "utf8Slice",
+  (this: Uint8Array, start: number, end: number) => string
+>;
+
+function unreadable(reason: string): EtcdError {
+  return new EtcdError("INTERNAL", `grpc: error unmarshalling request: ${reason}`);
+}
+
+/** Reads tags and values, one after the other. Each method throws an EtcdError when the bytes are not what it reads. */
+export class FieldReader {
+  readonly #bytes: Uint8Array;
+  #at = 0;
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes;
+  }
+
+  /** Whether the message that ends at `end` has more. */
+  isBefore(end: number): boolean {
+    if (this.#at > end) throw unreadable("a field is longer than its message");
+    return this.#at < end;
+  }
+
+  /** Reads a length. @returns where what is that long ends. */
+  end(): number {
+    const length = this.int();
+    const end = this.#at + length;
+    if (length < 0 || end > this.#bytes.length) throw unreadable("a field is longer than its message");
+    return end;
+  }
+
+  /** They share the memory of the message. */
+  bytes(): Uint8Array {
+    const start = this.#pass();
+    return start === this.#at ? EMPTY : this.#bytes.subarray(start, this.#at);
+  }
+
+  /** Bytes as a string with a character for each. */
+  key(): string {
+    return latin1Slice.call(this.#bytes, this.#pass(), this.#at);
+  }
+
+  string(): string {
+    return utf8Slice.call(this.#bytes, this.#pass(), this.#at);
+  }
+
+  int(): number {
+    let value = 0;
+    let scale = 1;
+    // Seven bytes hold 49 bits, which a number can be exactly.
+    for (let at = this.#at; at < this.#at + 7; at++) {
+      const byte = this.#byte(at);
+      value += (byte & 0x7f) * scale;
+      if (byte < 0x80) {
+        this.#at = at + 1;
+        return value;
+      }
+      scale *= 0x80;
+    }
+    return Number(BigInt.asIntN(64, this.id()));
+  }
+
+  id(): bigint {
+    let value = 0n;
+    for (let shift = 0n; shift < 70n; shift += 7n) {
+      const byte = this.#byte(this.#at++);
+      value |= BigInt(byte & 0x7f) << shift;
+      if (byte < 0x80) return BigInt.asUintN(64, value);
+    }
+    throw unreadable("a number has more than 64 bits");
+  }
+
+  /** Moves past the value that belongs to a tag. */
+  skip(tag: number): void {
+    const wireType = tag & 7;
+    if (wireType === VARINT) this.id();
+    else if (wireType === 1) this.#at += 8;
+    else if (wireType === LENGTH_DELIMITED) this.#pass();
+    else if (wireType === 5) this.#at += 4;
+    else throw unreadable(`there is no wire type ${wireType}`);
+  }
+
+  /** Moves past a length and so many bytes. @returns where these begin. */
+  #pass(): number {
+    const end = this.end();
+    const start = this.#at;
+    this.#at = end;
+    return start;
+  }
+
+  #byte(at: number): number {
+    const byte = this.#bytes[at];
+    if (byte === undefined) throw unreadable("the message ends within a field");
+    return byte;
+  }
+}
+
+/**
+ * Writes from the end to the beginning: the length of a message within another is known when it is to be written. Each message lies in
+ * front of the one before.
+ */
+class FieldWriter {
+  #buffer = Buffer.allocUnsafeSlow(SHARED_BYTES);
+  #memory = this.#buffer.buffer;
+  /** Where the present message ends. */
+  #end = SHARED_BYTES;
+  #at = SHARED_BYTES;
+
+  begin(): void {
+    // A large buffer is not used again: a short message that is kept would keep all of it in memory.
+    if (this.#buffer.length > SHARED_BYTES) this.#at = 0;
+    this.#end = this.#at;
+  }
+
+  /** How many bytes of the present message were written. */
+  get length(): number {
+    return this.#end - this.#at;
+  }
+
+  /** The present message, which is the caller's to keep. */
+  toBuffer(): Buffer {
+    return this.length === 0 ? EMPTY : this.#buffer.subarray(this.#at, this.#end);
+  }
+
+  /** The same as plain bytes, which take less time to make. */
+  toBytes(): Uint8Array {
+    return new Uint8Array(this.#memory, this.#at, this.length);
+  }
+
+  /** Writes fields that are encoded already. */
+  raw(bytes: Uint8Array): void {
+    if (bytes.length > 0) this.#room(bytes.length).set(bytes, this.#at);
+  }
+
+  /** Makes a field of the last `length` bytes that were written. */
+  enclose(tag: number, length: number): void {
+    this.int(tag, length);
+  }
+
+  bytes(tag: number, bytes: Uint8Array): void {
+    this.raw(bytes);
+    this.enclose(tag, bytes.length);
+  }
+
+  key(tag: number, key: string): void {
+    const buffer = this.#room(key.length);
+    if (key.length > MAX_SHORT_KEY) buffer.write(key, this.#at, "latin1");
+    else for (let at = 0; at < key.length; at++) buffer[this.#at + at] = key.charCodeAt(at);
+    this.enclose(tag, key.length);
+  }
+
+  string(tag: number, text: string): void {
+    const length = Buffer.byteLength(text);
+    this.#room(length).write(text, this.#at);
+    this.enclose(tag, length);
+  }
+
+  int(tag: number, value: number): void {
+    if (value < 0 || value >= 2 ** 31) this.#long(BigInt(Math.trunc(value)));
+    else this.#short(value);
+    this.#short(tag);
+  }
+
+  id(tag: number, value: bigint): void {
+    this.#long(value);
+    this.#short(tag);
+  }
+
+  /** Writes a number from 0 to 2^31 - 1. */
+  #short(value: number): void {
+    let bytes = 1;
+    for (let rest = value >> 7; rest > 0; rest >>= 7) bytes++;
+    const buffer = this.#room(bytes);
+    let at = this.#at;
+    let rest = value;
+    for (; rest >= 0x80; rest >>= 7) buffer[at++] = rest | 0x80;
+    buffer[at] = rest;
+  }
+
+  #long(value: bigint): void {
+    const bytes: number[] = [];
+    let rest = BigInt.asUintN(64, value);
+    for (; rest >= 0x80n; rest >>= 7n) bytes.push(Number(rest & 0x7fn) | 0x80);
+    bytes.push(Number(rest));
+    this.#room(bytes.length).set(bytes, this.#at);
+  }
+
+  /** Makes room for so many bytes before what is written, and moves there. */
+  #room(bytes: number): Buffer {
+    if (bytes > this.#at) this.#move(bytes);
+    this.#at -= bytes;
+    return this.#buffer;
+  }
+
+  /** Moves the present message to a buffer with room for so many more bytes. */
+  #move(bytes: number): void {
+    const written = this.toBytes();
+    this.#buffer = Buffer.allocUnsafeSlow(Math.max(SHARED_BYTES, 2 * written.length + bytes + SPARE_BYTES));
+    this.#memory = this.#buffer.buffer;
+    this.#end = this.#buffer.length;
+    this.#at = this.#end - written.length;
+    this.#buffer.set(written, this.#at);
+  }
+}
+
+/** The writer of this thread. */
+export const writer = new FieldWriter();

@@ -1,0 +1,16 @@
+import type { Member } from "../member/member.ts";
+import type { Fields } from "../proto/messages.ts";
+import { encode } from "../proto/protobuf.ts";
+import type { UnaryMethods } from "../transport/grpc.ts";
+
+/** The version of etcd that clients are told. Some choose by it what they use. */
+export const ETCD_VERSION = "3.5.21";
+
+/** The service Cluster of a member. */
+export function clusterService(member: Member, members: () => Fields<"Member">[]): UnaryMethods {
+  return {
+    async MemberList() {
+      return encode("MemberListResponse", { header: member.header(await member.revision()), members: members() });
+    },
+  };
+}

@@ -1,0 +1,164 @@
+import { EtcdError } from "../errors.ts";
+import type { Fields, Message } from "../proto/messages.ts";
+import { decode, encode } from "../proto/protobuf.ts";
+import type { KeyRange } from "../store/key-index.ts";
+import type { Call, Client, Method, UnaryMethod } from "../transport/grpc.ts";
+
+/** The lease of a client that names none, in seconds. As in etcd, nobody renews it. */
+const DEFAULT_TTL = 60;
+
+/** The methods of etcd by which a queue reads and changes the keys. */
+export interface Backing {
+  readonly Range: UnaryMethod;
+  readonly DeleteRange: UnaryMethod;
+  readonly Txn: UnaryMethod;
+  readonly LeaseGrant: UnaryMethod;
+  readonly Watch: Method;
+}
+
+/** A client's place in a queue: a key of its own, which exists as long as the client's lease. */
+export interface Place {
+  readonly key: string;
+  /** The create revision of the key. */
+  readonly rev: number;
+  readonly lease: bigint;
+}
+
+/**
+ * What locks and elections are made of: each client puts a key below a common name, and the one whose key is the oldest has the lock, or leads.
+ * The keys are named as etcd's Go client names them, so clients that do the same by themselves stand in the same queue.
+ */
+export class Queue {
+  readonly #backing: Backing;
+  readonly #user: string;
+  readonly #client: Client;
+  readonly #keys: KeyRange;
+
+  constructor(backing: Backing, name: string, user: string, client: Client) {
+    this.#backing = backing;
+    this.#user = user;
+    this.#client = client;
+    // "0" follows "/".
+    this.#keys = { key: `${name}/`, range_end: `${name}0` };
+  }
+
+  /**
+   * Takes a place at the end, or finds the one that this lease has already.
+   * @param lease 0n: a new one.
+   */
+  async join(lease: bigint, value: Uint8Array): Promise<Place> {
+    const ID = lease === 0n ? await this.#grant() : lease;
+    // As Go writes a number of 64 bits with a sign.
+    const key = this.#keys.key + BigInt.asIntN(64, ID).toString(16);
+    const { header, succeeded, responses } = await this.#txn({
+      compare: [{ target: "CREATE", key, create_revision: 0 }],
+      success: [{ request_put: { key, value, lease: ID } }],
+      failure: [{ request_range: { key } }],
+    });
+    if (succeeded) return { key, rev: header?.revision ?? 0, lease: ID };
+    const found = responses[0]?.response_range?.kvs[0];
+    const place = { key, rev: found?.create_revision ?? 0, lease: ID };
+    if (found !== undefined && Buffer.compare(found.value, value) !== 0) await this.put(place, value);
+    return place;
+  }
+
+  /**
+   * Waits until nobody is before this place.
+   * @throws EtcdError when the lease of the place ends, or the client goes away; then the place is given up.
+   */
+  async turn({ key, rev }: Place): Promise<Message<"ResponseHeader"> | undefined> {
+    for (;;) {
+      const before = await this.#range({ ...this.#keys, ...LAST, max_create_revision: rev - 1 });
+      const [last] = before.kvs;
+      if (last === undefined) break;
+      try {
+        await this.next({ key: last.key, range_end: "" }, (before.header?.revision ?? 0) + 1, "NOPUT");
+      } catch (error) {
+        await this.leave(key);
+        throw error;
+      }
+    }
+    const { header, kvs } = await this.#range({ key });
+    if (kvs[0]?.create_revision === rev) return header;
+    throw new EtcdError("NOT_FOUND", "the lease ended before it was this client's turn");
+  }
+
+  /** Gives up a place. */
+  async leave(key: string): Promise<Message<"ResponseHeader"> | undefined> {
+    const bytes = await this.#backing.DeleteRange(encode("DeleteRangeRequest", { key }), this.#user, this.#client);
+    return decode("DeleteRangeResponse", bytes).header;
+  }
+
+  /** Changes the value of a place, which must still exist. @returns the header; undefined when it does not. */
+  async put({ key, rev, lease }: Place, value: Uint8Array): Promise<Message<"ResponseHeader"> | undefined> {
+    const compare = [{ target: "CREATE", key, create_revision: rev } as const];
+    const { header, succeeded } = await this.#txn({ compare, success: [{ request_put: { key, value, lease } }] });
+    return succeeded ? header : undefined;
+  }
+
+  /** Gives up a place, if it still exists. */
+  async resign({ key, rev }: Place): Promise<Message<"ResponseHeader"> | undefined> {
+    const compare = [{ target: "CREATE", key, create_revision: rev } as const];
+    return (await this.#txn({ compare, success: [{ request_delete_range: { key } }] })).header;
+  }
+
+  /** The oldest place, if there is any. */
+  async first(): Promise<Message<"RangeResponse">> {
+    return this.#range({ ...this.#keys, sort_target: "CREATE", sort_order: "ASCEND", limit: 1 });
+  }
+
+  /** Waits for the next put below the name. */
+  nextPlace(revision: number): Promise<Message<"Event"> | undefined> {
+    return this.next(this.#keys, revision, "NODELETE");
+  }
+
+  async #txn(request: Fields<"TxnRequest">): Promise<Message<"TxnResponse">> {
+    const bytes = await this.#backing.Txn(encode("TxnRequest", request), this.#user, this.#client);
+    return decode("TxnResponse", bytes);
+  }
+
+  /**
+   * Waits for the next change of keys.
+   * @returns undefined when the history does not have it any more.
+   * @throws EtcdError when the client goes away.
+   */
+  next(keys: KeyRange, start_revision: number, filter?: "NOPUT" | "NODELETE"): Promise<Message<"Event"> | undefined> {
+    return new Promise((resolve, reject) => {
+      const end = (error = new EtcdError("CANCELLED", "the client has gone away")) => {
+        receiver.onClose?.();
+        reject(error);
+      };
+      const call: Call = {
+        headers: {},
+        commonName: this.#user,
+        unreadBytes: 0,
+        drained: async () => {},
+        send(bytes) {
+          const { events, canceled, cancel_reason } = decode("WatchResponse", bytes);
+          if (cancel_reason !== "") end(new EtcdError("PERMISSION_DENIED", cancel_reason));
+          if (events.length === 0 && !canceled) return;
+          receiver.onClose?.();
+          resolve(events[0]);
+        },
+        end,
+      };
+      const receiver = this.#backing.Watch(call);
+      this.#client.onGone = () => end();
+      if (this.#client.isGone) end();
+      const create_request = { ...keys, start_revision, filters: filter === undefined ? [] : [filter] };
+      receiver.onMessage(encode("WatchRequest", { create_request }));
+    });
+  }
+
+  async #range(request: Fields<"RangeRequest">): Promise<Message<"RangeResponse">> {
+    const bytes = await this.#backing.Range(encode("RangeRequest", request), this.#user, this.#client);
+    return decode("RangeResponse", bytes);
+  }
+
+  async #grant(): Promise<bigint> {
+    const request = encode("LeaseGrantRequest", { TTL: DEFAULT_TTL });
+    return decode("LeaseGrantResponse", await this.#backing.LeaseGrant(request, this.#user, this.#client)).ID;
+  }
+}
+
+const LAST = { sort_target: "CREATE", sort_order: "DESCEND", limit: 1, keys_only: true } as const;

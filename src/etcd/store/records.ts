@@ -1,0 +1,44 @@
+import type { StateReader } from "../../machine/state-machine.ts";
+import { KeyIndex } from "./key-index.ts";
+import { ordered, recordsFrom } from "./versions.ts";
+
+/* What is in the store of a peer beside the versions of the keys: the leases, the last compaction, and the users and roles. */
+
+/** The prefix of the leases' keys. Their values are their TTLs. */
+const LEASE = "l";
+/** The key of the last compaction. */
+export const COMPACTION = "c";
+
+/** The prefixes of the keys of users and of roles. */
+export const USER = "u";
+export const ROLE = "o";
+/** The key of whether auth is enabled. */
+export const AUTH_ENABLED = "a";
+
+/** The last compaction, and how far the versions that it made unreadable were removed. */
+export interface Compaction {
+  readonly revision: number;
+  /** The record from which on there are versions to be removed, "" for the first; undefined when all were. */
+  readonly from: string | undefined;
+}
+
+export function leaseKey(ID: bigint): string {
+  return LEASE + ordered(ID);
+}
+
+/** Builds the index of what is in a store. */
+export function readIndex(state: StateReader): KeyIndex {
+  const index = new KeyIndex();
+  for (const [key, TTL] of state.entries({ prefix: LEASE })) {
+    const ID = BigInt(`0x${key.slice(LEASE.length + 1)}`);
+    index.leases.set(ID, { ID, TTL: TTL as number, keys: new Set() });
+  }
+  index.isAuthEnabled = state.get(AUTH_ENABLED) === true;
+  for (const [, versions] of recordsFrom(state, "")) for (const [version] of versions) index.add(version);
+  const compaction = state.get(COMPACTION) as Compaction | undefined;
+  if (compaction === undefined) return index;
+  index.compacted = compaction.revision;
+  // What was changed last may have been a deletion that is not kept any more.
+  index.revision = Math.max(index.revision, compaction.revision);
+  return index;
+}

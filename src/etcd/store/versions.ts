@@ -1,0 +1,150 @@
+import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
+import { decode } from "../proto/protobuf.ts";
+import type { Version } from "./key-index.ts";
+
+/*
+ * The versions of the keys in the store of a peer. Each is etcd's message KeyValue, and a deletion has only `key` and `mod_revision`.
+ *
+ * A record costs a peer more than a version. So versions that one log entry has made share a record, whose value is `[lengths, messages]`.
+ * A version that was removed has the length 0 there. The value of a record with one version is only its message.
+ *
+ * The records are in the order of the revisions: the key of each has the revision of its last version, and the place of that among the
+ * changes of the revision.
+ */
+
+/** The prefix of the records' keys. */
+const PREFIX = "r";
+/** A record gets no further version when it is so long: longer ones do not make puts faster, and reads slower, since each is read as a whole. */
+const RECORD_BYTES = 1 << 10;
+
+type Value = Uint8Array | readonly [lengths: readonly number[], messages: Uint8Array];
+
+/** A version and its message. */
+export type Found = readonly [version: Version, message: Uint8Array];
+
+type StoredRecord = readonly [key: string, versions: readonly Found[]];
+
+/** A number as text that sorts as numbers do: the count of its hexadecimal digits less one, and the digits. */
+export function ordered(number: number | bigint): string {
+  const digits = number.toString(16);
+  return (digits.length - 1).toString(16) + digits;
+}
+
+/** The first key that a record with changes of a revision can have. */
+export function recordOf(revision: number, change = 0): string {
+  return PREFIX + ordered(revision) + ordered(change);
+}
+
+/** The versions that the present log entry has made and that are not in the store. */
+export class NewVersions {
+  #versions: Version[] = [];
+  #messages: Uint8Array[] = [];
+  #bytes = 0;
+  /** The place of the last version among the changes of its revision. */
+  #change = 0;
+
+  add(version: Version, message: Uint8Array, change: number): void {
+    version.place = this.#versions.length;
+    this.#versions.push(version);
+    this.#messages.push(message);
+    this.#bytes += message.length;
+    this.#change = change;
+  }
+
+  /** The message of a version; undefined when it is in the store. */
+  read({ record, place }: Version): Uint8Array | undefined {
+    return record === "" ? this.#messages[place] : undefined;
+  }
+
+  get isFull(): boolean {
+    return this.#bytes >= RECORD_BYTES;
+  }
+
+  write(state: StateWriter): void {
+    const last = this.#versions.at(-1);
+    if (last === undefined) return;
+    const record = recordOf(last.mod_revision, this.#change);
+    for (const version of this.#versions) version.record = record;
+    const [message] = this.#messages;
+    const lengths = this.#messages.map(({ length }) => length);
+    state.put(record, lengths.length === 1 ? message : [lengths, Buffer.concat(this.#messages)]);
+    this.#versions = [];
+    this.#messages = [];
+    this.#bytes = 0;
+  }
+}
+
+/** Reads the message of a version. */
+export function readVersion(state: StateReader, { record, place }: Version): Uint8Array {
+  const value = state.get(record) as Value;
+  if (value instanceof Uint8Array) return value;
+  const [lengths, messages] = value;
+  let start = 0;
+  for (let at = 0; at < place; at++) start += lengths[at] as number;
+  return messages.subarray(start, start + (lengths[place] as number));
+}
+
+/** Writes a record again with some of its versions; without any it is removed. */
+export function keepVersions(state: StateWriter, record: string, kept: readonly Found[]): void {
+  const last = kept.at(-1)?.[0];
+  if (last === undefined) {
+    state.delete(record);
+    return;
+  }
+  const lengths = new Array<number>(last.place + 1).fill(0);
+  for (const [{ place }, message] of kept) lengths[place] = message.length;
+  state.put(record, [lengths, Buffer.concat(kept.map(([, message]) => message))]);
+}
+
+function messagesOf(value: Value): Uint8Array[] {
+  if (value instanceof Uint8Array) return [value];
+  const [lengths, messages] = value;
+  let end = 0;
+  return lengths.map((length) => {
+    end += length;
+    return messages.subarray(end - length, end);
+  });
+}
+
+/** One request looks at no further record after so many versions, so that the peer is not kept from its other work. */
+const MAX_VERSIONS = 2_000;
+/** The same for so many bytes of versions. */
+const MAX_BYTES = 4 << 20;
+
+/**
+ * Reads the next records that have a version up to a revision, so many as one request may look at.
+ * @param from the key of the first record; "" for the beginning.
+ * @returns `next`: where it is to be continued; undefined when there are no others.
+ */
+export function nextRecords(
+  state: StateReader,
+  revision: number,
+  from: string,
+): { readonly records: readonly StoredRecord[]; readonly next: string | undefined } {
+  const records: StoredRecord[] = [];
+  let count = 0;
+  let bytes = 0;
+  for (const record of recordsFrom(state, from)) {
+    const [, versions] = record;
+    if ((versions[0]?.[0].mod_revision ?? 0) > revision) break;
+    if (count >= MAX_VERSIONS || bytes > MAX_BYTES) return { records, next: record[0] };
+    records.push(record);
+    count += versions.length;
+    for (const [, message] of versions) bytes += message.length;
+  }
+  return { records, next: undefined };
+}
+
+/** Reads the records from a key on. */
+export function* recordsFrom(state: StateReader, from: string): Generator<StoredRecord> {
+  for (const [record, value] of state.entries({ prefix: PREFIX, from })) {
+    const versions: Found[] = [];
+    for (const [place, message] of messagesOf(value as Value).entries()) {
+      if (message.length === 0) continue;
+      const { key, create_revision, mod_revision, version, lease } = decode("KeyValue", message);
+      const bytes = message.length;
+      versions.push([{ key, create_revision, mod_revision, version, lease, bytes, record, place }, message]);
+    }
+    yield [record, versions];
+  }
+}
