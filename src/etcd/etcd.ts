@@ -1,22 +1,20 @@
 import type { TlsOptions } from "node:tls";
 import type { Faults } from "../actors/fault-control.ts";
-import type { SupervisorOptions } from "../actors/options.ts";
 import type { Peer } from "../actors/peer-handle.ts";
-import { Supervisor } from "../actors/supervisor.ts";
-import { RaftError } from "../raft/errors.ts";
+import type { Supervisor } from "../actors/supervisor.ts";
 import type { PeerId } from "../raft/message.ts";
 import { Tokens } from "./auth/tokens.ts";
 import { gateway } from "./gateway/gateway.ts";
 import { type LimitOptions, limitsOf } from "./limits.ts";
-import { type EtcdQuery, etcdMachine } from "./machine.ts";
 import { Alarms } from "./member/alarms.ts";
 import { AutoCompaction, type KeptHistory } from "./member/auto-compaction.ts";
 import { Front } from "./member/front.ts";
 import { Lessor } from "./member/lessor.ts";
 import { Member } from "./member/member.ts";
 import type { Fields } from "./proto/messages.ts";
+import { grpcMethods } from "./services/grpc-methods.ts";
 import { compactTo } from "./services/kv.ts";
-import { grpcMethods, servicesOf } from "./services/services.ts";
+import { servicesOf } from "./services/services.ts";
 import { Port } from "./transport/port.ts";
 
 /** The addresses that only this machine reaches. */
@@ -39,40 +37,6 @@ export interface ServeOptions {
   readonly keepHistory?: KeptHistory | undefined;
   /** What clients may ask. */
   readonly limits?: LimitOptions | undefined;
-}
-
-/** The options of {@link startEtcd}: those of `Supervisor.start` too. */
-export interface StartOptions extends ServeOptions, Omit<SupervisorOptions, "machine" | "maxCommandBytes"> {}
-
-/** The default of `snapshotEvery`, which is etcd's too. Each snapshot copies the whole history, so more of them would slow down puts. */
-const SNAPSHOT_EVERY = 100_000;
-/** The most bytes of a command beside its request. */
-const COMMAND_BYTES = 1_024;
-
-/**
- * Starts a cluster that speaks etcd's v3 API. `stop()` ends it.
- * @throws RaftError as `Supervisor.start` does; the error of Node when a port cannot be had.
- */
-export async function startEtcd(options: StartOptions = {}): Promise<Etcd> {
-  const { host, port, tls, advertise, keepHistory, limits, snapshotEvery = SNAPSHOT_EVERY, ...others } = options;
-  const maxCommandBytes = limitsOf(limits).maxRequestBytes + COMMAND_BYTES;
-  const supervisor = await Supervisor.start({ ...others, snapshotEvery, machine: etcdMachine, maxCommandBytes });
-  return Etcd.serve(supervisor, { host, port, tls, advertise, keepHistory, limits }, () => supervisor.stop());
-}
-
-/**
- * Serves etcd's v3 API for a cluster that runs `etcdMachine`. `stop()` closes the ports, and the cluster goes on.
- * @throws RaftError `ERR_INVALID_OPTION` when the cluster runs another state machine; the error of Node when a port cannot be had.
- */
-export async function serveEtcd(supervisor: Supervisor, options: ServeOptions = {}): Promise<Etcd> {
-  const query: EtcdQuery = ["Status", new Uint8Array(), null];
-  const status = await supervisor.query(query, { consistency: "local" }).catch((error: RaftError) => {
-    if (error.code !== "ERR_MACHINE_THREW") throw error;
-  });
-  if (!Array.isArray(status)) {
-    throw new RaftError("ERR_INVALID_OPTION", "serveEtcd: start the cluster with the option machine: etcdMachine");
-  }
-  return Etcd.serve(supervisor, options, async () => {});
 }
 
 /** A cluster that speaks etcd's v3 API, each peer at a port of its own. */

@@ -1,7 +1,8 @@
 /** `flotilla/etcd`: a cluster that speaks etcd's v3 API, for the clients of etcd. */
 
 export { EtcdError } from "./errors.ts";
-export { Etcd, type ServeOptions, type StartOptions, serveEtcd, startEtcd } from "./etcd.ts";
+export { Etcd, type ServeOptions } from "./etcd.ts";
 export type { LimitOptions, Limits } from "./limits.ts";
 export { etcdMachine } from "./machine.ts";
 export type { KeptHistory } from "./member/auto-compaction.ts";
+export { type StartOptions, serveEtcd, startEtcd } from "./start.ts";

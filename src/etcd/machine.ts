@@ -39,7 +39,7 @@ import type { KeyIndex } from "./store/key-index.ts";
 import { checkPut, deleteRange, put, range } from "./store/kv.ts";
 import { leaseGrant, leaseLeases, leaseRevoke, leaseTimeToLive } from "./store/leases.ts";
 import { hashPart, versionsPart } from "./store/parts.ts";
-import { permitDeleteRange, permitPut, permitTxn } from "./store/permits.ts";
+import { PERMITS, type Permit } from "./store/permits.ts";
 import { readIndex } from "./store/records.ts";
 import { Transaction } from "./store/transaction.ts";
 import { txn } from "./store/txn.ts";
@@ -54,13 +54,12 @@ type Method = (transaction: Transaction, request: Uint8Array, user: Requester) =
 /** The name of a user; "" when the client has not said who it is, and null for the servers themselves, which may do everything. */
 export type Requester = string | null;
 
-/** @param permit throws when the user may not do that. It is only asked when there are users. */
-function method<Name extends MethodName>(
+function method<Name extends keyof typeof PERMITS>(
   name: Name,
   run: (transaction: Transaction, request: Message<RequestOf<Name>>) => Fields<ResponseOf<Name>>,
-  permit: (access: Access, request: Message<RequestOf<Name>>) => void,
 ): Method {
   const [requestType, responseType] = METHODS[name];
+  const permit = PERMITS[name] as Permit<Name>;
   return (transaction, bytes, user) => {
     const request = decode<RequestOf<Name>>(requestType, bytes);
     if (needsPermit(transaction, user)) permit(new Access(transaction, user), request);
@@ -72,56 +71,51 @@ function needsPermit({ index }: Transaction, user: Requester): user is string {
   return index.isAuthEnabled && user !== null;
 }
 
-const everybody = () => {};
-const administrators = (access: Access) => access.administrate();
-
 const COMMANDS = {
   // Not by `method`, whose code all others share: V8 compiles this one for puts alone.
   Put(transaction, bytes, user) {
     const request = decodePut(bytes);
-    if (needsPermit(transaction, user)) permitPut(new Access(transaction, user), request);
+    if (needsPermit(transaction, user)) PERMITS.Put(new Access(transaction, user), request);
     checkPut(transaction, request);
     const response = put(transaction, request);
     return response.prev_kv === undefined ? EMPTY : encode("PutResponse", response);
   },
-  DeleteRange: method("DeleteRange", deleteRange, permitDeleteRange),
-  Txn: method("Txn", txn, permitTxn),
-  Compact: method("Compact", compact, everybody),
-  Purge: method("Purge", purge, administrators),
-  LeaseGrant: method("LeaseGrant", leaseGrant, everybody),
-  LeaseRevoke: method("LeaseRevoke", leaseRevoke, (access, { ID }) => access.lease(ID)),
-  AuthEnable: method("AuthEnable", authEnable, administrators),
-  AuthDisable: method("AuthDisable", authDisable, administrators),
-  UserAdd: method("UserAdd", userAdd, administrators),
-  UserDelete: method("UserDelete", userDelete, administrators),
-  UserChangePassword: method("UserChangePassword", userChangePassword, administrators),
-  UserGrantRole: method("UserGrantRole", userGrantRole, administrators),
-  UserRevokeRole: method("UserRevokeRole", userRevokeRole, administrators),
-  RoleAdd: method("RoleAdd", roleAdd, administrators),
-  RoleDelete: method("RoleDelete", roleDelete, administrators),
-  RoleGrantPermission: method("RoleGrantPermission", roleGrantPermission, administrators),
-  RoleRevokePermission: method("RoleRevokePermission", roleRevokePermission, administrators),
+  DeleteRange: method("DeleteRange", deleteRange),
+  Txn: method("Txn", txn),
+  Compact: method("Compact", compact),
+  Purge: method("Purge", purge),
+  LeaseGrant: method("LeaseGrant", leaseGrant),
+  LeaseRevoke: method("LeaseRevoke", leaseRevoke),
+  AuthEnable: method("AuthEnable", authEnable),
+  AuthDisable: method("AuthDisable", authDisable),
+  UserAdd: method("UserAdd", userAdd),
+  UserDelete: method("UserDelete", userDelete),
+  UserChangePassword: method("UserChangePassword", userChangePassword),
+  UserGrantRole: method("UserGrantRole", userGrantRole),
+  UserRevokeRole: method("UserRevokeRole", userRevokeRole),
+  RoleAdd: method("RoleAdd", roleAdd),
+  RoleDelete: method("RoleDelete", roleDelete),
+  RoleGrantPermission: method("RoleGrantPermission", roleGrantPermission),
+  RoleRevokePermission: method("RoleRevokePermission", roleRevokePermission),
 } as const satisfies Partial<Record<MethodName, Method>>;
 
 const QUERIES = {
-  Range: method("Range", range, (access, request) => access.read(request)),
+  Range: method("Range", range),
   /** One that only reads. */
   Txn: COMMANDS.Txn,
-  LeaseTimeToLive: method("LeaseTimeToLive", leaseTimeToLive, (access, { ID, keys }) => {
-    if (keys) access.lease(ID);
-  }),
-  LeaseLeases: method("LeaseLeases", leaseLeases, everybody),
-  Revocations: method("Revocations", ({ index }) => ({ count: index.revocations }), everybody),
-  Changes: method("Changes", changes, (access, request) => access.read(request)),
-  HashPart: method("HashPart", hashPart, administrators),
-  VersionsPart: method("VersionsPart", versionsPart, administrators),
-  Status: method("Status", ({ index }) => ({ dbSize: index.bytes }), everybody),
-  AuthStatus: method("AuthStatus", ({ index }) => ({ enabled: index.isAuthEnabled }), everybody),
-  Authenticate: method("Authenticate", authenticate, everybody),
-  UserGet: method("UserGet", userGet, (access, { name }) => access.readUser(name)),
-  UserList: method("UserList", userList, administrators),
-  RoleGet: method("RoleGet", roleGet, (access, { role }) => access.readRole(role)),
-  RoleList: method("RoleList", roleList, administrators),
+  LeaseTimeToLive: method("LeaseTimeToLive", leaseTimeToLive),
+  LeaseLeases: method("LeaseLeases", leaseLeases),
+  Revocations: method("Revocations", ({ index }) => ({ count: index.revocations })),
+  Changes: method("Changes", changes),
+  HashPart: method("HashPart", hashPart),
+  VersionsPart: method("VersionsPart", versionsPart),
+  Status: method("Status", ({ index }) => ({ dbSize: index.bytes })),
+  AuthStatus: method("AuthStatus", ({ index }) => ({ enabled: index.isAuthEnabled })),
+  Authenticate: method("Authenticate", authenticate),
+  UserGet: method("UserGet", userGet),
+  UserList: method("UserList", userList),
+  RoleGet: method("RoleGet", roleGet),
+  RoleList: method("RoleList", roleList),
 } as const satisfies Partial<Record<MethodName, Method>>;
 
 /** A request of etcd's API: its method, its message, and who makes it. */

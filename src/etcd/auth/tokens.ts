@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { performance } from "../../timers.ts";
 import { refusal } from "../errors.ts";
-import type { Call } from "../transport/grpc.ts";
+import type { Call } from "../transport/call.ts";
 
 /** A token that is not used for so long is forgotten, in milliseconds. As in etcd. */
 const LIFETIME_MS = 300_000;

@@ -6,8 +6,8 @@ import { decode, encode } from "../proto/protobuf.ts";
 import { ETCD_VERSION } from "../services/cluster.ts";
 import { unimplemented } from "../services/left-out.ts";
 import type { Services } from "../services/services.ts";
+import { type Call, Client, type Method, whole } from "../transport/call.ts";
 import type { Exchange } from "../transport/exchange.ts";
-import { type Call, Client, type Method } from "../transport/grpc.ts";
 import type { Pause } from "../transport/pause.ts";
 import { fromJson, toJson } from "./json.ts";
 
@@ -127,7 +127,7 @@ export function gateway(member: Member, tokens: Tokens, { unary, streams }: Serv
         exchange.whenClosed(() => client.leave());
         const response = await unary.get(method)?.(message, tokens.userOf(metadataOf(exchange)), client);
         await member.pause.over();
-        answer(200, json(response ?? message));
+        answer(200, json(await whole(response ?? message)));
       }
     } catch (error) {
       await member.pause.over();
@@ -209,11 +209,14 @@ function answerStream(
     headers: metadataOf(exchange),
     // As in etcd, certificates tell who a client is only by gRPC.
     commonName: "",
-    get unreadBytes() {
-      return exchange.unreadBytes;
+    get isCongested() {
+      return exchange.unreadBytes > 8 << 20;
     },
     drained: () => exchange.drained(),
-    send: (bytes) => write({ result: json(bytes) }),
+    send: (bytes) =>
+      write({
+        result: json(bytes instanceof Uint8Array ? bytes : Buffer.concat([...(bytes.parts as Iterable<Uint8Array>)])),
+      }),
     end(error) {
       if (error !== undefined) write({ error: { grpc_code: CODES[error.code], message: error.message } });
       if (pause.isOn) pause.defer(() => exchange.end());

@@ -4,7 +4,7 @@ import { refusal } from "../errors.ts";
 import type { EtcdCommand, EtcdQuery } from "../machine.ts";
 import type { Member } from "../member/member.ts";
 import { decode, encode } from "../proto/protobuf.ts";
-import type { UnaryMethod, UnaryMethods } from "../transport/grpc.ts";
+import type { UnaryMethod, UnaryMethods } from "../transport/call.ts";
 
 /** The service Auth of a member. The cluster gets hashes in the place of passwords. */
 export function authService(member: Member, tokens: Tokens): UnaryMethods {

@@ -1,7 +1,7 @@
 import type { Member } from "../member/member.ts";
 import type { Fields } from "../proto/messages.ts";
 import { encode } from "../proto/protobuf.ts";
-import type { UnaryMethods } from "../transport/grpc.ts";
+import type { UnaryMethods } from "../transport/call.ts";
 
 /** The version of etcd that clients are told. Some choose by it what they use. */
 export const ETCD_VERSION = "3.5.21";

@@ -2,7 +2,7 @@ import type { Tokens } from "../auth/tokens.ts";
 import { EtcdError, errorOf } from "../errors.ts";
 import type { Message } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
-import { Client, type Method, type UnaryMethods } from "../transport/grpc.ts";
+import { Client, type Method, type UnaryMethods } from "../transport/call.ts";
 import { type Backing, type Place, Queue } from "./queue.ts";
 
 /** The service Election, but for its stream. */

@@ -1,6 +1,6 @@
 import { EtcdError, errorOf } from "../errors.ts";
 import { decode, encode } from "../proto/protobuf.ts";
-import type { Method, UnaryMethods } from "../transport/grpc.ts";
+import type { Method, UnaryMethods } from "../transport/call.ts";
 
 /* The service grpc.health.v1.Health, by which tools see that a server of gRPC is there. As in etcd it tells nothing of the member. */
 

@@ -4,7 +4,7 @@ import { decodePut } from "../proto/frequent-messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
 import { checkKey, checkPutRequest, checkTxnRequest } from "../store/requests.ts";
 import { isReadOnly } from "../store/txn.ts";
-import type { UnaryMethods } from "../transport/grpc.ts";
+import type { UnaryMethods } from "../transport/call.ts";
 
 /** The service KV of a member. */
 export function kvService(member: Member) {

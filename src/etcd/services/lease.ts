@@ -5,7 +5,7 @@ import type { Lessor } from "../member/lessor.ts";
 import type { Member } from "../member/member.ts";
 import { Renewals } from "../member/renewals.ts";
 import { decode, encode } from "../proto/protobuf.ts";
-import type { Method, UnaryMethods } from "../transport/grpc.ts";
+import type { Method, UnaryMethods } from "../transport/call.ts";
 
 /** Seconds. */
 const MIN_TTL = 1;

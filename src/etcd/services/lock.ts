@@ -1,5 +1,5 @@
 import { decode, encode } from "../proto/protobuf.ts";
-import type { UnaryMethods } from "../transport/grpc.ts";
+import type { UnaryMethods } from "../transport/call.ts";
 import { type Backing, Queue } from "./queue.ts";
 
 /** The service Lock: a client that has the lock is told the key that it holds it with, and unlocks by that key. */

@@ -1,7 +1,7 @@
 import type { Member } from "../member/member.ts";
 import type { Fields } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
-import type { UnaryMethods } from "../transport/grpc.ts";
+import type { UnaryMethods } from "../transport/call.ts";
 import { ETCD_VERSION } from "./cluster.ts";
 import { purge } from "./kv.ts";
 

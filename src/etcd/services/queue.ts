@@ -2,7 +2,7 @@ import { EtcdError } from "../errors.ts";
 import type { Fields, Message } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
 import type { KeyRange } from "../store/key-index.ts";
-import type { Call, Client, Method, UnaryMethod } from "../transport/grpc.ts";
+import { type Call, type Client, type Method, type UnaryMethod, whole } from "../transport/call.ts";
 
 /** The lease of a client that names none, in seconds. As in etcd, nobody renews it. */
 const DEFAULT_TTL = 60;
@@ -86,7 +86,7 @@ export class Queue {
   /** Gives up a place. */
   async leave(key: string): Promise<Message<"ResponseHeader"> | undefined> {
     const bytes = await this.#backing.DeleteRange(encode("DeleteRangeRequest", { key }), this.#user, this.#client);
-    return decode("DeleteRangeResponse", bytes).header;
+    return decode("DeleteRangeResponse", await whole(bytes)).header;
   }
 
   /** Changes the value of a place, which must still exist. @returns the header; undefined when it does not. */
@@ -114,7 +114,7 @@ export class Queue {
 
   async #txn(request: Fields<"TxnRequest">): Promise<Message<"TxnResponse">> {
     const bytes = await this.#backing.Txn(encode("TxnRequest", request), this.#user, this.#client);
-    return decode("TxnResponse", bytes);
+    return decode("TxnResponse", await whole(bytes));
   }
 
   /**
@@ -131,10 +131,10 @@ export class Queue {
       const call: Call = {
         headers: {},
         commonName: this.#user,
-        unreadBytes: 0,
+        isCongested: false,
         drained: async () => {},
         send(bytes) {
-          const { events, canceled, cancel_reason } = decode("WatchResponse", bytes);
+          const { events, canceled, cancel_reason } = decode("WatchResponse", bytes as Uint8Array);
           if (cancel_reason !== "") end(new EtcdError("PERMISSION_DENIED", cancel_reason));
           if (events.length === 0 && !canceled) return;
           receiver.onClose?.();
@@ -143,7 +143,7 @@ export class Queue {
         end,
       };
       const receiver = this.#backing.Watch(call);
-      this.#client.onGone = () => end();
+      this.#client.signal.addEventListener("abort", () => end());
       if (this.#client.isGone) end();
       const create_request = { ...keys, start_revision, filters: filter === undefined ? [] : [filter] };
       receiver.onMessage(encode("WatchRequest", { create_request }));
@@ -152,12 +152,13 @@ export class Queue {
 
   async #range(request: Fields<"RangeRequest">): Promise<Message<"RangeResponse">> {
     const bytes = await this.#backing.Range(encode("RangeRequest", request), this.#user, this.#client);
-    return decode("RangeResponse", bytes);
+    return decode("RangeResponse", await whole(bytes));
   }
 
   async #grant(): Promise<bigint> {
     const request = encode("LeaseGrantRequest", { TTL: DEFAULT_TTL });
-    return decode("LeaseGrantResponse", await this.#backing.LeaseGrant(request, this.#user, this.#client)).ID;
+    return decode("LeaseGrantResponse", await whole(await this.#backing.LeaseGrant(request, this.#user, this.#client)))
+      .ID;
   }
 }
 

@@ -9,15 +9,13 @@ import type { EtcdQuery } from "../machine.ts";
 import type { Member } from "../member/member.ts";
 import { type Fields, METHODS, type Message, type RequestOf, type ResponseOf } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
-import type { Method } from "../transport/grpc.ts";
+import type { Method } from "../transport/call.ts";
 import { BoltWriter, type Entry } from "./bolt-writer.ts";
 
 /* Snapshots in the format of etcd's own store, with which `etcdctl snapshot restore` begins a cluster of etcd. */
 
 /** The size of the pieces that a client is sent, in bytes. */
 const BLOB_BYTES = 64 << 10;
-/** A client with more unread bytes is sent no more until it has read some. */
-const MAX_UNREAD_BYTES = 1 << 20;
 /** How many leases are asked for at a time. */
 const LEASES = 1_000;
 
@@ -26,7 +24,7 @@ export function snapshotMethod(member: Member, tokens: Tokens): Method {
   return (call) => {
     let isClosed = false;
     const send = async (blob: Uint8Array, remaining_bytes: number) => {
-      while (call.unreadBytes > MAX_UNREAD_BYTES) await call.drained();
+      while (call.isCongested) await call.drained();
       call.send(encode("SnapshotResponse", { header: member.header(), remaining_bytes, blob }));
     };
     const serve = async (file: FileHandle) => {

@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { refusal } from "../errors.ts";
-import type { Call } from "./grpc.ts";
+import type { Call } from "./call.ts";
 import { headerOf } from "./hpack.ts";
 import type { Http2Stream, StreamListener } from "./http2.ts";
 

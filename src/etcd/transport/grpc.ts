@@ -1,4 +1,5 @@
 import { CODES, EtcdError, errorOf } from "../errors.ts";
+import type { Call, Method, Outgoing, Receiver } from "./call.ts";
 import { headerOf } from "./hpack.ts";
 import type { Http2Stream, StreamListener } from "./http2.ts";
 import type { Pause } from "./pause.ts";
@@ -12,47 +13,6 @@ const HEADERS = Buffer.concat([Buffer.of(STATUS_200), headerOf("content-type", "
 const OK = headerOf("grpc-status", "0");
 /** The most bytes of an error's text that a client is sent. */
 const MAX_TEXT_BYTES = 2_048;
-
-/** A call of a client. Until it is over, messages may go in both directions. */
-export interface Call {
-  readonly headers: { readonly [name: string]: string | readonly string[] | undefined };
-  /** The name in the certificate of the client, or "". */
-  readonly commonName: string;
-  /** How many bytes wait for the client to read them. */
-  readonly unreadBytes: number;
-  /** Resolves when the client has read some of them, or the call is over. */
-  drained(): Promise<void>;
-  send(message: Uint8Array): void;
-  /** Ends the call, with an error if there is one. Nothing can be sent after that. */
-  end(error?: EtcdError): void;
-}
-
-/** What a method does with the messages of a call. */
-export interface Receiver {
-  onMessage(message: Buffer): void;
-  /** The client sends no more messages. */
-  onEnd?(): void;
-  /** The call is over, and no method of it has any effect. */
-  onClose?(): void;
-}
-
-export type Method = (call: Call) => Receiver;
-
-/** The client that waits for an answer. */
-export class Client {
-  isGone = false;
-  /** What to do when the client no longer waits. */
-  onGone: (() => void) | undefined;
-
-  leave(): void {
-    this.isGone = true;
-    this.onGone?.();
-  }
-}
-
-/** Takes one request and gives one response, both as the bytes of their messages. `user` is the name of who asks, or "". */
-export type UnaryMethod = (request: Uint8Array, user: string, client: Client) => Promise<Uint8Array>;
-export type UnaryMethods = Readonly<Record<string, UnaryMethod>>;
 
 /** How the calls of a connection are served. */
 export interface CallOptions {
@@ -128,12 +88,12 @@ class StreamCall implements Call, StreamListener {
     return this.#stream.headers;
   }
 
-  get unreadBytes(): number {
-    return this.#stream.unreadBytes;
+  get isCongested(): boolean {
+    return !this.#stream.isClosed && this.#stream.unreadBytes > 8 << 20;
   }
 
-  drained(): Promise<void> {
-    return this.#stream.connection.progress();
+  async drained(): Promise<void> {
+    while (this.isCongested) await this.#stream.connection.progress();
   }
 
   onData(chunk: Buffer): void {
@@ -160,7 +120,11 @@ class StreamCall implements Call, StreamListener {
     this.#receiver.onClose?.();
   }
 
-  send(message: Uint8Array): void {
+  send(message: Outgoing): void {
+    if (!(message instanceof Uint8Array)) {
+      this.send(Buffer.concat([...(message.parts as Iterable<Uint8Array>)]));
+      return;
+    }
     const { pause } = this.#options;
     if (pause.isOn) {
       pause.defer(() => this.send(message));

@@ -4,8 +4,9 @@ import { createServer as createTlsServer, TLSSocket, type TlsOptions } from "nod
 import type { Gateway } from "../gateway/gateway.ts";
 import type { Limits } from "../limits.ts";
 import { unimplemented } from "../services/left-out.ts";
+import type { Method } from "./call.ts";
 import { exchangeOf, StreamExchange } from "./exchange.ts";
-import { type Method, serveStream } from "./grpc.ts";
+import { serveStream } from "./grpc.ts";
 import { Http2Connection } from "./http2.ts";
 import type { Pause } from "./pause.ts";
 

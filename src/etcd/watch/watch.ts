@@ -5,11 +5,9 @@ import type { Member } from "../member/member.ts";
 import type { Fields, Message } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
 import type { KeyRange } from "../store/key-index.ts";
-import type { Call, Method } from "../transport/grpc.ts";
+import type { Call, Method } from "../transport/call.ts";
 import type { Changes, Watcher } from "./feed.ts";
 
-/** A client with more unread bytes than this gets no further events until it has read them. Meanwhile they stay in the history. */
-const MAX_UNREAD_BYTES = 8 << 20;
 /** The most bytes of a response beside its events. */
 const HEADER_BYTES = 128;
 /** The codes of errors that refuse one watcher. After any other error the whole call ends. */
@@ -196,7 +194,7 @@ class RangeWatcher implements Watcher {
   async #follow(revision: number): Promise<void> {
     const { member, call } = this.#watch;
     for (;;) {
-      while (!this.#isClosed && call.unreadBytes > MAX_UNREAD_BYTES) await call.drained();
+      while (!this.#isClosed && call.isCongested) await call.drained();
       if (this.#isClosed || member.feed.add(this, revision)) return;
       const changes = await member.changes({ ...this.#request, start_revision: this.next });
       if (changes !== undefined && !this.#isClosed) this.#send(changes);
@@ -204,7 +202,7 @@ class RangeWatcher implements Watcher {
   }
 
   tell(changes: Changes): void {
-    if (this.#watch.call.unreadBytes <= MAX_UNREAD_BYTES) {
+    if (!this.#watch.call.isCongested) {
       this.#send(changes);
       return;
     }

@@ -1,0 +1,75 @@
+import type { EtcdError } from "../errors.ts";
+
+/* What services and transports (gRPC and the JSON gateway) know of each other. */
+
+/** A message that is too large to be held in memory at once. The transport pulls its parts as fast as the client reads. */
+export interface LongMessage {
+  /** The sum of the lengths of the parts, in bytes. */
+  readonly length: number;
+  /** The encoded message, cut at any positions. It is iterated at most once. If it throws, the call is aborted. */
+  readonly parts: Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
+}
+
+/** An encoded message on its way to a client. The transport does not change the bytes, so calls may share them. */
+export type Outgoing = Uint8Array | LongMessage;
+
+/** The bytes of a message that is known to fit into memory. */
+export async function whole(message: Outgoing): Promise<Uint8Array> {
+  if (message instanceof Uint8Array) return message;
+  const parts: Uint8Array[] = [];
+  for await (const part of message.parts) parts.push(part);
+  return Buffer.concat(parts);
+}
+
+/** A streaming call. Until it is over, messages may go in both directions. */
+export interface Call {
+  readonly headers: { readonly [name: string]: string | readonly string[] | undefined };
+  /** The name in the certificate of the client, or "". */
+  readonly commonName: string;
+  /** Backpressure: whether the sender is to wait for {@link drained} before it produces more. False once the call is over. */
+  readonly isCongested: boolean;
+  /** Resolves when the call is not congested. */
+  drained(): Promise<void>;
+  /** Queues a message behind those sent before. */
+  send(message: Outgoing): void;
+  /** Ends the call after the queued messages, with an error if there is one. Nothing can be sent after that. */
+  end(error?: EtcdError): void;
+}
+
+/** What a method does with the messages of a streaming call. */
+export interface Receiver {
+  /** @returns a promise if the request is still being served: it counts against the connection's limits until that settles. */
+  onMessage(message: Buffer): Promise<void> | void;
+  /** The client sends no more messages. */
+  onEnd?(): void;
+  /** The call is over, and no method of it has any effect. */
+  onClose?(): void;
+}
+
+export type Method = (call: Call) => Receiver;
+
+/** The client of a unary call. */
+export class Client {
+  /** Whether the call is over: its response was sent to the end, it was cancelled, or its deadline has passed. */
+  isGone = false;
+  #controller: AbortController | undefined;
+
+  /** Aborts when {@link isGone} becomes true. It is created on demand, since most calls never need it. */
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (this.isGone) this.#controller.abort();
+    return this.#controller.signal;
+  }
+
+  /** Resolves when the call is not congested, or is over. A method awaits this before it builds a large response in memory. */
+  async drained(): Promise<void> {}
+
+  leave(): void {
+    this.isGone = true;
+    this.#controller?.abort();
+  }
+}
+
+/** Takes one request and gives one response. `user` is the name of who asks, or "". */
+export type UnaryMethod = (request: Uint8Array, user: string, client: Client) => Promise<Outgoing>;
+export type UnaryMethods = Readonly<Record<string, UnaryMethod>>;
