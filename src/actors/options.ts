@@ -124,8 +124,9 @@ export interface SupervisorOptions {
    * ended with `ERR_MACHINE_STUCK` and started again. After the third time in a row at the same entry the peer is given
    * up.
    *
-   * One call is one `apply`, one `query`, or the work of `snapshot` and `restore` from one chunk to the next. Loading
-   * the module may always take 10 seconds. Choose a time far above the longest call on the busiest machine, and 0 when
+   * One call is one `apply`, one `query`, or the work of `snapshot` from one chunk to the next. `restore`, `migrate` and
+   * `opened` begin anew with each chunk or record that they read, and may then take this time for each that they have
+   * read, up to 60 times. Loading the module may always take 10 seconds. Choose a time far above the longest call on the busiest machine, and 0 when
    * you stop threads at breakpoints. Default 10,000.
    */
   readonly stuckMs?: number | undefined;

@@ -29,7 +29,7 @@ import { Board, createBoard } from "./shared/board.ts";
 import { createFence, Fence } from "./shared/fence.ts";
 import { createGates, guardExit } from "./shared/gates.ts";
 import { createLinks, LinkTable } from "./shared/link-memory.ts";
-import { createMachineCalls } from "./shared/machine-calls.ts";
+import { createMachineCalls, MachineCalls } from "./shared/machine-calls.ts";
 import {
   type ClusterEvent,
   eventOf,
@@ -66,6 +66,7 @@ export class Supervisor implements Engine {
   readonly #worker: Worker;
   readonly #control: Control<SupervisorApi>;
   readonly #news: MessagePort;
+  readonly #machineCalls: readonly MachineCalls[];
   readonly #board: Board;
   readonly #fence: Fence;
   readonly #links: LinkTable;
@@ -96,6 +97,11 @@ export class Supervisor implements Engine {
     return supervisor as SupervisorFor<Class>;
   }
 
+  /** @internal Whether any peer is in a call of its state machine at this moment. */
+  static isWorking(supervisor: Supervisor): boolean {
+    return supervisor.#machineCalls.some(({ current }) => current.call !== "none");
+  }
+
   /** @throws RaftError `ERR_STOPPED` if the system cannot start another thread. The directory is released then. */
   static async #make(options: ParsedOptions, directory: ClusterDirectory): Promise<Supervisor> {
     try {
@@ -120,6 +126,7 @@ export class Supervisor implements Engine {
       links: createLinks(ids.length),
       watchers: new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT),
     };
+    this.#machineCalls = ids.map((_, position) => new MachineCalls(shared.calls, position));
     this.#board = new Board(shared.board, ids);
     this.#fence = new Fence(shared.fence);
     this.#links = new LinkTable(shared.links, ids);

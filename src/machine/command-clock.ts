@@ -63,6 +63,19 @@ export function beginStep(): void {
   onStep();
 }
 
+/** See {@link watchProgress}. */
+let onProgress = () => {};
+
+/** Has `tell` called at each {@link reportProgress} in this thread. */
+export function watchProgress(tell: () => void): void {
+  onProgress = tell;
+}
+
+/** Says that a call of a built-in state machine whose work grows with the data is not stuck. */
+export function reportProgress(): void {
+  onProgress();
+}
+
 export function endCommand(): void {
   entry = undefined;
 }

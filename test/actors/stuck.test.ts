@@ -99,3 +99,14 @@ describe("a state machine that loops forever", () => {
     expect(await again.query("count")).toBe(1);
   });
 });
+
+it.each(["restore", "opened"])("a state machine whose %s takes long for a large state is not stuck", async (kind) => {
+  const machine = { module: new URL("./fixtures/slow-start.ts", import.meta.url), options: kind };
+  const options = { peers: 1, machine, directory: temporaryFolder(), verify: false } as const;
+  const first = await startCluster(options);
+  await first.propose("fill", PATIENT);
+  await first.peer("p1").snapshot();
+  await first.stop();
+  const again = await startCluster({ ...options, stuckMs: 1_000, restart: false });
+  expect(await again.query("parts", PATIENT)).toBe(20);
+});

@@ -3,10 +3,11 @@ import { BORROWS_BYTES, IMPORT_SNAPSHOT, type SnapshotImport, type StateRecord }
 import { BEHIND_ALL_KEYS, Overlay, type StateTable } from "../../machine/overlay.ts";
 import { joinRows, RowFinder, type RowPlace } from "../../machine/rows.ts";
 import type { SessionChange, Sessions } from "../../machine/sessions.ts";
-import type { ApplyContext, DurableStateMachine } from "../../machine/state-machine.ts";
+import type { ApplyContext, DurableStateMachine, StateReader } from "../../machine/state-machine.ts";
 import { RaftError } from "../../raft/errors.ts";
 import type { AppliedState, GradualTable, MachineChange } from "../../storage/store.ts";
 import type { FrozenTable, KeyedRecord } from "../../storage/tables/records.ts";
+import { eachAfter } from "./each-after.ts";
 
 /*
  * The store keeps the state of a durable state machine and the client sessions in one table. The keys of each begin with a letter of
@@ -167,22 +168,38 @@ export class DurableState {
 
   /**
    * Migrates the state to the state machine's version, and calls the state machine's `opened`.
+   * @param onProgress called for each record that they read.
    * @returns whether there are changes to save.
    * @throws RaftError `ERR_MACHINE_MODULE` if the state machine cannot migrate a state of that version; and what it throws.
    */
-  open({ index, version }: Pick<AppliedState, "index" | "version">): boolean {
+  open({ index, version }: Pick<AppliedState, "index" | "version">, onProgress = () => {}): boolean {
     const machine = this.#machine;
     const isOlder = index > 0 && version < this.version;
+    let isOpening = true;
+    const reader = reporting(this.#overlay.reader, () => isOpening && onProgress());
     if (isOlder) {
       if (machine.migrate === undefined) {
         const message = `the state is of version ${version} of the state machine, this is ${this.version} and has no migrate`;
         throw new RaftError("ERR_MACHINE_MODULE", message);
       }
-      this.#overlay.change((state) => machine.migrate?.(version, state), isSettled);
+      this.#overlay.change((state) => machine.migrate?.(version, { ...state, ...reader }), isSettled);
     }
-    machine.opened?.(this.#overlay.reader, index);
+    machine.opened?.(reader, index);
+    // The state machine may keep the reader.
+    isOpening = false;
     return isOlder;
   }
+}
+
+/** A reader that calls `onRead` for each record. */
+function reporting(reader: StateReader, onRead: () => void): StateReader {
+  return {
+    get(key) {
+      onRead();
+      return reader.get(key);
+    },
+    entries: (range) => eachAfter(onRead, reader.entries(range)),
+  };
 }
 
 /** Whether a result is not a promise. Its value would not be the same on every peer. */

@@ -1,5 +1,6 @@
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { encodeReply } from "../../machine/codec.ts";
+import { watchProgress } from "../../machine/command-clock.ts";
 import { loadMachine, mayNeedPreloads } from "../../machine/load.ts";
 import { DEFAULT_LIMITS } from "../../raft/options.ts";
 import { hashSeed, seededRandom } from "../../raft/random.ts";
@@ -58,6 +59,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   const store = fencedStore(await opening.finally(() => gate.release()), pass);
   const position = peers.indexOf(id);
   const calls = new MachineCalls(shared.calls, position);
+  watchProgress(() => calls.progress());
   calls.enter("load", 0);
   const closed = async (error: unknown) => {
     await store.close();

@@ -24,6 +24,7 @@ import type { AppliedState, MachineChange, StoredState } from "../../storage/sto
 import type { MachineCalls } from "../shared/machine-calls.ts";
 import type { AppliedEntry } from "../shared/protocol.ts";
 import { DurableState } from "./durable-state.ts";
+import { eachAfter } from "./each-after.ts";
 import { IncomingState } from "./incoming-state.ts";
 
 /** The result of an entry that is not for the state machine. */
@@ -275,21 +276,26 @@ export class Replica {
     const machine = this.#machine;
     const incoming = this.#incoming;
     this.#incoming = undefined;
-    this.#attempt(`be restored from the snapshot of ${index}`, index, (enter) => {
-      if (incoming?.info === info) {
-        this.#sessions = incoming.finish();
-        return;
-      }
-      incoming?.end();
-      const content = splitContent(eachAfter(enter, chunks));
-      const sessions = Sessions.restore(content.sessions);
-      if (machine instanceof DurableState) {
-        machine.restore(content.machine, sessions, { index, time, version });
-      } else {
-        machine.restore(content.machine);
-      }
-      this.#sessions = sessions;
-    });
+    this.#attempt(
+      `be restored from the snapshot of ${index}`,
+      index,
+      (enter) => {
+        if (incoming?.info === info) {
+          this.#sessions = incoming.finish();
+          return;
+        }
+        incoming?.end();
+        const content = splitContent(eachAfter(enter, chunks));
+        const sessions = Sessions.restore(content.sessions);
+        if (machine instanceof DurableState) {
+          machine.restore(content.machine, sessions, { index, time, version });
+        } else {
+          machine.restore(content.machine);
+        }
+        this.#sessions = sessions;
+      },
+      incoming?.info === info ? info.chunks : 0,
+    );
     this.#lastApplied = index;
     this.#lastTime = time;
     if (machine instanceof DurableState) this.#open(machine, { index, time, version });
@@ -299,10 +305,10 @@ export class Replica {
   #open(machine: DurableState, applied: AppliedState): void {
     const { index, time, version } = applied;
     this.#checkVersion("the state", version);
-    this.#attempt(`begin with the state of entry ${index}`, index, () => {
-      this.#sessions = Sessions.restore(machine.sessions());
+    this.#attempt(`begin with the state of entry ${index}`, index, (enter) => {
+      this.#sessions = Sessions.restore(eachAfter(enter, machine.sessions()));
       this.#sessions.noteChanges("all");
-      this.#hasChanged = machine.open(applied);
+      this.#hasChanged = machine.open(applied, enter);
     });
     this.#lastApplied = index;
     this.#lastTime = time;
@@ -314,8 +320,14 @@ export class Replica {
     throw new RaftError("ERR_MACHINE_MODULE", message);
   }
 
-  #attempt(what: string, index: number, begin: (enter: () => void) => void): void {
-    const enter = () => this.#calls.enter("restore", index);
+  /**
+   * Runs the calls that build a state. They may read all its parts first and work on them afterwards, so their time grows with the parts.
+   * @param begin calls `enter` for each part that it reads.
+   * @param given the parts that were read before.
+   */
+  #attempt(what: string, index: number, begin: (enter: () => void) => void, given = 0): void {
+    let parts = given;
+    const enter = () => this.#calls.enter("restore", index, ++parts);
     try {
       enter();
       begin(enter);
@@ -360,13 +372,6 @@ export class Replica {
     this.#durable?.checkReadings();
     return applied;
   };
-}
-
-function* eachAfter<Item>(before: () => void, items: Iterable<Item>): Iterable<Item> {
-  for (const item of items) {
-    before();
-    yield item;
-  }
 }
 
 /** Describes the entry at the cursor, for `applied` events. */

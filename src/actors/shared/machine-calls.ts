@@ -17,7 +17,7 @@ export interface CurrentCall {
 }
 
 /**
- * A peer's block: the call, the entry, and the number of calls. It fills a cache line, so that peers do not slow each
+ * A peer's block: the call, the entry, the number of calls, and the parts. It fills a cache line, so that peers do not slow each
  * other down.
  */
 const BLOCK_FLOATS = 8;
@@ -39,10 +39,17 @@ export class MachineCalls {
     this.#floats = new Float64Array(buffer, position * BLOCK_FLOATS * 8, BLOCK_FLOATS);
   }
 
-  enter(call: MachineCall, index: number): void {
+  /** @param parts how many parts of the state the call has been given, and may still be working on. */
+  enter(call: MachineCall, index: number, parts = 1): void {
     this.#floats[1] = index;
+    this.#floats[3] = parts;
     this.#floats[2] = this.count + 1;
     this.#floats[0] = numberOf(call);
+  }
+
+  /** The current call has made progress, and its time begins anew. */
+  progress(): void {
+    this.#floats[2] = this.count + 1;
   }
 
   leave(): void {
@@ -53,7 +60,12 @@ export class MachineCalls {
     return { call: CALLS[this.#floats[0] ?? 0] ?? "none", index: this.#floats[1] ?? 0 };
   }
 
-  /** The number of calls so far. While it stays the same, the peer is in the same call. */
+  /** See {@link enter}. */
+  get parts(): number {
+    return this.#floats[3] ?? 1;
+  }
+
+  /** The number of calls and of reports of progress so far. While it stays the same, the peer is at the same point. */
   get count(): number {
     return this.#floats[2] ?? 0;
   }

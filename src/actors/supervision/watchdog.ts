@@ -10,6 +10,9 @@ const CHECKS = 4;
 /** The shortest limit for loading a module with all its imports, since that can take seconds on a busy machine. */
 const MIN_LOAD_MS = 10_000;
 
+/** A call that has read many parts of a state may take the time of each, but of no more than these. */
+const MAX_PARTS = 60;
+
 /**
  * Watches whether the calls of a peer's state machine return.
  * @param stuckMs how long a call may take. Up to a quarter more may pass before it is reported. 0: any time. Loading
@@ -29,7 +32,8 @@ export function watchCalls(calls: MachineCalls, stuckMs: number, onStuck: (call:
       return;
     }
     checks++;
-    if (checks < CHECKS || (current.call === "load" && (checks * stuckMs) / CHECKS < MIN_LOAD_MS)) return;
+    if (checks < CHECKS * Math.min(calls.parts, MAX_PARTS)) return;
+    if (current.call === "load" && (checks * stuckMs) / CHECKS < MIN_LOAD_MS) return;
     clearInterval(timer);
     onStuck(current);
   }, stuckMs / CHECKS);
