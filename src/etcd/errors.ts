@@ -29,6 +29,7 @@ export const ERRORS = {
   leaseProvided: ["INVALID_ARGUMENT", "etcdserver: lease is provided"],
   tooManyOps: ["INVALID_ARGUMENT", "etcdserver: too many operations in txn request"],
   duplicateKey: ["INVALID_ARGUMENT", "etcdserver: duplicate key given in txn request"],
+  invalidSortOption: ["INVALID_ARGUMENT", "etcdserver: invalid sort option"],
   compacted: ["OUT_OF_RANGE", "etcdserver: mvcc: required revision has been compacted"],
   futureRevision: ["OUT_OF_RANGE", "etcdserver: mvcc: required revision is a future revision"],
   noSpace: ["RESOURCE_EXHAUSTED", "etcdserver: mvcc: database space exceeded"],

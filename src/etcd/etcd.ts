@@ -11,6 +11,7 @@ import { AutoCompaction, type KeptHistory } from "./member/auto-compaction.ts";
 import { Front } from "./member/front.ts";
 import { Lessor } from "./member/lessor.ts";
 import { Member } from "./member/member.ts";
+import { Purger } from "./member/purger.ts";
 import type { Fields } from "./proto/messages.ts";
 import { grpcMethods } from "./services/grpc-methods.ts";
 import { compactTo } from "./services/kv.ts";
@@ -71,9 +72,10 @@ export class Etcd {
     const limits = limitsOf(options.limits);
     const tokens = new Tokens();
     const alarms = new Alarms();
+    const purger = new Purger();
     const shared = { lessor: this.#lessor, tokens, members: () => this.#members() };
     this.#fronts = supervisor.peers.map((peer) => {
-      const member = new Member(supervisor, peer, limits, alarms);
+      const member = new Member(supervisor, peer, limits, alarms, purger);
       const services = servicesOf(member, shared);
       const methods = grpcMethods(member, tokens, services);
       const port = new Port(methods, gateway(member, tokens, services), limits, options.tls, member.pause);

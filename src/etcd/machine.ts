@@ -34,40 +34,42 @@ import {
   userRevokeRole,
 } from "./store/auth.ts";
 import { compact, purge } from "./store/compaction.ts";
-import { changes } from "./store/history.ts";
+import { changes, eventSizes, eventsPage } from "./store/history.ts";
 import type { KeyIndex } from "./store/key-index.ts";
-import { checkPut, deleteRange, put, range } from "./store/kv.ts";
+import { checkKeptKey, checkLease, deleteRange, put, range } from "./store/kv.ts";
 import { leaseGrant, leaseLeases, leaseRevoke, leaseTimeToLive } from "./store/leases.ts";
 import { hashPart, versionsPart } from "./store/parts.ts";
 import { PERMITS, type Permit } from "./store/permits.ts";
 import { readIndex } from "./store/records.ts";
+import { rangePage } from "./store/results.ts";
 import { Transaction } from "./store/transaction.ts";
-import { txn } from "./store/txn.ts";
+import { readOnlyTxn, txn } from "./store/txn.ts";
 import { NewVersions } from "./store/versions.ts";
+import { View } from "./store/view.ts";
 
 /** For the option `machine` of a cluster that `serveEtcd` is to serve. */
 export const etcdMachine: URL = ownModule("etcd/machine");
 
 /** Carries out a request of a user, both it and its response as bytes. */
-type Method = (transaction: Transaction, request: Uint8Array, user: Requester) => Uint8Array;
+type Method<Keys extends View> = (keys: Keys, request: Uint8Array, user: Requester) => Uint8Array;
 
 /** The name of a user; "" when the client has not said who it is, and null for the servers themselves, which may do everything. */
 export type Requester = string | null;
 
-function method<Name extends keyof typeof PERMITS>(
+function method<Name extends keyof typeof PERMITS, Keys extends View = View>(
   name: Name,
-  run: (transaction: Transaction, request: Message<RequestOf<Name>>) => Fields<ResponseOf<Name>>,
-): Method {
+  run: (keys: Keys, request: Message<RequestOf<Name>>) => Fields<ResponseOf<Name>>,
+): Method<Keys> {
   const [requestType, responseType] = METHODS[name];
   const permit = PERMITS[name] as Permit<Name>;
-  return (transaction, bytes, user) => {
+  return (keys, bytes, user) => {
     const request = decode<RequestOf<Name>>(requestType, bytes);
-    if (needsPermit(transaction, user)) permit(new Access(transaction, user), request);
-    return encode<ResponseOf<Name>>(responseType, run(transaction, request));
+    if (needsPermit(keys, user)) permit(new Access(keys, user), request);
+    return encode<ResponseOf<Name>>(responseType, run(keys, request));
   };
 }
 
-function needsPermit({ index }: Transaction, user: Requester): user is string {
+function needsPermit({ index }: View, user: Requester): user is string {
   return index.isAuthEnabled && user !== null;
 }
 
@@ -76,7 +78,8 @@ const COMMANDS = {
   Put(transaction, bytes, user) {
     const request = decodePut(bytes);
     if (needsPermit(transaction, user)) PERMITS.Put(new Access(transaction, user), request);
-    checkPut(transaction, request);
+    checkLease(transaction, request);
+    checkKeptKey(transaction, request);
     const response = put(transaction, request);
     return response.prev_kv === undefined ? EMPTY : encode("PutResponse", response);
   },
@@ -97,16 +100,18 @@ const COMMANDS = {
   RoleDelete: method("RoleDelete", roleDelete),
   RoleGrantPermission: method("RoleGrantPermission", roleGrantPermission),
   RoleRevokePermission: method("RoleRevokePermission", roleRevokePermission),
-} as const satisfies Partial<Record<MethodName, Method>>;
+} as const satisfies Partial<Record<MethodName, Method<Transaction>>>;
 
 const QUERIES = {
   Range: method("Range", range),
-  /** One that only reads. */
-  Txn: COMMANDS.Txn,
+  RangePage: method("RangePage", rangePage),
+  Txn: method("Txn", readOnlyTxn),
   LeaseTimeToLive: method("LeaseTimeToLive", leaseTimeToLive),
   LeaseLeases: method("LeaseLeases", leaseLeases),
   Revocations: method("Revocations", ({ index }) => ({ count: index.revocations })),
   Changes: method("Changes", changes),
+  EventSizes: method("EventSizes", eventSizes),
+  EventsPage: method("EventsPage", eventsPage),
   HashPart: method("HashPart", hashPart),
   VersionsPart: method("VersionsPart", versionsPart),
   Status: method("Status", ({ index }) => ({ dbSize: index.bytes })),
@@ -116,13 +121,16 @@ const QUERIES = {
   UserList: method("UserList", userList),
   RoleGet: method("RoleGet", roleGet),
   RoleList: method("RoleList", roleList),
-} as const satisfies Partial<Record<MethodName, Method>>;
+} as const satisfies Partial<Record<MethodName, Method<View>>>;
 
-/** A request of etcd's API: its method, its message, and who makes it. */
-export type EtcdCommand = readonly [method: keyof typeof COMMANDS, request: Uint8Array, user: Requester];
-export type EtcdQuery = readonly [method: keyof typeof QUERIES, request: Uint8Array, user: Requester];
-/** The revision after it, and its message without a header. */
-export type EtcdResult = readonly [revision: number, response: Uint8Array];
+/** A request: its method, its message, who makes it, and how many bytes of key-values its response may hold. Default: all. */
+type Request<Name> = readonly [method: Name, request: Uint8Array, user: Requester, inlineBytes?: number];
+export type EtcdCommand = Request<keyof typeof COMMANDS>;
+export type EtcdQuery = Request<keyof typeof QUERIES>;
+/** A gap in a response: how many bytes of the response follow it, its length, and the RangePageRequest that begins to fill it. */
+export type ResponseGap = readonly [fromEnd: number, bytes: number, request: Uint8Array];
+/** The revision after it, its message without a header, and the gaps in that. */
+export type EtcdResult = readonly [revision: number, response: Uint8Array, gaps?: readonly ResponseGap[]];
 /** What each of several commands has resulted in. For one that was refused it is the text of the EtcdError. */
 export type EtcdResults = readonly (EtcdResult | string)[];
 
@@ -154,12 +162,22 @@ export default class EtcdMachine
     return result;
   }
 
-  query([name, request, user]: EtcdQuery, { get, entries }: StateReader): EtcdResult {
-    return this.#run(QUERIES[name], request, user, { get, entries, put: refuse, delete: refuse }, new NewVersions());
+  query([name, request, user, inlineBytes = ALL]: EtcdQuery, state: StateReader): EtcdResult {
+    this.#index ??= readIndex(state);
+    const view = new View(this.#index, state, inlineBytes);
+    return resultOf(view, QUERIES[name](view, request, user));
   }
 
-  #write([name, request, user]: EtcdCommand, state: StateWriter, made: NewVersions): EtcdResult {
-    return this.#run(COMMANDS[name], request, user, state, made);
+  #write([name, request, user, inlineBytes = ALL]: EtcdCommand, state: StateWriter, made: NewVersions): EtcdResult {
+    this.#index ??= readIndex(state);
+    const transaction = new Transaction(this.#index, state, inlineBytes, made);
+    try {
+      return resultOf(transaction, COMMANDS[name](transaction, request, user));
+    } catch (error) {
+      // Nothing of what the entry has written stays, and the index may have more.
+      if (!(error instanceof EtcdError)) this.#index = undefined;
+      throw error;
+    }
   }
 
   /** Carries out one of several commands. That it is refused does not concern the others. */
@@ -172,24 +190,15 @@ export default class EtcdMachine
       throw error;
     }
   }
+}
 
-  #run(run: Method, request: Uint8Array, user: Requester, state: StateWriter, made: NewVersions): EtcdResult {
-    this.#index ??= readIndex(state);
-    try {
-      const response = run(new Transaction(this.#index, state, made), request, user);
-      return [this.#index.revision, response];
-    } catch (error) {
-      // Nothing of what it has written stays, and the index may have more.
-      if (!(error instanceof EtcdError)) this.#index = undefined;
-      throw error;
-    }
-  }
+const ALL = Number.POSITIVE_INFINITY;
+
+function resultOf({ index, gaps }: View, response: Uint8Array): EtcdResult {
+  if (gaps === undefined) return [index.revision, response];
+  return [index.revision, response, gaps.map(([{ fromEnd, bytes }, request]) => [fromEnd, bytes, request])];
 }
 
 function isOne(command: EtcdCommand | readonly EtcdCommand[]): command is EtcdCommand {
   return typeof command[0] === "string";
-}
-
-function refuse(): never {
-  throw new Error("a query must not write");
 }

@@ -263,9 +263,14 @@ function entryOf({ value, ...entry }: { value: Uint8Array } & Omit<Entry, "value
 type Compare = typeof compares extends fc.Arbitrary<infer C> ? C : never;
 
 function requestOf({ operand, ...compare }: Compare) {
-  const value = bytes(String(operand));
-  const lease = BigInt(operand);
-  return { ...compare, version: operand, create_revision: operand, mod_revision: operand, value, lease };
+  const operands = {
+    VERSION: { version: operand },
+    CREATE: { create_revision: operand },
+    MOD: { mod_revision: operand },
+    VALUE: { value: bytes(String(operand)) },
+    LEASE: { lease: BigInt(operand) },
+  };
+  return { ...compare, ...operands[compare.target] };
 }
 
 function holds({ target, result, operand }: Compare, found: readonly Entry[]): boolean {

@@ -72,6 +72,11 @@ export class Peer {
     );
   }
 
+  /** Answers a query as the member gets it. */
+  answer(query: EtcdQuery): EtcdResult {
+    return this.#machine.query(query, this.#overlay.reader);
+  }
+
   query<Name extends EtcdQuery[0]>(name: Name, request: Fields<RequestOf<Name>>, user = ""): Response<Name> {
     const bytes = encode<RequestOf<Name>>(METHODS[name][0], request);
     return read(name, this.#machine.query([name, bytes, user], this.#overlay.reader));

@@ -1,31 +1,46 @@
 import { createHash } from "node:crypto";
-import { Caller } from "../../actors/client/caller.ts";
+import { Caller, type CallerOptions } from "../../actors/client/caller.ts";
 import type { Session } from "../../actors/client/session.ts";
 import type { Peer } from "../../actors/peer-handle.ts";
 import type { Consistency } from "../../actors/shared/protocol.ts";
 import type { Supervisor } from "../../actors/supervisor.ts";
 import { RaftError } from "../../raft/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { delay, performance } from "../../timers.ts";
+import { performance } from "../../timers.ts";
 import { refusal, refusalOf } from "../errors.ts";
 import type { Limits } from "../limits.ts";
 import type { EtcdCommand, EtcdQuery, EtcdResult, Requester } from "../machine.ts";
 import { withHeader } from "../proto/frequent-messages.ts";
-import type { Fields } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
 import type { KeyRange } from "../store/key-index.ts";
+import type { Client, Outgoing } from "../transport/call.ts";
 import { Pause } from "../transport/pause.ts";
-import { type Changes, Feed } from "../watch/feed.ts";
+import { Feed } from "../watch/feed.ts";
+import { History } from "../watch/history.ts";
 import type { Alarms } from "./alarms.ts";
+import type { Holds } from "./holds.ts";
+import { fillGaps } from "./pages.ts";
+import { type PatientOptions, patiently } from "./patience.ts";
+import type { Purger } from "./purger.ts";
 
-/** How long the feed waits for further changes before it asks again, in milliseconds. The question or its answer may have been lost. */
-const PATIENCE_MS = 1_000;
 /** How long a read that may be old waits until the peer has what was told at its port, in milliseconds. If the peer is cut off, it may never. */
 const CATCH_UP_MS = 100;
-/** The wait before a peer that could not answer is asked again. */
-const PAUSE_MS = 20;
 /** A write is alone if none was answered for so many milliseconds before it. Otherwise the next one soon tells the followers of it. */
 const ALONE_MS = 5;
+/**
+ * The bytes of key-values that a response may hold: a share of these for all requests in flight, within the two bounds. Backpressure
+ * cannot hold back a response that the peer is building, so more is read only while it is sent.
+ */
+const INLINE_BYTES = { all: 8 << 20, most: 1 << 20, least: 4 << 10 } as const;
+
+/** A client's request for keys. */
+export interface KeysRequest {
+  readonly request: Uint8Array;
+  readonly user: Requester;
+  readonly client: Client;
+  /** Whether its work grows with the data. */
+  readonly hasRanges: boolean;
+}
 
 /** A peer as etcd's clients know it. What comes in at its port goes through it. */
 export class Member {
@@ -35,6 +50,8 @@ export class Member {
   readonly idOf: (peer: PeerId) => bigint;
   readonly limits: Limits;
   readonly alarms: Alarms;
+  readonly purger: Purger;
+  readonly holds: Holds;
   readonly feed: Feed;
   /** While the peer is paused. Everything at its port waits for the end. */
   readonly pause = new Pause();
@@ -50,26 +67,26 @@ export class Member {
   #told = 0;
   /** The last header. */
   #header = { revision: 0, term: 0, bytes: new Uint8Array() };
-  /** The last log entry whose changes the feed has read. */
-  #fed = 0;
+  /** The number of requests in flight whose responses may hold key-values. */
+  #reading = 0;
   /** When the last write was answered while there were watchers. */
   #wroteAt = Number.NEGATIVE_INFINITY;
 
-  constructor(supervisor: Supervisor, peer: Peer, limits: Limits, alarms: Alarms) {
+  constructor(supervisor: Supervisor, peer: Peer, limits: Limits, alarms: Alarms, purger: Purger) {
     this.#supervisor = supervisor;
     this.peer = peer;
     this.limits = limits;
     this.alarms = alarms;
+    this.purger = purger;
+    this.holds = purger.holds;
     this.idOf = (id) => idOf(`${supervisor.cluster} ${id}`);
     this.ID = this.idOf(peer.id);
     this.#ids = encode("ResponseHeader", { cluster_id: idOf(supervisor.cluster), member_id: this.ID });
     // It has the name of the peer, by which `Front` keeps it from the peers that this one cannot reach.
     this.#session = supervisor.session({ client: peer.id });
     this.#caller = new Caller(this.#session);
-    this.feed = new Feed(({ start_revision, prev_kv, isNews }) => {
-      const request = { key: "\0", range_end: "\0", start_revision, prev_kv };
-      return this.changes(request, isNews ? this.#fed + 1 : 0);
-    });
+    this.feed = new Feed(new History(this.#session, peer.id));
+    this.holds.objections.add((compacted, waitedMs) => this.feed.needs(compacted, waitedMs));
   }
 
   /** Whether the peer leads, or knows the leader. */
@@ -91,16 +108,73 @@ export class Member {
 
   /** Has a request carried out exactly once. @returns its response, as bytes. */
   propose(method: EtcdCommand[0], request: Uint8Array, user: Requester): Promise<Uint8Array> {
+    const command: EtcdCommand = [method, request, user];
+    // A lease may have any number of keys.
+    if (method !== "LeaseRevoke") return this.#propose(command, this.#respond);
+    return patiently(this.#supervisor, undefined, (options) => this.#propose(command, this.#respond, options));
+  }
+
+  /** Like {@link propose}, for a request whose response may hold key-values. */
+  write(method: "Put" | "DeleteRange" | "Txn", asked: KeysRequest): Promise<Outgoing> {
+    return this.#withKeys(asked, (inlineBytes, options) =>
+      this.#propose([method, asked.request, asked.user, inlineBytes], (result) => result, options),
+    );
+  }
+
+  /** Like {@link query}, for a request whose response may hold key-values. */
+  read(method: "Range" | "Txn", asked: KeysRequest, consistency: Consistency): Promise<Outgoing> {
+    return this.#withKeys(asked, (inlineBytes, options) =>
+      this.#query([method, asked.request, asked.user, inlineBytes], consistency, options),
+    );
+  }
+
+  async #withKeys(
+    { client, hasRanges }: KeysRequest,
+    call: (inlineBytes: number, options?: PatientOptions) => Promise<EtcdResult>,
+  ): Promise<Outgoing> {
+    const { all, most, least } = INLINE_BYTES;
+    const inlineBytes = Math.max(least, Math.min(most, Math.floor(all / ++this.#reading)));
+    const inFlight = this.holds.enter();
+    try {
+      const result = await (hasRanges
+        ? patiently(this.#supervisor, client.signal, (options) => call(inlineBytes, options))
+        : call(inlineBytes));
+      const [, , gaps] = result;
+      return gaps === undefined ? this.#respond(result) : fillGaps(this, this.#respond(result), gaps, client.signal);
+    } finally {
+      this.#reading--;
+      inFlight.count--;
+    }
+  }
+
+  /** Has the peer read a page of a long message. It takes as long as the client waits. */
+  async readPage(method: "RangePage" | "EventsPage", request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+    const options = { signal, timeoutMs: Number.POSITIVE_INFINITY };
+    return (await this.#ask([method, request, null], "local", options))[1];
+  }
+
+  #propose<Response>(
+    command: EtcdCommand,
+    respond: (result: EtcdResult) => Response,
+    options?: CallerOptions,
+  ): Promise<Response> {
     // Not an async function: that would add two promises to every request.
     return new Promise((resolve, reject) => {
-      if (request.length > this.limits.maxRequestBytes) throw refusal("requestTooLarge");
-      const command: EtcdCommand = [method, request, user];
+      if (command[1].length > this.limits.maxRequestBytes) throw refusal("requestTooLarge");
       const answer = (result: unknown) => {
         if (typeof result === "string") reject(refusalOf(result));
-        else resolve(this.#respond(result as EtcdResult));
+        else {
+          this.#told = Math.max(this.#told, (result as EtcdResult)[0]);
+          resolve(respond(result as EtcdResult));
+        }
         if (this.feed.size > 0) this.#hurryFeed();
       };
-      this.#caller.add({ command, resolve: answer, reject });
+      const failed = (error: RaftError) => {
+        // Nothing of the entry was applied, and another request may be at fault. With options of its own this one travels alone.
+        if (options === undefined && isUnexpected(error)) resolve(this.#propose(command, respond, {}));
+        else reject(error);
+      };
+      this.#caller.add({ command, resolve: answer, reject: failed }, options);
     });
   }
 
@@ -113,11 +187,16 @@ export class Member {
     this.#ask(["Status", new Uint8Array(), null], "linearizable").catch(() => {});
   }
 
-  /** Like {@link propose}, for a request that needs space. When there is too little, an alarm refuses all of these until it is disarmed. */
+  /** Like {@link propose}, for a request that needs space. */
   put(method: EtcdCommand[0], request: Uint8Array, user: Requester): Promise<Uint8Array> {
+    return this.withSpace(request, () => this.propose(method, request, user));
+  }
+
+  /** Calls `write` if there is space for a request. When there is too little, an alarm refuses all of these until it is disarmed. */
+  withSpace<Response>(request: Uint8Array, write: () => Promise<Response>): Promise<Response> {
     this.alarms.checkSpace();
-    if (this.limits.quotaBackendBytes === Number.POSITIVE_INFINITY) return this.propose(method, request, user);
-    return this.#checkSpace(request.length).then(() => this.propose(method, request, user));
+    if (this.limits.quotaBackendBytes === Number.POSITIVE_INFINITY) return write();
+    return this.#checkSpace(request.length).then(write);
   }
 
   async #checkSpace(bytes: number): Promise<void> {
@@ -134,13 +213,16 @@ export class Member {
     user: Requester,
     consistency: Consistency = "linearizable",
   ): Promise<Uint8Array> {
-    const query: EtcdQuery = [method, request, user];
-    return this.#respond(await (consistency === "local" ? this.#askSoon(query) : this.#ask(query, consistency)));
+    return this.#respond(await this.#query([method, request, user], consistency));
+  }
+
+  #query(query: EtcdQuery, consistency: Consistency, options?: PatientOptions): Promise<EtcdResult> {
+    return consistency === "local" ? this.#askSoon(query, options) : this.#ask(query, consistency, options);
   }
 
   /** Has a query answered with what the peer has. That is what was told at this port, too, unless the peer does not get it soon. */
-  async #askSoon(query: EtcdQuery): Promise<EtcdResult> {
-    const options = { consistency: "local", via: [this.peer.id] } as const;
+  async #askSoon(query: EtcdQuery, patient?: PatientOptions): Promise<EtcdResult> {
+    const options = { ...patient, consistency: "local", via: [this.peer.id] } as const;
     try {
       return await this.#session.query<EtcdResult>(query, { ...options, timeoutMs: CATCH_UP_MS });
     } catch (error) {
@@ -149,42 +231,40 @@ export class Member {
     }
   }
 
+  /** The peer's revision. It is never before that of an answer that was given at this port. */
+  async revision(): Promise<number> {
+    return (await this.revisions()).present;
+  }
+
   /**
-   * The peer's revision. It is never before that of an answer that was given at this port.
+   * The peer's {@link revision}, and that of its last compaction.
    * @throws what tells that the user may not read these keys, if there are any.
    */
-  async revision(keys?: KeyRange, user: Requester = null): Promise<number> {
-    const request = encode("WatchCreateRequest", keys ?? {});
-    const [revision] = await this.#ask(["Changes", request, keys === undefined ? null : user], "local");
-    return revision;
+  async revisions(keys?: KeyRange, user: Requester = null): Promise<Revisions> {
+    const [present, response] = await this.#ask(["Changes", encode("WatchCreateRequest", keys ?? {}), user], "local");
+    return { present, compacted: decode("WatchResponse", response).compact_revision };
   }
 
-  /** The changes of a range of keys; undefined when the peer does not answer in time. */
-  async changes(request: Fields<"WatchCreateRequest">, minIndex = 0): Promise<Changes | undefined> {
-    try {
-      const query: EtcdQuery = ["Changes", encode("WatchCreateRequest", request), null];
-      const options = { consistency: "local", via: [this.peer.id], timeoutMs: PATIENCE_MS, minIndex } as const;
-      const { answer, index } = await this.#session.read<EtcdResult>(query, options);
-      const [present, response] = answer;
-      const { events, compact_revision, header } = decode("WatchResponse", response);
-      const revision = header?.revision ?? present;
-      // Otherwise there is more to read before the peer applies more.
-      if (minIndex > 0 && revision === present) this.#fed = index;
-      return { events, compact_revision, revision };
-    } catch {
-      await delay(PAUSE_MS);
-      return undefined;
-    }
+  #ask(query: EtcdQuery, consistency: Consistency, options?: PatientOptions): Promise<EtcdResult> {
+    return this.#session.query<EtcdResult>(query, { consistency, via: [this.peer.id], ...options });
   }
 
-  #ask(query: EtcdQuery, consistency: Consistency): Promise<EtcdResult> {
-    return this.#session.query<EtcdResult>(query, { consistency, via: [this.peer.id] });
-  }
-
-  #respond([revision, response]: EtcdResult): Uint8Array {
+  readonly #respond = ([revision, response]: EtcdResult): Uint8Array => {
     this.#told = Math.max(this.#told, revision);
     return withHeader(this.#ids, revision, this.term, response);
-  }
+  };
+}
+
+/** How far the history of a peer reaches. */
+export interface Revisions {
+  readonly present: number;
+  /** -1 if there was no compaction. */
+  readonly compacted: number;
+}
+
+/** Whether the state machine has thrown anything but a refusal. */
+function isUnexpected({ code, cause }: RaftError): boolean {
+  return code === "ERR_MACHINE_THREW" && (cause as Error | undefined)?.name !== "EtcdError";
 }
 
 /** 63 bits of a hash, and never 0, which would mean that there is none. */

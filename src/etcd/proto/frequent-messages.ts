@@ -1,5 +1,5 @@
 import type { Message } from "./messages.ts";
-import { tagsOf } from "./protobuf.ts";
+import { decode, tagsOf } from "./protobuf.ts";
 import { EMPTY, FieldReader, writer } from "./protobuf-fields.ts";
 
 /*
@@ -31,9 +31,25 @@ export function decodePut(bytes: Uint8Array): Message<"PutRequest"> {
     else if (tag === PUT.prev_kv) put.prev_kv = reader.int() !== 0;
     else if (tag === PUT.ignore_value) put.ignore_value = reader.int() !== 0;
     else if (tag === PUT.ignore_lease) put.ignore_lease = reader.int() !== 0;
-    else reader.skip(tag);
+    else return decode("PutRequest", bytes);
   }
   return put;
+}
+
+/** Reads a KeyValue from the store, without its value. */
+export function decodeWithoutValue(bytes: Uint8Array): Omit<Message<"KeyValue">, "value"> {
+  const kv = { key: "", create_revision: 0, mod_revision: 0, version: 0, lease: 0n };
+  const reader = new FieldReader(bytes);
+  while (reader.isBefore(bytes.length)) {
+    const tag = reader.int();
+    if (tag === KEY_VALUE.key) kv.key = reader.key();
+    else if (tag === KEY_VALUE.create_revision) kv.create_revision = reader.int();
+    else if (tag === KEY_VALUE.mod_revision) kv.mod_revision = reader.int();
+    else if (tag === KEY_VALUE.version) kv.version = reader.int();
+    else if (tag === KEY_VALUE.lease) kv.lease = reader.id();
+    else reader.skip(tag);
+  }
+  return kv;
 }
 
 /** Writes a KeyValue. The bytes are the caller's to keep. */

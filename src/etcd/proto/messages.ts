@@ -1,3 +1,5 @@
+import type { Gap } from "./protobuf-fields.ts";
+
 /*
  * The messages of etcd's v3 API, as its rpc.proto has them: each field with its number and type. A type in brackets is
  * repeated. The types of TypeScript follow from this table.
@@ -98,8 +100,17 @@ export const MESSAGES = {
   TxnResponse: { ...HEADER, succeeded: [2, "bool"], responses: [3, ["ResponseOp"]] },
   CompactionRequest: { revision: [1, "int"], physical: [2, "bool"] },
   CompactionResponse: HEADER,
-  PurgeRequest: {},
-  PurgeResponse: { more: [1, "bool"] },
+  PurgeRequest: { revision: [1, "int"], from: [2, "string"] },
+  PurgeResponse: { ...HEADER, more: [2, "bool"], next: [3, "string"] },
+  RangePageRequest: {
+    range: [1, "RangeRequest"],
+    revision: [2, "int"],
+    change: [3, "int"],
+    tag: [4, "int"],
+    bytes: [5, "int"],
+    offset: [6, "int"],
+  },
+  PageResponse: { data: [1, "bytes"], next: [2, "bytes"] },
 
   WatchRequest: {
     create_request: [1, "WatchCreateRequest"],
@@ -128,6 +139,19 @@ export const MESSAGES = {
     fragment: [7, "bool"],
     events: [11, ["Event"]],
   },
+  // A WatchResponse whose key-values are left encoded.
+  ChangesResponse: { ...HEADER, compact_revision: [5, "int"], fragment: [7, "bool"], events: [11, ["Change"]] },
+  Change: { type: [1, "EventType"], kv: [2, "bytes"], prev_kv: [3, "bytes"] },
+  EventsRequest: { watch: [1, "WatchCreateRequest"], record: [2, "string"], place: [3, "int"], bytes: [4, "int"] },
+  EventSize: {
+    type: [1, "EventType"],
+    key: [2, "key"],
+    bytes: [3, "int"],
+    bytes_with_prev_kv: [4, "int"],
+    record: [5, "string"],
+    place: [6, "int"],
+  },
+  EventSizesResponse: { events: [1, ["EventSize"]], next: [2, "bytes"] },
 
   LeaseGrantRequest: { TTL: [1, "int"], ID: [2, "id"] },
   LeaseGrantResponse: { ...HEADER, ID: [2, "id"], TTL: [3, "int"], error: [4, "string"] },
@@ -206,7 +230,7 @@ export const MESSAGES = {
   HashKVRequest: { revision: [1, "int"] },
   HashKVResponse: { ...HEADER, hash: [2, "int"], compact_revision: [3, "int"], hash_revision: [4, "int"] },
   RevocationsRequest: {},
-  RevocationsResponse: { count: [1, "int"] },
+  RevocationsResponse: { ...HEADER, count: [2, "int"] },
   SnapshotRequest: {},
   SnapshotResponse: { ...HEADER, remaining_bytes: [2, "int"], blob: [3, "bytes"] },
   // As etcd stores them.
@@ -217,7 +241,7 @@ export const MESSAGES = {
   VersionsPartRequest: { revision: [1, "int"], from: [2, "string"] },
   VersionsPartResponse: { ...HEADER, kvs: [2, ["bytes"]], next: [3, "string"], compact_revision: [4, "int"] },
   HashPartRequest: { revision: [1, "int"], hash: [2, "int"], from: [3, "string"] },
-  HashPartResponse: { hash: [1, "int"], next: [2, "string"], compact_revision: [3, "int"] },
+  HashPartResponse: { ...HEADER, hash: [2, "int"], next: [3, "string"], compact_revision: [4, "int"] },
   StatusRequest: {},
   StatusResponse: {
     ...HEADER,
@@ -246,6 +270,14 @@ export const MESSAGES = {
   ResignRequest: { leader: [1, "LeaderKey"] },
   ResignResponse: HEADER,
 } as const;
+
+/** The fields of a message that form a `oneof`: at most one of them is set, the last on the wire. */
+export const ONEOFS: { readonly [Name in MessageName]?: readonly (keyof Messages[Name])[] } = {
+  RequestOp: ["request_range", "request_put", "request_delete_range", "request_txn"],
+  ResponseOp: ["response_range", "response_put", "response_delete_range", "response_txn"],
+  Compare: ["version", "create_revision", "mod_revision", "value", "lease"],
+  WatchRequest: ["create_request", "cancel_request", "progress_request"],
+};
 
 /** The requests of etcd's services, each with its message and that of its response. */
 export const METHODS = {
@@ -298,6 +330,9 @@ export const METHODS = {
   VersionsPart: ["VersionsPartRequest", "VersionsPartResponse"],
   HashPart: ["HashPartRequest", "HashPartResponse"],
   Purge: ["PurgeRequest", "PurgeResponse"],
+  RangePage: ["RangePageRequest", "PageResponse"],
+  EventSizes: ["EventsRequest", "EventSizesResponse"],
+  EventsPage: ["EventsRequest", "PageResponse"],
 } as const satisfies Record<string, readonly [request: MessageName, response: MessageName]>;
 
 export type MethodName = keyof typeof METHODS;
@@ -323,7 +358,7 @@ type Value<Type> = Type extends MessageName ? Message<Type> : Plain<Type>;
 
 type Plain<Type> = Type extends keyof Scalars ? Scalars[Type] : Type extends keyof Enums ? Enums[Type][number] : never;
 
-/** A message to be written. What is left out has its default. A message within it may also be given as its bytes. */
+/** A message to be written. What is left out has its default. A message within it may also be given as its bytes, or as a gap. */
 export type Fields<Name extends MessageName> = {
   readonly [Field in keyof Messages[Name]]?:
     | (Messages[Name][Field] extends readonly [number, infer Type]
@@ -334,4 +369,4 @@ export type Fields<Name extends MessageName> = {
     | undefined;
 };
 
-type Given<Type> = Type extends MessageName ? Fields<Type> | Uint8Array : Plain<Type>;
+type Given<Type> = Type extends MessageName ? Fields<Type> | Uint8Array | Gap : Plain<Type>;

@@ -23,7 +23,27 @@ const { latin1Slice, utf8Slice } = Buffer.prototype as unknown as Record<
   (this: Uint8Array, start: number, end: number) => string
 >;
 
-function unreadable(reason: string): EtcdError {
+/** Fields that are left out of an encoded message, to be filled in while it is sent. The lengths of the enclosing messages include them. */
+export class Gap {
+  /** The length of the fields, with their tags. */
+  readonly bytes: number;
+  /** How many bytes of the encoded message follow the gap. Set when the message is written. */
+  fromEnd = 0;
+
+  constructor(bytes: number) {
+    this.bytes = bytes;
+  }
+}
+
+/** The length of a field of `bytes` bytes, with its length and a tag of one byte. */
+export function fieldBytes(bytes: number): number {
+  let total = bytes + 2;
+  for (let rest = bytes >> 7; rest > 0; rest >>= 7) total++;
+  return total;
+}
+
+/** The error for bytes that are not the expected message. */
+export function unreadable(reason: string): EtcdError {
   return new EtcdError("INTERNAL", `grpc: error unmarshalling request: ${reason}`);
 }
 
@@ -94,6 +114,7 @@ export class FieldReader {
   /** Moves past the value that belongs to a tag. */
   skip(tag: number): void {
     const wireType = tag & 7;
+    if (tag >> 3 <= 0) throw unreadable(`there is no field ${tag >> 3}`);
     if (wireType === VARINT) this.id();
     else if (wireType === 1) this.#at += 8;
     else if (wireType === LENGTH_DELIMITED) this.#pass();
@@ -126,16 +147,18 @@ class FieldWriter {
   /** Where the present message ends. */
   #end = SHARED_BYTES;
   #at = SHARED_BYTES;
+  #gapBytes = 0;
 
   begin(): void {
     // A large buffer is not used again: a short message that is kept would keep all of it in memory.
     if (this.#buffer.length > SHARED_BYTES) this.#at = 0;
     this.#end = this.#at;
+    this.#gapBytes = 0;
   }
 
-  /** How many bytes of the present message were written. */
+  /** How many bytes of the present message were written, with its gaps. */
   get length(): number {
-    return this.#end - this.#at;
+    return this.#end - this.#at + this.#gapBytes;
   }
 
   /** The present message, which is the caller's to keep. */
@@ -145,12 +168,22 @@ class FieldWriter {
 
   /** The same as plain bytes, which take less time to make. */
   toBytes(): Uint8Array {
-    return new Uint8Array(this.#memory, this.#at, this.length);
+    return new Uint8Array(this.#memory, this.#at, this.#end - this.#at);
   }
 
   /** Writes fields that are encoded already. */
   raw(bytes: Uint8Array): void {
     if (bytes.length > 0) this.#room(bytes.length).set(bytes, this.#at);
+  }
+
+  gap(gap: Gap): void {
+    gap.fromEnd = this.#end - this.#at;
+    this.#gapBytes += gap.bytes;
+  }
+
+  /** Makes room for so many bytes at once, so that a long message is not moved again and again. */
+  reserve(bytes: number): void {
+    if (bytes > this.#at) this.#move(bytes);
   }
 
   /** Makes a field of the last `length` bytes that were written. */
@@ -208,7 +241,7 @@ class FieldWriter {
 
   /** Makes room for so many bytes before what is written, and moves there. */
   #room(bytes: number): Buffer {
-    if (bytes > this.#at) this.#move(bytes);
+    this.reserve(bytes);
     this.#at -= bytes;
     return this.#buffer;
   }

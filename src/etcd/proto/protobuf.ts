@@ -1,5 +1,5 @@
-import { ENUMS, type Fields, MESSAGES, type Message, type MessageName } from "./messages.ts";
-import { EMPTY, FieldReader, LENGTH_DELIMITED, VARINT, writer } from "./protobuf-fields.ts";
+import { ENUMS, type Fields, MESSAGES, type Message, type MessageName, ONEOFS } from "./messages.ts";
+import { EMPTY, FieldReader, Gap, LENGTH_DELIMITED, unreadable, VARINT, writer } from "./protobuf-fields.ts";
 
 /* Reads and writes the messages of `messages.ts` in the encoding of Protocol Buffers. */
 
@@ -15,6 +15,8 @@ interface Field {
   readonly names: readonly string[] | undefined;
   /** The type of a message within the message. */
   readonly message: MessageType | undefined;
+  /** Whether it belongs to the message's `oneof`. */
+  readonly isOneof: boolean;
 }
 
 interface MessageType {
@@ -49,7 +51,8 @@ function typeOf(name: string): MessageType {
     const message = item in MESSAGES ? typeOf(item) : undefined;
     const isVarint = names !== undefined || item === "int" || item === "id" || item === "bool";
     const tag = (number << 3) | (isVarint ? VARINT : LENGTH_DELIMITED);
-    const added = { name: field, number, type: item, isRepeated, tag, names, message };
+    const isOneof = (ONEOFS[name as MessageName] as readonly string[] | undefined)?.includes(field) === true;
+    const added = { name: field, number, type: item, isRepeated, tag, names, message, isOneof };
     fields.push(added);
     byNumber.set(number, added);
     defaults[field] = message === undefined ? (names?.[0] ?? DEFAULTS[item]) : undefined;
@@ -71,29 +74,48 @@ export function tagsOf<Name extends MessageName>(name: Name): Readonly<Record<ke
  * @throws EtcdError when these are no bytes of such a message.
  */
 export function decode<Name extends MessageName>(name: Name, bytes: Uint8Array): Message<Name> {
-  return readMessage(new FieldReader(bytes), typeOf(name), bytes.length) as Message<Name>;
+  return readMessage(new FieldReader(bytes), typeOf(name), bytes.length, 0) as Message<Name>;
 }
 
-function readMessage(reader: FieldReader, type: MessageType, end: number): unknown {
+/** How deep messages may nest. It bounds the recursion of everything that walks a transaction. */
+const MAX_DEPTH = 1_000;
+
+function readMessage(reader: FieldReader, type: MessageType, end: number, depth: number): unknown {
+  if (depth > MAX_DEPTH) throw unreadable(`messages are nested more than ${MAX_DEPTH} deep`);
   const message: Record<string, unknown> = { ...type.defaults };
   for (const name of type.repeated) message[name] = [];
+  /** The field of the `oneof` that is set. */
+  let chosen: string | undefined;
   while (reader.isBefore(end)) {
     const tag = reader.int();
     const field = type.byNumber.get(tag >>> 3);
     if (field === undefined) reader.skip(tag);
-    else if (!field.isRepeated && field.tag === tag) message[field.name] = readValue(reader, field);
-    else if (field.tag === tag) (message[field.name] as unknown[]).push(readValue(reader, field));
-    else if (field.isRepeated && (tag & 7) === LENGTH_DELIMITED) {
-      // Numbers may be packed into one field.
-      const last = reader.end();
-      while (reader.isBefore(last)) (message[field.name] as unknown[]).push(readValue(reader, field));
-    } else reader.skip(tag);
+    else if (field.isRepeated) readItems(reader, field, tag, message[field.name] as unknown[], depth);
+    else if (field.tag !== tag) throw wrongWireType(field.name, tag);
+    else {
+      if (field.isOneof) {
+        if (chosen !== undefined) message[chosen] = type.defaults[chosen];
+        chosen = field.name;
+      }
+      message[field.name] = readValue(reader, field, depth);
+    }
   }
   return message;
 }
 
-function readValue(reader: FieldReader, { type, names, message }: Field): unknown {
-  if (message !== undefined) return readMessage(reader, message, reader.end());
+/** Reads the next item of a repeated field, or several numbers that are packed into one field. */
+function readItems(reader: FieldReader, field: Field, tag: number, items: unknown[], depth: number): void {
+  if (field.tag === tag) items.push(readValue(reader, field, depth));
+  else if ((tag & 7) !== LENGTH_DELIMITED) throw wrongWireType(field.name, tag);
+  else for (const end = reader.end(); reader.isBefore(end); ) items.push(readValue(reader, field, depth));
+}
+
+function wrongWireType(name: string, tag: number): Error {
+  return unreadable(`wrong wire type ${tag & 7} for the field ${name}`);
+}
+
+function readValue(reader: FieldReader, { type, names, message }: Field, depth: number): unknown {
+  if (message !== undefined) return readMessage(reader, message, reader.end(), depth + 1);
   if (names !== undefined) {
     const number = reader.int();
     return names[number] ?? String(number);
@@ -142,6 +164,7 @@ function writeField({ type, tag, names, message }: Field, value: unknown): void 
   else if (type === "bool") writer.int(tag, value ? 1 : 0);
   else if (typeof value === "string") writer[type === "key" ? "key" : "string"](tag, value);
   else if (message === undefined || ArrayBuffer.isView(value)) writer.bytes(tag, value as Uint8Array);
+  else if (value instanceof Gap) writer.gap(value);
   else {
     const before = writer.length;
     writeMessage(message, value as Readonly<Record<string, unknown>>);

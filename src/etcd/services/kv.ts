@@ -2,43 +2,48 @@ import type { Requester } from "../machine.ts";
 import type { Member } from "../member/member.ts";
 import { decodePut } from "../proto/frequent-messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
-import { checkKey, checkPutRequest, checkTxnRequest } from "../store/requests.ts";
+import { checkKey, checkPutRequest, checkRangeRequest, checkTxnRequest } from "../store/requests.ts";
 import { isReadOnly } from "../store/txn.ts";
 import type { UnaryMethods } from "../transport/call.ts";
 
 /** The service KV of a member. */
 export function kvService(member: Member) {
   return {
-    Range(bytes, user) {
+    Range(request, user, client) {
       member.alarms.checkCorruption();
-      const request = decode("RangeRequest", bytes);
-      checkKey(request);
-      return member.query("Range", bytes, user, request.serializable ? "local" : "linearizable");
+      const range = decode("RangeRequest", request);
+      checkRangeRequest(range);
+      const asked = { request, user, client, hasRanges: range.range_end !== "" };
+      return member.read("Range", asked, range.serializable ? "local" : "linearizable");
     },
-    Put(bytes, user) {
+    Put(request, user, client) {
       member.alarms.checkCorruption();
-      checkPutRequest(decodePut(bytes));
-      return member.put("Put", bytes, user);
+      const put = decodePut(request);
+      checkPutRequest(put);
+      if (!put.prev_kv) return member.put("Put", request, user);
+      return member.withSpace(request, () => member.write("Put", { request, user, client, hasRanges: false }));
     },
-    DeleteRange(bytes, user) {
+    DeleteRange(request, user, client) {
       member.alarms.checkCorruption();
-      checkKey(decode("DeleteRangeRequest", bytes));
-      return member.propose("DeleteRange", bytes, user);
+      const range = decode("DeleteRangeRequest", request);
+      checkKey(range);
+      return member.write("DeleteRange", { request, user, client, hasRanges: range.range_end !== "" });
     },
-    Txn(bytes, user) {
+    Txn(request, user, client) {
       member.alarms.checkCorruption();
-      const request = decode("TxnRequest", bytes);
-      if (checkTxnRequest(request, member.limits.maxTxnOps)) return member.put("Txn", bytes, user);
-      if (!isReadOnly(request)) return member.propose("Txn", bytes, user);
-      const isLocal = [...request.success, ...request.failure].every(
-        ({ request_range }) => request_range?.serializable,
-      );
-      return member.query("Txn", bytes, user, isLocal ? "local" : "linearizable");
+      const txn = decode("TxnRequest", request);
+      const { hasPuts, hasRanges } = checkTxnRequest(txn, member.limits.maxTxnOps);
+      const asked = { request, user, client, hasRanges };
+      if (hasPuts) return member.withSpace(request, () => member.write("Txn", asked));
+      if (!isReadOnly(txn)) return member.write("Txn", asked);
+      const isLocal = [...txn.success, ...txn.failure].every(({ request_range }) => request_range?.serializable);
+      return member.read("Txn", asked, isLocal ? "local" : "linearizable");
     },
-    async Compact(bytes, user) {
-      const response = await member.propose("Compact", bytes, user);
-      const purged = purge(member);
-      if (decode("CompactionRequest", bytes).physical) await purged;
+    async Compact(request, user) {
+      const { revision, physical } = decode("CompactionRequest", request);
+      const response = await member.propose("Compact", request, user);
+      const purged = member.purger.purge(member, revision);
+      if (physical) await purged;
       else purged.catch(() => {});
       return response;
     },
@@ -48,10 +53,10 @@ export function kvService(member: Member) {
 /** Compacts the history up to a revision, as a client would, and removes it. @throws EtcdError */
 export async function compactTo(member: Member, revision: number): Promise<void> {
   await member.propose("Compact", encode("CompactionRequest", { revision }), null);
-  await purge(member);
+  await member.purger.purge(member, revision);
 }
 
-/** Removes what was compacted, step by step, with other requests in between. */
-export async function purge(member: Member, user: Requester = null): Promise<void> {
-  while (decode("PurgeResponse", await member.propose("Purge", new Uint8Array(), user)).more);
+/** Removes what was compacted. */
+export async function purge(member: Member, _user: Requester = null): Promise<void> {
+  await member.purger.purge(member, (await member.revisions()).compacted);
 }

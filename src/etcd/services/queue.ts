@@ -2,7 +2,7 @@ import { EtcdError } from "../errors.ts";
 import type { Fields, Message } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
 import type { KeyRange } from "../store/key-index.ts";
-import { type Call, type Client, type Method, type UnaryMethod, whole } from "../transport/call.ts";
+import { type Client, type Method, type UnaryMethod, whole } from "../transport/call.ts";
 
 /** The lease of a client that names none, in seconds. As in etcd, nobody renews it. */
 const DEFAULT_TTL = 60;
@@ -123,29 +123,39 @@ export class Queue {
    * @throws EtcdError when the client goes away.
    */
   next(keys: KeyRange, start_revision: number, filter?: "NOPUT" | "NODELETE"): Promise<Message<"Event"> | undefined> {
+    const { signal } = this.#client;
     return new Promise((resolve, reject) => {
-      const end = (error = new EtcdError("CANCELLED", "the client has gone away")) => {
+      const close = () => {
+        signal.removeEventListener("abort", onGone);
         receiver.onClose?.();
+      };
+      const end = (error: unknown) => {
+        close();
         reject(error);
       };
-      const call: Call = {
+      const onGone = () => end(new EtcdError("CANCELLED", "the client has gone away"));
+      const take = (bytes: Uint8Array) => {
+        const { events, canceled, cancel_reason } = decode("WatchResponse", bytes);
+        if (cancel_reason !== "") end(new EtcdError("PERMISSION_DENIED", cancel_reason));
+        if (events.length === 0 && !canceled) return;
+        close();
+        resolve(events[0]);
+      };
+      let taken = Promise.resolve();
+      const receiver = this.#backing.Watch({
         headers: {},
         commonName: this.#user,
         isCongested: false,
         drained: async () => {},
-        send(bytes) {
-          const { events, canceled, cancel_reason } = decode("WatchResponse", bytes as Uint8Array);
-          if (cancel_reason !== "") end(new EtcdError("PERMISSION_DENIED", cancel_reason));
-          if (events.length === 0 && !canceled) return;
-          receiver.onClose?.();
-          resolve(events[0]);
+        send(message) {
+          taken = taken.then(() => whole(message).then(take, end));
         },
         end,
-      };
-      const receiver = this.#backing.Watch(call);
-      this.#client.signal.addEventListener("abort", () => end());
-      if (this.#client.isGone) end();
-      const create_request = { ...keys, start_revision, filters: filter === undefined ? [] : [filter] };
+      });
+      signal.addEventListener("abort", onGone);
+      if (signal.aborted) onGone();
+      // Only the first event counts, and with fragments it is in a response of bounded size.
+      const create_request = { ...keys, start_revision, filters: filter === undefined ? [] : [filter], fragment: true };
       receiver.onMessage(encode("WatchRequest", { create_request }));
     });
   }

@@ -3,7 +3,7 @@ import { refusal } from "../errors.ts";
 import type { Message } from "../proto/messages.ts";
 import { boundsOf, type KeyRange } from "./key-index.ts";
 import { ROLE, USER } from "./records.ts";
-import type { Transaction } from "./transaction.ts";
+import type { View } from "./view.ts";
 
 /** The role that may do everything, and the user who must have it before auth can be enabled. */
 export const ROOT = "root";
@@ -27,18 +27,18 @@ export function readRole(state: StateReader, name: string): readonly Permission[
 
 /** What a user may do. Each method throws an EtcdError when the user may not. */
 export class Access {
-  readonly #transaction: Transaction;
+  readonly #view: View;
   readonly #name: string;
 
   /** @param name "": the client has not said who it is. */
-  constructor(transaction: Transaction, name: string) {
-    this.#transaction = transaction;
+  constructor(view: View, name: string) {
+    this.#view = view;
     this.#name = name;
   }
 
   get #user(): User {
     if (this.#name === "") throw refusal("userEmpty");
-    const user = readUser(this.#transaction.state, this.#name);
+    const user = readUser(this.#view.state, this.#name);
     if (user === undefined) throw refusal("permissionDenied");
     return user;
   }
@@ -53,7 +53,7 @@ export class Access {
 
   /** To revoke a lease deletes its keys, so a user needs to write all of them. */
   lease(ID: bigint): void {
-    for (const key of this.#transaction.index.leases.get(ID)?.keys ?? []) this.write({ key, range_end: "" });
+    for (const key of this.#view.index.leases.get(ID)?.keys ?? []) this.write({ key, range_end: "" });
   }
 
   administrate(): void {
@@ -73,7 +73,7 @@ export class Access {
     const { roles } = this.#user;
     if (roles.includes(ROOT)) return;
     const permissions = roles
-      .flatMap((role) => readRole(this.#transaction.state, role) ?? [])
+      .flatMap((role) => readRole(this.#view.state, role) ?? [])
       .filter(({ permType }) => permType === type || permType === "READWRITE");
     if (!isCovered(keys, permissions)) throw refusal("permissionDenied");
   }

@@ -1,8 +1,10 @@
+import type { StateReader } from "../../machine/state-machine.ts";
 import { refusal } from "../errors.ts";
 import type { Fields, Message } from "../proto/messages.ts";
 import { type Permission, ROOT, readRole, readUser, type User } from "./access.ts";
 import { AUTH_ENABLED, ROLE, USER } from "./records.ts";
 import type { Transaction } from "./transaction.ts";
+import type { View } from "./view.ts";
 
 /* The requests of etcd's service Auth. Passwords come as hashes, which the member has made. */
 
@@ -23,7 +25,7 @@ export function authDisable({ index, state }: Transaction): Fields<"AuthDisableR
 
 /** Returns the stored hash of the user's password as the token. Only members ask for it, to check the password that a client has sent. */
 export function authenticate(
-  { index, state }: Transaction,
+  { index, state }: View,
   { name }: Message<"AuthenticateRequest">,
 ): Fields<"AuthenticateResponse"> {
   if (!index.isAuthEnabled) throw refusal("authNotEnabled");
@@ -42,14 +44,11 @@ export function userAdd(
   return {};
 }
 
-export function userGet(
-  { state }: Transaction,
-  { name }: Message<"AuthUserGetRequest">,
-): Fields<"AuthUserGetResponse"> {
+export function userGet({ state }: View, { name }: Message<"AuthUserGetRequest">): Fields<"AuthUserGetResponse"> {
   return { roles: userOf(state, name).roles };
 }
 
-export function userList({ state }: Transaction): Fields<"AuthUserListResponse"> {
+export function userList({ state }: View): Fields<"AuthUserListResponse"> {
   return { users: namesOf(state, USER) };
 }
 
@@ -102,14 +101,11 @@ export function roleAdd(
   return {};
 }
 
-export function roleGet(
-  { state }: Transaction,
-  { role }: Message<"AuthRoleGetRequest">,
-): Fields<"AuthRoleGetResponse"> {
+export function roleGet({ state }: View, { role }: Message<"AuthRoleGetRequest">): Fields<"AuthRoleGetResponse"> {
   return { perm: roleOf(state, role) };
 }
 
-export function roleList({ state }: Transaction): Fields<"AuthRoleListResponse"> {
+export function roleList({ state }: View): Fields<"AuthRoleListResponse"> {
   return { roles: namesOf(state, ROLE) };
 }
 
@@ -152,19 +148,19 @@ export function roleRevokePermission(
   return {};
 }
 
-function userOf(state: Transaction["state"], name: string): User {
+function userOf(state: StateReader, name: string): User {
   const user = readUser(state, name);
   if (user === undefined) throw refusal("userNotFound");
   return user;
 }
 
-function roleOf(state: Transaction["state"], name: string): readonly Permission[] {
+function roleOf(state: StateReader, name: string): readonly Permission[] {
   const permissions = readRole(state, name);
   if (permissions === undefined) throw refusal("roleNotFound");
   return permissions;
 }
 
-function namesOf(state: Transaction["state"], kind: typeof USER | typeof ROLE): string[] {
+function namesOf(state: StateReader, kind: typeof USER | typeof ROLE): string[] {
   return Array.from(state.entries({ prefix: kind }), ([key]) => key.slice(kind.length));
 }
 

@@ -1,40 +1,155 @@
+import { refusal } from "../errors.ts";
 import type { Fields, Message } from "../proto/messages.ts";
+import { encode } from "../proto/protobuf.ts";
+import { EMPTY, fieldBytes } from "../proto/protobuf-fields.ts";
+import { after, type Version } from "./key-history.ts";
 import { isWithin } from "./key-index.ts";
-import type { Transaction } from "./transaction.ts";
-import { recordOf, recordsFrom } from "./versions.ts";
+import { PAGE_BYTES } from "./results.ts";
+import { type Found, MAX_BYTES, MAX_VERSIONS, recordOf, recordsFrom } from "./versions.ts";
+import type { View } from "./view.ts";
 
-/** The most revisions that one answer looks at. */
-const MAX_REVISIONS = 1_000;
-/** An answer ends with the revision that makes it longer than this. */
-const MAX_BYTES = 16 << 20;
+/*
+ * The history as events, for watchers. Each query looks at a bounded part of it. A revision that is larger than that is long: it is
+ * measured by `eventSizes`, and then read by `eventsPage`.
+ *
+ * The queries read all that was not purged. It is the member that refuses a watch from before the last compaction.
+ */
+
+type WatchRequest = Message<"WatchCreateRequest">;
 
 /**
- * Returns the changes from a revision on, in order. The revision in the header is the last that the answer covers, so the next question begins
- * with the one after it. With `compact_revision` there are no events, because some of them were compacted.
+ * The events of whole revisions, from one on. The revision in the header is the last that the answer covers. There are none with
+ * `fragment`, which says that the first revision is long, or with `compact_revision`: those that it covers were purged. For the start revision 0
+ * the answer only tells the last compaction.
  */
-export function changes(transaction: Transaction, request: Message<"WatchCreateRequest">): Fields<"WatchResponse"> {
+export function changes(view: View, request: WatchRequest): Fields<"WatchResponse"> {
   const { start_revision, prev_kv } = request;
-  const { index, state } = transaction;
+  const { index } = view;
   const present = { header: { revision: index.revision } };
-  if (start_revision === 0 || start_revision > index.revision) return present;
-  if (start_revision < index.compacted) return { ...present, compact_revision: index.compacted };
+  if (start_revision > index.revision) return present;
+  if (start_revision === 0) return { ...present, compact_revision: index.compacted };
+  if (start_revision < index.purged)
+    return { header: { revision: index.purged - 1 }, compact_revision: index.compacted };
   const events: Fields<"Event">[] = [];
-  let bytes = 0;
+  const step = new Step();
+  /** The revision that is being read, and the number of events before it. */
   let revision = start_revision;
-  for (const [, versions] of recordsFrom(state, recordOf(start_revision))) {
-    for (const [version, kv] of versions) {
-      if (version.mod_revision > revision) {
-        if (bytes > MAX_BYTES || version.mod_revision - start_revision >= MAX_REVISIONS) {
-          return { header: { revision }, events };
-        }
-        revision = version.mod_revision;
-      }
-      if (version.mod_revision < start_revision || !isWithin(version.key, request)) continue;
-      const before = prev_kv ? index.at(version.key, version.mod_revision - 1) : undefined;
-      const previous = before === undefined ? undefined : transaction.message(before);
-      events.push({ type: version.version === 0 ? "DELETE" : "PUT", kv, prev_kv: previous });
-      bytes += kv.length + (previous?.length ?? 0);
+  let complete = 0;
+  for (const found of versionsFrom(view, start_revision)) {
+    const [version] = found;
+    if (version.mod_revision > revision) {
+      revision = version.mod_revision;
+      complete = events.length;
     }
+    if (step.isFull) {
+      return {
+        header: { revision: revision - 1 },
+        events: events.slice(0, complete),
+        fragment: revision === start_revision,
+      };
+    }
+    const isWanted = isWithin(version.key, request);
+    const before = isWanted && prev_kv ? previous(view, version) : undefined;
+    if (isWanted) events.push(eventOf(view, found, before));
+    step.add(version, isWanted ? eventBytes(version, before) : 0);
   }
   return { ...present, events };
+}
+
+/**
+ * The lengths of the next events of a long revision, and the request for the others. It reads no previous values.
+ * @throws EtcdError when the revision was purged.
+ */
+export function eventSizes(view: View, request: Message<"EventsRequest">): Fields<"EventSizesResponse"> {
+  const watch = request.watch as WatchRequest;
+  if (watch.start_revision < view.index.purged) throw refusal("compacted");
+  const events: Fields<"EventSize">[] = [];
+  const step = new Step();
+  for (const [version] of versionsFrom(view, watch.start_revision, request)) {
+    const { key, mod_revision, record, place } = version;
+    if (mod_revision > watch.start_revision) break;
+    if (step.isFull) return { events, next: encode("EventsRequest", { watch, record, place }) };
+    step.add(version, 0);
+    if (!isWithin(key, watch)) continue;
+    const bytes = eventBytes(version, undefined);
+    const bytes_with_prev_kv = watch.prev_kv ? eventBytes(version, previous(view, version)) : bytes;
+    events.push({ type: typeOf(version), key, bytes, bytes_with_prev_kv, record, place });
+  }
+  return { events };
+}
+
+/**
+ * The next events of a long revision as fields of a WatchResponse, and the request for the others. The request's `bytes` are still missing.
+ * @throws EtcdError when the revision was purged, or the previous values.
+ */
+export function eventsPage(view: View, request: Message<"EventsRequest">): Fields<"PageResponse"> {
+  const watch = request.watch as WatchRequest;
+  if (watch.start_revision - (watch.prev_kv ? 1 : 0) < view.index.purged) throw refusal("compacted");
+  const events: Fields<"Event">[] = [];
+  const step = new Step();
+  let next: Uint8Array = EMPTY;
+  for (const found of versionsFrom(view, watch.start_revision, request)) {
+    const [version] = found;
+    const bytes = request.bytes - step.answerBytes;
+    if (bytes <= 0) break;
+    if (step.isFull) {
+      next = encode("EventsRequest", { watch, record: version.record, place: version.place, bytes });
+      break;
+    }
+    const isWanted = isWithin(version.key, watch) && passes(typeOf(version), watch);
+    const before = isWanted && watch.prev_kv ? previous(view, version) : undefined;
+    if (isWanted) events.push(eventOf(view, found, before));
+    step.add(version, isWanted ? eventBytes(version, before) : 0);
+  }
+  return { data: encode("WatchResponse", { events }), next };
+}
+
+/** Whether a watcher's filters let events of a type pass. */
+export function passes(type: Message<"Event">["type"], { filters }: Pick<WatchRequest, "filters">): boolean {
+  return !filters.includes(type === "PUT" ? "NOPUT" : "NODELETE");
+}
+
+/** How much one query has read, and how long its answer is. */
+class Step {
+  answerBytes = 0;
+  #versions = 0;
+  #readBytes = 0;
+
+  get isFull(): boolean {
+    return this.#versions >= MAX_VERSIONS || this.#readBytes >= MAX_BYTES || this.answerBytes >= PAGE_BYTES;
+  }
+
+  add({ bytes }: Version, answerBytes: number): void {
+    this.#versions++;
+    this.#readBytes += bytes;
+    this.answerBytes += answerBytes;
+  }
+}
+
+/** The versions from a revision on, or from a place within it. */
+function* versionsFrom({ state }: View, revision: number, { record = "", place = 0 } = {}): Generator<Found> {
+  for (const [key, versions] of recordsFrom(state, record || recordOf(revision))) {
+    for (const found of versions) {
+      if (found[0].mod_revision >= revision && (key !== record || found[0].place >= place)) yield found;
+    }
+  }
+}
+
+/** The version that one has replaced, unless a purge may have removed it. */
+function previous({ index }: View, { key, mod_revision }: Version): Version | undefined {
+  return mod_revision > index.purged ? index.at(key, after(mod_revision - 1)) : undefined;
+}
+
+function typeOf({ version }: Version): Message<"Event">["type"] {
+  return version === 0 ? "DELETE" : "PUT";
+}
+
+function eventOf(view: View, [version, kv]: Found, before: Version | undefined): Fields<"Event"> {
+  return { type: typeOf(version), kv, prev_kv: before && view.message(before) };
+}
+
+/** The length of an event as a field of a WatchResponse. The type PUT is the default, and takes no bytes. */
+function eventBytes(version: Version, before: Version | undefined): number {
+  const type = version.version === 0 ? 2 : 0;
+  return fieldBytes(type + fieldBytes(version.bytes) + (before === undefined ? 0 : fieldBytes(before.bytes)));
 }

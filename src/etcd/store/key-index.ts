@@ -1,20 +1,5 @@
-import { SortedKeys } from "../../raft/sorted-keys.ts";
-
-/** A version of a key, without its value: that is in its record in the store. */
-export interface Version {
-  readonly key: string;
-  readonly create_revision: number;
-  readonly mod_revision: number;
-  /** Counts the versions since the key was created. 0: this one is the deletion. */
-  readonly version: number;
-  readonly lease: bigint;
-  /** The size of its message in the store. */
-  readonly bytes: number;
-  /** The key of its record in the store; "" before it has one. */
-  record: string;
-  /** Its place in the record. */
-  place: number;
-}
+import { after, type Position, type Version } from "./key-history.ts";
+import { type Bounds, KeyTree } from "./key-tree.ts";
 
 export interface Lease {
   readonly ID: bigint;
@@ -33,7 +18,7 @@ export interface KeyRange {
 const BEHIND_ALL_KEYS = "\uffff";
 
 /** The first key of a range, and the first behind it. */
-export function boundsOf({ key, range_end }: KeyRange): readonly [first: string, end: string] {
+export function boundsOf({ key, range_end }: KeyRange): Bounds {
   if (range_end === "") return [key, `${key}\0`];
   return [key, range_end === "\0" ? BEHIND_ALL_KEYS : range_end];
 }
@@ -52,6 +37,11 @@ export class KeyIndex {
   revision = 1;
   /** The revision of the last compaction: earlier ones are unreadable. -1: there was none. */
   compacted = -1;
+  /**
+   * No purge has gone beyond this revision, so the store still has all that it takes to read this one and later ones. Readers that began
+   * before a compaction go on by it. It is not replicated, and no command depends on it.
+   */
+  purged = -1;
   /** The size of all versions in the store, in bytes. */
   bytes = 0;
   /** Whether auth is enabled, so that only users may do anything. */
@@ -60,75 +50,67 @@ export class KeyIndex {
   readonly leases = new Map<bigint, Lease>();
   /** How many leases were revoked since the peer has built this index. */
   revocations = 0;
-  /** The versions of each key since the last compaction, the oldest first. */
-  readonly #versions = new Map<string, Version[]>();
-  /** The keys of `#versions`. */
-  readonly #keys = new SortedKeys();
+  readonly #keys = new KeyTree();
+  /** How many changes the last revision has. */
+  #changes = 0;
 
-  /** The version of a key at a revision; undefined when there was no such key. */
-  at(key: string, revision = this.revision): Version | undefined {
-    const versions = this.#versions.get(key);
-    return versions && versionAt(versions, revision);
+  /** The version of a key at a position; undefined when there was no such key. */
+  at(key: string, position = after(this.revision)): Version | undefined {
+    return this.#keys.at(key, position);
   }
 
-  /** The versions of the keys of a range at a revision, in the order of the keys. */
-  within(keys: KeyRange, revision = this.revision): Version[] {
-    if (keys.range_end === "") {
-      const version = this.at(keys.key, revision);
-      return version === undefined ? [] : [version];
+  /** Calls `visit` for the keys of a range at a position, in their order or against it, until it returns false. */
+  visit(keys: KeyRange, position: Position, isDescending: boolean, visit: (version: Version) => boolean): void {
+    if (keys.range_end !== "") {
+      this.#keys.visit(boundsOf(keys), position, isDescending, visit);
+      return;
     }
+    const version = this.at(keys.key, position);
+    if (version !== undefined) visit(version);
+  }
+
+  /** The present versions of the keys of a range, in the order of the keys. */
+  within(keys: KeyRange): Version[] {
     const found: Version[] = [];
-    const [first, end] = boundsOf(keys);
-    this.#keys.visit(first, (key) => {
-      if (key >= end) return false;
-      const version = this.at(key, revision);
-      if (version !== undefined) found.push(version);
-      return true;
-    });
+    this.visit(keys, after(this.revision), false, (version) => found.push(version) > 0);
     return found;
+  }
+
+  /** How many keys a range has at a position. */
+  count(keys: KeyRange, position: Position): number {
+    if (keys.range_end === "") return this.at(keys.key, position) === undefined ? 0 : 1;
+    return this.#keys.count(boundsOf(keys), position);
   }
 
   /** Adds the newest version of a key. */
   add(version: Version): void {
-    const { key, lease, mod_revision, bytes } = version;
+    const { lease, mod_revision, bytes } = version;
+    if (mod_revision !== this.revision) this.#changes = 0;
+    version.change = this.#changes++;
     this.revision = mod_revision;
     this.bytes += bytes;
-    const versions = this.#versions.get(key);
-    const last = versions?.at(-1);
-    if (last !== undefined && last.lease !== lease) this.leases.get(last.lease)?.keys.delete(key);
-    if (lease !== 0n) this.leases.get(lease)?.keys.add(key);
-    if (versions !== undefined) {
-      versions.push(version);
-      return;
-    }
-    this.#versions.set(key, [version]);
-    this.#keys.add(key);
+    const last = this.#keys.add(version);
+    if (last !== undefined && last.lease !== lease) this.leases.get(last.lease)?.keys.delete(version.key);
+    if (lease !== 0n) this.leases.get(lease)?.keys.add(version.key);
   }
 
   /**
-   * Whether a version can still be read: those since the last compaction, and of each key the one that was in force then. Of deletions only
-   * those since then, for a watch may begin with the compacted revision itself.
+   * Whether a version survives a compaction: later ones do, and of each key the one that is in force then. Tombstones of the compacted
+   * revision do too, for a watch may begin with that revision.
    */
-  isReadable({ key, mod_revision, version }: Pick<Version, "key" | "mod_revision" | "version">): boolean {
-    if (mod_revision > this.compacted) return true;
-    if (version === 0) return mod_revision === this.compacted;
-    return this.at(key, this.compacted)?.mod_revision === mod_revision;
+  survives({ key, mod_revision, version }: Version, compacted: number): boolean {
+    if (mod_revision > compacted) return true;
+    if (version === 0) return mod_revision === compacted;
+    return this.at(key, after(compacted))?.mod_revision === mod_revision;
   }
 
-  /** Removes the first versions of a key, which cannot be read any more. */
+  /** Removes the first versions of a key, which have not survived a compaction. */
   removeFirst(key: string, count: number): void {
-    const versions = this.#versions.get(key) ?? [];
-    for (const { bytes } of versions.splice(0, count)) this.bytes -= bytes;
-    if (versions.length > 0) return;
-    this.#versions.delete(key);
-    this.#keys.delete(key);
+    for (const { bytes } of this.#keys.removeFirst(key, count)) this.bytes -= bytes;
   }
 }
 
-/** @param versions of one key. */
-function versionAt(versions: readonly Version[], revision: number): Version | undefined {
-  let at = versions.length - 1;
-  while (at >= 0 && (versions[at] as Version).mod_revision > revision) at--;
-  const version = versions[at];
-  return version?.version === 0 ? undefined : version;
+/** What a query may do with the index. */
+export interface IndexReader extends Readonly<Omit<KeyIndex, "add" | "removeFirst" | "leases">> {
+  readonly leases: ReadonlyMap<bigint, Omit<Lease, "keys"> & { readonly keys: ReadonlySet<string> }>;
 }

@@ -2,6 +2,7 @@ import { refusal } from "../errors.ts";
 import type { Fields, Message } from "../proto/messages.ts";
 import { leaseKey } from "./records.ts";
 import type { Transaction } from "./transaction.ts";
+import type { View } from "./view.ts";
 
 /*
  * The replicated part of leases: which there are, for how long they were granted, and their keys. `lessor.ts` measures their time, and revokes
@@ -35,7 +36,7 @@ export function leaseRevoke(
 
 /** Without the time that is left. A lease that is not there has the TTL -1. */
 export function leaseTimeToLive(
-  { index }: Transaction,
+  { index }: View,
   { ID, keys }: Message<"LeaseTimeToLiveRequest">,
 ): Fields<"LeaseTimeToLiveResponse"> {
   const lease = index.leases.get(ID);
@@ -43,6 +44,6 @@ export function leaseTimeToLive(
   return { ID, grantedTTL: lease.TTL, keys: keys ? [...lease.keys].sort() : [] };
 }
 
-export function leaseLeases({ index }: Transaction): Fields<"LeaseLeasesResponse"> {
+export function leaseLeases({ index }: View): Fields<"LeaseLeasesResponse"> {
   return { leases: [...index.leases.values()].map(({ ID }) => ({ ID })) };
 }

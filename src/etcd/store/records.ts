@@ -1,3 +1,4 @@
+import { reportProgress } from "../../machine/command-clock.ts";
 import type { StateReader } from "../../machine/state-machine.ts";
 import { KeyIndex } from "./key-index.ts";
 import { ordered, recordsFrom } from "./versions.ts";
@@ -34,10 +35,14 @@ export function readIndex(state: StateReader): KeyIndex {
     index.leases.set(ID, { ID, TTL: TTL as number, keys: new Set() });
   }
   index.isAuthEnabled = state.get(AUTH_ENABLED) === true;
-  for (const [, versions] of recordsFrom(state, "")) for (const [version] of versions) index.add(version);
+  for (const [, versions] of recordsFrom(state, "")) {
+    for (const [version] of versions) index.add(version);
+    reportProgress();
+  }
   const compaction = state.get(COMPACTION) as Compaction | undefined;
   if (compaction === undefined) return index;
   index.compacted = compaction.revision;
+  index.purged = compaction.revision;
   // What was changed last may have been a deletion that is not kept any more.
   index.revision = Math.max(index.revision, compaction.revision);
   return index;

@@ -1,14 +1,19 @@
 import { refusal } from "../errors.ts";
-import type { Message } from "../proto/messages.ts";
-import { isWithin, type KeyRange } from "./key-index.ts";
+import { ENUMS, type Message } from "../proto/messages.ts";
+import { checkConflicts } from "./txn-conflicts.ts";
 
 /* What can be said of a request without looking at the keys. It is checked before the request is given to the cluster. */
-
-type Operations = readonly Message<"RequestOp">[];
 
 /** @throws EtcdError */
 export function checkKey({ key }: { readonly key: string }): void {
   if (key === "") throw refusal("emptyKey");
+}
+
+/** @throws EtcdError */
+export function checkRangeRequest(request: Message<"RangeRequest">): void {
+  checkKey(request);
+  const isValid = ENUMS.SortOrder.includes(request.sort_order) && ENUMS.SortTarget.includes(request.sort_target);
+  if (!isValid) throw refusal("invalidSortOption");
 }
 
 /** @throws EtcdError */
@@ -18,55 +23,39 @@ export function checkPutRequest(request: Message<"PutRequest">): void {
   if (request.ignore_lease && request.lease !== 0n) throw refusal("leaseProvided");
 }
 
+/** What either branch of a transaction may do. */
+export interface TxnTraits {
+  hasPuts: boolean;
+  /** Whether it names ranges of keys, so that its work grows with the data. */
+  hasRanges: boolean;
+}
+
 /**
  * @param maxOperations the most compares and the most operations of each branch, with those of the transactions within it.
- * @returns whether it may put anything.
  * @throws EtcdError
  */
-export function checkTxnRequest(request: Message<"TxnRequest">, maxOperations: number): boolean {
-  checkOperations(request, maxOperations);
-  // After that, since it may take long for many operations.
-  return [request.success, request.failure].map(writesOf).some(({ puts }) => puts.size > 0);
+export function checkTxnRequest(request: Message<"TxnRequest">, maxOperations: number): TxnTraits {
+  const traits = { hasPuts: false, hasRanges: false };
+  checkOperations(request, maxOperations, traits);
+  if (traits.hasPuts) checkConflicts(request);
+  return traits;
 }
 
-function checkOperations({ compare, success, failure }: Message<"TxnRequest">, maxOperations: number): void {
+function checkOperations(request: Message<"TxnRequest">, maxOperations: number, traits: TxnTraits): void {
+  const { compare, success, failure } = request;
   const count = Math.max(compare.length, success.length, failure.length);
   if (count > maxOperations) throw refusal("tooManyOps");
-  for (const one of compare) checkKey(one);
+  for (const one of compare) {
+    checkKey(one);
+    traits.hasRanges ||= one.range_end !== "";
+  }
   for (const { request_range, request_put, request_delete_range, request_txn } of [...success, ...failure]) {
-    if (request_range !== undefined) checkKey(request_range);
+    if (request_range !== undefined) checkRangeRequest(request_range);
     else if (request_put !== undefined) checkPutRequest(request_put);
     else if (request_delete_range !== undefined) checkKey(request_delete_range);
-    else if (request_txn !== undefined) checkOperations(request_txn, maxOperations - count);
+    else if (request_txn !== undefined) checkOperations(request_txn, maxOperations - count, traits);
     else throw refusal("keyNotFound");
+    traits.hasPuts ||= request_put !== undefined;
+    traits.hasRanges ||= Boolean((request_range ?? request_delete_range)?.range_end);
   }
-}
-
-/** What operations put and delete, those of both branches of a transaction within them too. */
-interface Writes {
-  readonly puts: Set<string>;
-  readonly deletes: KeyRange[];
-}
-
-/** @throws EtcdError when a key is put twice, or put and deleted. Only one of two branches is carried out, so they may share keys. */
-function writesOf(operations: Operations): Writes {
-  const puts = new Set<string>();
-  const deletes: KeyRange[] = operations.flatMap(({ request_delete_range }) => request_delete_range ?? []);
-  const add = (key: string, other?: ReadonlySet<string>) => {
-    const isTwice = puts.has(key) && !other?.has(key);
-    if (isTwice || deletes.some((range) => isWithin(key, range))) {
-      throw refusal("duplicateKey");
-    }
-    puts.add(key);
-  };
-  for (const { request_txn } of operations) {
-    if (request_txn === undefined) continue;
-    const success = writesOf(request_txn.success);
-    const failure = writesOf(request_txn.failure);
-    for (const key of success.puts) add(key);
-    for (const key of failure.puts) add(key, success.puts);
-    deletes.push(...success.deletes, ...failure.deletes);
-  }
-  for (const { request_put } of operations) if (request_put !== undefined) add(request_put.key);
-  return { puts, deletes };
 }

@@ -1,44 +1,43 @@
+import { reportProgress } from "../../machine/command-clock.ts";
 import type { StateWriter } from "../../machine/state-machine.ts";
 import { encodeKeyValue } from "../proto/frequent-messages.ts";
-import { decode } from "../proto/protobuf.ts";
-import type { KeyIndex, Version } from "./key-index.ts";
-import { type NewVersions, readVersion } from "./versions.ts";
+import type { Position, Version } from "./key-history.ts";
+import type { KeyIndex } from "./key-index.ts";
+import type { NewVersions } from "./versions.ts";
+import { View } from "./view.ts";
 
 const NO_VALUE = new Uint8Array();
 
-/** The keys as one command or query sees and changes them. All its changes have one revision, the next. */
-export class Transaction {
-  readonly index: KeyIndex;
-  readonly state: StateWriter;
+/** The keys as one command reads and changes them. All its changes have one revision, the next. */
+export class Transaction extends View {
+  declare readonly index: KeyIndex;
+  declare readonly state: StateWriter;
   readonly #made: NewVersions;
   #changes = 0;
 
   /** @param made the versions that this log entry has made so far. */
-  constructor(index: KeyIndex, state: StateWriter, made: NewVersions) {
-    this.index = index;
-    this.state = state;
+  constructor(index: KeyIndex, state: StateWriter, inlineBytes: number, made: NewVersions) {
+    super(index, state, inlineBytes);
     this.#made = made;
   }
 
-  /** A version as a message KeyValue. */
-  message(version: Version): Uint8Array {
-    return this.#made.read(version) ?? readVersion(this.state, version);
+  override get position(): Position {
+    return this.#changes === 0 ? super.position : { revision: this.index.revision, change: this.#changes };
   }
 
-  value(version: Version): Uint8Array {
-    return decode("KeyValue", this.message(version)).value;
+  override message(version: Version): Uint8Array {
+    return this.#made.read(version) ?? super.message(version);
   }
 
   /** Writes all versions that this log entry has made so far to the store. */
   write(): void {
     this.#made.write(this.state);
+    reportProgress();
   }
 
   /** @param before the present version of the key, if it has one. */
   put(key: string, value: Uint8Array, lease: bigint, before: Version | undefined): void {
-    // The versions of a key share one string.
-    if (before === undefined) this.#add(key, 1, undefined, value, lease);
-    else this.#add(before.key, before.version + 1, before.create_revision, value, lease);
+    this.#add(key, (before?.version ?? 0) + 1, before?.create_revision, value, lease);
   }
 
   delete(key: string): void {
@@ -46,11 +45,13 @@ export class Transaction {
   }
 
   #add(key: string, version: number, created: number | undefined, value: Uint8Array, lease: bigint): void {
-    const mod_revision = this.index.revision + (this.#changes === 0 ? 1 : 0);
+    const change = this.#changes++;
+    const mod_revision = this.index.revision + (change === 0 ? 1 : 0);
     const create_revision = created ?? mod_revision;
     const message = encodeKeyValue({ key, create_revision, mod_revision, version, value, lease });
-    const added = { key, create_revision, mod_revision, version, lease, bytes: message.length, record: "", place: 0 };
-    this.#made.add(added, message, this.#changes++);
+    const bytes = message.length;
+    const added = { key, create_revision, mod_revision, version, lease, bytes, change, record: "", place: 0 };
+    this.#made.add(added, message, change);
     if (this.#made.isFull) this.write();
     this.index.add(added);
   }

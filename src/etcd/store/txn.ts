@@ -1,7 +1,10 @@
+import { reportProgress } from "../../machine/command-clock.ts";
+import { refusal } from "../errors.ts";
 import type { Fields, Message } from "../proto/messages.ts";
-import type { Version } from "./key-index.ts";
-import { checkPut, checkRevision, deleteRange, put, range } from "./kv.ts";
+import type { Version } from "./key-history.ts";
+import { checkKeptKey, checkLease, checkRevision, deleteRange, put, range } from "./kv.ts";
 import type { Transaction } from "./transaction.ts";
+import type { View } from "./view.ts";
 
 /* The request Txn: compares, and operations of which one branch is carried out. An operation may be a Txn itself. */
 
@@ -27,20 +30,36 @@ export function isReadOnly({ success, failure }: Message<"TxnRequest">): boolean
   return [...success, ...failure].every(({ request_range }) => request_range !== undefined);
 }
 
-function choose(transaction: Transaction, { compare, success, failure }: Message<"TxnRequest">): Branch {
-  const succeeded = compare.every((one) => holds(transaction, one));
+/** Answers a request that {@link isReadOnly}. @throws EtcdError; Error for any other request. */
+export function readOnlyTxn(view: View, request: Message<"TxnRequest">): Fields<"TxnResponse"> {
+  const succeeded = request.compare.every((one) => holds(view, one));
+  const responses = (succeeded ? request.success : request.failure).map(({ request_range }) => {
+    if (request_range === undefined) throw new Error("a query must not write");
+    reportProgress();
+    checkRange(view, request_range);
+    return { response_range: withHeader(view, range(view, request_range)) };
+  });
+  return { succeeded, responses };
+}
+
+function choose(view: View, { compare, success, failure }: Message<"TxnRequest">): Branch {
+  const succeeded = compare.every((one) => holds(view, one));
   const operations = (succeeded ? success : failure).map((operation) =>
-    operation.request_txn === undefined ? operation : choose(transaction, operation.request_txn),
+    operation.request_txn === undefined ? operation : choose(view, operation.request_txn),
   );
   return { succeeded, operations };
 }
 
 /** Whether a compare is true of every key in its range. */
-function holds(transaction: Transaction, compare: Message<"Compare">): boolean {
-  const versions = transaction.index.within(compare);
-  if (versions.length > 0) return versions.every((version) => isTrue(compare, order(transaction, version, compare)));
+function holds(view: View, compare: Message<"Compare">): boolean {
+  let isHeld: boolean | undefined;
+  view.index.visit(compare, view.position, false, (version) => {
+    reportProgress();
+    isHeld = isTrue(compare, order(view, version, compare));
+    return isHeld;
+  });
   // The numbers of a missing key are 0. It has no value, so no compare of that is true.
-  return compare.target !== "VALUE" && isTrue(compare, order(transaction, MISSING, compare));
+  return isHeld ?? (compare.target !== "VALUE" && isTrue(compare, order(view, MISSING, compare)));
 }
 
 const MISSING: Version = {
@@ -50,47 +69,73 @@ const MISSING: Version = {
   version: 0,
   lease: 0n,
   bytes: 0,
+  change: 0,
   record: "",
   place: 0,
 };
 const FIELDS = { VERSION: "version", CREATE: "create_revision", MOD: "mod_revision", LEASE: "lease" } as const;
 
 /** Below 0: what the version has is less than what the compare has. */
-function order(transaction: Transaction, version: Version, compare: Message<"Compare">): number {
-  if (compare.target === "VALUE") return Buffer.compare(transaction.value(version), compare.value);
+function order(view: View, version: Version, compare: Message<"Compare">): number {
+  if (compare.target === "VALUE") return Buffer.compare(view.value(version), compare.value);
   const field = FIELDS[compare.target];
-  if (version[field] === compare[field]) return 0;
-  return version[field] < compare[field] ? -1 : 1;
+  // The ids of leases have a sign.
+  const [found, given] =
+    field === "lease"
+      ? [BigInt.asIntN(64, version.lease), BigInt.asIntN(64, compare.lease)]
+      : [version[field], compare[field]];
+  if (found === given) return 0;
+  return found < given ? -1 : 1;
 }
 
 function isTrue({ result }: Message<"Compare">, order: number): boolean {
   if (result === "EQUAL") return order === 0;
   if (result === "NOT_EQUAL") return order !== 0;
-  return result === "LESS" ? order < 0 : order > 0;
+  if (result === "LESS") return order < 0;
+  // As in etcd, an operator that the API does not have is true.
+  return result !== "GREATER" || order > 0;
 }
 
-/** @throws EtcdError when an operation cannot be carried out. */
-function check(transaction: Transaction, { operations }: Branch): void {
-  for (const operation of operations) {
-    if ("operations" in operation) check(transaction, operation);
-    else if (operation.request_put !== undefined) checkPut(transaction, operation.request_put);
-    else if (operation.request_range !== undefined) checkRevision(transaction, operation.request_range.revision);
+/** As in etcd, all puts are checked before any range. @throws EtcdError when an operation cannot be carried out. */
+function check(view: View, branch: Branch): void {
+  const operations = flatten(branch, []);
+  for (const { request_put } of operations) {
+    if (request_put === undefined) continue;
+    checkKeptKey(view, request_put);
+    checkLease(view, request_put);
   }
+  for (const { request_range } of operations) if (request_range !== undefined) checkRange(view, request_range);
+}
+
+function flatten({ operations }: Branch, all: Message<"RequestOp">[]): Message<"RequestOp">[] {
+  for (const operation of operations) {
+    if ("operations" in operation) flatten(operation, all);
+    else all.push(operation);
+  }
+  return all;
+}
+
+/** In a transaction, etcd takes a negative revision for one that was compacted. */
+function checkRange(view: View, { revision }: Message<"RangeRequest">): void {
+  if (revision < 0 && revision < view.index.compacted) throw refusal("compacted");
+  checkRevision(view, revision);
 }
 
 function carryOut(transaction: Transaction, { succeeded, operations }: Branch): Fields<"TxnResponse"> {
-  /** The revision is that of the changes under way, once there are any. */
-  const withHeader = <Response extends object>(response: Response) => ({
-    ...response,
-    header: { revision: transaction.index.revision },
-  });
   const responses = operations.map((operation): Fields<"ResponseOp"> => {
-    if ("operations" in operation) return { response_txn: withHeader(carryOut(transaction, operation)) };
+    if ("operations" in operation) return { response_txn: { ...carryOut(transaction, operation), header: {} } };
     const { request_range, request_put, request_delete_range } = operation;
-    if (request_range !== undefined) return { response_range: withHeader(range(transaction, request_range)) };
-    if (request_put !== undefined) return { response_put: withHeader(put(transaction, request_put)) };
+    reportProgress();
+    if (request_range !== undefined)
+      return { response_range: withHeader(transaction, range(transaction, request_range)) };
+    if (request_put !== undefined) return { response_put: withHeader(transaction, put(transaction, request_put)) };
     if (request_delete_range === undefined) return {};
-    return { response_delete_range: withHeader(deleteRange(transaction, request_delete_range)) };
+    return { response_delete_range: withHeader(transaction, deleteRange(transaction, request_delete_range)) };
   });
   return { succeeded, responses };
+}
+
+/** The revision is that of the changes under way, once there are any. */
+function withHeader<Response extends object>({ index }: View, response: Response) {
+  return { ...response, header: { revision: index.revision } };
 }

@@ -1,6 +1,6 @@
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
-import { decode } from "../proto/protobuf.ts";
-import type { Version } from "./key-index.ts";
+import { decodeWithoutValue } from "../proto/frequent-messages.ts";
+import type { Version } from "./key-history.ts";
 
 /*
  * The versions of the keys in the store of a peer. Each is etcd's message KeyValue, and a deletion has only `key` and `mod_revision`.
@@ -17,7 +17,8 @@ const PREFIX = "r";
 /** A record gets no further version when it is so long: longer ones do not make puts faster, and reads slower, since each is read as a whole. */
 const RECORD_BYTES = 1 << 10;
 
-type Value = Uint8Array | readonly [lengths: readonly number[], messages: Uint8Array];
+/** The value of a record. */
+export type Value = Uint8Array | readonly [lengths: readonly number[], messages: Uint8Array];
 
 /** A version and its message. */
 export type Found = readonly [version: Version, message: Uint8Array];
@@ -74,9 +75,8 @@ export class NewVersions {
   }
 }
 
-/** Reads the message of a version. */
-export function readVersion(state: StateReader, { record, place }: Version): Uint8Array {
-  const value = state.get(record) as Value;
+/** The message at a place of a record. */
+export function messageAt(value: Value, place: number): Uint8Array {
   if (value instanceof Uint8Array) return value;
   const [lengths, messages] = value;
   let start = 0;
@@ -107,9 +107,9 @@ function messagesOf(value: Value): Uint8Array[] {
 }
 
 /** One request looks at no further record after so many versions, so that the peer is not kept from its other work. */
-const MAX_VERSIONS = 2_000;
+export const MAX_VERSIONS = 2_000;
 /** The same for so many bytes of versions. */
-const MAX_BYTES = 4 << 20;
+export const MAX_BYTES = 4 << 20;
 
 /**
  * Reads the next records that have a version up to a revision, so many as one request may look at.
@@ -139,11 +139,13 @@ export function nextRecords(
 export function* recordsFrom(state: StateReader, from: string): Generator<StoredRecord> {
   for (const [record, value] of state.entries({ prefix: PREFIX, from })) {
     const versions: Found[] = [];
-    for (const [place, message] of messagesOf(value as Value).entries()) {
-      if (message.length === 0) continue;
-      const { key, create_revision, mod_revision, version, lease } = decode("KeyValue", message);
+    const messages = messagesOf(value as Value);
+    for (let place = 0; place < messages.length; place++) {
+      const message = messages[place] as Uint8Array;
       const bytes = message.length;
-      versions.push([{ key, create_revision, mod_revision, version, lease, bytes, record, place }, message]);
+      if (bytes === 0) continue;
+      const { key, create_revision, mod_revision, version, lease } = decodeWithoutValue(message);
+      versions.push([{ key, create_revision, mod_revision, version, lease, bytes, change: 0, record, place }, message]);
     }
     yield [record, versions];
   }

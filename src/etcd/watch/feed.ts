@@ -1,139 +1,237 @@
-import type { Message } from "../proto/messages.ts";
-import { isWithin, type KeyRange } from "../store/key-index.ts";
+import { encode } from "../proto/protobuf.ts";
+import type { Batch } from "./batch.ts";
+import type { Changes, History } from "./history.ts";
+import { type Interest, spanOf } from "./interest.ts";
+import { LiveWatchers } from "./live-watchers.ts";
+import { LongRevision } from "./long-revision.ts";
 
-/** All changes up to a revision. With `compact_revision` there are none, because some of them were compacted. */
-export type Changes = Pick<Message<"WatchResponse">, "events" | "compact_revision"> & { readonly revision: number };
+/** How long a purge waits for a watcher that lacks what it would remove, in milliseconds: for one that reads, and for one that does not. */
+const GRACE_MS = { reading: 30_000, congested: 1_000 } as const;
 
-/** Asks for the changes from a revision on. */
-interface Question {
-  readonly start_revision: number;
-  /** Whether the previous values are wanted. */
-  readonly prev_kv: boolean;
-  /** Whether the answer is to wait until the peer has applied more. */
-  readonly isNews: boolean;
-}
+const ALL_KEYS = { key: "\0", range_end: "\0" } as const;
 
 /** Receives the changes of a range of keys. */
-export interface Watcher extends KeyRange {
-  /** The first revision that it has not received. */
-  readonly next: number;
-  /** Whether it wants the previous value with each change. */
-  readonly prev_kv: boolean;
-  tell(changes: Changes): void;
+export interface Watcher {
+  readonly interest: Interest;
+  /** The first revision that it has not received. The feed advances it, but not for a live watcher that nothing concerns. */
+  next: number;
+  /** Whether its client must read before it gets more. */
+  readonly isCongested: boolean;
+  drained(): Promise<void>;
+  /** Sends its events from the revision `next` on. */
+  send(batch: Batch): void;
+  sendLong(long: LongRevision): void;
+  /** Ends it, because the revision `next` was purged. */
+  cancel(compacted: number, present: number): void;
+}
+
+interface Waiter {
+  /** The watchers that may not have the revision yet. */
+  readonly pending: Watcher[];
+  readonly revision: number;
+  readonly resolve: () => void;
 }
 
 /**
- * Reads each change of a peer once, and passes it on to all watchers at the peer's port. Otherwise each watcher would read the whole history by
- * itself.
+ * Passes the changes of a peer on to all watchers at its port. A watcher is in one of three states:
+ *
+ * - live: it has all changes up to {@link revision}. One loop reads each new change once for all of them.
+ * - behind: a second loop reads the history, each batch for all that have come as far as its beginning.
+ * - parked: its client does not read. Its events stay in the history, so it takes no memory.
  */
 export class Feed {
-  readonly #read: (question: Question) => Promise<Changes | undefined>;
-  /** All watchers have the changes up to this revision. */
+  readonly #history: Pick<History, "changes" | "sizes">;
+  readonly #watchers = new Set<Watcher>();
+  readonly #live = new LiveWatchers<Watcher>();
+  /** The one that has waited longest is the first. */
+  readonly #behind = new Set<Watcher>();
   #revision = 0;
-  #isRunning = false;
-  readonly #ofKeys = new Map<string, Set<Watcher>>();
-  readonly #ofRanges = new Set<Watcher>();
-  /** The number of watchers that want previous values. */
-  #withPrevious = 0;
-  #size = 0;
-  #waiting: { readonly revision: number; readonly resolve: () => void }[] = [];
+  /** A revision that the peer has reached. */
+  #present = 0;
+  #isFollowing = false;
+  #isCatchingUp = false;
+  #waiters: Waiter[] = [];
 
-  /** @param read returns changes; undefined when there was no answer in time. */
-  constructor(read: (question: Question) => Promise<Changes | undefined>) {
-    this.#read = read;
+  constructor(history: Pick<History, "changes" | "sizes">) {
+    this.#history = history;
   }
 
   /** How many watchers there are. */
   get size(): number {
-    return this.#size;
+    return this.#watchers.size;
   }
 
-  /** The last revision that all watchers have. */
+  /** The last revision that all live watchers have. */
   get revision(): number {
     return this.#revision;
   }
 
-  /** Resolves when all watchers have the changes up to a revision. */
-  async reached(revision: number): Promise<void> {
-    if (!this.#isRunning || revision <= this.#revision) return;
-    await new Promise<void>((resolve) => this.#waiting.push({ revision, resolve }));
+  isLive(watcher: Watcher): boolean {
+    return this.#live.all.has(watcher);
   }
 
-  has(watcher: Watcher): boolean {
-    return this.#ofRanges.has(watcher) || this.#ofKeys.get(watcher.key)?.has(watcher) === true;
-  }
-
-  /**
-   * Adds a watcher, unless it misses changes that the others have. It must read those from the history first.
-   * @param revision one that the peer has reached.
-   * @returns whether the watcher was added.
-   */
-  add(watcher: Watcher, revision: number): boolean {
-    if (!this.#isRunning) this.#revision = revision;
-    if (watcher.next <= this.#revision) return false;
-    const ofKey = this.#ofKeys.get(watcher.key);
-    if (watcher.range_end !== "") this.#ofRanges.add(watcher);
-    else if (ofKey !== undefined) ofKey.add(watcher);
-    else this.#ofKeys.set(watcher.key, new Set([watcher]));
-    this.#size++;
-    if (watcher.prev_kv) this.#withPrevious++;
-    if (!this.#isRunning) this.#run();
-    return true;
+  /** @param present a revision that the peer has reached. */
+  add(watcher: Watcher, present: number): void {
+    this.#present = Math.max(this.#present, present);
+    this.#watchers.add(watcher);
+    this.#place(watcher);
   }
 
   remove(watcher: Watcher): void {
-    const ofKey = this.#ofKeys.get(watcher.key);
-    if (!this.#ofRanges.delete(watcher) && !ofKey?.delete(watcher)) return;
-    this.#size--;
-    if (ofKey?.size === 0) this.#ofKeys.delete(watcher.key);
-    if (watcher.prev_kv) this.#withPrevious--;
+    this.#watchers.delete(watcher);
+    this.#live.delete(watcher);
+    this.#behind.delete(watcher);
   }
 
-  async #run(): Promise<void> {
-    this.#isRunning = true;
-    while (this.#size > 0) {
+  /** Resolves when each of these watchers has all changes up to a revision, or was removed. */
+  reached(pending: Watcher[], revision: number): Promise<void> {
+    return new Promise((resolve) => {
+      const waiter = { pending, revision, resolve };
+      if (!this.#isOver(waiter)) this.#waiters.push(waiter);
+    });
+  }
+
+  /** To be called after watchers were removed, for {@link reached}. */
+  settle(): void {
+    if (this.#waiters.length > 0) this.#waiters = this.#waiters.filter((waiter) => !this.#isOver(waiter));
+  }
+
+  /** Whether the purge of a compaction is to wait for a watcher. An event needs the revision before it too, for its previous value. */
+  needs(compacted: number, waitedMs: number): boolean {
+    if (waitedMs >= GRACE_MS.reading) return false;
+    for (const watcher of this.#watchers) {
+      if (this.#nextOf(watcher) <= compacted && (waitedMs < GRACE_MS.congested || !watcher.isCongested)) return true;
+    }
+    return false;
+  }
+
+  #nextOf(watcher: Watcher): number {
+    return this.isLive(watcher) ? Math.max(watcher.next, this.#revision + 1) : watcher.next;
+  }
+
+  #isOver({ pending, revision, resolve }: Waiter): boolean {
+    for (let last = pending.at(-1); last !== undefined; last = pending.at(-1)) {
+      if (this.#watchers.has(last) && this.#nextOf(last) <= revision) return false;
+      pending.pop();
+    }
+    resolve();
+    return true;
+  }
+
+  /** Gives a watcher that is in no state the one that it belongs in. */
+  #place(watcher: Watcher): void {
+    if (!this.#watchers.has(watcher)) return;
+    if (!this.#isFollowing) this.#revision = this.#present;
+    if (watcher.next > this.#revision) {
+      this.#live.add(watcher);
+      if (!this.#isFollowing) this.#follow();
+    } else if (watcher.isCongested) watcher.drained().then(() => this.#place(watcher));
+    else {
+      this.#behind.add(watcher);
+      if (!this.#isCatchingUp) this.#catchUp();
+    }
+  }
+
+  async #read(...request: Parameters<History["changes"]>): Promise<Changes | undefined> {
+    const changes = await this.#history.changes(...request);
+    this.#present = Math.max(this.#present, changes?.present ?? 0);
+    return changes;
+  }
+
+  /** The loop of the live watchers. */
+  async #follow(): Promise<void> {
+    this.#isFollowing = true;
+    for (let minIndex = 0; this.#live.all.size > 0; ) {
       const start_revision = this.#revision + 1;
-      const prev_kv = this.#withPrevious > 0;
-      let changes = await this.#read({ start_revision, prev_kv, isNews: true });
-      // A watcher that wants previous values may have come while there was nothing new.
-      if (changes !== undefined && !prev_kv && this.#withPrevious > 0) {
-        do changes = await this.#read({ start_revision, prev_kv: true, isNews: false });
-        while (changes === undefined && this.#size > 0);
+      const { prev_kv } = this.#live;
+      const changes = await this.#read({ ...ALL_KEYS, start_revision, prev_kv }, minIndex);
+      // A watcher that wants previous values may have come during the read.
+      if (changes === undefined || (this.#live.prev_kv && !prev_kv)) continue;
+      const { batch, isLong, compacted, present, index } = changes;
+      const isOrdinary = !isLong && compacted === 0;
+      this.#revision = isOrdinary ? batch.revision : present;
+      minIndex = this.#revision === present ? index + 1 : 0;
+      // Anything but an ordinary batch is left to the other loop.
+      for (const watcher of isOrdinary ? this.#live.of(batch) : [...this.#live.all]) {
+        if (!this.isLive(watcher)) continue;
+        watcher.next = Math.max(watcher.next, start_revision);
+        if (isOrdinary && offer(batch, watcher)) continue;
+        this.#live.delete(watcher);
+        this.#place(watcher);
       }
-      if (changes === undefined) continue;
-      this.#tell(changes);
-      this.#resolve(this.#revision);
+      this.settle();
     }
-    this.#isRunning = false;
-    this.#resolve(Number.POSITIVE_INFINITY);
+    this.#isFollowing = false;
   }
 
-  #resolve(reached: number): void {
-    const waiting = this.#waiting;
-    this.#waiting = waiting.filter(({ revision }) => revision > reached);
-    for (const { revision, resolve } of waiting) if (revision <= reached) resolve();
+  /**
+   * The loop of the watchers that are behind. Every other batch is that of the earliest, which collects the others on its way: all catch
+   * up in one pass. Those in between are for the one that has waited longest, so that early ones cannot starve the rest.
+   */
+  async #catchUp(): Promise<void> {
+    this.#isCatchingUp = true;
+    // Watchers that become behind together begin together.
+    await Promise.resolve();
+    for (let turn = 0; this.#behind.size > 0; turn++) {
+      const all = [...this.#behind];
+      const { next } = turn % 2 === 0 ? all.reduce(earlier) : (all[0] as Watcher);
+      const group = all.filter((watcher) => watcher.next >= next);
+      await this.#advance(group, next);
+      this.settle();
+    }
+    this.#isCatchingUp = false;
   }
 
-  #tell({ events, revision, compact_revision }: Changes): void {
-    // After a compaction it goes on with the first revision that can still be read.
-    this.#revision = compact_revision > 0 ? compact_revision - 1 : revision;
-    if (compact_revision > 0) {
-      const watchers = [...this.#ofRanges, ...[...this.#ofKeys.values()].flatMap((some) => [...some])];
-      for (const watcher of watchers) watcher.tell({ events, revision, compact_revision });
-      return;
+  /** Reads one batch from a revision on, for watchers that are not before it. */
+  async #advance(group: readonly Watcher[], start_revision: number): Promise<void> {
+    const changes = await this.#read({ ...spanOf(group.map(({ interest }) => interest)), start_revision });
+    if (changes === undefined) return;
+    const { batch, isLong, compacted, present } = changes;
+    if (compacted > 0) {
+      for (const watcher of group)
+        if (watcher.next <= batch.revision && this.#behind.has(watcher)) watcher.cancel(compacted, present);
+    } else if (isLong) {
+      await this.#advanceLong(
+        group.filter(({ next }) => next === start_revision),
+        start_revision,
+      );
+    } else {
+      for (const watcher of group) {
+        if (watcher.next > batch.revision || !this.#behind.delete(watcher)) continue;
+        if (offer(batch, watcher)) watcher.next = batch.revision + 1;
+        this.#place(watcher);
+      }
     }
-    const told = new Map<Watcher, Message<"Event">[]>();
-    for (const event of events) {
-      const { key = "", mod_revision = 0 } = event.kv ?? {};
-      const add = (watcher: Watcher) => {
-        if (mod_revision < watcher.next) return;
-        const others = told.get(watcher);
-        if (others === undefined) told.set(watcher, [event]);
-        else others.push(event);
-      };
-      this.#ofKeys.get(key)?.forEach(add);
-      for (const watcher of this.#ofRanges) if (isWithin(key, watcher)) add(watcher);
-    }
-    for (const [watcher, its] of told) watcher.tell({ events: its, revision, compact_revision });
   }
+
+  async #advanceLong(group: readonly Watcher[], revision: number): Promise<void> {
+    const interests = group.map(({ interest }) => interest);
+    const long = new LongRevision(revision, interests);
+    let request: Uint8Array = encode("EventsRequest", { watch: { ...spanOf(interests), start_revision: revision } });
+    while (request.length > 0) {
+      const sizes = await this.#history.sizes(request);
+      if (sizes === "purged" || !group.some((watcher) => this.#behind.has(watcher))) return;
+      if (sizes === undefined) continue;
+      long.add(sizes.events);
+      request = sizes.next;
+    }
+    for (const watcher of group) {
+      if (!this.#behind.delete(watcher)) continue;
+      // Also to a congested one: the response takes no memory until it is read.
+      watcher.sendLong(long);
+      watcher.next = revision + 1;
+      this.#place(watcher);
+    }
+  }
+}
+
+/** Sends a watcher its events of a batch. @returns false if there are some, and it cannot take them now. */
+function offer(batch: Batch, watcher: Watcher): boolean {
+  if (watcher.isCongested) return !batch.concerns(watcher.interest);
+  watcher.send(batch);
+  return true;
+}
+
+function earlier(one: Watcher, other: Watcher): Watcher {
+  return other.next < one.next ? other : one;
 }

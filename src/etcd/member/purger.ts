@@ -1,0 +1,78 @@
+import { delay, performance } from "../../timers.ts";
+import { decode, encode } from "../proto/protobuf.ts";
+import { Holds } from "./holds.ts";
+
+/** The first and the longest wait before the readers are asked again, in milliseconds. */
+const POLL_MS = [2, 100] as const;
+/** Callers wait no longer for readers, in milliseconds. The purge then goes on without them. */
+const MAX_WAIT_MS = 2_000;
+
+/** A member, as far as a purge needs it. */
+interface Proposer {
+  propose(method: "Purge", request: Uint8Array, user: null): Promise<Uint8Array>;
+}
+
+interface Waiter {
+  readonly revision: number;
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/** Removes compacted versions from the stores, in steps with other requests in between. A cluster has one, so one purge runs at a time. */
+export class Purger {
+  readonly holds = new Holds();
+  /** The last compaction that is to be purged. */
+  #target = 0;
+  #isRunning = false;
+  #waiters: Waiter[] = [];
+
+  /**
+   * Resolves when the versions that do not survive a compaction are removed, or when readers have delayed that for a while.
+   * @param member proposes the steps.
+   */
+  purge(member: Proposer, revision: number): Promise<void> {
+    if (revision <= 0) return Promise.resolve();
+    this.#target = Math.max(this.#target, revision);
+    const purged = new Promise<void>((resolve, reject) => this.#waiters.push({ revision, resolve, reject }));
+    if (!this.#isRunning) this.#run(member);
+    return purged;
+  }
+
+  async #run(member: Proposer): Promise<void> {
+    this.#isRunning = true;
+    try {
+      for (let revision = 0; revision < this.#target; ) {
+        revision = this.#target;
+        await this.#awaitReaders(revision);
+        await removeVersions(member, revision);
+        this.#resolve(revision);
+      }
+    } catch (error) {
+      // The next compaction removes these versions too.
+      for (const { reject } of this.#waiters.splice(0)) reject(error);
+    }
+    this.#isRunning = false;
+  }
+
+  async #awaitReaders(revision: number): Promise<void> {
+    const isHeld = this.holds.against(revision);
+    const began = performance.now();
+    for (let ms: number = POLL_MS[0]; isHeld(performance.now() - began); ms = Math.min(2 * ms, POLL_MS[1])) {
+      if (performance.now() - began > MAX_WAIT_MS) this.#resolve(Number.POSITIVE_INFINITY);
+      await delay(ms);
+    }
+  }
+
+  #resolve(purged: number): void {
+    for (const { revision, resolve } of this.#waiters) if (revision <= purged) resolve();
+    this.#waiters = this.#waiters.filter(({ revision }) => revision > purged);
+  }
+}
+
+async function removeVersions(member: Proposer, revision: number): Promise<void> {
+  let from = "";
+  do {
+    const response = await member.propose("Purge", encode("PurgeRequest", { revision, from }), null);
+    from = decode("PurgeResponse", response).next;
+  } while (from !== "");
+}

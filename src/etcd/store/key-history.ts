@@ -1,0 +1,50 @@
+/** A version of a key, without its value: that is in its record in the store. */
+export interface Version {
+  /** The versions of a key share one string. */
+  key: string;
+  readonly create_revision: number;
+  readonly mod_revision: number;
+  /** Counts the versions since the key was created. 0: this one is the tombstone. */
+  readonly version: number;
+  readonly lease: bigint;
+  /** The size of its message in the store. */
+  readonly bytes: number;
+  /** Its position among the changes of its revision, from 0. The index sets it. */
+  change: number;
+  /** The key of its record in the store; "" before it has one. */
+  record: string;
+  /** Its place in the record. */
+  place: number;
+}
+
+/** A point in the history: the state just before this change of this revision. */
+export interface Position {
+  readonly revision: number;
+  readonly change: number;
+}
+
+/** The position at which all changes of a revision were made. */
+export function after(revision: number): Position {
+  return { revision: revision + 1, change: 0 };
+}
+
+/**
+ * The version of a key at a position; undefined when there was no such key.
+ * @param versions of one key, the oldest first.
+ */
+export function versionAt(versions: readonly Version[], position: Position): Version | undefined {
+  let high = versions.length;
+  // Most reads are of the present.
+  let low = isBefore(versions[high - 1] as Version, position) ? high : 0;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (isBefore(versions[middle] as Version, position)) low = middle + 1;
+    else high = middle;
+  }
+  const version = low === 0 ? undefined : versions[low - 1];
+  return version?.version === 0 ? undefined : version;
+}
+
+function isBefore({ mod_revision, change }: Version, position: Position): boolean {
+  return mod_revision < position.revision || (mod_revision === position.revision && change < position.change);
+}

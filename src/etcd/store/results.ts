@@ -1,0 +1,109 @@
+import { refusal } from "../errors.ts";
+import { encodeKeyValue } from "../proto/frequent-messages.ts";
+import type { Fields, Message } from "../proto/messages.ts";
+import { encode } from "../proto/protobuf.ts";
+import { EMPTY, fieldBytes, Gap, writer } from "../proto/protobuf-fields.ts";
+import type { Position, Version } from "./key-history.ts";
+import type { IndexReader } from "./key-index.ts";
+import { sorted, visitInKeyOrder } from "./selection.ts";
+import type { View } from "./view.ts";
+
+/*
+ * The key-values of a response. A few are in the response itself. For more it has a gap, whose length follows from the index alone. The
+ * member fills it page by page, from the position in the history at which the request was carried out. So no step of a peer reads more
+ * than a page, and nobody holds the whole response.
+ */
+
+/** About how many bytes a page has. */
+export const PAGE_BYTES = 1 << 20;
+/** What a key-value counts for beside its bytes: reading many small ones takes long too. */
+const OVERHEAD_BYTES = 256;
+
+/**
+ * The key-values for the versions that a request selects at a position.
+ * @param tag that of their field in the response.
+ */
+export function resultsOf(
+  view: View,
+  versions: readonly Version[],
+  range: Fields<"RangeRequest">,
+  { revision, change }: Position,
+  tag: number,
+): (Uint8Array | Gap)[] {
+  const keysOnly = range.keys_only === true;
+  let bytes = 0;
+  for (const version of versions) bytes += bytesOf(version, keysOnly);
+  const cost = bytes + versions.length * OVERHEAD_BYTES;
+  if (cost <= view.inlineBytes) {
+    view.inlineBytes -= cost;
+    return versions.map((version) => messageOf(view, version, keysOnly));
+  }
+  const gap = new Gap(bytes);
+  view.gaps ??= [];
+  view.gaps.push([gap, encode("RangePageRequest", { range, revision, change, tag, bytes })]);
+  return [gap];
+}
+
+/**
+ * The next part of a gap, and the request for the one after it. The request's `bytes` are still missing, which implies the limit.
+ * @throws EtcdError when the versions were purged.
+ */
+export function rangePage(view: View, request: Message<"RangePageRequest">): Fields<"PageResponse"> {
+  const { tag, offset } = request;
+  const range = request.range as Message<"RangeRequest">;
+  if (request.revision <= view.index.purged) throw refusal("compacted");
+  const page: Version[] = [];
+  let bytes = 0;
+  const add = (version: Version) => {
+    page.push(version);
+    bytes += bytesOf(version, range.keys_only);
+    return bytes < request.bytes && bytes + page.length * OVERHEAD_BYTES < PAGE_BYTES;
+  };
+  if (range.sort_target === "KEY") visitInKeyOrder(view, range, request, add);
+  else for (let all = sortedOnce(view, range, request), at = offset; add(all[at] as Version); at++);
+  const rest = {
+    range: behind(range, page.at(-1) as Version),
+    bytes: request.bytes - bytes,
+    offset: offset + page.length,
+  };
+  const next = rest.bytes > 0 ? encode("RangePageRequest", { ...request, ...rest }) : EMPTY;
+  const messages = page.map((version) => messageOf(view, version, range.keys_only));
+  writer.begin();
+  writer.reserve(bytes);
+  for (const message of messages.reverse()) writer.bytes(tag, message);
+  return { data: writer.toBytes(), next };
+}
+
+/** The rest of a range in the order of the keys. Any other is continued by its offset. */
+function behind(range: Message<"RangeRequest">, { key }: Version): Message<"RangeRequest"> {
+  if (range.sort_target !== "KEY") return range;
+  return range.sort_order === "DESCEND" ? { ...range, range_end: key } : { ...range, key: `${key}\0` };
+}
+
+/** How many sorted ranges a peer remembers. */
+const MAX_SORTED = 8;
+const sortedRanges = new WeakMap<IndexReader, Map<string, readonly Version[]>>();
+
+/** Sorts a range once for all its pages. */
+function sortedOnce(view: View, range: Message<"RangeRequest">, { revision, change }: Position): readonly Version[] {
+  const known = sortedRanges.get(view.index) ?? new Map<string, readonly Version[]>();
+  const name = encode("RangePageRequest", { range, revision, change }).toString("latin1");
+  const versions = known.get(name) ?? sorted(view, range, { revision, change });
+  // The first in the map is the least recently used.
+  known.delete(name);
+  if (known.size === MAX_SORTED) known.delete(known.keys().next().value as string);
+  sortedRanges.set(view.index, known.set(name, versions));
+  return versions;
+}
+
+function bytesOf(version: Version, keysOnly: boolean): number {
+  return fieldBytes(keysOnly ? withoutValue(version).length : version.bytes);
+}
+
+function messageOf(view: View, version: Version, keysOnly: boolean): Uint8Array {
+  return keysOnly ? withoutValue(version) : view.message(version);
+}
+
+function withoutValue({ key, create_revision, mod_revision, version, lease }: Version): Uint8Array {
+  return encodeKeyValue({ key, create_revision, mod_revision, version, value: EMPTY, lease });
+}

@@ -1,0 +1,43 @@
+import type { StateReader } from "../../machine/state-machine.ts";
+import { decode } from "../proto/protobuf.ts";
+import type { Gap } from "../proto/protobuf-fields.ts";
+import { after, type Position, type Version } from "./key-history.ts";
+import type { IndexReader } from "./key-index.ts";
+import { messageAt, type Value } from "./versions.ts";
+
+/** The keys as one request reads them. It is all that a query gets, and nothing can be written through it. */
+export class View {
+  readonly index: IndexReader;
+  readonly state: StateReader;
+  /** How many more bytes of key-values the response may hold. For others it has gaps: see `results.ts`. */
+  inlineBytes: number;
+  /** The gaps of the response in their order, each with the RangePageRequest that begins to fill it. */
+  gaps: (readonly [gap: Gap, request: Uint8Array])[] | undefined;
+  /** The record that was read last. Keys that are read together were often written together. */
+  #record = "";
+  #value: Value | undefined;
+
+  constructor(index: IndexReader, state: StateReader, inlineBytes: number) {
+    this.index = index;
+    this.state = state;
+    this.inlineBytes = inlineBytes;
+  }
+
+  /** The present. */
+  get position(): Position {
+    return after(this.index.revision);
+  }
+
+  /** A version as a message KeyValue. */
+  message({ record, place }: Version): Uint8Array {
+    if (record !== this.#record) {
+      this.#value = this.state.get(record) as Value;
+      this.#record = record;
+    }
+    return messageAt(this.#value as Value, place);
+  }
+
+  value(version: Version): Uint8Array {
+    return decode("KeyValue", this.message(version)).value;
+  }
+}

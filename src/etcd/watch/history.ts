@@ -1,0 +1,64 @@
+import type { Session } from "../../actors/client/session.ts";
+import type { PeerId } from "../../raft/message.ts";
+import { delay } from "../../timers.ts";
+import { errorOf, refusal } from "../errors.ts";
+import type { EtcdQuery, EtcdResult } from "../machine.ts";
+import type { Fields, Message } from "../proto/messages.ts";
+import { decode, encode } from "../proto/protobuf.ts";
+import { Batch } from "./batch.ts";
+
+/** How long a read waits for further changes before the feed looks whether anybody still watches, in milliseconds. */
+const POLL_MS = 1_000;
+/** The wait before a peer that could not answer is asked again. */
+const PAUSE_MS = 20;
+
+/** What a peer answers for the changes from a revision on. */
+export interface Changes {
+  /** Whole revisions. It is empty if the first one is long or was purged. */
+  readonly batch: Batch;
+  /** Whether the first revision is too large for a batch. */
+  readonly isLong: boolean;
+  /** The last compaction if the first revision was purged, and otherwise 0. */
+  readonly compacted: number;
+  /** The peer's revision, and the last log entry that it had applied. */
+  readonly present: number;
+  readonly index: number;
+}
+
+/** Reads the history of one peer: see `store/history.ts`. Its methods return undefined when they are to be called again. */
+export class History {
+  readonly #session: Pick<Session, "read">;
+  readonly #via: readonly PeerId[];
+
+  constructor(session: Pick<Session, "read">, peer: PeerId) {
+    this.#session = session;
+    this.#via = [peer];
+  }
+
+  /** @param minIndex the log entry that the answer is to wait for, if any. */
+  async changes(request: Fields<"WatchCreateRequest">, minIndex = 0): Promise<Changes | undefined> {
+    try {
+      const { answer, index } = await this.#read(["Changes", encode("WatchCreateRequest", request), null], minIndex);
+      const [present, response] = answer;
+      const { header, events, fragment, compact_revision } = decode("ChangesResponse", response);
+      const batch = new Batch(events, header?.revision ?? present);
+      return { batch, isLong: fragment, compacted: compact_revision, present, index };
+    } catch {
+      return delay(PAUSE_MS, undefined);
+    }
+  }
+
+  /** @param request an EventsRequest. */
+  async sizes(request: Uint8Array): Promise<Message<"EventSizesResponse"> | "purged" | undefined> {
+    try {
+      return decode("EventSizesResponse", (await this.#read(["EventSizes", request, null], 0)).answer[1]);
+    } catch (error) {
+      return errorOf(error).message === refusal("compacted").message ? "purged" : delay(PAUSE_MS, undefined);
+    }
+  }
+
+  #read(query: EtcdQuery, minIndex: number) {
+    const options = { consistency: "local", via: this.#via, minIndex } as const;
+    return this.#session.read<EtcdResult>(query, minIndex > 0 ? { ...options, timeoutMs: POLL_MS } : options);
+  }
+}

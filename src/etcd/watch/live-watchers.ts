@@ -1,0 +1,43 @@
+import type { Batch } from "./batch.ts";
+import type { Interest } from "./interest.ts";
+
+/** The watchers that are up to date. Those of single keys cost nothing while their keys do not change. */
+export class LiveWatchers<Watcher extends { readonly interest: Interest }> {
+  readonly all = new Set<Watcher>();
+  readonly #ofKeys = new Map<string, Set<Watcher>>();
+  readonly #ofRanges = new Set<Watcher>();
+  #withPrevious = 0;
+
+  /** Whether any wants previous values. */
+  get prev_kv(): boolean {
+    return this.#withPrevious > 0;
+  }
+
+  add(watcher: Watcher): void {
+    const { key, range_end, prev_kv } = watcher.interest;
+    this.all.add(watcher);
+    if (prev_kv) this.#withPrevious++;
+    if (range_end !== "") this.#ofRanges.add(watcher);
+    else this.#ofKeys.set(key, (this.#ofKeys.get(key) ?? new Set()).add(watcher));
+  }
+
+  delete(watcher: Watcher): void {
+    if (!this.all.delete(watcher)) return;
+    const { key, prev_kv } = watcher.interest;
+    if (prev_kv) this.#withPrevious--;
+    if (this.#ofRanges.delete(watcher)) return;
+    const ofKey = this.#ofKeys.get(key);
+    ofKey?.delete(watcher);
+    if (ofKey?.size === 0) this.#ofKeys.delete(key);
+  }
+
+  /** Those that a batch may concern. */
+  of({ changes }: Batch): Watcher[] {
+    if (changes.length === 0) return [];
+    const watchers = [...this.#ofRanges];
+    for (const key of new Set(changes.map(({ key }) => key))) {
+      for (const watcher of this.#ofKeys.get(key) ?? []) watchers.push(watcher);
+    }
+    return watchers;
+  }
+}
