@@ -6,7 +6,7 @@ import { ordered, recordsFrom } from "./versions.ts";
 /* What is in the store of a peer beside the versions of the keys: the leases, the last compaction, and the users and roles. */
 
 /** The prefix of the leases' keys. Their values are their TTLs. */
-const LEASE = "l";
+export const LEASE = "l";
 /** The key of the last compaction. */
 export const COMPACTION = "c";
 
@@ -15,6 +15,8 @@ export const USER = "u";
 export const ROLE = "o";
 /** The key of whether auth is enabled. */
 export const AUTH_ENABLED = "a";
+/** The key of the auth revision, which counts the changes of users and roles from 1. */
+export const AUTH_REVISION = "ar";
 
 /** The last compaction, and how far the versions that it made unreadable were removed. */
 export interface Compaction {
