@@ -48,6 +48,11 @@ export const ERRORS = {
   roleNotFound: ["FAILED_PRECONDITION", "etcdserver: role name not found"],
   roleEmpty: ["INVALID_ARGUMENT", "etcdserver: role name is empty"],
   authFailed: ["INVALID_ARGUMENT", "etcdserver: authentication failed, invalid user ID or password"],
+  noPasswordUser: ["UNKNOWN", "auth: authentication failed, password was given for no password user"],
+  permissionNotGiven: ["INVALID_ARGUMENT", "etcdserver: permission not given"],
+  // Not etcd's, which has no such limit.
+  nameTooLong: ["INVALID_ARGUMENT", "the name of a user or role is longer than 1,199 bytes: choose a shorter one"],
+  canceled: ["CANCELLED", "etcdserver: request canceled"],
   permissionDenied: ["PERMISSION_DENIED", "etcdserver: permission denied"],
   roleNotGranted: ["FAILED_PRECONDITION", "etcdserver: role is not granted to the user"],
   permissionNotGranted: ["FAILED_PRECONDITION", "etcdserver: permission is not granted to the role"],

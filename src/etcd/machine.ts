@@ -19,6 +19,8 @@ import {
   authDisable,
   authEnable,
   authenticate,
+  authStatus,
+  countAuthChanges,
   roleAdd,
   roleDelete,
   roleGet,
@@ -37,7 +39,15 @@ import { compact, purge } from "./store/compaction.ts";
 import { changes, eventSizes, eventsPage } from "./store/history.ts";
 import type { KeyIndex } from "./store/key-index.ts";
 import { checkKeptKey, checkLease, deleteRange, put, range } from "./store/kv.ts";
-import { leaseGrant, leaseLeases, leaseRevoke, leaseTimeToLive } from "./store/leases.ts";
+import {
+  leaseGrant,
+  leaseKeepAlive,
+  leaseLeases,
+  leaseRevoke,
+  leasesPart,
+  leaseTimeToLive,
+  revocations,
+} from "./store/leases.ts";
 import { hashPart, versionsPart } from "./store/parts.ts";
 import { PERMITS, type Permit } from "./store/permits.ts";
 import { readIndex } from "./store/records.ts";
@@ -89,6 +99,7 @@ const COMMANDS = {
   Purge: method("Purge", purge),
   LeaseGrant: method("LeaseGrant", leaseGrant),
   LeaseRevoke: method("LeaseRevoke", leaseRevoke),
+  CountAuthChanges: method("CountAuthChanges", countAuthChanges),
   AuthEnable: method("AuthEnable", authEnable),
   AuthDisable: method("AuthDisable", authDisable),
   UserAdd: method("UserAdd", userAdd),
@@ -108,14 +119,17 @@ const QUERIES = {
   Txn: method("Txn", readOnlyTxn),
   LeaseTimeToLive: method("LeaseTimeToLive", leaseTimeToLive),
   LeaseLeases: method("LeaseLeases", leaseLeases),
-  Revocations: method("Revocations", ({ index }) => ({ count: index.revocations })),
+  Revocations: method("Revocations", revocations),
+  LeaseKeepAlive: method("LeaseKeepAlive", leaseKeepAlive),
+  LeasesPart: method("LeasesPart", leasesPart),
   Changes: method("Changes", changes),
   EventSizes: method("EventSizes", eventSizes),
   EventsPage: method("EventsPage", eventsPage),
   HashPart: method("HashPart", hashPart),
   VersionsPart: method("VersionsPart", versionsPart),
   Status: method("Status", ({ index }) => ({ dbSize: index.bytes })),
-  AuthStatus: method("AuthStatus", ({ index }) => ({ enabled: index.isAuthEnabled })),
+  AuthStatus: method("AuthStatus", authStatus),
+  Authorize: method("Authorize", () => ({})),
   Authenticate: method("Authenticate", authenticate),
   UserGet: method("UserGet", userGet),
   UserList: method("UserList", userList),

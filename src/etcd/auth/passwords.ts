@@ -1,18 +1,81 @@
-import { randomBytes, scrypt, timingSafeEqual } from "node:crypto";
-import { promisify } from "node:util";
+import { createHash } from "node:crypto";
+import { refusal } from "../errors.ts";
+import { checkCost } from "./bcrypt.ts";
+import { FairQueue } from "./fair-queue.ts";
+import type { HashJob } from "./hashing-task.ts";
+import { HashingThread } from "./hashing-thread.ts";
 
-const derive = promisify<string, Buffer, number, Buffer>(scrypt);
-const SALT_BYTES = 16;
-const HASH_BYTES = 32;
+/** The most jobs that wait for the thread. */
+const MAX_WAITING = 1_024;
+/** The lane for new passwords. Logins use the user's name, which is never empty. */
+const NEW_PASSWORDS = "";
 
-/** What is stored in place of a password: a random salt and the hash by scrypt, in hexadecimal digits. */
-export async function hashPassword(password: string): Promise<string> {
-  const salt = randomBytes(SALT_BYTES);
-  return Buffer.concat([salt, await derive(password, salt, HASH_BYTES)]).toString("hex");
+interface Waiter {
+  readonly job: HashJob;
+  readonly resolve: (reply: unknown) => void;
+  readonly reject: (error: unknown) => void;
 }
 
-export async function isPassword(password: string, stored: string): Promise<boolean> {
-  const bytes = Buffer.from(stored, "hex");
-  const hash = await derive(password, bytes.subarray(0, SALT_BYTES), HASH_BYTES);
-  return timingSafeEqual(hash, bytes.subarray(SALT_BYTES));
+/**
+ * Hashes and verifies passwords, one at a time, in a thread that starts with the first. The methods reject with an EtcdError when the queue
+ * overflows, when their signal aborts, and after {@link close}.
+ */
+export class Passwords {
+  readonly #queue = new FairQueue<Waiter>(MAX_WAITING);
+  /** The verdicts since the queue was last empty, by a digest of the job: many clients with one password, right or wrong, cost one hash. */
+  readonly #verdicts = new Map<string, unknown>();
+  #thread: HashingThread | undefined;
+  #isBusy = false;
+  #isClosed = false;
+
+  /** What is stored in place of a password. */
+  async hash(password: string, signal: AbortSignal): Promise<string> {
+    return (await this.#enqueue(NEW_PASSWORDS, { password }, signal)) as string;
+  }
+
+  /** Whether a user's password matches what is stored: a result of {@link hash}, or a bcrypt hash. */
+  async verify(user: string, password: string, stored: string, signal: AbortSignal): Promise<boolean> {
+    checkCost(stored);
+    return (await this.#enqueue(user, { password, stored }, signal)) === true;
+  }
+
+  /** Rejects the waiting jobs. Resolves when the thread has ended. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (let waiter = this.#queue.take(); waiter; waiter = this.#queue.take()) waiter.reject(refusal("stopped"));
+    await this.#thread?.close();
+  }
+
+  #enqueue(lane: string, job: HashJob, signal: AbortSignal): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      if (this.#isClosed) throw refusal("stopped");
+      if (signal.aborted) throw refusal("canceled");
+      const waiter = { job, resolve, reject };
+      signal.addEventListener("abort", () => {
+        this.#queue.delete(lane, waiter);
+        reject(refusal("canceled"));
+      });
+      this.#queue.add(lane, waiter)?.reject(refusal("tooManyRequests"));
+      if (!this.#isBusy) this.#drain();
+    });
+  }
+
+  async #drain(): Promise<void> {
+    this.#isBusy = true;
+    for (let waiter = this.#queue.take(); waiter; waiter = this.#queue.take()) {
+      await this.#run(waiter.job).then(waiter.resolve, waiter.reject);
+    }
+    this.#verdicts.clear();
+    this.#isBusy = false;
+  }
+
+  async #run(job: HashJob): Promise<unknown> {
+    if (this.#thread === undefined || this.#thread.hasExited) this.#thread = new HashingThread();
+    if (job.stored === undefined) return this.#thread.run(job);
+    const digest = createHash("sha256").update(`${job.stored.length} ${job.stored}${job.password}`).digest("base64");
+    const verdict = this.#verdicts.get(digest) ?? (await this.#thread.run(job));
+    if (this.#verdicts.size >= MAX_WAITING) this.#verdicts.clear();
+    this.#verdicts.set(digest, verdict);
+    return verdict;
+  }
 }

@@ -1,50 +1,70 @@
 import { randomBytes } from "node:crypto";
 import { performance } from "../../timers.ts";
-import { refusal } from "../errors.ts";
+import { INVALID_TOKEN } from "../store/access.ts";
 import type { Call } from "../transport/call.ts";
 
-/** A token that is not used for so long is forgotten, in milliseconds. As in etcd. */
+/** A token that is not used for so long expires, in milliseconds. As in etcd. */
 const LIFETIME_MS = 300_000;
+/** Beyond so many tokens the least recently used one expires early. */
+const MAX_TOKENS = 100_000;
+/** A use is recorded only if the last recorded one is this old, in milliseconds, so that most requests do not reorder the map. */
+const PRECISION_MS = 1_000;
+const BEARER = "Bearer ";
 
 interface Token {
   readonly user: string;
-  usedAt: number;
+  readonly usedAt: number;
 }
 
 /** The tokens of the users who have logged in. All members accept them. They end with the process, and clients log in again. */
 export class Tokens {
+  /** The least recently used first. */
   readonly #tokens = new Map<string, Token>();
 
   /** A new token for a user. */
   add(user: string): string {
     const now = performance.now();
-    for (const [token, { usedAt }] of this.#tokens) if (now - usedAt > LIFETIME_MS) this.#tokens.delete(token);
+    for (const [token, { usedAt }] of this.#tokens) {
+      if (this.#tokens.size < MAX_TOKENS && now - usedAt <= LIFETIME_MS) break;
+      this.#tokens.delete(token);
+    }
     const token = randomBytes(24).toString("base64url");
     this.#tokens.set(token, { user, usedAt: now });
     return token;
   }
 
   /**
-   * Who makes a request with these headers.
+   * Who makes a request with these headers. An unknown or expired token gives {@link INVALID_TOKEN} and no error, since only the state machine
+   * knows whether auth is enabled.
    * @param otherwise the user when there is no token.
-   * @throws EtcdError when the token is not known.
    */
   userOf({ token: given, authorization }: Call["headers"], otherwise = ""): string {
     // gRPC has it in the first, and the JSON gateway in the second.
-    const token = given ?? authorization;
-    if (token === undefined) return otherwise;
-    const found = this.#tokens.get(String(token));
+    const header = given ?? authorization;
+    if (header === undefined) return otherwise;
+    const text = String(header);
+    const token = text.startsWith(BEARER) ? text.slice(BEARER.length) : text;
+    const found = this.#tokens.get(token);
     const now = performance.now();
-    if (found === undefined || now - found.usedAt > LIFETIME_MS) throw refusal("invalidAuthToken");
-    found.usedAt = now;
+    if (found === undefined || now - found.usedAt > LIFETIME_MS) return INVALID_TOKEN;
+    if (now - found.usedAt > PRECISION_MS) {
+      this.#tokens.delete(token);
+      this.#tokens.set(token, { user: found.user, usedAt: now });
+    }
     return found.user;
   }
 
-  /** The user must log in again. */
+  /** Invalidates one token. */
+  delete(token: string): void {
+    this.#tokens.delete(token);
+  }
+
+  /** Invalidates all tokens of a user. */
   remove(user: string): void {
     for (const [token, found] of this.#tokens) if (found.user === user) this.#tokens.delete(token);
   }
 
+  /** Invalidates all tokens. */
   clear(): void {
     this.#tokens.clear();
   }

@@ -1,44 +1,58 @@
-import { refusal } from "../errors.ts";
+import { EtcdError, refusal } from "../errors.ts";
 import type { Message } from "../proto/messages.ts";
 
 type Alarm = Message<"AlarmMember">;
+
+/** The most alarms of a kind. Clients choose the member's id freely. */
+const MAX_ALARMS = 1_000;
 
 /**
  * The alarms of all members, which clients can set too, to see what their programs do then. They stay until a client disarms them, or the
  * process ends.
  */
 export class Alarms {
-  readonly #alarms: Alarm[] = [];
+  /** The ids of the members that have each kind of alarm. */
+  readonly #members = new Map<Alarm["alarm"], Set<bigint>>([
+    ["NOSPACE", new Set()],
+    ["CORRUPT", new Set()],
+  ]);
 
   /** Those of a kind; all for NONE. */
   get(kind: Alarm["alarm"]): Alarm[] {
-    return this.#alarms.filter(({ alarm }) => kind === "NONE" || alarm === kind);
+    return [...this.#members]
+      .filter(([alarm]) => kind === "NONE" || alarm === kind)
+      .flatMap(([alarm, members]) => Array.from(members, (memberID) => ({ memberID, alarm })));
   }
 
-  activate(alarm: Alarm): Alarm {
-    const known = this.#find(alarm);
-    if (known === undefined) this.#alarms.push(alarm);
-    return known ?? alarm;
+  /**
+   * @returns the alarm; undefined for NONE, which raises nothing.
+   * @throws EtcdError when the kind is unknown, or has too many alarms.
+   */
+  activate({ memberID, alarm }: Alarm): Alarm | undefined {
+    if (alarm === "NONE") return undefined;
+    const members = this.#members.get(alarm);
+    if (members === undefined) {
+      throw new EtcdError("INVALID_ARGUMENT", `there is no alarm type ${alarm}: use NOSPACE or CORRUPT`);
+    }
+    if (members.size >= MAX_ALARMS && !members.has(memberID)) {
+      throw new EtcdError("RESOURCE_EXHAUSTED", `there are ${MAX_ALARMS} ${alarm} alarms already: disarm some`);
+    }
+    members.add(memberID);
+    return { memberID, alarm };
   }
 
   /** @returns the alarm that was there. */
   deactivate(alarm: Alarm): Alarm | undefined {
-    const known = this.#find(alarm);
-    if (known !== undefined) this.#alarms.splice(this.#alarms.indexOf(known), 1);
-    return known;
-  }
-
-  #find({ memberID, alarm }: Alarm): Alarm | undefined {
-    return this.#alarms.find((other) => other.memberID === memberID && other.alarm === alarm);
+    return this.#members.get(alarm.alarm)?.delete(alarm.memberID) ? alarm : undefined;
   }
 
   /** @throws EtcdError when there is no space for anything more. */
   checkSpace(): void {
-    if (this.get("NOSPACE").length > 0) throw refusal("noSpace");
+    if (this.#members.get("NOSPACE")?.size) throw refusal("noSpace");
   }
 
   /** @throws EtcdError when the members are said to differ, so that nothing may be read or written. */
   checkCorruption(): void {
-    if (this.get("CORRUPT").length > 0) throw refusal("corrupt");
+    if (this.#members.get("CORRUPT")?.size) throw refusal("corrupt");
   }
 }

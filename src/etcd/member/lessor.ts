@@ -2,13 +2,20 @@ import type { Session } from "../../actors/client/session.ts";
 import { clearInterval, performance, setInterval } from "../../timers.ts";
 import { errorOf, refusal } from "../errors.ts";
 import type { EtcdCommand, EtcdQuery, EtcdResult } from "../machine.ts";
-import { type Fields, METHODS, type Message, type RequestOf, type ResponseOf } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
+import { TimerWheel } from "./timer-wheel.ts";
 
-/** How often the lessor looks for leases that have expired. */
+/** How often the lessor checks for leases that have expired, in milliseconds. */
 const TICK_MS = 100;
+/** The resolution of their deadlines, in milliseconds. */
+const SLOT_MS = 10;
+/** The most revocations of expired leases in flight, so that clients' requests do not queue behind all of them. */
+const MAX_REVOKING = 128;
+/** In place of a count of revocations: the next renewal must ask the cluster. */
+const UNCONFIRMED = -1;
 
 interface Lease {
+  readonly ID: bigint;
   /** In seconds. */
   readonly TTL: number;
   /** By the lessor's clock, in milliseconds. */
@@ -24,15 +31,22 @@ interface Lease {
  * every lease has its full time again.
  */
 export class Lessor {
+  /** Changes when members must no longer rely on the leader's earlier answers about auth. */
+  epoch = 0;
   readonly #session: Session;
   readonly #leases = new Map<bigint, Lease>();
+  /** Each lease that is not being revoked, at or before its expiry. A renewal does not move it: that is done when it comes up. */
+  readonly #deadlines = new TimerWheel<Lease>(SLOT_MS);
   readonly #timer: NodeJS.Timeout;
   /** The clock of the leases, in milliseconds. It stands still while this thread is blocked, since no client can renew a lease then. */
   #now = 0;
   /** How many leases the leader has seen revoked. When others were revoked since a lease was added, it may have been one of them. */
   #revocations = 0;
+  #revoking = 0;
   /** Whether the cluster may have leases that are not in `#leases`. */
   #isBehind = true;
+  #isLoading = false;
+  #isClosed = false;
 
   constructor(session: Session) {
     this.#session = session;
@@ -41,25 +55,35 @@ export class Lessor {
       const now = performance.now();
       this.#now += Math.min(now - last, 2 * TICK_MS);
       last = now;
-      if (this.#isBehind) this.#learn();
-      for (const [ID, lease] of this.#leases) if (lease.expiresAt <= this.#now) this.#expire(ID, lease);
+      if (this.#isBehind && !this.#isLoading) this.#load();
+      this.#expireDue();
     };
     this.#timer = setInterval(tick, TICK_MS).unref();
   }
 
   /** A lease was granted, or may have been. */
-  add(ID: bigint, TTL: number): void {
-    const expiresAt = this.#now + TTL * 1_000;
-    this.#leases.set(ID, { TTL, expiresAt, revocations: this.#revocations, revoked: undefined });
+  add(ID: bigint, TTL: number, revocations = this.#revocations): void {
+    this.remove(ID);
+    const lease = { ID, TTL, expiresAt: this.#now + TTL * 1_000, revocations, revoked: undefined };
+    this.#leases.set(ID, lease);
+    this.#deadlines.set(lease, lease.expiresAt);
   }
 
+  /** A lease was revoked. */
   remove(ID: bigint): void {
+    const lease = this.#leases.get(ID);
+    if (lease !== undefined) this.#deadlines.delete(lease);
     this.#leases.delete(ID);
   }
 
   /** Notes how many leases the leader has seen revoked. */
   count(revocations: number): void {
     this.#revocations = revocations;
+  }
+
+  /** Auth may have been enabled: every member must ask the leader before its next renewal. */
+  distrust(): void {
+    this.epoch++;
   }
 
   /** Gives a lease its full time again. @returns its TTL; undefined when the cluster must be asked whether there is such a lease. */
@@ -76,8 +100,10 @@ export class Lessor {
    */
   async renewKnown(ID: bigint, TTL: number): Promise<number> {
     const revoked = this.#leases.get(ID)?.revoked;
-    await revoked;
-    if (revoked !== undefined && !this.#leases.has(ID)) return 0;
+    if (revoked !== undefined) {
+      await revoked;
+      if (!this.#leases.has(ID)) return 0;
+    }
     this.add(ID, TTL);
     return TTL;
   }
@@ -90,13 +116,18 @@ export class Lessor {
 
   /** There is a new leader. */
   startAnew(): void {
-    for (const [ID, { TTL }] of this.#leases) this.add(ID, TTL);
+    for (const lease of this.#leases.values()) lease.expiresAt = this.#now + lease.TTL * 1_000;
     // A grant whose outcome was unknown is decided now.
     this.#isBehind = true;
   }
 
-  /** Revokes a lease at once, as if its time were over. @throws EtcdError when there is no such lease. */
-  async revoke(ID: bigint): Promise<void> {
+  /**
+   * Revokes a lease at once, as if its time were over.
+   * @param given its id, with or without a sign.
+   * @throws EtcdError when there is no such lease.
+   */
+  async revoke(given: bigint): Promise<void> {
+    const ID = BigInt.asUintN(64, given);
     try {
       await this.#session.propose(["LeaseRevoke", encode("LeaseRevokeRequest", { ID }), null] satisfies EtcdCommand);
     } catch (error) {
@@ -105,37 +136,49 @@ export class Lessor {
     this.remove(ID);
   }
 
+  /** Stops the clock. No further lease is revoked. */
   close(): void {
+    this.#isClosed = true;
     clearInterval(this.#timer);
   }
 
-  #expire(ID: bigint, lease: Lease): void {
-    lease.revoked ??= this.revoke(ID).catch((error: Error) => {
-      if (error.message === refusal("leaseNotFound").message) this.remove(ID);
-      // It is tried again at the next tick.
-      lease.revoked = undefined;
-    });
-  }
-
-  async #learn(): Promise<void> {
-    this.#isBehind = false;
-    try {
-      const { leases } = await this.#ask("LeaseLeases", {});
-      const unknown = leases.filter(({ ID }) => !this.#leases.has(ID));
-      const found = await Promise.all(unknown.map(({ ID }) => this.#ask("LeaseTimeToLive", { ID })));
-      for (const { ID, TTL, grantedTTL } of found) if (TTL >= 0 && !this.#leases.has(ID)) this.add(ID, grantedTTL);
-    } catch {
-      this.#isBehind = true;
+  #expireDue(): void {
+    while (this.#revoking < MAX_REVOKING && !this.#isClosed) {
+      const lease = this.#deadlines.take(this.#now);
+      if (lease === undefined) return;
+      if (lease.expiresAt > this.#now) this.#deadlines.set(lease, lease.expiresAt);
+      else lease.revoked = this.#expire(lease);
     }
   }
 
-  async #ask<Name extends "LeaseLeases" | "LeaseTimeToLive">(
-    name: Name,
-    request: Fields<RequestOf<Name>>,
-  ): Promise<Message<ResponseOf<Name>>> {
-    const [requestType, responseType] = METHODS[name];
-    const query: EtcdQuery = [name, encode<RequestOf<Name>>(requestType, request), null];
-    const [, response] = await this.#session.query<EtcdResult>(query);
-    return decode<ResponseOf<Name>>(responseType, response);
+  async #expire(lease: Lease): Promise<void> {
+    this.#revoking++;
+    await this.revoke(lease.ID).catch(({ message }: Error) => {
+      lease.revoked = undefined;
+      if (this.#leases.get(lease.ID) !== lease) return;
+      if (message === refusal("leaseNotFound").message) this.remove(lease.ID);
+      else this.#deadlines.set(lease, this.#now + TICK_MS);
+    });
+    this.#revoking--;
+    this.#expireDue();
+  }
+
+  /** Adds the cluster's leases that are missing here, a page at a time. After a failure the next tick starts again. */
+  async #load(): Promise<void> {
+    this.#isBehind = false;
+    this.#isLoading = true;
+    try {
+      let from = 0n;
+      do {
+        const query: EtcdQuery = ["LeasesPart", encode("LeasesPartRequest", { from }), null];
+        const [, response] = await this.#session.query<EtcdResult>(query);
+        const { leases, next } = decode("LeasesPartResponse", response);
+        for (const { ID, TTL } of leases) if (!this.#leases.has(ID)) this.add(ID, TTL, UNCONFIRMED);
+        from = next;
+      } while (from !== 0n && !this.#isClosed);
+    } catch {
+      this.#isBehind = true;
+    }
+    this.#isLoading = false;
   }
 }

@@ -1,60 +1,125 @@
-import { hashPassword, isPassword } from "../auth/passwords.ts";
+import { RaftError } from "../../raft/errors.ts";
+import { authorize } from "../auth/authorize.ts";
+import { storedHashOf } from "../auth/bcrypt.ts";
+import type { Passwords } from "../auth/passwords.ts";
 import type { Tokens } from "../auth/tokens.ts";
 import { refusal } from "../errors.ts";
-import type { EtcdCommand, EtcdQuery } from "../machine.ts";
+import type { EtcdCommand } from "../machine.ts";
+import type { Lessor } from "../member/lessor.ts";
 import type { Member } from "../member/member.ts";
+import type { Message } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
-import type { UnaryMethod, UnaryMethods } from "../transport/call.ts";
+import type { Client, UnaryMethod, UnaryMethods } from "../transport/call.ts";
+import type { Listings } from "./listings.ts";
+
+/** What the Auth services of all members share. */
+export interface AuthShared {
+  readonly lessor: Lessor;
+  readonly tokens: Tokens;
+  readonly passwords: Passwords;
+}
 
 /** The service Auth of a member. The cluster gets hashes in the place of passwords. */
-export function authService(member: Member, tokens: Tokens): UnaryMethods {
+export function authService(member: Member, shared: AuthShared, listings: Listings): UnaryMethods {
+  const { tokens, passwords, lessor } = shared;
+  const change = changer(member);
   const propose = (method: EtcdCommand[0]): UnaryMethod => {
-    return (request, user) => member.propose(method, request, user);
+    return (request, user) => change(method, request, user);
   };
-  const query = (method: EtcdQuery[0]): UnaryMethod => {
-    return (request, user) => member.query(method, request, user);
+  const list = (method: "UserGet" | "UserList" | "RoleGet" | "RoleList"): UnaryMethod => {
+    return (request, user, client) => listings.build(client, () => member.query(method, request, user));
   };
   return {
-    AuthEnable: propose("AuthEnable"),
-    async AuthDisable(bytes, user) {
-      const response = await member.propose("AuthDisable", bytes, user);
-      tokens.clear();
-      return response;
+    AuthEnable: (bytes, user) => change("AuthEnable", bytes, user, () => lessor.distrust()),
+    AuthDisable: (bytes, user) => change("AuthDisable", bytes, user, () => tokens.clear()),
+    AuthStatus: (bytes, user) => member.query("AuthStatus", bytes, user),
+    Authenticate: (bytes, _user, client) => logIn(member, shared, decode("AuthenticateRequest", bytes), client),
+    async UserAdd(bytes, user, client) {
+      await authorize(member, user, "root");
+      const { name, password, options, hashedPassword: given } = decode("AuthUserAddRequest", bytes);
+      if (options?.no_password) return change("UserAdd", encode("AuthUserAddRequest", { name, options }), user);
+      const isHashed = password === "" && given !== "";
+      const hashedPassword = isHashed ? storedHashOf(given) : await passwords.hash(password, client.signal);
+      return change("UserAdd", encode("AuthUserAddRequest", { name, hashedPassword }), user);
     },
-    AuthStatus: query("AuthStatus"),
-    async Authenticate(bytes, user) {
-      const { name, password } = decode("AuthenticateRequest", bytes);
-      const response = await member.query("Authenticate", encode("AuthenticateRequest", { name }), user);
-      const { header, token } = decode("AuthenticateResponse", response);
-      if (!(await isPassword(password, token))) throw refusal("authFailed");
-      return encode("AuthenticateResponse", { header, token: tokens.add(name) });
-    },
-    async UserAdd(bytes, user) {
-      const { name, password, options } = decode("AuthUserAddRequest", bytes);
-      const hashedPassword = options?.no_password ? "" : await hashPassword(password);
-      return member.propose("UserAdd", encode("AuthUserAddRequest", { name, hashedPassword }), user);
-    },
-    UserGet: query("UserGet"),
-    UserList: query("UserList"),
+    UserGet: list("UserGet"),
+    UserList: list("UserList"),
     async UserDelete(bytes, user) {
-      const response = await member.propose("UserDelete", bytes, user);
-      tokens.remove(decode("AuthUserDeleteRequest", bytes).name);
-      return response;
+      const { name } = decode("AuthUserDeleteRequest", bytes);
+      return change("UserDelete", bytes, user, () => tokens.remove(name));
     },
-    async UserChangePassword(bytes, user) {
-      const { name, password } = decode("AuthUserChangePasswordRequest", bytes);
-      const request = encode("AuthUserChangePasswordRequest", { name, hashedPassword: await hashPassword(password) });
-      const response = await member.propose("UserChangePassword", request, user);
-      tokens.remove(name);
-      return response;
+    async UserChangePassword(bytes, user, client) {
+      await authorize(member, user, "root");
+      const { name, password, hashedPassword: given } = decode("AuthUserChangePasswordRequest", bytes);
+      // As in etcd, a request with neither leaves the user without a password.
+      const hashedPassword = password === "" ? storedHashOf(given) : await passwords.hash(password, client.signal);
+      const request = encode("AuthUserChangePasswordRequest", { name, hashedPassword });
+      return change("UserChangePassword", request, user, () => tokens.remove(name));
     },
     UserGrantRole: propose("UserGrantRole"),
     UserRevokeRole: propose("UserRevokeRole"),
     RoleAdd: propose("RoleAdd"),
-    RoleGet: query("RoleGet"),
-    RoleList: query("RoleList"),
+    RoleGet: list("RoleGet"),
+    RoleList: list("RoleList"),
     RoleDelete: propose("RoleDelete"),
-    RoleGrantPermission: propose("RoleGrantPermission"),
+    async RoleGrantPermission(bytes, user) {
+      await authorize(member, user, "root");
+      checkPermission(decode("AuthRoleGrantPermissionRequest", bytes).perm);
+      return change("RoleGrantPermission", bytes, user);
+    },
     RoleRevokePermission: propose("RoleRevokePermission"),
   };
+}
+
+/** Returns a function that proposes a change of auth, and calls `onChange` if that was applied or may have been. */
+function changer(member: Member) {
+  let isCounting = false;
+  return async (method: EtcdCommand[0], request: Uint8Array, user: string, onChange?: () => void) => {
+    if (!isCounting) await member.propose("CountAuthChanges", new Uint8Array(), null);
+    isCounting = true;
+    try {
+      const response = await member.propose(method, request, user);
+      onChange?.();
+      return response;
+    } catch (error) {
+      if (onChange === undefined || !(error instanceof RaftError && error.outcome === "unknown")) throw error;
+      // Only for root: otherwise anybody could log users out while there is no leader.
+      await authorize(member, user, "root", "local").then(onChange, () => {});
+      throw error;
+    }
+  };
+}
+
+/** Checks a password and issues a token. The request's own token is ignored: clients send their expired one along. */
+async function logIn(
+  member: Member,
+  { tokens, passwords }: AuthShared,
+  { name, password }: Message<"AuthenticateRequest">,
+  client: Client,
+): Promise<Uint8Array> {
+  const request = encode("AuthenticateRequest", { name });
+  const readHash = async () => decode("AuthenticateResponse", await member.query("Authenticate", request, null));
+  for (;;) {
+    const { token: stored } = await readHash();
+    if (!(await passwords.verify(name, password, stored, client.signal))) throw refusal("authFailed");
+    // The token exists before the hash is read again. So a concurrent change of the password is either seen here, or removes the token.
+    const token = tokens.add(name);
+    const { header, token: present } = await readHash().catch((error: unknown) => {
+      tokens.delete(token);
+      throw error;
+    });
+    if (present === stored) return encode("AuthenticateResponse", { header, token });
+    tokens.delete(token);
+  }
+}
+
+/**
+ * This is checked before the request is proposed, since log entries of earlier versions may have such permissions.
+ * @throws EtcdError when the permission is missing, has no key, or ends before it begins.
+ */
+function checkPermission(permission: Message<"Permission"> | undefined): void {
+  if (permission === undefined) throw refusal("permissionNotGiven");
+  const { key, range_end } = permission;
+  const isValid = key !== "" && (range_end === "" || range_end === "\0" || key < range_end);
+  if (!isValid) throw refusal("invalidAuthManagement");
 }

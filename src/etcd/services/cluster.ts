@@ -1,3 +1,4 @@
+import { authorize } from "../auth/authorize.ts";
 import type { Member } from "../member/member.ts";
 import type { Fields } from "../proto/messages.ts";
 import { encode } from "../proto/protobuf.ts";
@@ -9,7 +10,8 @@ export const ETCD_VERSION = "3.5.21";
 /** The service Cluster of a member. */
 export function clusterService(member: Member, members: () => Fields<"Member">[]): UnaryMethods {
   return {
-    async MemberList() {
+    async MemberList(_, user) {
+      await authorize(member, user, "user", "local");
       return encode("MemberListResponse", { header: member.header(await member.revision()), members: members() });
     },
   };

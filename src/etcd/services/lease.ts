@@ -1,11 +1,15 @@
 import { RaftError } from "../../raft/errors.ts";
 import { wallNow } from "../../timers.ts";
-import { errorOf, refusal } from "../errors.ts";
+import { authorize } from "../auth/authorize.ts";
+import type { Tokens } from "../auth/tokens.ts";
+import { type EtcdError, errorOf, refusal } from "../errors.ts";
 import type { Lessor } from "../member/lessor.ts";
 import type { Member } from "../member/member.ts";
 import { Renewals } from "../member/renewals.ts";
 import { decode, encode } from "../proto/protobuf.ts";
+import { NO_TOKEN } from "../store/access.ts";
 import type { Method, UnaryMethods } from "../transport/call.ts";
+import type { Listings } from "./listings.ts";
 
 /** Seconds. */
 const MIN_TTL = 1;
@@ -22,64 +26,78 @@ function nextID(): bigint {
 }
 
 /** The service Lease of a member, but for its stream. */
-export function leaseService(member: Member, lessor: Lessor) {
+export function leaseService(member: Member, lessor: Lessor, listings: Listings) {
+  const timeToLive = async (bytes: Uint8Array, user: string) => {
+    const response = await member.query("LeaseTimeToLive", bytes, user);
+    const { ID, TTL, grantedTTL } = decode("LeaseTimeToLiveResponse", response);
+    if (TTL < 0) return response;
+    // A field that is appended to a message belongs to it.
+    const left = encode("LeaseTimeToLiveResponse", { TTL: lessor.left(ID) ?? grantedTTL });
+    return Buffer.concat([response, left]);
+  };
   return {
     async LeaseGrant(bytes, user) {
       const request = decode("LeaseGrantRequest", bytes);
-      if (request.TTL > MAX_TTL) throw refusal("leaseTtlTooLarge");
+      if (request.TTL > MAX_TTL) {
+        await authorize(member, user, "user");
+        throw refusal("leaseTtlTooLarge");
+      }
       const ID = request.ID === 0n ? nextID() : request.ID;
       const TTL = Math.max(MIN_TTL, request.TTL);
       try {
-        const response = await member.put("LeaseGrant", encode("LeaseGrantRequest", { ID, TTL }), user);
+        const response = await member.put("LeaseGrant", encode("LeaseGrantRequest", { ID, TTL }), user || NO_TOKEN);
         lessor.add(ID, TTL);
         return response;
       } catch (error) {
-        if (error instanceof RaftError && error.outcome === "unknown") lessor.add(ID, TTL);
+        const mayBeNew = error instanceof RaftError && error.outcome === "unknown" && lessor.left(ID) === undefined;
+        if (mayBeNew) lessor.add(ID, TTL);
         throw error;
       }
     },
     async LeaseRevoke(bytes, user) {
-      const response = await member.propose("LeaseRevoke", bytes, user);
-      lessor.remove(decode("LeaseRevokeRequest", bytes).ID);
+      const { ID } = decode("LeaseRevokeRequest", bytes);
+      const response = await member.propose("LeaseRevoke", bytes, user || NO_TOKEN);
+      lessor.remove(ID);
       return response;
     },
-    async LeaseTimeToLive(bytes, user) {
-      const response = await member.query("LeaseTimeToLive", bytes, user);
-      const { ID, TTL, grantedTTL } = decode("LeaseTimeToLiveResponse", response);
-      if (TTL < 0) return response;
-      // A field that is added behind a message belongs to it.
-      const left = encode("LeaseTimeToLiveResponse", { TTL: lessor.left(ID) ?? grantedTTL });
-      return Buffer.concat([response, left]);
+    async LeaseTimeToLive(bytes, user, client) {
+      const { keys } = decode("LeaseTimeToLiveRequest", bytes);
+      return keys ? listings.build(client, () => timeToLive(bytes, user)) : timeToLive(bytes, user);
     },
-    LeaseLeases: (bytes, user) => member.query("LeaseLeases", bytes, user),
+    LeaseLeases: (bytes, user, client) => listings.build(client, () => member.query("LeaseLeases", bytes, user)),
   } satisfies UnaryMethods;
 }
 
-/** The method LeaseKeepAlive: each message renews a lease. */
-export function keepAliveMethod(member: Member, lessor: Lessor): Method {
+/** The method LeaseKeepAlive: each message renews a lease. The responses have the order of the requests. */
+export function keepAliveMethod(member: Member, lessor: Lessor, tokens: Tokens): Method {
   const renewals = new Renewals(member, lessor);
   return (call) => {
     const answer = (ID: bigint, TTL: number) =>
       call.send(encode("LeaseKeepAliveResponse", { header: member.header(), ID, TTL }));
-    let waiting: Promise<void> | undefined;
+    /** Resolves when all requests so far are answered; undefined if they are. */
+    let last: Promise<void> | undefined;
+    const answerLater = async (ID: bigint, renewal: number | Promise<number | EtcdError>, before: typeof last) => {
+      await before;
+      const TTL = await renewal;
+      if (call.isCongested) await call.drained();
+      if (typeof TTL === "number") answer(ID, TTL);
+      else call.end(TTL);
+    };
     return {
       onMessage(request) {
         const { ID } = decode("LeaseKeepAliveRequest", request);
         const TTL = renewals.renew(ID);
-        if (TTL !== undefined) {
-          answer(ID, TTL);
-          return;
-        }
-        const renewal = renewals.renewAsking(ID).then(
-          (renewed) => answer(ID, renewed),
-          (error: unknown) => call.end(errorOf(error)),
-        );
-        const before = waiting;
-        waiting = before === undefined ? renewal : before.then(() => renewal);
+        if (TTL !== undefined && last === undefined && !call.isCongested) return answer(ID, TTL);
+        const renewal = TTL ?? renewals.renewAsking(ID, tokens.userOf(call.headers, call.commonName)).catch(errorOf);
+        const answered = answerLater(ID, renewal, last).then(() => {
+          if (last === answered) last = undefined;
+        });
+        last = answered;
+        return answered;
       },
       onEnd() {
-        if (waiting === undefined) call.end();
-        else waiting.then(() => call.end());
+        if (last === undefined) call.end();
+        else last.then(() => call.end());
       },
     };
   };

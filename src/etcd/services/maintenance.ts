@@ -1,15 +1,18 @@
+import { authorize } from "../auth/authorize.ts";
+import { EtcdError, refusal } from "../errors.ts";
+import type { Alarms } from "../member/alarms.ts";
 import type { Member } from "../member/member.ts";
-import type { Fields } from "../proto/messages.ts";
+import type { Fields, Message } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
-import type { UnaryMethods } from "../transport/call.ts";
+import type { Client, UnaryMethods } from "../transport/call.ts";
 import { ETCD_VERSION } from "./cluster.ts";
 import { purge } from "./kv.ts";
 
 /** The service Maintenance of a member. */
 export function maintenanceService(member: Member): UnaryMethods {
   return {
-    async Status(bytes) {
-      const response = await member.query("Status", bytes, null, "local");
+    async Status(bytes, user) {
+      const response = await member.query("Status", bytes, user, "local");
       const { leader, commitIndex, currentTerm, lastApplied } = await member.peer.status();
       const { dbSize } = decode("StatusResponse", response);
       const status = encode("StatusResponse", {
@@ -22,42 +25,55 @@ export function maintenanceService(member: Member): UnaryMethods {
       });
       return Buffer.concat([response, status]);
     },
-    async Alarm(bytes) {
-      const { action, ...alarm } = decode("AlarmRequest", bytes);
-      const { alarms } = member;
-      const told = {
-        GET: () => alarms.get(alarm.alarm),
-        ACTIVATE: () => [alarms.activate(alarm)],
-        DEACTIVATE: () => [alarms.deactivate(alarm) ?? []].flat(),
-      }[action];
-      return encode("AlarmResponse", { header: member.header(await member.revision()), alarms: told() });
+    async Alarm(bytes, user) {
+      const request = decode("AlarmRequest", bytes);
+      if (request.action === "GET") await authorize(member, user, "user", "local");
+      else await authorize(member, user, "root");
+      const header = member.header(await member.revision());
+      return encode("AlarmResponse", { header, alarms: runAlarm(member.alarms, request) });
     },
     /** Removes what was compacted. The stores use that space again, and do not become smaller. */
     async Defragment(_, user) {
+      await authorize(member, user, "root");
       await purge(member, user);
       return encode("DefragmentResponse", { header: member.header(await member.revision()) });
     },
-    async Hash(_, user) {
-      const { hash, header } = await hashOf(member, 0, user);
+    async Hash(_, user, client) {
+      const { hash, header } = await hashOf(member, 0, user, client);
       return encode("HashResponse", { header, hash });
     },
-    async HashKV(bytes, user) {
-      return encode("HashKVResponse", await hashOf(member, decode("HashKVRequest", bytes).revision, user));
+    async HashKV(bytes, user, client) {
+      return encode("HashKVResponse", await hashOf(member, decode("HashKVRequest", bytes).revision, user, client));
     },
   };
+}
+
+/** @returns the alarms that the request has listed, raised or disarmed. @throws EtcdError for an unknown action or type. */
+function runAlarm(alarms: Alarms, { action, ...alarm }: Message<"AlarmRequest">): Message<"AlarmMember">[] {
+  switch (action) {
+    case "GET":
+      return alarms.get(alarm.alarm);
+    case "ACTIVATE":
+      return [alarms.activate(alarm) ?? []].flat();
+    case "DEACTIVATE":
+      return [alarms.deactivate(alarm) ?? []].flat();
+    default:
+      throw new EtcdError("INVALID_ARGUMENT", `there is no alarm action ${action}: use GET, ACTIVATE or DEACTIVATE`);
+  }
 }
 
 /** With this no hash is 0, as which clients would take it for missing. */
 const SEED = 1;
 
 /** The hash of all versions up to a revision, as this member has them. 0: the present. */
-async function hashOf(member: Member, given: number, user: string): Promise<Fields<"HashKVResponse">> {
+async function hashOf(member: Member, given: number, user: string, client: Client): Promise<Fields<"HashKVResponse">> {
   const present = await member.revision();
   const revision = given === 0 ? present : given;
   let compact_revision: number | undefined;
   let hash = SEED;
   let from = "";
   for (;;) {
+    if (client.isGone) throw refusal("canceled");
     const request = encode("HashPartRequest", { revision, hash, from });
     const part = decode("HashPartResponse", await member.query("HashPart", request, user, "local"));
     if (from !== "" && part.compact_revision !== compact_revision) {

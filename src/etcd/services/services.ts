@@ -1,16 +1,15 @@
-import type { Tokens } from "../auth/tokens.ts";
-import type { Lessor } from "../member/lessor.ts";
 import type { Member } from "../member/member.ts";
 import type { Fields } from "../proto/messages.ts";
 import { snapshotMethod } from "../snapshot/save.ts";
 import type { Method, UnaryMethod } from "../transport/call.ts";
 import { watchMethod } from "../watch/watch.ts";
-import { authService } from "./auth.ts";
+import { type AuthShared, authService } from "./auth.ts";
 import { clusterService } from "./cluster.ts";
 import { electionService, observeMethod } from "./election.ts";
 import { healthService, watchHealth } from "./health.ts";
 import { kvService } from "./kv.ts";
 import { keepAliveMethod, leaseService } from "./lease.ts";
+import { Listings } from "./listings.ts";
 import { lockService } from "./lock.ts";
 import { maintenanceService } from "./maintenance.ts";
 
@@ -21,19 +20,19 @@ export interface Services {
 }
 
 /** What the members of a cluster share. */
-export interface Shared {
-  readonly lessor: Lessor;
-  readonly tokens: Tokens;
+export interface Shared extends AuthShared {
   readonly members: () => Fields<"Member">[];
 }
 
-export function servicesOf(member: Member, { lessor, tokens, members }: Shared): Services {
+export function servicesOf(member: Member, shared: Shared): Services {
+  const { lessor, tokens, members } = shared;
+  const listings = new Listings();
   const KV = kvService(member);
-  const Lease = leaseService(member, lessor);
+  const Lease = leaseService(member, lessor, listings);
   const Watch = watchMethod(member, tokens);
   const backing = { ...KV, ...Lease, Watch };
   const unary = {
-    Auth: authService(member, tokens),
+    Auth: authService(member, shared, listings),
     KV,
     Lease,
     Lock: lockService(backing),
@@ -44,7 +43,7 @@ export function servicesOf(member: Member, { lessor, tokens, members }: Shared):
   };
   const streams = {
     Watch: { Watch },
-    Lease: { LeaseKeepAlive: keepAliveMethod(member, lessor) },
+    Lease: { LeaseKeepAlive: keepAliveMethod(member, lessor, tokens) },
     Election: { Observe: observeMethod(backing, tokens) },
     Health: { Watch: watchHealth },
     Maintenance: { Snapshot: snapshotMethod(member, tokens) },

@@ -1,63 +1,141 @@
 import type { StateReader } from "../../machine/state-machine.ts";
 import { refusal } from "../errors.ts";
 import type { Message } from "../proto/messages.ts";
-import { boundsOf, type KeyRange } from "./key-index.ts";
+import type { KeyRange } from "./key-index.ts";
+import { RangeSet } from "./range-set.ts";
 import { ROLE, USER } from "./records.ts";
 import type { View } from "./view.ts";
 
 /** The role that may do everything, and the user who must have it before auth can be enabled. */
 export const ROOT = "root";
 
+/** Stands for the user of a request whose token is unknown or has expired. While auth is enabled, every such request is refused. */
+export const INVALID_TOKEN = "\0invalid token";
+/**
+ * Stands for an anonymous client in a command that earlier versions allowed to "". Their log entries must keep their results when they are replayed,
+ * so only this name is refused.
+ */
+export const NO_TOKEN = "\0no token";
+
+/** The longest name of a user or role, in bytes of UTF-8: with its prefix, the longest key of the store. */
+const MAX_NAME_BYTES = 1_199;
+/** When the cached rights of a peer hold more roles and ranges than this, the cache is emptied. */
+const MAX_CACHED = 200_000;
+
+/** The record of a user. */
 export interface User {
-  /** See `passwords.ts`. "": nobody can log in with a password. */
+  /** A hash by scrypt or bcrypt, see `auth/hashing-task.ts`. "": no password matches. */
   readonly password: string;
   /** In order. */
   readonly roles: readonly string[];
+  /** The user is identified by certificate only, and cannot be given a password. */
+  readonly noPassword?: true;
 }
 
 export type Permission = Message<"Permission">;
 
+/** Whether a user or role can have this name. */
+export function isStorable(name: string): boolean {
+  return Buffer.byteLength(name) <= MAX_NAME_BYTES;
+}
+
+/** The record of a user; undefined if there is none. */
 export function readUser(state: StateReader, name: string): User | undefined {
-  return state.get(USER + name) as User | undefined;
+  return isStorable(name) ? (state.get(USER + name) as User | undefined) : undefined;
 }
 
+/** The permissions of a role; undefined if there is none. */
 export function readRole(state: StateReader, name: string): readonly Permission[] | undefined {
-  return state.get(ROLE + name) as readonly Permission[] | undefined;
+  return isStorable(name) ? (state.get(ROLE + name) as readonly Permission[] | undefined) : undefined;
 }
 
-/** What a user may do. Each method throws an EtcdError when the user may not. */
-export class Access {
-  readonly #view: View;
-  readonly #name: string;
+/** The roles of a user, and the union of their permissions. */
+interface Rights {
+  readonly roles: ReadonlySet<string>;
+  readonly READ: RangeSet;
+  readonly WRITE: RangeSet;
+}
 
-  /** @param name "": the client has not said who it is. */
-  constructor(view: View, name: string) {
-    this.#view = view;
+/** The rights by user name. A cache belongs to an index, since that is rebuilt whenever the state is replaced or rolled back. */
+const caches = new WeakMap<View["index"], { readonly rights: Map<string, Rights>; size: number }>();
+
+/** Must be called after each change of a user or role. */
+export function invalidateRights({ index }: View): void {
+  caches.delete(index);
+}
+
+function rightsOf({ index, state }: View, name: string): Rights | undefined {
+  let cache = caches.get(index);
+  const cached = cache?.rights.get(name);
+  if (cached !== undefined) return cached;
+  const user = readUser(state, name);
+  if (user === undefined) return undefined;
+  const permissions = user.roles.flatMap((role) => readRole(state, role) ?? []);
+  const rangesFor = (type: Permission["permType"]) =>
+    new RangeSet(permissions.filter(({ permType }) => permType === type || permType === "READWRITE"));
+  const rights = { roles: new Set(user.roles), READ: rangesFor("READ"), WRITE: rangesFor("WRITE") };
+  if (cache === undefined || cache.size > MAX_CACHED) {
+    cache = { rights: new Map(), size: 0 };
+    caches.set(index, cache);
+  }
+  cache.rights.set(name, rights);
+  cache.size += 1 + rights.roles.size + rights.READ.size + rights.WRITE.size;
+  return rights;
+}
+
+/** What a user may do, for one request while auth is enabled. Each method throws an EtcdError when the user may not. */
+export class Access {
+  readonly #store: View;
+  readonly #name: string;
+  /** The leases whose keys were found to be writable. The puts of a transaction often share one. */
+  #writableLeases: Set<bigint> | undefined;
+
+  /**
+   * @param name "": the client has not said who it is.
+   * @throws EtcdError for {@link INVALID_TOKEN} and {@link NO_TOKEN}.
+   */
+  constructor(store: View, name: string) {
+    if (name === INVALID_TOKEN) throw refusal("invalidAuthToken");
+    if (name === NO_TOKEN) throw refusal("userEmpty");
+    this.#store = store;
     this.#name = name;
   }
 
-  get #user(): User {
+  /** The client has a token or a certificate. As in etcd, the name in a certificate need not be that of a user. */
+  identify(): void {
     if (this.#name === "") throw refusal("userEmpty");
-    const user = readUser(this.#view.state, this.#name);
-    if (user === undefined) throw refusal("permissionDenied");
-    return user;
   }
 
   read(keys: KeyRange): void {
-    this.#check(keys, "READ");
+    if (this.#ranges("READ")?.covers(keys) === false) throw refusal("permissionDenied");
   }
 
   write(keys: KeyRange): void {
-    this.#check(keys, "WRITE");
+    if (this.#ranges("WRITE")?.covers(keys) === false) throw refusal("permissionDenied");
   }
 
-  /** To revoke a lease deletes its keys, so a user needs to write all of them. */
-  lease(ID: bigint): void {
-    for (const key of this.#view.index.leases.get(ID)?.keys ?? []) this.write({ key, range_end: "" });
+  /** Whoever revokes, renews or uses a lease decides when its keys are deleted, and so needs to write all of them. */
+  writeLease(ID: bigint): void {
+    if (ID === 0n || this.#writableLeases?.has(ID)) return;
+    this.#checkLease(ID, "WRITE");
+    this.#writableLeases ??= new Set();
+    this.#writableLeases.add(ID);
+  }
+
+  /** The user may read all keys of a lease. */
+  readLease(ID: bigint): void {
+    this.#checkLease(ID, "READ");
+  }
+
+  /** The user may read all keys that have a lease. */
+  readLeases(): void {
+    for (const ID of this.#store.index.leases.keys()) this.readLease(ID);
   }
 
   administrate(): void {
-    if (!this.#user.roles.includes(ROOT)) throw refusal("permissionDenied");
+    const rights = this.#rights();
+    if (rights === undefined) throw refusal("userNotFound");
+    if (!rights.roles.has(ROOT)) throw refusal("permissionDenied");
   }
 
   /** Users may read what concerns themselves. */
@@ -66,25 +144,26 @@ export class Access {
   }
 
   readRole(name: string): void {
-    if (!this.#user.roles.includes(name)) this.administrate();
+    if (!this.#rights()?.roles.has(name)) this.administrate();
   }
 
-  #check(keys: KeyRange, type: "READ" | "WRITE"): void {
-    const { roles } = this.#user;
-    if (roles.includes(ROOT)) return;
-    const permissions = roles
-      .flatMap((role) => readRole(this.#view.state, role) ?? [])
-      .filter(({ permType }) => permType === type || permType === "READWRITE");
-    if (!isCovered(keys, permissions)) throw refusal("permissionDenied");
+  #checkLease(ID: bigint, type: "READ" | "WRITE"): void {
+    const keys = this.#store.index.leases.get(ID)?.keys;
+    if (keys === undefined || keys.size === 0) return;
+    const ranges = this.#ranges(type);
+    if (ranges === undefined) return;
+    for (const key of keys) if (!ranges.has(key)) throw refusal("permissionDenied");
   }
-}
 
-/** Whether ranges together hold all of another. */
-function isCovered(keys: KeyRange, ranges: readonly KeyRange[]): boolean {
-  const [first, end] = boundsOf(keys);
-  let covered = first;
-  for (const [from, to] of ranges.map(boundsOf).sort(([one], [other]) => (one < other ? -1 : 1))) {
-    if (from <= covered && to > covered) covered = to;
+  /** The keys that the user may read or write; undefined for all. */
+  #ranges(type: "READ" | "WRITE"): RangeSet | undefined {
+    const rights = this.#rights();
+    if (rights === undefined) throw refusal("permissionDenied");
+    return rights.roles.has(ROOT) ? undefined : rights[type];
   }
-  return covered >= end;
+
+  #rights(): Rights | undefined {
+    this.identify();
+    return rightsOf(this.#store, this.#name);
+  }
 }

@@ -1,12 +1,33 @@
 import type { StateReader } from "../../machine/state-machine.ts";
 import { refusal } from "../errors.ts";
 import type { Fields, Message } from "../proto/messages.ts";
-import { type Permission, ROOT, readRole, readUser, type User } from "./access.ts";
-import { AUTH_ENABLED, ROLE, USER } from "./records.ts";
+import { invalidateRights, isStorable, type Permission, ROOT, readRole, readUser, type User } from "./access.ts";
+import { AUTH_ENABLED, AUTH_REVISION, ROLE, USER } from "./records.ts";
 import type { Transaction } from "./transaction.ts";
 import type { View } from "./view.ts";
 
 /* The requests of etcd's service Auth. Passwords come as hashes, which the member has made. */
+
+/**
+ * Starts the auth revision, unless the store has one. Changes before this command are not counted: they were logged by a version without that
+ * revision, and each peer replays a different number of them.
+ */
+export function countAuthChanges({ state }: Transaction): Fields<"CountAuthChangesResponse"> {
+  if (state.get(AUTH_REVISION) === undefined) state.put(AUTH_REVISION, 1);
+  return {};
+}
+
+/** Ends each command that has changed a user or role. @returns its empty response. */
+function changed(transaction: Transaction): Record<string, never> {
+  const revision = transaction.state.get(AUTH_REVISION) as number | undefined;
+  if (revision !== undefined) transaction.state.put(AUTH_REVISION, revision + 1);
+  invalidateRights(transaction);
+  return {};
+}
+
+export function authStatus({ index, state }: View): Fields<"AuthStatusResponse"> {
+  return { enabled: index.isAuthEnabled, authRevision: (state.get(AUTH_REVISION) as number | undefined) ?? 1 };
+}
 
 export function authEnable({ index, state }: Transaction): Fields<"AuthEnableResponse"> {
   const root = readUser(state, ROOT);
@@ -17,10 +38,11 @@ export function authEnable({ index, state }: Transaction): Fields<"AuthEnableRes
   return {};
 }
 
-export function authDisable({ index, state }: Transaction): Fields<"AuthDisableResponse"> {
-  state.delete(AUTH_ENABLED);
+export function authDisable(transaction: Transaction): Fields<"AuthDisableResponse"> {
+  const { index, state } = transaction;
+  if (!state.delete(AUTH_ENABLED)) return {};
   index.isAuthEnabled = false;
-  return {};
+  return changed(transaction);
 }
 
 /** Returns the stored hash of the user's password as the token. Only members ask for it, to check the password that a client has sent. */
@@ -29,19 +51,25 @@ export function authenticate(
   { name }: Message<"AuthenticateRequest">,
 ): Fields<"AuthenticateResponse"> {
   if (!index.isAuthEnabled) throw refusal("authNotEnabled");
-  const token = readUser(state, name)?.password ?? "";
-  if (token === "") throw refusal("authFailed");
-  return { token };
+  const user = readUser(state, name);
+  if (user?.noPassword) throw refusal("noPasswordUser");
+  if (user === undefined || user.password === "") throw refusal("authFailed");
+  return { token: user.password };
 }
 
 export function userAdd(
-  { state }: Transaction,
-  { name, hashedPassword }: Message<"AuthUserAddRequest">,
+  transaction: Transaction,
+  { name, hashedPassword, options }: Message<"AuthUserAddRequest">,
 ): Fields<"AuthUserAddResponse"> {
+  const { state } = transaction;
   if (name === "") throw refusal("userEmpty");
+  if (!isStorable(name)) throw refusal("nameTooLong");
   if (readUser(state, name) !== undefined) throw refusal("userExists");
-  state.put(USER + name, { password: hashedPassword, roles: [] } satisfies User);
-  return {};
+  const user: User = options?.no_password
+    ? { password: "", roles: [], noPassword: true }
+    : { password: hashedPassword, roles: [] };
+  state.put(USER + name, user);
+  return changed(transaction);
 }
 
 export function userGet({ state }: View, { name }: Message<"AuthUserGetRequest">): Fields<"AuthUserGetResponse"> {
@@ -53,56 +81,65 @@ export function userList({ state }: View): Fields<"AuthUserListResponse"> {
 }
 
 export function userDelete(
-  { index, state }: Transaction,
+  transaction: Transaction,
   { name }: Message<"AuthUserDeleteRequest">,
 ): Fields<"AuthUserDeleteResponse"> {
+  const { index, state } = transaction;
   if (index.isAuthEnabled && name === ROOT) throw refusal("invalidAuthManagement");
-  if (!state.delete(USER + name)) throw refusal("userNotFound");
-  return {};
+  if (!isStorable(name) || !state.delete(USER + name)) throw refusal("userNotFound");
+  return changed(transaction);
 }
 
 export function userChangePassword(
-  { state }: Transaction,
+  transaction: Transaction,
   { name, hashedPassword }: Message<"AuthUserChangePasswordRequest">,
 ): Fields<"AuthUserChangePasswordResponse"> {
-  state.put(USER + name, { ...userOf(state, name), password: hashedPassword });
-  return {};
+  const { state } = transaction;
+  const user = userOf(state, name);
+  if (!user.noPassword) state.put(USER + name, { ...user, password: hashedPassword });
+  return changed(transaction);
 }
 
 export function userGrantRole(
-  { state }: Transaction,
+  transaction: Transaction,
   { user: name, role }: Message<"AuthUserGrantRoleRequest">,
 ): Fields<"AuthUserGrantRoleResponse"> {
+  const { state } = transaction;
   const user = userOf(state, name);
   // The role root has every permission, and need not be added before.
   if (role !== ROOT) roleOf(state, role);
-  state.put(USER + name, { ...user, roles: [...new Set([...user.roles, role])].sort() });
-  return {};
+  if (user.roles.includes(role)) return {};
+  state.put(USER + name, { ...user, roles: [...user.roles, role].sort() });
+  return changed(transaction);
 }
 
 export function userRevokeRole(
-  { index, state }: Transaction,
+  transaction: Transaction,
   { name, role }: Message<"AuthUserRevokeRoleRequest">,
 ): Fields<"AuthUserRevokeRoleResponse"> {
+  const { index, state } = transaction;
   if (index.isAuthEnabled && name === ROOT && role === ROOT) throw refusal("invalidAuthManagement");
   const user = userOf(state, name);
   if (!user.roles.includes(role)) throw refusal("roleNotGranted");
   state.put(USER + name, { ...user, roles: user.roles.filter((other) => other !== role) });
-  return {};
+  return changed(transaction);
 }
 
 export function roleAdd(
-  { state }: Transaction,
+  transaction: Transaction,
   { name }: Message<"AuthRoleAddRequest">,
 ): Fields<"AuthRoleAddResponse"> {
+  const { state } = transaction;
   if (name === "") throw refusal("roleEmpty");
+  if (!isStorable(name)) throw refusal("nameTooLong");
   if (readRole(state, name) !== undefined) throw refusal("roleExists");
   state.put(ROLE + name, []);
-  return {};
+  return changed(transaction);
 }
 
 export function roleGet({ state }: View, { role }: Message<"AuthRoleGetRequest">): Fields<"AuthRoleGetResponse"> {
-  return { perm: roleOf(state, role) };
+  const perm = roleOf(state, role);
+  return { perm: role === ROOT ? [{ permType: "READWRITE", range_end: "\0" }] : perm };
 }
 
 export function roleList({ state }: View): Fields<"AuthRoleListResponse"> {
@@ -110,23 +147,25 @@ export function roleList({ state }: View): Fields<"AuthRoleListResponse"> {
 }
 
 export function roleDelete(
-  { index, state }: Transaction,
+  transaction: Transaction,
   { role }: Message<"AuthRoleDeleteRequest">,
 ): Fields<"AuthRoleDeleteResponse"> {
+  const { index, state } = transaction;
   if (index.isAuthEnabled && role === ROOT) throw refusal("invalidAuthManagement");
-  if (!state.delete(ROLE + role)) throw refusal("roleNotFound");
+  if (!isStorable(role) || !state.delete(ROLE + role)) throw refusal("roleNotFound");
   for (const name of namesOf(state, USER)) {
     const user = userOf(state, name);
     if (!user.roles.includes(role)) continue;
     state.put(USER + name, { ...user, roles: user.roles.filter((other) => other !== role) });
   }
-  return {};
+  return changed(transaction);
 }
 
 export function roleGrantPermission(
-  { state }: Transaction,
+  transaction: Transaction,
   { name, perm }: Message<"AuthRoleGrantPermissionRequest">,
 ): Fields<"AuthRoleGrantPermissionResponse"> {
+  const { state } = transaction;
   const permissions = roleOf(state, name);
   if (perm === undefined) return {};
   const others = permissions.filter((other) => !isOfSameKeys(other, perm));
@@ -134,18 +173,19 @@ export function roleGrantPermission(
     ROLE + name,
     [...others, perm].sort((one, other) => (one.key < other.key ? -1 : 1)),
   );
-  return {};
+  return changed(transaction);
 }
 
 export function roleRevokePermission(
-  { state }: Transaction,
+  transaction: Transaction,
   request: Message<"AuthRoleRevokePermissionRequest">,
 ): Fields<"AuthRoleRevokePermissionResponse"> {
+  const { state } = transaction;
   const permissions = roleOf(state, request.role);
   const others = permissions.filter((other) => !isOfSameKeys(other, request));
   if (others.length === permissions.length) throw refusal("permissionNotGranted");
   state.put(ROLE + request.role, others);
-  return {};
+  return changed(transaction);
 }
 
 function userOf(state: StateReader, name: string): User {

@@ -1,6 +1,6 @@
 import { refusal } from "../errors.ts";
 import type { Fields, Message } from "../proto/messages.ts";
-import { leaseKey } from "./records.ts";
+import { LEASE, leaseKey } from "./records.ts";
 import type { Transaction } from "./transaction.ts";
 import type { View } from "./view.ts";
 
@@ -8,6 +8,9 @@ import type { View } from "./view.ts";
  * The replicated part of leases: which there are, for how long they were granted, and their keys. `lessor.ts` measures their time, and revokes
  * those that expire.
  */
+
+/** The most leases in a response of {@link leasesPart}. */
+const PART = 2_000;
 
 export function leaseGrant(
   { index, state }: Transaction,
@@ -45,5 +48,30 @@ export function leaseTimeToLive(
 }
 
 export function leaseLeases({ index }: View): Fields<"LeaseLeasesResponse"> {
-  return { leases: [...index.leases.values()].map(({ ID }) => ({ ID })) };
+  return { leases: Array.from(index.leases.keys(), (ID) => ({ ID })) };
+}
+
+/** The TTL that a renewal gives a lease; 0 when there is none. The renewal itself is not replicated. */
+export function leaseKeepAlive(
+  { index }: View,
+  { ID }: Message<"LeaseKeepAliveRequest">,
+): Fields<"LeaseKeepAliveResponse"> {
+  return { ID, TTL: index.leases.get(ID)?.TTL ?? 0 };
+}
+
+/** What tells a member whether it may renew leases without asking for each. */
+export function revocations({ index }: View): Fields<"RevocationsResponse"> {
+  return { count: index.revocations, isAuthEnabled: index.isAuthEnabled };
+}
+
+/** A page of the leases from an id on, in the order of the unsigned ids. `next`: where the next page begins; 0 after the last. */
+export function leasesPart({ state }: View, { from }: Message<"LeasesPartRequest">): Fields<"LeasesPartResponse"> {
+  const leases: Message<"StoredLease">[] = [];
+  for (const [key, TTL] of state.entries({ prefix: LEASE, from: leaseKey(from) })) {
+    // The digit after the prefix is the length of the id.
+    const ID = BigInt(`0x${key.slice(LEASE.length + 1)}`);
+    if (leases.length === PART) return { leases, next: ID };
+    leases.push({ ID, TTL: TTL as number });
+  }
+  return { leases };
 }

@@ -5,7 +5,7 @@ import type { Access } from "./access.ts";
 
 function permitPut(access: Access, { key, lease, prev_kv }: Message<"PutRequest">): void {
   access.write({ key, range_end: "" });
-  access.lease(lease);
+  access.writeLease(lease);
   if (prev_kv) access.read({ key, range_end: "" });
 }
 
@@ -27,27 +27,41 @@ function permitTxn(access: Access, { compare, success, failure }: Message<"TxnRe
 
 export type Permit<Name extends MethodName> = (access: Access, request: Message<RequestOf<Name>>) => void;
 
+/** All but `INVALID_TOKEN` and `NO_TOKEN`, which `Access` itself refuses. */
 const everybody = () => {};
+const users = (access: Access) => access.identify();
 const administrators = (access: Access) => access.administrate();
 
-/** The permission that each request of the state machine needs while auth is enabled. */
+/**
+ * The permission that each request of the state machine needs while auth is enabled. That of a command must never become stricter, since old log
+ * entries are replayed. So the services check that Compact comes from root, and mark an anonymous LeaseGrant or LeaseRevoke with `NO_TOKEN`.
+ */
 export const PERMITS = {
   Range: (access, request) => access.read(request),
   Changes: (access, request) => access.read(request),
   Put: permitPut,
   DeleteRange: permitDeleteRange,
   Txn: permitTxn,
-  LeaseRevoke: (access, { ID }) => access.lease(ID),
-  LeaseTimeToLive: (access, { ID, keys }) => {
-    if (keys) access.lease(ID);
+  LeaseRevoke: (access, { ID }) => access.writeLease(ID),
+  LeaseKeepAlive: (access, { ID }) => {
+    access.identify();
+    access.writeLease(ID);
   },
+  LeaseTimeToLive: (access, { ID, keys }) => {
+    access.identify();
+    if (keys) access.readLease(ID);
+  },
+  LeaseLeases: (access) => {
+    access.identify();
+    access.readLeases();
+  },
+  Authorize: (access, { root }) => (root ? access.administrate() : access.identify()),
   UserGet: (access, { name }) => access.readUser(name),
   RoleGet: (access, { role }) => access.readRole(role),
   Compact: everybody,
   LeaseGrant: everybody,
-  LeaseLeases: everybody,
   Revocations: everybody,
-  Status: everybody,
+  Status: users,
   AuthStatus: everybody,
   Authenticate: everybody,
   Purge: administrators,
@@ -62,6 +76,8 @@ export const PERMITS = {
   RoleDelete: administrators,
   RoleGrantPermission: administrators,
   RoleRevokePermission: administrators,
+  CountAuthChanges: administrators,
+  LeasesPart: administrators,
   RangePage: administrators,
   EventSizes: administrators,
   EventsPage: administrators,

@@ -1,0 +1,37 @@
+import { randomBytes, scryptSync, timingSafeEqual } from "node:crypto";
+import { once } from "node:events";
+import type { MessagePort } from "node:worker_threads";
+import { compareSync } from "bcryptjs";
+import { isBcrypt } from "./bcrypt.ts";
+
+/* The thread that hashes passwords. It uses the synchronous functions, since the others run in libuv's pool, which all threads share. */
+
+const SALT_BYTES = 16;
+const HASH_BYTES = 32;
+
+/** Without `stored` the reply is a new hash of the password. With it, the reply is whether the password matches. */
+export interface HashJob {
+  readonly password: string;
+  readonly stored?: string;
+}
+
+/** Replies to each {@link HashJob} until the port is closed. */
+export default async function serve(port: MessagePort): Promise<void> {
+  port.on("message", ({ password, stored }: HashJob) => {
+    port.postMessage(stored === undefined ? hash(password) : matches(password, stored));
+  });
+  await once(port, "close");
+}
+
+/** A random salt and the hash by scrypt, in hexadecimal digits. */
+function hash(password: string): string {
+  const salt = randomBytes(SALT_BYTES);
+  return Buffer.concat([salt, scryptSync(password, salt, HASH_BYTES)]).toString("hex");
+}
+
+function matches(password: string, stored: string): boolean {
+  if (isBcrypt(stored)) return compareSync(password, stored);
+  const bytes = Buffer.from(stored, "hex");
+  if (bytes.length !== SALT_BYTES + HASH_BYTES) return false;
+  return timingSafeEqual(scryptSync(password, bytes.subarray(0, SALT_BYTES), HASH_BYTES), bytes.subarray(SALT_BYTES));
+}

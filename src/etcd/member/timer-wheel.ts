@@ -1,0 +1,47 @@
+/** Items by the time at which they are due. Each operation takes constant time per item and per slot that passes. */
+export class TimerWheel<Item> {
+  readonly #slotMs: number;
+  /** The items of each slot that has any. */
+  readonly #slots = new Map<number, Set<Item>>();
+  readonly #slotOf = new Map<Item, number>();
+  /** The first slot that {@link take} has not reached. */
+  #next = 0;
+  /** The remaining items of the slot before it. */
+  #due: Iterator<Item, undefined> | undefined;
+
+  /** @param slotMs the resolution. Times are in milliseconds from 0. */
+  constructor(slotMs: number) {
+    this.#slotMs = slotMs;
+  }
+
+  /** Adds an item, or moves it. One whose time has passed is due with the next slot. */
+  set(item: Item, dueAt: number): void {
+    this.delete(item);
+    const slot = Math.max(this.#next, Math.ceil(dueAt / this.#slotMs));
+    this.#slots.set(slot, (this.#slots.get(slot) ?? new Set<Item>()).add(item));
+    this.#slotOf.set(item, slot);
+  }
+
+  /** Removes an item, if it is there. */
+  delete(item: Item): void {
+    const slot = this.#slotOf.get(item);
+    if (slot === undefined) return;
+    this.#slotOf.delete(item);
+    const items = this.#slots.get(slot);
+    items?.delete(item);
+    if (items?.size === 0) this.#slots.delete(slot);
+  }
+
+  /** Removes and returns an item that is due by `now`; undefined when there is none. */
+  take(now: number): Item | undefined {
+    for (;;) {
+      const item = this.#due?.next().value;
+      if (item !== undefined) {
+        this.delete(item);
+        return item;
+      }
+      if (this.#next * this.#slotMs > now) return undefined;
+      this.#due = this.#slots.get(this.#next++)?.values();
+    }
+  }
+}

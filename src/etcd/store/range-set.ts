@@ -1,0 +1,49 @@
+import { boundsOf, type KeyRange } from "./key-index.ts";
+
+/** The union of ranges of keys, with lookups in logarithmic time. */
+export class RangeSet {
+  /** The bounds of half-open ranges, in order. No two of them overlap or touch. */
+  readonly #firsts: string[] = [];
+  readonly #ends: string[] = [];
+
+  constructor(ranges: readonly KeyRange[]) {
+    const sorted = ranges.map(boundsOf).sort(([one], [other]) => (one < other ? -1 : 1));
+    for (const [first, end] of sorted) {
+      if (first >= end) continue;
+      const last = this.#ends.at(-1);
+      if (last === undefined || first > last) {
+        this.#firsts.push(first);
+        this.#ends.push(end);
+      } else if (end > last) this.#ends[this.#ends.length - 1] = end;
+    }
+  }
+
+  /** The number of disjoint ranges. */
+  get size(): number {
+    return this.#firsts.length;
+  }
+
+  /** Whether the set holds a key. */
+  has(key: string): boolean {
+    return key < this.#endFrom(key);
+  }
+
+  /** Whether the set holds all keys of a range. It does for a range without keys. */
+  covers(keys: KeyRange): boolean {
+    if (keys.range_end === "") return this.has(keys.key);
+    const [first, end] = boundsOf(keys);
+    return first >= end || end <= this.#endFrom(first);
+  }
+
+  /** The end of the last range that begins at or before a key; "" if there is none. */
+  #endFrom(key: string): string {
+    let low = 0;
+    let high = this.#firsts.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#firsts[middle] as string) <= key) low = middle + 1;
+      else high = middle;
+    }
+    return this.#ends[low - 1] ?? "";
+  }
+}
