@@ -3,6 +3,7 @@ import type { Faults } from "../actors/fault-control.ts";
 import type { Peer } from "../actors/peer-handle.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
 import type { PeerId } from "../raft/message.ts";
+import { Passwords } from "./auth/passwords.ts";
 import { Tokens } from "./auth/tokens.ts";
 import { gateway } from "./gateway/gateway.ts";
 import { type LimitOptions, limitsOf } from "./limits.ts";
@@ -45,6 +46,7 @@ export class Etcd {
   readonly supervisor: Supervisor;
   readonly #options: ServeOptions;
   readonly #lessor: Lessor;
+  readonly #passwords = new Passwords();
   readonly #fronts: readonly Front[];
   readonly #hosts: string[] = [];
   #autoCompaction: AutoCompaction | undefined;
@@ -73,7 +75,7 @@ export class Etcd {
     const tokens = new Tokens();
     const alarms = new Alarms();
     const purger = new Purger();
-    const shared = { lessor: this.#lessor, tokens, members: () => this.#members() };
+    const shared = { lessor: this.#lessor, tokens, passwords: this.#passwords, members: () => this.#members() };
     this.#fronts = supervisor.peers.map((peer) => {
       const member = new Member(supervisor, peer, limits, alarms, purger);
       const services = servicesOf(member, shared);
@@ -186,6 +188,7 @@ export class Etcd {
     this.#lessor.close();
     this.#autoCompaction?.close();
     await Promise.all(this.#fronts.map(({ port }) => port.close()));
+    await this.#passwords.close();
     await this.#stopCluster();
   }
 }
