@@ -1,3 +1,4 @@
+import { authorize } from "../auth/authorize.ts";
 import type { Requester } from "../machine.ts";
 import type { Member } from "../member/member.ts";
 import { decodePut } from "../proto/frequent-messages.ts";
@@ -40,6 +41,7 @@ export function kvService(member: Member) {
       return member.read("Txn", asked, isLocal ? "local" : "linearizable");
     },
     async Compact(request, user) {
+      await authorize(member, user, "root");
       const { revision, physical } = decode("CompactionRequest", request);
       const response = await member.propose("Compact", request, user);
       const purged = member.purger.purge(member, revision);

@@ -35,7 +35,7 @@ export function maintenanceService(member: Member): UnaryMethods {
     /** Removes what was compacted. The stores use that space again, and do not become smaller. */
     async Defragment(_, user) {
       await authorize(member, user, "root");
-      await purge(member, user);
+      await purge(member);
       return encode("DefragmentResponse", { header: member.header(await member.revision()) });
     },
     async Hash(_, user, client) {

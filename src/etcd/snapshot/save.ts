@@ -3,6 +3,7 @@ import { type FileHandle, mkdtemp, open, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Consistency } from "../../actors/shared/protocol.ts";
+import { authorize } from "../auth/authorize.ts";
 import type { Tokens } from "../auth/tokens.ts";
 import { errorOf, refusal } from "../errors.ts";
 import type { EtcdQuery } from "../machine.ts";
@@ -41,10 +42,12 @@ export function snapshotMethod(member: Member, tokens: Tokens): Method {
     };
     return {
       onMessage() {
-        inTemporaryFile(serve).then(
-          () => call.end(),
-          (error: unknown) => call.end(errorOf(error)),
-        );
+        authorize(member, tokens.userOf(call.headers, call.commonName), "root")
+          .then(() => inTemporaryFile(serve))
+          .then(
+            () => call.end(),
+            (error: unknown) => call.end(errorOf(error)),
+          );
       },
       onClose() {
         isClosed = true;
