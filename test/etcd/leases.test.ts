@@ -1,0 +1,147 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import type { Session } from "../../src/actors/client/session.ts";
+import { Tokens } from "../../src/etcd/auth/tokens.ts";
+import type { EtcdCommand, EtcdQuery } from "../../src/etcd/machine.ts";
+import { Alarms } from "../../src/etcd/member/alarms.ts";
+import { Lessor } from "../../src/etcd/member/lessor.ts";
+import type { Member } from "../../src/etcd/member/member.ts";
+import { TimerWheel } from "../../src/etcd/member/timer-wheel.ts";
+import { decode, encode } from "../../src/etcd/proto/protobuf.ts";
+import { keepAliveMethod } from "../../src/etcd/services/lease.ts";
+import { Listings } from "../../src/etcd/services/listings.ts";
+import { maintenanceService } from "../../src/etcd/services/maintenance.ts";
+import { type Call, Client } from "../../src/etcd/transport/call.ts";
+import { Peer } from "./peer.ts";
+
+const EMPTY = new Uint8Array();
+const PATIENCE = { timeout: 60_000 };
+
+/** A lessor on a state machine, and the counts of its requests. */
+function lessorOf(peer: Peer) {
+  const counts = { queries: 0, revoking: 0, mostRevoking: 0 };
+  const session = {
+    async query([, request]: EtcdQuery) {
+      counts.queries++;
+      return [0, encode("LeasesPartResponse", peer.query("LeasesPart", decode("LeasesPartRequest", request)))];
+    },
+    async propose([, request]: EtcdCommand) {
+      counts.mostRevoking = Math.max(counts.mostRevoking, ++counts.revoking);
+      await nextTurn();
+      counts.revoking--;
+      peer.apply("LeaseRevoke", decode("LeaseRevokeRequest", request));
+    },
+  };
+  const lessor = new Lessor(session as unknown as Session);
+  onTestFinished(() => lessor.close());
+  return { lessor, counts };
+}
+
+describe("the lessor", () => {
+  it("loads leases in pages, and revokes a bounded number at a time", async () => {
+    const peer = new Peer();
+    for (let ID = -2_500n; ID < 2_500n; ID++) peer.apply("LeaseGrant", { ID: ID || 9_999n, TTL: ID === -1n ? 600 : 1 });
+    const { lessor, counts } = lessorOf(peer);
+    const last = BigInt.asUintN(64, -1n);
+    await vi.waitUntil(() => peer.query("LeaseLeases", {}).leases.length === 1, PATIENCE);
+    expect(counts).toMatchObject({ queries: 3, mostRevoking: 128 });
+    expect(lessor.left(last)).toBeGreaterThan(0);
+    await lessor.revoke(-1n);
+    expect(lessor.left(last)).toBeUndefined();
+  });
+
+  it("has a timer wheel that returns each item once, and never early", () => {
+    const wheel = new TimerWheel<string>(10);
+    for (const [item, at] of Object.entries({ a: 11, b: 12, c: 13, d: 14, e: 1e12 })) wheel.set(item, at);
+    expect([wheel.take(10), wheel.take(20)]).toEqual([undefined, "a"]);
+    wheel.delete("b");
+    wheel.set("c", 5);
+    expect([wheel.take(20), wheel.take(20), wheel.take(30), wheel.take(99)]).toEqual(["d", undefined, "c", undefined]);
+  });
+});
+
+it("answers keepalives in order, and only while the client reads", async () => {
+  const { lessor } = lessorOf(new Peer());
+  lessor.add(1n, 600);
+  const query = (method: string) => nextTurn(method === "Revocations" ? EMPTY : encode("LeaseKeepAliveResponse", {}));
+  const member = { query, header: () => EMPTY } as unknown as Member;
+  const sent: bigint[] = [];
+  let drain = () => {};
+  const drained = new Promise<void>((resolve) => {
+    drain = resolve;
+  });
+  const call = {
+    headers: {},
+    isCongested: false,
+    drained: () => drained,
+    send: (bytes: Uint8Array) => sent.push(decode("LeaseKeepAliveResponse", bytes).ID),
+  };
+  const receiver = keepAliveMethod(member, lessor, new Tokens())(call as unknown as Call);
+  const renew = (ID: bigint) => receiver.onMessage(encode("LeaseKeepAliveRequest", { ID }));
+  await renew(1n);
+  await Promise.all([renew(2n), renew(1n)]);
+  call.isCongested = true;
+  const held = renew(1n);
+  await nextTurn();
+  expect(sent).toEqual([1n, 2n, 1n]);
+  drain();
+  await held;
+  expect(sent).toHaveLength(4);
+});
+
+it("builds four listings at a time, and none for a client that has gone or does not read", async () => {
+  const listings = new Listings();
+  let active = 0;
+  let most = 0;
+  const build = async () => {
+    most = Math.max(most, ++active);
+    await nextTurn();
+    active--;
+    return EMPTY;
+  };
+  const never = vi.fn(build);
+  for (let count = 0; count < 10; count++) {
+    // It stops reading while its request waits for a slot.
+    const stalled = new Client();
+    stalled.drained = vi.fn(() => new Promise<void>(() => {})).mockResolvedValueOnce();
+    listings.build(stalled, never);
+  }
+  await Promise.all(Array.from({ length: 20 }, () => listings.build(new Client(), build)));
+  const gone = new Client();
+  gone.leave();
+  await expect(listings.build(gone, never)).rejects.toThrow("request canceled");
+  expect(most).toBe(4);
+  expect(never).not.toHaveBeenCalled();
+});
+
+describe("maintenance", () => {
+  const serviceOf = (query: () => Promise<Uint8Array>) =>
+    maintenanceService({
+      query,
+      alarms: new Alarms(),
+      header: () => EMPTY,
+      revision: async () => 1,
+    } as unknown as Member);
+
+  it.each(["Hash", "HashKV"])("stops %s when the client has gone", async (method) => {
+    const client = new Client();
+    const query = vi.fn(async () => {
+      client.leave();
+      return encode("HashPartResponse", { next: query.mock.calls.length < 5 ? "more" : "" });
+    }) as ReturnType<typeof vi.fn<() => Promise<Uint8Array>>>;
+    await expect(serviceOf(query)[method]?.(EMPTY, "", client)).rejects.toThrow("request canceled");
+    expect(query).toHaveBeenCalledOnce();
+  });
+
+  it("refuses unknown alarms, and too many", async () => {
+    const service = serviceOf(async () => EMPTY);
+    const alarm = async (bytes: Uint8Array) => service["Alarm"]?.(bytes, "", new Client());
+    await expect(alarm(Uint8Array.of(8, 7))).rejects.toThrow("there is no alarm action 7");
+    await expect(alarm(Uint8Array.of(8, 1, 24, 9))).rejects.toThrow("there is no alarm type 9");
+    const raise = (memberID: bigint) =>
+      alarm(encode("AlarmRequest", { action: "ACTIVATE", alarm: "NOSPACE", memberID }));
+    for (let ID = 0n; ID < 1_000n; ID++) await raise(ID);
+    await raise(1n);
+    await expect(raise(1_000n)).rejects.toThrow("there are 1000 NOSPACE alarms already");
+  });
+});
