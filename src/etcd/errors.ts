@@ -50,8 +50,6 @@ export const ERRORS = {
   authFailed: ["INVALID_ARGUMENT", "etcdserver: authentication failed, invalid user ID or password"],
   noPasswordUser: ["UNKNOWN", "auth: authentication failed, password was given for no password user"],
   permissionNotGiven: ["INVALID_ARGUMENT", "etcdserver: permission not given"],
-  // Not etcd's, which has no such limit.
-  nameTooLong: ["INVALID_ARGUMENT", "the name of a user or role is longer than 1,199 bytes: choose a shorter one"],
   canceled: ["CANCELLED", "etcdserver: request canceled"],
   permissionDenied: ["PERMISSION_DENIED", "etcdserver: permission denied"],
   roleNotGranted: ["FAILED_PRECONDITION", "etcdserver: role is not granted to the user"],

@@ -3,7 +3,6 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vites
 import { FairQueue } from "../../src/etcd/auth/fair-queue.ts";
 import { Passwords } from "../../src/etcd/auth/passwords.ts";
 import { Tokens } from "../../src/etcd/auth/tokens.ts";
-import { EtcdError } from "../../src/etcd/errors.ts";
 import { type Etcd, startEtcd } from "../../src/etcd/index.ts";
 import type { Member } from "../../src/etcd/member/member.ts";
 import type { Fields, MethodName, RequestOf } from "../../src/etcd/proto/messages.ts";
@@ -44,28 +43,13 @@ describe("the state machine", () => {
     expect(peer.query("AuthStatus", {}).authRevision).toBe(1);
   });
 
-  it("refuses every use of a name that is too long, and applies the rest of the batch", () => {
-    const peer = enabled();
-    const name = "é".repeat(600);
-    const results = peer.applyTogether([
-      ["UserAdd", encode("AuthUserAddRequest", { name }), "root"],
-      ["UserDelete", encode("AuthUserDeleteRequest", { name }), "root"],
-      ["UserChangePassword", encode("AuthUserChangePasswordRequest", { name }), "root"],
-      ["UserGrantRole", encode("AuthUserGrantRoleRequest", { user: name, role: "root" }), "root"],
-      ["UserGrantRole", encode("AuthUserGrantRoleRequest", { user: "ann", role: name }), "root"],
-      ["UserRevokeRole", encode("AuthUserRevokeRoleRequest", { name, role: name }), "root"],
-      ["RoleAdd", encode("AuthRoleAddRequest", { name }), "root"],
-      ["RoleDelete", encode("AuthRoleDeleteRequest", { role: name }), "root"],
-      ["RoleGrantPermission", encode("AuthRoleGrantPermissionRequest", { name, perm: { key: "a" } }), "root"],
-      ["RoleRevokePermission", encode("AuthRoleRevokePermissionRequest", { role: name }), "root"],
-      ["Put", encode("PutRequest", { key: "a" }), name],
-      ["RoleAdd", encode("AuthRoleAddRequest", { name: "r".repeat(1_199) }), "root"],
+  it("refuses a certificate with a name that is too long, and applies the rest of the batch", () => {
+    const request = encode("PutRequest", { key: "a" });
+    const results = enabled().applyTogether([
+      ["Put", request, "é".repeat(600)],
+      ["Put", request, "root"],
     ]);
-    const refused = expect.stringMatching(/longer than 1,199 bytes|name not found|permission denied/);
-    expect(results).toEqual([...Array(11).fill(refused), [1, expect.anything()]]);
-    expect(() => peer.query("UserGet", { name }, "root")).toThrow(EtcdError);
-    expect(() => peer.query("RoleGet", { role: name }, "root")).toThrow(EtcdError);
-    expect(() => peer.query("Authenticate", { name })).toThrow(FAILED);
+    expect(results).toEqual(["etcdserver: permission denied", [2, expect.anything()]]);
   });
 
   it("applies each change of a role to the next request", () => {
@@ -224,6 +208,27 @@ describe("a server", () => {
     expect(await login("ann", "secret")).toContain(FAILED);
     expect(await change(btoa(BCRYPT))).toBeUndefined();
     expect(await login("ann", "secret")).toBeUndefined();
+  });
+
+  it("refuses every use of a name that is too long", async () => {
+    const name = "é".repeat(600);
+    const outcomes = await Promise.all([
+      call("Auth/UserAdd", { name }),
+      call("Auth/UserGet", { name }),
+      call("Auth/UserDelete", { name }),
+      call("Auth/UserChangePassword", { name }),
+      call("Auth/UserGrantRole", { user: name, role: "root" }),
+      call("Auth/UserGrantRole", { user: "root", role: name }),
+      call("Auth/UserRevokeRole", { name, role: "root" }),
+      call("Auth/RoleAdd", { name }),
+      call("Auth/RoleGet", { role: name }),
+      call("Auth/RoleDelete", { role: name }),
+      call("Auth/RoleGrantPermission", { name, perm: { key: "a" } }),
+      call("Auth/RoleRevokePermission", { role: name }),
+    ]);
+    for (const { error } of outcomes) expect(error).toMatch(/^INVALID_ARGUMENT: the name .* has 1200 bytes/);
+    expect(await login(name, "pw")).toContain(FAILED);
+    expect((await call("Auth/RoleAdd", { name: "r".repeat(1_199) })).error).toBeUndefined();
   });
 
   it("never lets a no_password user log in", async () => {

@@ -3,12 +3,13 @@ import { authorize } from "../auth/authorize.ts";
 import { storedHashOf } from "../auth/bcrypt.ts";
 import type { Passwords } from "../auth/passwords.ts";
 import type { Tokens } from "../auth/tokens.ts";
-import { refusal } from "../errors.ts";
+import { EtcdError, refusal } from "../errors.ts";
 import type { EtcdCommand } from "../machine.ts";
 import type { Lessor } from "../member/lessor.ts";
 import type { Member } from "../member/member.ts";
-import type { Message } from "../proto/messages.ts";
+import { METHODS, type Message, type MethodName } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
+import { isStorable, MAX_NAME_BYTES } from "../store/access.ts";
 import type { Client, UnaryMethod, UnaryMethods } from "../transport/call.ts";
 import type { Listings } from "./listings.ts";
 
@@ -27,7 +28,10 @@ export function authService(member: Member, shared: AuthShared, listings: Listin
     return (request, user) => change(method, request, user);
   };
   const list = (method: "UserGet" | "UserList" | "RoleGet" | "RoleList"): UnaryMethod => {
-    return (request, user, client) => listings.build(client, () => member.query(method, request, user));
+    return async (request, user, client) => {
+      checkNames(method, request);
+      return listings.build(client, () => member.query(method, request, user));
+    };
   };
   return {
     AuthEnable: (bytes, user) => change("AuthEnable", bytes, user, () => lessor.distrust()),
@@ -74,9 +78,14 @@ export function authService(member: Member, shared: AuthShared, listings: Listin
 /** Returns a function that proposes a change of auth, and calls `onChange` if that was applied or may have been. */
 function changer(member: Member) {
   let isCounting = false;
-  return async (method: EtcdCommand[0], request: Uint8Array, user: string, onChange?: () => void) => {
-    if (!isCounting) await member.propose("CountAuthChanges", new Uint8Array(), null);
+  // It precedes the change in the same log entry. If it fails, the next change tries again.
+  const startCounting = async () => {
+    await member.propose("CountAuthChanges", new Uint8Array(), null);
     isCounting = true;
+  };
+  return async (method: EtcdCommand[0], request: Uint8Array, user: string, onChange?: () => void) => {
+    checkNames(method, request);
+    if (!isCounting) startCounting().catch(() => {});
     try {
       const response = await member.propose(method, request, user);
       onChange?.();
@@ -113,10 +122,20 @@ async function logIn(
   }
 }
 
-/**
- * This is checked before the request is proposed, since log entries of earlier versions may have such permissions.
- * @throws EtcdError when the permission is missing, has no key, or ends before it begins.
- */
+/* The checks below precede the proposal. In the state machine they would change the results of entries that earlier versions have logged. */
+
+/** @throws EtcdError when a request names a user or role that the store cannot hold. */
+function checkNames(method: MethodName, request: Uint8Array): void {
+  const { name, user, role } = decode(METHODS[method][0], request) as Partial<Record<"name" | "user" | "role", string>>;
+  const long = [name, user, role].find((one) => one !== undefined && !isStorable(one));
+  if (long === undefined) return;
+  throw new EtcdError(
+    "INVALID_ARGUMENT",
+    `the name ${JSON.stringify(`${long.slice(0, 20)}...`)} has ${Buffer.byteLength(long)} bytes: names of users and roles may have at most ${MAX_NAME_BYTES}`,
+  );
+}
+
+/** @throws EtcdError when the permission is missing, has no key, or ends before it begins. */
 function checkPermission(permission: Message<"Permission"> | undefined): void {
   if (permission === undefined) throw refusal("permissionNotGiven");
   const { key, range_end } = permission;

@@ -18,7 +18,7 @@ export const INVALID_TOKEN = "\0invalid token";
 export const NO_TOKEN = "\0no token";
 
 /** The longest name of a user or role, in bytes of UTF-8: with its prefix, the longest key of the store. */
-const MAX_NAME_BYTES = 1_199;
+export const MAX_NAME_BYTES = 1_199;
 /** When the cached rights of a peer hold more roles and ranges than this, the cache is emptied. */
 const MAX_CACHED = 200_000;
 
@@ -34,19 +34,19 @@ export interface User {
 
 export type Permission = Message<"Permission">;
 
-/** Whether a user or role can have this name. */
+/** Whether a user or role can have this name. The store throws for others, even when it is only read. */
 export function isStorable(name: string): boolean {
   return Buffer.byteLength(name) <= MAX_NAME_BYTES;
 }
 
 /** The record of a user; undefined if there is none. */
 export function readUser(state: StateReader, name: string): User | undefined {
-  return isStorable(name) ? (state.get(USER + name) as User | undefined) : undefined;
+  return state.get(USER + name) as User | undefined;
 }
 
 /** The permissions of a role; undefined if there is none. */
 export function readRole(state: StateReader, name: string): readonly Permission[] | undefined {
-  return isStorable(name) ? (state.get(ROLE + name) as readonly Permission[] | undefined) : undefined;
+  return state.get(ROLE + name) as readonly Permission[] | undefined;
 }
 
 /** The roles of a user, and the union of their permissions. */
@@ -68,7 +68,7 @@ function rightsOf({ index, state }: View, name: string): Rights | undefined {
   let cache = caches.get(index);
   const cached = cache?.rights.get(name);
   if (cached !== undefined) return cached;
-  const user = readUser(state, name);
+  const user = isStorable(name) ? readUser(state, name) : undefined;
   if (user === undefined) return undefined;
   const permissions = user.roles.flatMap((role) => readRole(state, role) ?? []);
   const rangesFor = (type: Permission["permType"]) =>

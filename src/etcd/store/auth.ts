@@ -51,7 +51,7 @@ export function authenticate(
   { name }: Message<"AuthenticateRequest">,
 ): Fields<"AuthenticateResponse"> {
   if (!index.isAuthEnabled) throw refusal("authNotEnabled");
-  const user = readUser(state, name);
+  const user = isStorable(name) ? readUser(state, name) : undefined;
   if (user?.noPassword) throw refusal("noPasswordUser");
   if (user === undefined || user.password === "") throw refusal("authFailed");
   return { token: user.password };
@@ -63,7 +63,6 @@ export function userAdd(
 ): Fields<"AuthUserAddResponse"> {
   const { state } = transaction;
   if (name === "") throw refusal("userEmpty");
-  if (!isStorable(name)) throw refusal("nameTooLong");
   if (readUser(state, name) !== undefined) throw refusal("userExists");
   const user: User = options?.no_password
     ? { password: "", roles: [], noPassword: true }
@@ -86,7 +85,7 @@ export function userDelete(
 ): Fields<"AuthUserDeleteResponse"> {
   const { index, state } = transaction;
   if (index.isAuthEnabled && name === ROOT) throw refusal("invalidAuthManagement");
-  if (!isStorable(name) || !state.delete(USER + name)) throw refusal("userNotFound");
+  if (!state.delete(USER + name)) throw refusal("userNotFound");
   return changed(transaction);
 }
 
@@ -131,7 +130,6 @@ export function roleAdd(
 ): Fields<"AuthRoleAddResponse"> {
   const { state } = transaction;
   if (name === "") throw refusal("roleEmpty");
-  if (!isStorable(name)) throw refusal("nameTooLong");
   if (readRole(state, name) !== undefined) throw refusal("roleExists");
   state.put(ROLE + name, []);
   return changed(transaction);
@@ -152,7 +150,7 @@ export function roleDelete(
 ): Fields<"AuthRoleDeleteResponse"> {
   const { index, state } = transaction;
   if (index.isAuthEnabled && role === ROOT) throw refusal("invalidAuthManagement");
-  if (!isStorable(role) || !state.delete(ROLE + role)) throw refusal("roleNotFound");
+  if (!state.delete(ROLE + role)) throw refusal("roleNotFound");
   for (const name of namesOf(state, USER)) {
     const user = userOf(state, name);
     if (!user.roles.includes(role)) continue;
