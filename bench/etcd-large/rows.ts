@@ -1,0 +1,161 @@
+import { randomBytes } from "node:crypto";
+import { encode } from "../../src/etcd/proto/protobuf.ts";
+import { type Client, countFields, KVS } from "./client.ts";
+import type { Server } from "./server.ts";
+
+/** A row of the table. */
+export interface Row {
+  readonly name: string;
+  readonly label: string;
+  /** Runs before each trial, and is not measured. */
+  readonly prepare?: (server: Server) => Promise<unknown>;
+  readonly measure: (server: Server) => Promise<number>;
+}
+
+const VALUE = randomBytes(1_024);
+const PAGE_KEYS = 500;
+const PUTS_A_TXN = 100;
+const OUTSTANDING = 64;
+const WATCH_STREAMS = 10;
+/** From this number of keys on, the rows have their full size. Below it they shrink in proportion. */
+const FULL_SIZE = 100_000;
+
+const keyOf = (number: number) => `/registry/pods/${String(number).padStart(8, "0")}`;
+const format = (number: number) => number.toLocaleString("en");
+
+/** Puts the first `keys` keys, with values of 1 KB. */
+export function fill(client: Client, keys: number): Promise<void> {
+  return repeat(Math.ceil(keys / PUTS_A_TXN), 8, (txn) => {
+    const first = txn * PUTS_A_TXN;
+    const success = Array.from({ length: Math.min(PUTS_A_TXN, keys - first) }, (_, at) => ({
+      request_put: { key: keyOf(first + at), value: VALUE },
+    }));
+    return client.call("KV/Txn", encode("TxnRequest", { success }));
+  });
+}
+
+/** The rows for a store of so many keys. Those that write come last, so that the others find the store as it was filled. */
+export function rowsOf(keys: number): Row[] {
+  const scaled = (full: number) => Math.ceil(full * Math.min(1, keys / FULL_SIZE));
+  const put = encode("PutRequest", { key: "small", value: VALUE.subarray(0, 100) });
+  return [
+    restart("restart-ends", 'restart with `verify: "ends"`, ms', "ends"),
+    restart("restart", "restart with the default, ms"),
+    paging(keys, scaled(2_000)),
+    largeRange(scaled(100_000)),
+    ...smallCalls("ranges", "KV/Range", encode("RangeRequest", { key: keyOf(0) }), scaled(2_000)),
+    ...smallCalls("puts", "KV/Put", put, scaled(2_000)),
+    lateWatchers(scaled(1_000), scaled(20_000)),
+    watchedDelete(scaled(100_000)),
+  ];
+}
+
+function restart(name: string, label: string, verify?: "ends"): Row {
+  return { name, label, prepare: (server) => server.stop(), measure: (server) => timed(() => server.start(verify)) };
+}
+
+/** Lists all keys as Kubernetes does, and again until `leastMs` have passed, since /proc counts in steps of 10 ms. */
+function paging(keys: number, leastMs: number): Row {
+  const measure = async (server: Server) => {
+    const revision = await server.client.revision();
+    const [before, begin] = [server.cpuSeconds(), performance.now()];
+    let pages = 0;
+    do {
+      for (let first = 0; first < keys; first += PAGE_KEYS, pages++) {
+        const key = first === 0 ? "/registry/pods/" : `${keyOf(first - 1)}\0`;
+        const request = encode("RangeRequest", { key, range_end: "/registry/pods0", limit: PAGE_KEYS, revision });
+        await range(server.client, request, Math.min(PAGE_KEYS, keys - first));
+      }
+    } while (performance.now() - begin < leastMs);
+    return ((server.cpuSeconds() - before) * 1_000) / pages;
+  };
+  return { name: "page", label: `a page of ${PAGE_KEYS} keys, ms of CPU time`, measure };
+}
+
+function largeRange(keys: number): Row {
+  const request = encode("RangeRequest", { key: keyOf(0), range_end: keyOf(keys) });
+  const measure = ({ client }: Server) => timed(() => range(client, request, keys));
+  return { name: "large-range", label: `a range of ${format(keys / 1_000)} MB, ms`, measure };
+}
+
+/** Repeats a call for `ms`, after a warm-up of the same length. The rate depends on this client too, the CPU time hardly. */
+function smallCalls(name: string, method: string, request: Uint8Array, ms: number): Row[] {
+  const load = async (server: Server) => {
+    let calls = 0;
+    const [before, end] = [server.cpuSeconds(), performance.now() + ms];
+    const elapsed = await timed(() =>
+      repeat(OUTSTANDING, OUTSTANDING, async () => {
+        for (; performance.now() < end; calls++) await server.client.call(method, request);
+      }),
+    );
+    return { rate: (calls * 1_000) / elapsed, cpu: ((server.cpuSeconds() - before) * 1e6) / calls };
+  };
+  const row = (figure: "rate" | "cpu", label: string): Row => ({
+    name,
+    label: `small ${name}, ${OUTSTANDING} outstanding, ${label}`,
+    prepare: load,
+    measure: async (server) => (await load(server))[figure],
+  });
+  return [row("rate", "calls a second"), row("cpu", "µs of CPU time each")];
+}
+
+/** Each watcher has a key of its own, and the revisions are puts of 1 KB to these keys in rotation. */
+function lateWatchers(watchers: number, revisions: number): Row {
+  const watched = (number: number) => `/watched/${number % watchers}`;
+  const prepare = ({ client }: Server) =>
+    repeat(revisions, OUTSTANDING, (at) =>
+      client.call("KV/Put", encode("PutRequest", { key: watched(at), value: VALUE })),
+    );
+  const measure = async ({ client }: Server) => {
+    const start_revision = (await client.revision()) - revisions + 1;
+    const streams = Math.min(WATCH_STREAMS, watchers);
+    const catchUp = async (stream: number) => {
+      const own = Array.from({ length: watchers }, (_, at) => at).filter((at) => at % streams === stream);
+      const watch = client.watch(own.reduce((sum, at) => sum + Math.ceil((revisions - at) / watchers), 0));
+      for (const at of own)
+        watch.send(encode("WatchRequest", { create_request: { key: watched(at), start_revision } }));
+      await watch.complete.finally(watch.cancel);
+    };
+    return timed(() => repeat(streams, streams, catchUp));
+  };
+  const label = `${format(watchers)} watchers, ${format(revisions)} revisions behind, ms`;
+  return { name: "watchers", label, prepare, measure };
+}
+
+/** From the request until it is answered and a watcher with `prev_kv` has all events. */
+function watchedDelete(keys: number): Row {
+  const deleted = { key: keyOf(0), range_end: keyOf(keys) };
+  const measure = async ({ client }: Server) => {
+    const watch = client.watch(keys);
+    const create_request = { key: "/registry/pods/", range_end: "/registry/pods0", prev_kv: true };
+    watch.send(encode("WatchRequest", { create_request }));
+    await watch.created;
+    const request = encode("DeleteRangeRequest", deleted);
+    return timed(() => Promise.all([client.call("KV/DeleteRange", request), watch.complete])).finally(watch.cancel);
+  };
+  const prepare = async ({ client }: Server) => {
+    const first = await client.call("KV/Range", encode("RangeRequest", { key: keyOf(0) }));
+    if (!countFields(first)[KVS]) await fill(client, keys);
+  };
+  return { name: "delete", label: `delete ${format(keys)} keys with a watcher, ms`, prepare, measure };
+}
+
+async function range(client: Client, request: Uint8Array, expectedKeys: number): Promise<void> {
+  const found = countFields(await client.call("KV/Range", request))[KVS] ?? 0;
+  if (found !== expectedKeys) throw new Error(`a range returned ${found} keys instead of ${expectedKeys}`);
+}
+
+async function timed(act: () => Promise<unknown>): Promise<number> {
+  const begin = performance.now();
+  await act();
+  return performance.now() - begin;
+}
+
+/** Calls `act` with each number below `count`, with at most `outstanding` calls in flight. */
+async function repeat(count: number, outstanding: number, act: (at: number) => Promise<unknown>): Promise<void> {
+  let next = 0;
+  const work = async () => {
+    while (next < count) await act(next++);
+  };
+  await Promise.all(Array.from({ length: outstanding }, work));
+}
