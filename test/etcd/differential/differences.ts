@@ -95,6 +95,14 @@ const NORMALIZED: readonly { readonly reason: string; readonly apply: (answer: A
         .sort(),
     })),
   },
+  {
+    reason:
+      "When a role has several permissions that start at one key, etcd updates only the first in place. Granting " +
+      "another again adds a second entry for its range. We keep one entry for each range.",
+    apply: inResponse("Auth/RoleGet", ({ perm }) => ({
+      perm: Object.fromEntries(perm.map(({ key, range_end, permType }: Reply) => [`${key} to ${range_end}`, permType])),
+    })),
+  },
 ];
 
 /** Stands for the method in {@link normalized} when the request is malformed. */
