@@ -67,7 +67,7 @@ try {
   ];
   for (const row of rows) lines.push([row.label, ...formatted(await measure(row))]);
   console.log(lines.map((cells) => `| ${cells.join(" | ")} |`).join("\n"));
-  console.log(`\nMedians of ${rounds} rounds. ${machine}`);
+  console.log(`\nRounds: ${rounds}. ${machine}`);
 } finally {
   await Promise.all(servers.map((server) => server.kill()));
 }
@@ -92,8 +92,9 @@ async function measure(row: Row): Promise<Cell[]> {
 /** @returns the figure, or the reason for a failure. A server that fails is ended, so that it does not slow down the others. */
 async function trial(row: Row, server: Server): Promise<number | string> {
   try {
-    if (!server.isRunning) await limited(server.start("ends"));
-    await limited(row.prepare?.(server));
+    await limited(prepare(row, server)).catch((error: Error) => {
+      throw new Error(`in preparation: ${error.message}`);
+    });
     return await limited(row.measure(server));
   } catch (error) {
     await server.kill();
@@ -101,7 +102,12 @@ async function trial(row: Row, server: Server): Promise<number | string> {
   }
 }
 
-function limited<Result>(work: Promise<Result> | Result): Promise<Result> {
+async function prepare(row: Row, server: Server): Promise<void> {
+  if (!server.isRunning) await server.start("ends");
+  await row.prepare?.(server);
+}
+
+function limited<Result>(work: Promise<Result>): Promise<Result> {
   let timer: NodeJS.Timeout;
   const late = new Promise<never>((_, reject) => {
     timer = setTimeout(() => reject(new Error(TOO_SLOW)), limitSeconds * 1_000);
