@@ -67,7 +67,8 @@ export class Generator {
       // Packed or not.
       filters: dice.percent(20) ? Buffer.from([dice.below(3)]) : dice.maybe(50, filters),
       prev_kv: dice.percent(50),
-      watch_id: dice.maybe(30, dice.pick([1, 2, 7, 2 ** 40])),
+      // Above the ids that the server assigns, since we free the id of a compacted watcher and etcd does not.
+      watch_id: dice.maybe(30, dice.pick([20, 21, 22, 2 ** 40])),
       fragment: dice.percent(30),
     };
     const earlier = dice.pick([{ cancel_request: {} }, { progress_request: {} }, { create_request: { prev_kv: 1 } }]);
