@@ -1,4 +1,6 @@
-/** What the clients of an etcd may ask, and how often it reports to them. The defaults are etcd's. */
+import { RaftError } from "../raft/errors.ts";
+
+/** What the clients of an etcd may ask, and how often it reports to them. Where etcd has the limit, the default is etcd's. */
 export interface Limits {
   /** The longest request that writes, in bytes. Default 1.5 MiB. */
   readonly maxRequestBytes: number;
@@ -8,6 +10,14 @@ export interface Limits {
   readonly quotaBackendBytes: number;
   /** The most calls at a time of one connection. Default 10,000. */
   readonly maxStreams: number;
+  /** The most connections to all ports together. Further ones are closed at once. Default 10,000. */
+  readonly maxConnections: number;
+  /** The memory for the calls of one connection, in bytes: headers, requests and unread responses. At least 1 MiB. Default 128 MiB. */
+  readonly maxConnectionBytes: number;
+  /** The same for all connections together. At least 1 MiB. Default 256 MiB. */
+  readonly maxClientBytes: number;
+  /** How long a client may leave a handshake or a request unfinished, in milliseconds. Default 20,000. */
+  readonly requestTimeoutMs: number;
   /** The most watchers of a member. Default 100,000. */
   readonly maxWatchers: number;
   /**
@@ -20,13 +30,24 @@ export interface Limits {
 /** {@link Limits}, of which each may be left out. */
 export type LimitOptions = { readonly [Name in keyof Limits]?: Limits[Name] | undefined };
 
+/** Fills in the defaults. @throws RaftError `ERR_INVALID_OPTION` when a limit is not a number or is too small. */
 export function limitsOf(options: LimitOptions = {}): Limits {
+  const limit = (name: keyof Limits, fallback: number, least = 0): number => {
+    const value = options[name] ?? fallback;
+    if (typeof value === "number" && value >= least) return value;
+    const given = typeof value === "string" ? JSON.stringify(value) : String(value);
+    throw new RaftError("ERR_INVALID_OPTION", `limits.${name} is ${given}: give a number of at least ${least}`);
+  };
   return {
-    maxRequestBytes: options.maxRequestBytes ?? 1_536 << 10,
-    maxTxnOps: options.maxTxnOps ?? 128,
-    quotaBackendBytes: options.quotaBackendBytes ?? Number.POSITIVE_INFINITY,
-    maxStreams: options.maxStreams ?? 10_000,
-    maxWatchers: options.maxWatchers ?? 100_000,
-    watchProgressNotifyMs: options.watchProgressNotifyMs ?? 600_000,
+    maxRequestBytes: limit("maxRequestBytes", 1_536 << 10),
+    maxTxnOps: limit("maxTxnOps", 128),
+    quotaBackendBytes: limit("quotaBackendBytes", Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY),
+    maxStreams: limit("maxStreams", 10_000),
+    maxConnections: limit("maxConnections", 10_000, 1),
+    maxConnectionBytes: limit("maxConnectionBytes", 128 << 20, 1 << 20),
+    maxClientBytes: limit("maxClientBytes", 256 << 20, 1 << 20),
+    requestTimeoutMs: limit("requestTimeoutMs", 20_000, 1),
+    maxWatchers: limit("maxWatchers", 100_000),
+    watchProgressNotifyMs: limit("watchProgressNotifyMs", 600_000),
   };
 }

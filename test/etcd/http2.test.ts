@@ -3,7 +3,9 @@ import { type ClientHttp2Session, type ClientSessionOptions, connect } from "nod
 import { type AddressInfo, connect as connectSocket, createServer, type Server } from "node:net";
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { Http2Connection } from "../../src/etcd/transport/http2.ts";
+import { limitsOf } from "../../src/etcd/limits.ts";
+import { type Account, Budget } from "../../src/etcd/transport/budget.ts";
+import { Http2Connection } from "../../src/etcd/transport/http2/connection.ts";
 
 /** Answers with the headers of the request as JSON, and then with its data. */
 describe("a connection of HTTP/2", () => {
@@ -13,12 +15,16 @@ describe("a connection of HTTP/2", () => {
 
   beforeAll(async () => {
     server = createServer((socket) => {
-      new Http2Connection(socket, 3, (stream) => {
-        stream.respond(Buffer.of(0x88));
-        stream.write(Buffer.from(JSON.stringify(stream.headers)));
+      const account = new Budget(limitsOf()).open(() => socket.destroy()) as Account;
+      new Http2Connection(socket, account, 3, ({ headers, inbox, outbox }) => {
+        outbox.respond(Buffer.of(0x88));
+        outbox.write(Buffer.from(JSON.stringify(headers)));
         return {
-          onData: (chunk) => stream.write(Buffer.from(chunk)),
-          onEnd: () => stream.end(Buffer.from("\0\x03end\x011", "latin1")),
+          onInput() {
+            outbox.write(inbox.take(inbox.size));
+            if (inbox.hasEnded) outbox.end(Buffer.from("\0\x03end\x011", "latin1"));
+          },
+          onTimeout: () => {},
           onClose: () => {},
         };
       });
@@ -99,8 +105,12 @@ describe("a connection of HTTP/2", () => {
   it.each([
     ["another beginning", "PRI * HTTP/1.0\r\n\r\nSM\r\n\r\n", 1],
     ["too long a frame", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x01\0\0\0\0\0\0\0\x01", 6],
-    ["headers that refer to none", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\x01\x01\x05\0\0\0\x01\xff", 9],
-    ["data of no stream", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\x01\0\0\0\0\0\x01a", 1],
+    [
+      "headers that refer to none",
+      "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0\0\0\x01\x01\x05\0\0\0\x01\xff",
+      9,
+    ],
+    ["data of no stream", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0\0\0\x01\0\0\0\0\0\x01a", 1],
   ])("ends after %s, and says why", async (_, text, code) => {
     const socket = connectSocket(port, "127.0.0.1");
     socket.write(text, "latin1");

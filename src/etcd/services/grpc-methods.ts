@@ -2,7 +2,7 @@ import { clearInterval, setInterval } from "../../timers.ts";
 import type { Tokens } from "../auth/tokens.ts";
 import { errorOf, refusal } from "../errors.ts";
 import type { Member } from "../member/member.ts";
-import { type Call, Client, type Method, type Receiver, type UnaryMethod, whole } from "../transport/call.ts";
+import { type Call, Client, type Method, type Receiver, type UnaryMethod } from "../transport/call.ts";
 import type { Services } from "./services.ts";
 
 /** How often a stream that needs a leader checks that its member has one, in milliseconds. */
@@ -17,11 +17,15 @@ const PACKAGES: Readonly<Record<string, string>> = {
   Health: "grpc.health.v1",
 };
 
+/** The streaming methods that take any number of messages. The others take exactly one. */
+const BIDIRECTIONAL = new Set(["Watch/Watch", "Lease/LeaseKeepAlive"]);
+
 /** All methods of a member, as gRPC serves them, by their paths. */
 export function grpcMethods(member: Member, tokens: Tokens, { unary, streams }: Services): Map<string, Method> {
   const methods = new Map<string, Method>();
   for (const [name, method] of unary) methods.set(pathOf(name), unaryMethod(member, tokens, method));
-  for (const [name, method] of streams) methods.set(pathOf(name), streamMethod(member, method));
+  for (const [name, method] of streams)
+    methods.set(pathOf(name), streamMethod(member, method, !BIDIRECTIONAL.has(name)));
   return methods;
 }
 
@@ -38,7 +42,7 @@ function unaryMethod(member: Member, tokens: Tokens, method: UnaryMethod): Metho
   const serve = async (call: Call, request: Uint8Array, client: Client) => {
     try {
       if (needsLeader(call.headers) && !(await member.hasLeader())) throw refusal("noLeader");
-      call.send(await whole(await method(request, tokens.userOf(call.headers, call.commonName), client)));
+      call.send(await method(request, tokens.userOf(call.headers, call.commonName), client));
       call.end();
     } catch (error) {
       call.end(errorOf(error));
@@ -47,23 +51,26 @@ function unaryMethod(member: Member, tokens: Tokens, method: UnaryMethod): Metho
   return (call) => new UnaryReceiver(call, serve);
 }
 
-/** Has the first message of a call answered. */
-class UnaryReceiver extends Client implements Receiver {
-  readonly #call: Call;
-  readonly #serve: (call: Call, request: Uint8Array, client: Client) => void;
-  #isAsked = false;
+type Serve = (call: Call, request: Uint8Array, client: Client) => Promise<void>;
 
-  constructor(call: Call, serve: (call: Call, request: Uint8Array, client: Client) => void) {
-    super();
+/** Serves the one message of a call. */
+class UnaryReceiver extends Client implements Receiver {
+  readonly takesOneMessage = true;
+  readonly #call: Call;
+  readonly #serve: Serve;
+
+  constructor(call: Call, serve: Serve) {
+    super(call.deadline);
     this.#call = call;
     this.#serve = serve;
   }
 
-  onMessage(request: Uint8Array): void {
-    // A further message is a mistake of the client.
-    if (this.#isAsked) return;
-    this.#isAsked = true;
-    this.#serve(this.#call, request, this);
+  override drained(): Promise<void> {
+    return this.#call.drained();
+  }
+
+  onMessage(request: Uint8Array): Promise<void> {
+    return this.#serve(this.#call, request, this);
   }
 
   onClose(): void {
@@ -71,21 +78,29 @@ class UnaryReceiver extends Client implements Receiver {
   }
 }
 
-function streamMethod(member: Member, method: Method): Method {
+function streamMethod(member: Member, method: Method, takesOneMessage: boolean): Method {
   return (call) => {
     const receiver = method(call);
-    if (!needsLeader(call.headers)) return receiver;
-    let misses = MAX_MISSES;
-    const look = async () => {
-      misses = (await member.hasLeader()) ? 0 : misses + 1;
-      if (misses >= MAX_MISSES) call.end(refusal("noLeader"));
+    const timer = needsLeader(call.headers) ? endWithoutLeader(member, call) : undefined;
+    return {
+      takesOneMessage,
+      onMessage: (message) => receiver.onMessage(message),
+      onEnd: () => receiver.onEnd?.(),
+      onClose() {
+        clearInterval(timer);
+        receiver.onClose?.();
+      },
     };
-    look();
-    const timer = setInterval(look, LOOK_MS).unref();
-    const onClose = () => {
-      clearInterval(timer);
-      receiver.onClose?.();
-    };
-    return { ...receiver, onClose };
   };
+}
+
+/** Ends a call when its member has no leader. @returns the timer that polls for one. */
+function endWithoutLeader(member: Member, call: Call): NodeJS.Timeout {
+  let misses = MAX_MISSES;
+  const poll = async () => {
+    misses = (await member.hasLeader()) ? 0 : misses + 1;
+    if (misses >= MAX_MISSES) call.end(refusal("noLeader"));
+  };
+  poll();
+  return setInterval(poll, LOOK_MS).unref();
 }

@@ -26,6 +26,8 @@ export interface Call {
   readonly headers: { readonly [name: string]: string | readonly string[] | undefined };
   /** The name in the certificate of the client, or "". */
   readonly commonName: string;
+  /** When the call ends with DEADLINE_EXCEEDED, in milliseconds of `performance.now()`. Default: never. */
+  readonly deadline?: number;
   /** Backpressure: whether the sender is to wait for {@link drained} before it produces more. False once the call is over. */
   readonly isCongested: boolean;
   /** Resolves when the call is not congested. */
@@ -38,6 +40,8 @@ export interface Call {
 
 /** What a method does with the messages of a streaming call. */
 export interface Receiver {
+  /** Whether the request is exactly one message. gRPC then delivers it when the request has ended, and fails any other request. */
+  readonly takesOneMessage?: boolean;
   /** @returns a promise if the request is still being served: it counts against the connection's limits until that settles. */
   onMessage(message: Buffer): Promise<void> | void;
   /** The client sends no more messages. */
@@ -52,7 +56,13 @@ export type Method = (call: Call) => Receiver;
 export class Client {
   /** Whether the call is over: its response was sent to the end, it was cancelled, or its deadline has passed. */
   isGone = false;
+  /** When the client stops waiting, in milliseconds of `performance.now()`; Infinity if it has set no deadline. */
+  deadline: number;
   #controller: AbortController | undefined;
+
+  constructor(deadline = Number.POSITIVE_INFINITY) {
+    this.deadline = deadline;
+  }
 
   /** Aborts when {@link isGone} becomes true. It is created on demand, since most calls never need it. */
   get signal(): AbortSignal {

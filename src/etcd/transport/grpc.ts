@@ -1,18 +1,25 @@
-import { CODES, EtcdError, errorOf } from "../errors.ts";
+import { EtcdError, errorOf, refusal } from "../errors.ts";
+import type { Gate } from "./budget.ts";
 import type { Call, Method, Outgoing, Receiver } from "./call.ts";
-import { headerOf } from "./hpack.ts";
-import type { Http2Stream, StreamListener } from "./http2.ts";
+import { nextSize, PREFIX_BYTES, prefixed, RESPONSE_HEADERS, trailersOf } from "./grpc-messages.ts";
+import { deadlineExceeded, deadlineOf, requestTimedOut } from "./grpc-timeout.ts";
+import { MAX_COPIED_BYTES } from "./http2/frame-writer.ts";
+import { CANCEL } from "./http2/frames.ts";
+import { CALL_BYTES, type Http2Stream, type StreamListener } from "./http2/stream.ts";
 import type { Pause } from "./pause.ts";
+import { Waiter } from "./waiter.ts";
 
-/* gRPC on the streams of HTTP/2. Before each message stand a byte that says whether it is compressed, and its length. */
-
-const PREFIX_BYTES = 5;
-/** The number of the header ":status: 200" in HTTP/2. */
-const STATUS_200 = 0x88;
-const HEADERS = Buffer.concat([Buffer.of(STATUS_200), headerOf("content-type", "application/grpc")]);
-const OK = headerOf("grpc-status", "0");
-/** The most bytes of an error's text that a client is sent. */
-const MAX_TEXT_BYTES = 2_048;
+/** What a message of a bidirectional call costs beside its bytes while it is served. */
+const MESSAGE_BYTES = 1 << 10;
+/** A call gets no further message while those that are being served cost so much. */
+const MAX_SERVED_BYTES = 1 << 20;
+/**
+ * The size of a response is unknown when its request is dispatched, so many at once can overdraw the budget. Beyond this factor, calls
+ * with a large response in memory fail.
+ */
+const MAX_OVERDRAFT = 4;
+/** The longest message that a prefix can announce. */
+const MAX_LENGTH = 0xffffffff;
 
 /** How the calls of a connection are served. */
 export interface CallOptions {
@@ -20,64 +27,33 @@ export interface CallOptions {
   readonly commonName: string;
   /** The longest message that a client may send. */
   readonly maxBytes: number;
-  /** While it lasts, nothing is received or sent. */
+  /** While it lasts, nothing is dispatched or sent. */
   readonly pause: Pause;
 }
 
-/** Serves a call. */
-export function serveStream(stream: Http2Stream, method: Method, options: CallOptions): StreamListener {
-  return new StreamCall(stream, method, options);
-}
-
-/** Finds the messages in what arrives. */
-class MessageReader {
-  /** The beginning of a message whose end has not arrived; undefined when there is none. */
-  #chunks: Buffer[] | undefined;
-  #bytes = 0;
-  /** So many bytes there must be before a message is complete, or its length is known. */
-  #needed = PREFIX_BYTES;
-
-  /** @throws EtcdError when a message is too long or compressed. */
-  push(chunk: Buffer, maxBytes: number, receiver: Receiver): void {
-    this.#bytes += chunk.length;
-    if (this.#chunks !== undefined) this.#chunks.push(chunk);
-    if (this.#bytes < this.#needed) {
-      this.#chunks ??= [chunk];
-      return;
-    }
-    const bytes = this.#chunks === undefined ? chunk : Buffer.concat(this.#chunks);
-    let at = 0;
-    for (;;) {
-      this.#needed = PREFIX_BYTES;
-      if (bytes.length - at < PREFIX_BYTES) break;
-      const length = bytes.readUInt32BE(at + 1);
-      if (length > maxBytes) {
-        const text = `grpc: received message larger than max (${length} vs. ${maxBytes})`;
-        throw new EtcdError("RESOURCE_EXHAUSTED", text);
-      }
-      if (bytes[at] !== 0) throw new EtcdError("UNIMPLEMENTED", "flotilla does not read compressed messages");
-      this.#needed += length;
-      if (bytes.length - at < this.#needed) break;
-      receiver.onMessage(bytes.subarray(at + PREFIX_BYTES, at + this.#needed));
-      at += this.#needed;
-    }
-    this.#bytes = bytes.length - at;
-    this.#chunks = this.#bytes > 0 ? [bytes.subarray(at)] : undefined;
-  }
-}
-
-class StreamCall implements Call, StreamListener {
+/** A call of gRPC on a stream of HTTP/2. */
+export class GrpcCall implements Call, StreamListener {
   readonly #stream: Http2Stream;
   readonly #options: CallOptions;
-  readonly #reader = new MessageReader();
-  readonly #receiver: Receiver;
+  /** Undefined before the method has started, and after the call is over. */
+  #receiver: Receiver | undefined;
   #hasResponded = false;
-  #isOver = false;
+  #hasDeliveredEnd = false;
+  #served = 0;
+  #waiter: Waiter | undefined;
 
   constructor(stream: Http2Stream, method: Method, options: CallOptions) {
     this.#stream = stream;
     this.#options = options;
-    this.#receiver = method(this);
+    stream.outbox.pause = options.pause;
+    try {
+      const timeout = stream.headers["grpc-timeout"];
+      if (timeout !== undefined) stream.expireAt(deadlineOf(timeout));
+      if (timeout !== undefined && Number.parseInt(timeout, 10) === 0) throw deadlineExceeded();
+      this.#receiver = method(this);
+    } catch (error) {
+      this.end(errorOf(error));
+    }
   }
 
   get commonName(): string {
@@ -88,75 +64,128 @@ class StreamCall implements Call, StreamListener {
     return this.#stream.headers;
   }
 
+  get deadline(): number {
+    return this.#stream.deadline;
+  }
+
   get isCongested(): boolean {
-    return !this.#stream.isClosed && this.#stream.unreadBytes > 8 << 20;
+    return this.#stream.outbox.congestion.isOn;
   }
 
-  async drained(): Promise<void> {
-    while (this.isCongested) await this.#stream.connection.progress();
+  drained(): Promise<void> {
+    return this.#stream.outbox.congestion.drained();
   }
 
-  onData(chunk: Buffer): void {
-    const { pause, maxBytes } = this.#options;
-    if (pause.isOn) {
-      pause.defer(() => this.onData(chunk));
-      return;
+  send(message: Outgoing): void {
+    const { outbox, account } = this.#stream;
+    const { length } = message;
+    const isWhole = message instanceof Uint8Array;
+    const isSmall = isWhole && length <= MAX_COPIED_BYTES;
+    if (length > MAX_LENGTH) {
+      this.end(new EtcdError("RESOURCE_EXHAUSTED", `grpc: message too large (${length} bytes)`));
+    } else if (isWhole && !isSmall && !account.output.isBelow(MAX_OVERDRAFT) && this.#receiver?.takesOneMessage) {
+      this.end(refusal("tooManyRequests"));
     }
-    if (this.#stream.isClosed) return;
+    if (!this.#hasResponded) outbox.respond(RESPONSE_HEADERS);
+    this.#hasResponded = true;
+    outbox.write(prefixed(length, isSmall ? message : undefined));
+    if (!isSmall) outbox.write(message);
+  }
+
+  end(error?: EtcdError): void {
+    const { inbox, outbox } = this.#stream;
+    if (outbox.hasEnded) return;
+    inbox.clear();
+    const trailers = trailersOf(error);
+    outbox.end(this.#hasResponded ? trailers : Buffer.concat([RESPONSE_HEADERS, trailers]));
+  }
+
+  onInput(): void {
     try {
-      this.#reader.push(chunk, maxBytes, this.#receiver);
+      while (this.#receiver !== undefined && !this.#stream.outbox.hasEnded && this.#step(this.#receiver));
     } catch (error) {
       this.end(errorOf(error));
     }
   }
 
-  onEnd(): void {
-    const { pause } = this.#options;
-    if (pause.isOn) pause.defer(() => this.onEnd());
-    else this.#receiver.onEnd?.();
+  onTimeout(): void {
+    this.#fail(requestTimedOut());
+  }
+
+  onDeadline(): void {
+    this.#fail(deadlineExceeded());
   }
 
   onClose(): void {
-    this.#receiver.onClose?.();
+    const receiver = this.#receiver;
+    this.#receiver = undefined;
+    this.#waiter?.cancel();
+    receiver?.onClose?.();
   }
 
-  send(message: Outgoing): void {
-    if (!(message instanceof Uint8Array)) {
-      this.send(Buffer.concat([...(message.parts as Iterable<Uint8Array>)]));
-      return;
-    }
-    const { pause } = this.#options;
-    if (pause.isOn) {
-      pause.defer(() => this.send(message));
-      return;
-    }
-    if (this.#isOver || this.#stream.isClosed) return;
-    if (!this.#hasResponded) this.#stream.respond(HEADERS);
-    this.#hasResponded = true;
-    const framed = Buffer.allocUnsafe(PREFIX_BYTES + message.length);
-    framed[0] = 0;
-    framed.writeUInt32BE(message.length, 1);
-    framed.set(message, PREFIX_BYTES);
-    this.#stream.write(framed);
+  /** Ends the call now. Trailers cannot overtake queued data, so the stream is reset if there is any. */
+  #fail(error: EtcdError): void {
+    if (this.#stream.outbox.hasData) this.#stream.reset(CANCEL);
+    else this.end(error);
+    this.onClose();
   }
 
-  end(error?: EtcdError): void {
-    const { pause } = this.#options;
-    if (pause.isOn) {
-      pause.defer(() => this.end(error));
-      return;
+  /** Delivers the next message or the end, if possible. @returns whether more may follow at once. */
+  #step(receiver: Receiver): boolean {
+    const { inbox, account } = this.#stream;
+    const { pause, maxBytes } = this.#options;
+    const isSingle = receiver.takesOneMessage === true;
+    inbox.isStarved = false;
+    if (pause.isOn) return this.#waitAt(pause);
+    if (inbox.size === 0 && inbox.hasEnded) {
+      if (isSingle && !inbox.wasRead) throw new EtcdError("INTERNAL", "the request has no message: send exactly one");
+      if (!this.#hasDeliveredEnd) {
+        this.#hasDeliveredEnd = true;
+        receiver.onEnd?.();
+      }
+      return false;
     }
-    if (this.#isOver || this.#stream.isClosed) return;
-    this.#isOver = true;
-    const status = error === undefined ? OK : statusOf(error);
-    this.#stream.end(this.#hasResponded ? status : Buffer.concat([HEADERS, status]));
+    const size = nextSize(inbox, maxBytes);
+    if (inbox.size < size) {
+      if (inbox.hasEnded) throw new EtcdError("INTERNAL", "unexpected EOF");
+      if (!inbox.reserve(size)) return this.#waitAt(account.uploads);
+      inbox.isStarved = isSingle || inbox.size > 0;
+      return false;
+    }
+    if (isSingle && inbox.size > size)
+      throw new EtcdError("INTERNAL", "the request has a second message: send exactly one");
+    inbox.isStarved = isSingle && !inbox.hasEnded;
+    if (inbox.isStarved || this.#served >= MAX_SERVED_BYTES) return false;
+    const obstacle = account.obstacle ?? (this.isCongested ? this.#stream.outbox.congestion : undefined);
+    if (obstacle !== undefined) return this.#waitAt(obstacle);
+    const serving = receiver.onMessage(inbox.take(size, PREFIX_BYTES));
+    // A single request may wait for a lock as long as it likes, so its overhead must not keep the unlock from being dispatched.
+    if (serving instanceof Promise)
+      this.#charge(serving, isSingle ? size : size + MESSAGE_BYTES, isSingle ? CALL_BYTES / 2 : 0);
+    return true;
   }
-}
 
-function statusOf({ code, message }: EtcdError): Buffer {
-  // Only these characters may stand for themselves.
-  const text = Buffer.from(message)
-    .toString("latin1", 0, MAX_TEXT_BYTES)
-    .replace(/[^ -$&-~]/g, (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`);
-  return Buffer.concat([headerOf("grpc-status", String(CODES[code])), headerOf("grpc-message", text)]);
+  /** The charge outlives the stream, so resetting calls does not let a client start more work. */
+  #charge(serving: Promise<void>, served: number, held: number): void {
+    const { account, inbox } = this.#stream;
+    this.#served += served;
+    account.served.add(served);
+    account.held.add(held);
+    const release = () => {
+      this.#served -= served;
+      account.served.add(-served);
+      account.held.add(-held);
+      if (inbox.size > 0) this.onInput();
+    };
+    serving.then(release, (error: unknown) => {
+      this.end(errorOf(error));
+      release();
+    });
+  }
+
+  #waitAt(gate: Gate): false {
+    this.#waiter ??= new Waiter(() => this.onInput());
+    this.#waiter.waitAt(gate);
+    return false;
+  }
 }

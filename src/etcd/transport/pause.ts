@@ -1,14 +1,16 @@
+import type { Gate } from "./budget.ts";
+
 /** Holds back what comes and goes at the port of a paused peer. */
-export class Pause {
+export class Pause implements Gate {
   /** What waits for the end of the pause, in order; undefined while there is none. */
-  #waiting: (() => void)[] | undefined;
+  #waiting: Set<() => void> | undefined;
 
   get isOn(): boolean {
     return this.#waiting !== undefined;
   }
 
   begin(): void {
-    this.#waiting ??= [];
+    this.#waiting ??= new Set();
   }
 
   /** Does everything that has waited. */
@@ -25,7 +27,15 @@ export class Pause {
 
   /** Does something at the end of the pause. Only while there is one. */
   defer(act: () => void): void {
-    this.#waiting?.push(act);
+    this.wait(() => act());
+  }
+
+  wait(retry: () => void): void {
+    this.#waiting?.add(retry);
+  }
+
+  cancel(retry: () => void): void {
+    this.#waiting?.delete(retry);
   }
 
   /** Resolves when there is no pause. */

@@ -1,13 +1,15 @@
-import { createServer as createHttpServer, type Server as HttpServer } from "node:http";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, TLSSocket, type TlsOptions } from "node:tls";
-import type { Gateway } from "../gateway/gateway.ts";
+import { clearTimeout, setTimeout } from "../../timers.ts";
 import type { Limits } from "../limits.ts";
 import { unimplemented } from "../services/left-out.ts";
+import { type Account, Budget, TIMEOUT_TICKS } from "./budget.ts";
 import type { Method } from "./call.ts";
-import { exchangeOf, StreamExchange } from "./exchange.ts";
-import { serveStream } from "./grpc.ts";
-import { Http2Connection } from "./http2.ts";
+import type { Exchange } from "./exchange.ts";
+import { GrpcCall } from "./grpc.ts";
+import { Http1Connection } from "./http1.ts";
+import { Http2Connection } from "./http2/connection.ts";
+import { Http2Exchange } from "./http2-exchange.ts";
 import type { Pause } from "./pause.ts";
 
 /** A message may be so much longer than a request, so that a client is told that its request is too large. */
@@ -16,14 +18,32 @@ const MESSAGE_BYTES = 512 << 10;
 /** A request may be so many times longer in JSON: base64 adds a third, and the names of the fields some. */
 const JSON_FACTOR = 2;
 
+/** How the preface of HTTP/2 begins, and no request of HTTP/1.1. */
+const HTTP2_START = "PRI ";
+
+/** How long clients have to read GOAWAY when the port closes, in milliseconds. */
+const GOAWAY_MS = 200;
+
+/** An accepted connection. */
+interface Link {
+  /** The socket of TCP, beneath any TLS. */
+  readonly socket: Socket;
+  readonly account: Account;
+  http2?: Http2Connection;
+}
+
 /** A port for gRPC and plain HTTP. */
 export class Port {
-  readonly #create: () => Server;
+  readonly #methods: ReadonlyMap<string, Method>;
+  readonly #gateway: (exchange: Exchange) => Promise<void>;
+  readonly #limits: Limits;
+  readonly #tls: TlsOptions | undefined;
+  readonly #pause: Pause;
+  readonly #budget: Budget;
   /** One for each address. */
   readonly #servers: Server[] = [];
-  readonly #http: HttpServer;
-  readonly #serve: (socket: Socket) => void;
-  readonly #sockets = new Set<Socket>();
+  /** By {@link keyOf}. */
+  readonly #links = new Map<string, Link>();
   #isOpen = true;
 
   /**
@@ -31,32 +51,22 @@ export class Port {
    * @param gateway answers everything else.
    * @param tls without it nothing is encrypted.
    * @param pause while it lasts, calls of gRPC stand still.
+   * @param budget shared with other ports. Default: one of its own.
    */
   constructor(
     methods: ReadonlyMap<string, Method>,
-    gateway: Gateway,
-    { maxRequestBytes, maxStreams }: Limits,
+    gateway: (exchange: Exchange) => Promise<void>,
+    limits: Limits,
     tls: TlsOptions | undefined,
     pause: Pause,
+    budget = new Budget(limits),
   ) {
-    const maxBytes = maxRequestBytes + MESSAGE_BYTES;
-    const maxJsonBytes = maxRequestBytes * JSON_FACTOR;
-    this.#http = createHttpServer((request, response) => gateway(exchangeOf(request, response, maxJsonBytes)));
-    this.#serve = (socket) => {
-      const options = { commonName: commonNameOf(socket), maxBytes, pause };
-      new Http2Connection(socket, maxStreams, (stream) => {
-        const { ":path": path = "", "content-type": type = "" } = stream.headers;
-        if (type.startsWith("application/grpc")) {
-          return serveStream(stream, methods.get(path) ?? missing(path), options);
-        }
-        const exchange = new StreamExchange(stream, maxJsonBytes);
-        gateway(exchange);
-        return exchange;
-      });
-    };
-    const accept = (socket: Socket) => this.#accept(socket);
-    this.#create = () =>
-      tls === undefined ? createServer(accept) : createTlsServer({ ...tls, ALPNProtocols: ["h2", "http/1.1"] }, accept);
+    this.#methods = methods;
+    this.#gateway = gateway;
+    this.#limits = limits;
+    this.#tls = tls;
+    this.#pause = pause;
+    this.#budget = budget;
   }
 
   /**
@@ -81,36 +91,107 @@ export class Port {
     return number;
   }
 
-  /** Ends all connections, and each new one at once, until it is opened again. The port itself stays taken. */
+  /** Drops all connections, and each new one at once, until it is opened again. The port itself stays taken. */
   setOpen(isOpen: boolean): void {
     this.#isOpen = isOpen;
-    if (!isOpen) for (const socket of this.#sockets) socket.destroy();
+    if (!isOpen) for (const { account } of this.#links.values()) account.drop();
   }
 
+  /** Stops listening and ends all connections; those of HTTP/2 with GOAWAY. */
   async close(): Promise<void> {
-    this.setOpen(false);
+    this.#isOpen = false;
     const listening = this.#servers.filter((server) => server.listening);
-    await Promise.all(listening.map((server) => new Promise((resolve) => server.close(resolve))));
+    const closed = listening.map((server) => new Promise((resolve) => server.close(resolve)));
+    for (const { socket, account, http2 } of this.#links.values()) {
+      closed.push(new Promise((resolve) => socket.once("close", resolve)));
+      if (http2 === undefined) account.drop();
+      else http2.goAway();
+    }
+    const timer = setTimeout(() => this.setOpen(false), GOAWAY_MS);
+    await Promise.all(closed);
+    clearTimeout(timer);
+  }
+
+  #create(): Server {
+    const tls = this.#tls;
+    const server = tls === undefined ? createServer() : createTlsServer({ ...tls, ALPNProtocols: ["h2", "http/1.1"] });
+    server.on("connection", (socket: Socket) => this.#accept(socket));
+    server.on(tls === undefined ? "connection" : "secureConnection", (socket: Socket) => this.#sniff(socket));
+    // Accepting fails while the process has no file descriptors left, and works again later.
+    return server.on("error", () => {});
   }
 
   #accept(socket: Socket): void {
-    if (!this.#isOpen) {
+    const key = keyOf(socket);
+    const isWelcome = this.#isOpen && socket.remotePort !== undefined && !this.#links.has(key);
+    const account = isWelcome ? this.#budget.open(() => socket.destroy()) : undefined;
+    socket.on("error", () => {});
+    if (account === undefined) {
       socket.destroy();
       return;
     }
-    this.#sockets.add(socket);
-    socket.on("close", () => this.#sockets.delete(socket));
+    this.#links.set(key, { socket, account });
+    socket.setNoDelay(true).on("close", () => {
+      this.#links.delete(key);
+      this.#budget.close(account);
+    });
+    let ticks = 0;
+    account.onTick = () => {
+      if (++ticks > TIMEOUT_TICKS) account.drop();
+    };
+  }
+
+  /** Reads until the version of HTTP is known. */
+  #sniff(socket: Socket): void {
+    const link = socket.destroyed ? undefined : this.#links.get(keyOf(socket));
     socket.on("error", () => {});
-    socket.setNoDelay(true);
-    socket.once("data", (first: Buffer) => {
-      socket.pause();
-      socket.unshift(first);
-      // The first words of a client of HTTP/2 are "PRI * HTTP/2.0".
-      if (first.toString("latin1", 0, 3) === "PRI") this.#serve(socket);
-      else this.#http.emit("connection", socket);
+    if (link === undefined) {
+      socket.destroy();
+      return;
+    }
+    if (socket instanceof TLSSocket && socket.alpnProtocol === "h2") {
+      this.#serveHttp2(socket, link);
+      return;
+    }
+    let first = Buffer.alloc(0);
+    const read = (chunk: Buffer) => {
+      first = Buffer.concat([first, chunk]);
+      const start = first.toString("latin1", 0, HTTP2_START.length);
+      if (start !== HTTP2_START && HTTP2_START.startsWith(start)) return;
+      socket.off("data", read).pause().unshift(first);
+      if (start === HTTP2_START) this.#serveHttp2(socket, link);
+      else new Http1Connection(socket, link.account, this.#maxJsonBytes, (exchange) => this.#answer(exchange));
       socket.resume();
+    };
+    socket.on("data", read);
+  }
+
+  get #maxJsonBytes(): number {
+    return this.#limits.maxRequestBytes * JSON_FACTOR;
+  }
+
+  #serveHttp2(socket: Socket, link: Link): void {
+    const { maxRequestBytes, maxStreams } = this.#limits;
+    const options = { commonName: commonNameOf(socket), maxBytes: maxRequestBytes + MESSAGE_BYTES, pause: this.#pause };
+    link.http2 = new Http2Connection(socket, link.account, maxStreams, (stream) => {
+      const { ":method": verb, ":path": path = "", "content-type": type = "" } = stream.headers;
+      if (verb === "POST" && type.startsWith("application/grpc")) {
+        return new GrpcCall(stream, this.#methods.get(path) ?? missing(path), options);
+      }
+      const exchange = new Http2Exchange(stream, this.#maxJsonBytes);
+      this.#answer(exchange);
+      return exchange;
     });
   }
+
+  #answer(exchange: Exchange): void {
+    this.#gateway(exchange).catch(() => exchange.abort());
+  }
+}
+
+/** Identifies a connection. It is the same for a socket of TLS and the one beneath it. */
+function keyOf({ localAddress, remoteAddress, remotePort }: Socket): string {
+  return `${localAddress} ${remoteAddress} ${remotePort}`;
 }
 
 /** In the place of a method that there is not. */

@@ -1,0 +1,225 @@
+import type { Account, Gate } from "../budget.ts";
+import type { Outgoing } from "../call.ts";
+import { Congestion } from "../congestion.ts";
+import { Parts } from "../parts.ts";
+import type { Pause } from "../pause.ts";
+import { Waiter } from "../waiter.ts";
+import { DATA, END_STREAM } from "./frames.ts";
+import type { Scheduler } from "./scheduler.ts";
+
+/** What a queued buffer costs beside its bytes. */
+const ENTRY_BYTES = 192;
+/** The expected size of a part of a long message. */
+const PART_BYTES = 1 << 20;
+const EMPTY = Buffer.alloc(0);
+
+/** A node of the queue: bytes to send, and for a long message the source of further ones. */
+interface Entry {
+  data: Uint8Array;
+  parts: Parts | undefined;
+  /** What is charged for `data`. It is released at once, since the last byte retains the whole buffer. */
+  cost: number;
+  next: Entry | undefined;
+}
+
+/** The stream that an outbox belongs to. */
+interface Owner {
+  readonly id: number;
+  /** The last frame of the response was written. */
+  onSent(): void;
+  /** The response cannot be completed. */
+  abort(): void;
+}
+
+/** The response of a stream: headers, data and trailers, in order and as fast as flow control allows. */
+export class Outbox {
+  readonly congestion: Congestion;
+  /** The send window minus the client's initial window, so that a change of that setting touches no stream. */
+  credit = 0;
+  /** While it lasts, nothing is sent. */
+  pause: Pause | undefined;
+  /** Whether nothing more can be queued. */
+  hasEnded = false;
+  readonly #owner: Owner;
+  readonly #scheduler: Scheduler;
+  readonly #account: Account;
+  #headers: Buffer | undefined;
+  #first: Entry | undefined;
+  #last: Entry | undefined;
+  #trailers: Buffer | undefined;
+  /** The sum of the entries' costs. */
+  #cost = 0;
+  #isPulling = false;
+  #waiter: Waiter | undefined;
+
+  constructor(owner: Owner, scheduler: Scheduler, account: Account) {
+    this.#owner = owner;
+    this.#scheduler = scheduler;
+    this.#account = account;
+    this.congestion = new Congestion(account.output);
+  }
+
+  get hasData(): boolean {
+    return this.#first !== undefined;
+  }
+
+  respond(headers: Buffer): void {
+    if (this.hasEnded) return;
+    this.#headers = headers;
+    this.flush();
+  }
+
+  write(message: Outgoing): void {
+    if (!(message instanceof Uint8Array)) {
+      const parts = new Parts(message);
+      if (this.hasEnded) parts.close();
+      else this.#enqueue(EMPTY, parts);
+    } else if (!this.hasEnded && message.length > 0) {
+      const isNext = this.#first === undefined && this.#headers === undefined && !this.pause?.isOn;
+      if (isNext && message.length <= this.#capacity) this.#send(message);
+      else this.#enqueue(message, undefined);
+    }
+  }
+
+  /** Ends the response after what is queued. */
+  end(trailers: Buffer = EMPTY): void {
+    if (this.hasEnded) return;
+    this.hasEnded = true;
+    this.#trailers = trailers;
+    this.flush();
+  }
+
+  /** Sends what needs no window, and at most one frame of data. The scheduler calls it again if more can follow. */
+  flush(): void {
+    if (this.pause?.isOn) {
+      this.#waitAt(this.pause);
+      return;
+    }
+    const { writer } = this.#scheduler;
+    if (this.#headers !== undefined) writer.headers(this.#owner.id, this.#headers, false);
+    this.#headers = undefined;
+    if (this.#first !== undefined) this.#advance(this.#first);
+    const trailers = this.#trailers;
+    if (this.#first !== undefined || trailers === undefined) return;
+    if (trailers.length > 0) writer.headers(this.#owner.id, trailers, true);
+    else writer.frame(DATA, END_STREAM, this.#owner.id, EMPTY);
+    this.#owner.onSent();
+  }
+
+  /** Drops what is queued. */
+  close(): void {
+    this.hasEnded = true;
+    for (let entry = this.#first; entry !== undefined; entry = entry.next) {
+      this.#charge(-entry.cost);
+      entry.parts?.close();
+    }
+    this.#headers = this.#first = this.#last = this.#trailers = this.pause = undefined;
+    this.#waiter?.cancel();
+    this.#scheduler.remove(this);
+    this.congestion.close();
+  }
+
+  get #window(): number {
+    return this.#scheduler.initialWindow + this.credit;
+  }
+
+  get #capacity(): number {
+    return Math.min(this.#window, this.#scheduler.capacity);
+  }
+
+  #enqueue(data: Uint8Array, parts: Parts | undefined): void {
+    const entry = { data, parts, cost: data.length + ENTRY_BYTES, next: undefined };
+    this.#charge(entry.cost);
+    this.congestion.add(entry.cost + (parts?.remaining ?? 0));
+    if (this.#last === undefined) this.#first = entry;
+    else this.#last.next = entry;
+    this.#last = entry;
+    if (this.#first === entry) this.#resume();
+  }
+
+  #advance(entry: Entry): void {
+    const bytes = Math.min(entry.data.length, this.#capacity);
+    if (bytes > 0) {
+      this.#send(entry.data.subarray(0, bytes));
+      entry.data = bytes === entry.data.length ? EMPTY : entry.data.subarray(bytes);
+    }
+    if (entry.data.length === 0) {
+      this.#release(entry);
+      if (entry.parts !== undefined) {
+        this.#pull(entry, entry.parts);
+        return;
+      }
+      this.#first = entry.next;
+      if (this.#first === undefined) this.#last = undefined;
+    }
+    // An entry without data needs no window.
+    if (this.#first?.data.length === 0) this.#advance(this.#first);
+    else if (this.#first !== undefined && this.#window > 0) this.#scheduler.add(this);
+  }
+
+  #send(data: Uint8Array): void {
+    this.credit -= data.length;
+    this.#scheduler.window -= data.length;
+    this.#scheduler.writer.data(this.#owner.id, data);
+    this.#account.output.stalledTicks = this.#account.held.stalledTicks = 0;
+  }
+
+  #release(entry: Entry): void {
+    this.#charge(-entry.cost);
+    this.congestion.add(-entry.cost);
+    entry.cost = 0;
+  }
+
+  #charge(bytes: number): void {
+    this.#cost += bytes;
+    this.#account.output.add(bytes);
+  }
+
+  /**
+   * Fetches the next part if it could be sent right now. Finding the end of the parts needs neither window nor memory. A stream with
+   * much queued after the long message does not wait for memory, since only sending that message can free it.
+   */
+  #pull(entry: Entry, parts: Parts): void {
+    const { output, pulls } = this.#account;
+    if (this.#isPulling) return;
+    if (parts.remaining === 0) this.#fetch(entry, parts);
+    else if (this.#window <= 0) return;
+    else if (this.#scheduler.capacity <= 0) this.#scheduler.add(this);
+    else if (!output.hasRoom && this.#cost < PART_BYTES) this.#waitAt(output);
+    else if (!pulls.hasRoom) this.#waitAt(pulls);
+    else this.#fetch(entry, parts);
+  }
+
+  async #fetch(entry: Entry, parts: Parts): Promise<void> {
+    this.#isPulling = true;
+    this.#account.pulls.add(1);
+    try {
+      const part = await parts.next();
+      if (this.#first !== entry) return;
+      if (part === undefined) entry.parts = undefined;
+      else {
+        entry.data = part;
+        entry.cost = part.length;
+        this.#charge(part.length);
+      }
+    } catch {
+      this.#owner.abort();
+    } finally {
+      this.#account.pulls.add(-1);
+    }
+    // Streams that wait for a pull go first.
+    await undefined;
+    this.#isPulling = false;
+    this.#resume();
+  }
+
+  #waitAt(gate: Gate): void {
+    this.#waiter ??= new Waiter(() => this.#resume());
+    this.#waiter.waitAt(gate);
+  }
+
+  #resume(): void {
+    this.flush();
+    this.#scheduler.run();
+  }
+}
