@@ -17,6 +17,7 @@ import type { Fields } from "./proto/messages.ts";
 import { grpcMethods } from "./services/grpc-methods.ts";
 import { compactTo } from "./services/kv.ts";
 import { servicesOf } from "./services/services.ts";
+import { Budget } from "./transport/budget.ts";
 import { Port } from "./transport/port.ts";
 
 /** The addresses that only this machine reaches. */
@@ -72,6 +73,7 @@ export class Etcd {
     this.#stopCluster = stop;
     this.#lessor = new Lessor(supervisor.session());
     const limits = limitsOf(options.limits);
+    const budget = new Budget(limits);
     const tokens = new Tokens();
     const alarms = new Alarms();
     const purger = new Purger();
@@ -80,7 +82,7 @@ export class Etcd {
       const member = new Member(supervisor, peer, limits, alarms, purger);
       const services = servicesOf(member, shared);
       const methods = grpcMethods(member, tokens, services);
-      const port = new Port(methods, gateway(member, tokens, services), limits, options.tls, member.pause);
+      const port = new Port(methods, gateway(member, tokens, services), limits, options.tls, member.pause, budget);
       return new Front(supervisor, member, port);
     });
   }
