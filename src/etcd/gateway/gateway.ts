@@ -96,7 +96,7 @@ export function gateway(member: Member, tokens: Tokens, { unary, streams }: Serv
   return async (exchange) => {
     await member.pause.over();
     const answer = (status: number, body: object) => {
-      exchange.respond(status, "application/json");
+      exchange.respond(status, { "content-type": "application/json" });
       exchange.end(JSON.stringify(body));
     };
     try {
@@ -105,7 +105,7 @@ export function gateway(member: Member, tokens: Tokens, { unary, streams }: Serv
       if (page !== undefined) {
         const { status = 200, type = "application/json", text } = page;
         await member.pause.over();
-        exchange.respond(status, type);
+        exchange.respond(status, { "content-type": type });
         exchange.end(text);
         return;
       }
@@ -210,7 +210,7 @@ function answerStream(
     // As in etcd, certificates tell who a client is only by gRPC.
     commonName: "",
     get isCongested() {
-      return exchange.unreadBytes > 8 << 20;
+      return exchange.isCongested;
     },
     drained: () => exchange.drained(),
     send: (bytes) =>
@@ -223,7 +223,7 @@ function answerStream(
       else exchange.end();
     },
   };
-  exchange.respond(200, "application/json");
+  exchange.respond(200, { "content-type": "application/json" });
   const { onMessage, onEnd, onClose } = method(call);
   if (onClose !== undefined) exchange.whenClosed(onClose);
   onMessage(message);
