@@ -285,6 +285,21 @@ export const ONEOFS: { readonly [Name in MessageName]?: readonly (keyof Messages
   WatchRequest: ["create_request", "cancel_request", "progress_request"],
 };
 
+/**
+ * The integer fields whose type in rpc.proto shows in JSON, as "Message.field". All other fields of the type `id` are lease ids, which
+ * are int64.
+ */
+export const UNSIGNED: Readonly<Record<string, "uint32" | "uint64">> = {
+  "ResponseHeader.cluster_id": "uint64",
+  "ResponseHeader.member_id": "uint64",
+  "Member.ID": "uint64",
+  "AlarmRequest.memberID": "uint64",
+  "AlarmMember.memberID": "uint64",
+  "StatusResponse.leader": "uint64",
+  "HashResponse.hash": "uint32",
+  "HashKVResponse.hash": "uint32",
+};
+
 /** The requests of etcd's services, each with its message and that of its response. */
 export const METHODS = {
   Range: ["RangeRequest", "RangeResponse"],
