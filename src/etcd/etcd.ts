@@ -3,9 +3,10 @@ import type { Faults } from "../actors/fault-control.ts";
 import type { Peer } from "../actors/peer-handle.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
 import type { PeerId } from "../raft/message.ts";
+import { type Address, isLoopback, metricsAddresses, urlOf } from "./addresses.ts";
 import { Passwords } from "./auth/passwords.ts";
 import { Tokens } from "./auth/tokens.ts";
-import { gateway } from "./gateway/gateway.ts";
+import { gateway, metricsGateway } from "./gateway/gateway.ts";
 import { type LimitOptions, limitsOf } from "./limits.ts";
 import { Alarms } from "./member/alarms.ts";
 import { AutoCompaction, type KeptHistory } from "./member/auto-compaction.ts";
@@ -18,10 +19,8 @@ import { grpcMethods } from "./services/grpc-methods.ts";
 import { compactTo } from "./services/kv.ts";
 import { servicesOf } from "./services/services.ts";
 import { Budget } from "./transport/budget.ts";
+import { Pause } from "./transport/pause.ts";
 import { Port } from "./transport/port.ts";
-
-/** The addresses that only this machine reaches. */
-const LOOPBACK = /^(?:localhost|127\..*|::1)$/;
 
 /** Where an etcd listens, and what its clients may ask. */
 export interface ServeOptions {
@@ -36,6 +35,21 @@ export interface ServeOptions {
   readonly tls?: TlsOptions | undefined;
   /** The URLs that clients are told when they ask for the members, in the order of the peers. Default: `hosts`. */
   readonly advertise?: readonly string[] | undefined;
+  /**
+   * The host names that requests by plain HTTP may have in their Host header, or "*" for all. gRPC and TLS are not affected. Default: when
+   * all of `host` is loopback, IP addresses, this machine's own names and those in `advertise`; otherwise all.
+   */
+  readonly hostWhitelist?: readonly string[] | undefined;
+  /**
+   * The origins of web pages that may use the JSON gateway, such as "http://localhost:3000", or "*" for all. Default: none when some of
+   * `host` is loopback; otherwise pages may send requests, but not read the responses.
+   */
+  readonly cors?: readonly string[] | undefined;
+  /**
+   * Further URLs that serve only `/metrics`, `/version` and the health checks, such as "http://127.0.0.1:2381". The port is that of the
+   * first peer, as in `port`. A URL with https uses `tls`. Default: none.
+   */
+  readonly metricsUrls?: readonly string[] | undefined;
   /** How much history stays readable. Default: all, until a client or `compact()` compacts it. */
   readonly keepHistory?: KeptHistory | undefined;
   /** What clients may ask. */
@@ -50,6 +64,10 @@ export class Etcd {
   readonly #passwords = new Passwords();
   readonly #fronts: readonly Front[];
   readonly #hosts: string[] = [];
+  readonly #address: Address;
+  readonly #budget: Budget;
+  readonly #metricsPorts: Port[] = [];
+  readonly #metricsUrls: string[] = [];
   #autoCompaction: AutoCompaction | undefined;
   readonly #stopCluster: () => Promise<void>;
   readonly #end = new AbortController();
@@ -71,9 +89,11 @@ export class Etcd {
     this.supervisor = supervisor;
     this.#options = options;
     this.#stopCluster = stop;
+    const { host = "127.0.0.1", port = 0, tls } = options;
+    this.#address = { hosts: [host].flat(), port, isTls: tls !== undefined };
     this.#lessor = new Lessor(supervisor.session());
     const limits = limitsOf(options.limits);
-    const budget = new Budget(limits);
+    this.#budget = new Budget(limits);
     const tokens = new Tokens();
     const alarms = new Alarms();
     const purger = new Purger();
@@ -82,14 +102,19 @@ export class Etcd {
       const member = new Member(supervisor, peer, limits, alarms, purger);
       const services = servicesOf(member, shared);
       const methods = grpcMethods(member, tokens, services);
-      const port = new Port(methods, gateway(member, tokens, services), limits, options.tls, member.pause, budget);
-      return new Front(supervisor, member, port);
+      const json = gateway(member, tokens, services, { ...options, ...this.#address });
+      return new Front(supervisor, member, new Port(methods, json, limits, tls, member.pause, this.#budget));
     });
   }
 
   /** The URLs of the ports, in the order of the peers: the option `hosts` or `endpoints` of etcd's clients. */
   get hosts(): readonly string[] {
     return this.#hosts;
+  }
+
+  /** The URLs of the option `metricsUrls` with their actual ports: for each of them, one for each peer. */
+  get metricsUrls(): readonly string[] {
+    return this.#metricsUrls;
   }
 
   /** The URL of one peer's port. @throws RaftError `ERR_UNKNOWN_PEER` */
@@ -137,25 +162,31 @@ export class Etcd {
   }
 
   async #listen(): Promise<void> {
-    const { port = 0, tls } = this.#options;
-    const hosts = [this.#options.host ?? "127.0.0.1"].flat();
-    const [host = ""] = hosts;
-    const open = hosts.filter((one) => !LOOPBACK.test(one));
+    const { tls, metricsUrls = [] } = this.#options;
+    const open = this.#address.hosts.filter((host) => !isLoopback(host));
     if (tls === undefined && open.length > 0) {
       const message = `Other machines may reach etcd at ${open.join(" and ")}, and there is no TLS: set the option tls.`;
       process.emitWarning(message);
     }
-    for (const [at, front] of this.#fronts.entries()) {
-      const number = await front.port.listen(hosts, port === 0 ? 0 : port + at);
-      this.#hosts.push(
-        `${tls === undefined ? "http" : "https"}://${host.includes(":") ? `[${host}]` : host}:${number}`,
-      );
-    }
+    for (const [at, { port }] of this.#fronts.entries()) this.#hosts.push(await listen(port, this.#address, at));
+    for (const address of metricsAddresses(metricsUrls, tls !== undefined)) await this.#listenForMetrics(address);
     this.#follow();
     const { keepHistory } = this.#options;
     const [front] = this.#fronts;
     if (keepHistory !== undefined && front !== undefined) {
       this.#autoCompaction = new AutoCompaction(front.member, keepHistory);
+    }
+  }
+
+  /** These ports stay open while a peer is down or paused, so that its health checks can report that. */
+  async #listenForMetrics(address: Address): Promise<void> {
+    const tls = address.isTls ? this.#options.tls : undefined;
+    const never = new Pause();
+    for (const [at, { member }] of this.#fronts.entries()) {
+      const pages = metricsGateway(member, { ...this.#options, ...address }, never);
+      const port = new Port(new Map(), pages, member.limits, tls, never, this.#budget);
+      this.#metricsPorts.push(port);
+      this.#metricsUrls.push(await listen(port, address, at));
     }
   }
 
@@ -189,8 +220,14 @@ export class Etcd {
     this.#end.abort();
     this.#lessor.close();
     this.#autoCompaction?.close();
-    await Promise.all(this.#fronts.map(({ port }) => port.close()));
+    const ports = [...this.#fronts.map(({ port }) => port), ...this.#metricsPorts];
+    await Promise.all(ports.map((port) => port.close()));
     await this.#passwords.close();
     await this.#stopCluster();
   }
+}
+
+/** Opens the port of the peer at a position. @returns its URL. */
+async function listen(port: Port, address: Address, position: number): Promise<string> {
+  return urlOf(address, await port.listen(address.hosts, address.port === 0 ? 0 : address.port + position));
 }

@@ -1,0 +1,38 @@
+import { RaftError } from "../raft/errors.ts";
+
+/** Where the first member listens. Each further member has the next port. */
+export interface Address {
+  readonly hosts: readonly string[];
+  /** 0: each member has a free one. */
+  readonly port: number;
+  readonly isTls: boolean;
+}
+
+/** Whether only this machine reaches a host. */
+export function isLoopback(host: string): boolean {
+  return /^(?:localhost|(?:::ffff:)?127\..*|::1)$/i.test(host);
+}
+
+/** The address of an HTTP or HTTPS URL that names its port; undefined for any other text. */
+export function addressOf(url: string): Address | undefined {
+  // `URL` drops a port that is the default of its scheme.
+  const [, port] = /^https?:\/\/[^/]+:(\d+)\/?$/i.exec(url) ?? [];
+  if (port === undefined || !URL.canParse(url)) return undefined;
+  const { protocol, hostname } = new URL(url);
+  return { hosts: [hostname.replace(/^\[|\]$/g, "")], port: Number(port), isTls: protocol === "https:" };
+}
+
+/** The URL of a port at the first host of an address. */
+export function urlOf({ hosts: [host = ""], isTls }: Address, port: number): string {
+  return `${isTls ? "https" : "http"}://${host.includes(":") ? `[${host}]` : host}:${port}`;
+}
+
+/** The addresses of the option `metricsUrls`. @throws RaftError `ERR_INVALID_OPTION` */
+export function metricsAddresses(urls: readonly string[], hasTls: boolean): Address[] {
+  return urls.map((url) => {
+    const address = addressOf(url);
+    if (address !== undefined && (hasTls || !address.isTls)) return address;
+    const expected = address === undefined ? "a URL such as http://127.0.0.1:2381" : "http, or the option tls";
+    throw new RaftError("ERR_INVALID_OPTION", `metricsUrls: expected ${expected}, got "${url}"`);
+  });
+}

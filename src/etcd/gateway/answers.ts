@@ -1,0 +1,70 @@
+import { STATUS_CODES } from "node:http";
+import { CODES, type Code, type EtcdError } from "../errors.ts";
+
+/** A response that is short enough to be written at once. */
+export interface Answer {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly text: string;
+}
+
+/** The headers of a response in JSON. */
+export const JSON_TYPE = { "content-type": "application/json" } as const;
+
+/** The status codes of HTTP for those of gRPC. */
+const STATUSES: Readonly<Record<Code, number>> = {
+  OK: 200,
+  CANCELLED: 408,
+  UNKNOWN: 500,
+  INVALID_ARGUMENT: 400,
+  DEADLINE_EXCEEDED: 504,
+  NOT_FOUND: 404,
+  PERMISSION_DENIED: 403,
+  RESOURCE_EXHAUSTED: 429,
+  FAILED_PRECONDITION: 400,
+  OUT_OF_RANGE: 400,
+  UNIMPLEMENTED: 501,
+  INTERNAL: 500,
+  UNAVAILABLE: 503,
+  DATA_LOSS: 500,
+  UNAUTHENTICATED: 401,
+};
+
+/** An answer in JSON. */
+export function jsonAnswer(status: number, body: object): Answer {
+  return { status, headers: JSON_TYPE, text: JSON.stringify(body) };
+}
+
+/** An answer in plain text. It may quote the request, so browsers must not guess another type. */
+export function textAnswer(status: number, text: string): Answer {
+  return {
+    status,
+    headers: { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" },
+    text,
+  };
+}
+
+/** The answer to a request that has failed. */
+export function errorAnswer({ code, message }: EtcdError): Answer {
+  return jsonAnswer(STATUSES[code], { error: message, message, code: CODES[code] });
+}
+
+/** The last line of a stream that has failed. Its status applies only if it is the first line too. */
+export function streamErrorAnswer({ code, message }: EtcdError): Answer {
+  const status = STATUSES[code];
+  const error = { grpc_code: CODES[code], http_code: status, message, http_status: STATUS_CODES[status] };
+  return { status, headers: JSON_TYPE, text: `${JSON.stringify({ error })}\n` };
+}
+
+/** The answer to a request with the wrong HTTP method. */
+export function notAllowed(allow: "GET" | "POST", path: string): Answer {
+  const body = { error: "Method Not Allowed", message: `use ${allow} for ${path}`, code: CODES.UNIMPLEMENTED };
+  return { ...jsonAnswer(405, body), headers: { ...JSON_TYPE, allow } };
+}
+
+const MAX_QUOTED = 100;
+
+/** Quotes at most 100 characters of a client's input, for an error message. */
+export function quoted(text: string): string {
+  return JSON.stringify(text.length > MAX_QUOTED ? `${text.slice(0, MAX_QUOTED)}...` : text);
+}

@@ -1,0 +1,67 @@
+import { errorOf } from "../errors.ts";
+import type { Member } from "../member/member.ts";
+import { EMPTY } from "../proto/protobuf-fields.ts";
+import { type Answer, jsonAnswer, textAnswer } from "./answers.ts";
+
+/* The health endpoints of etcd 3.5. */
+
+/** Resolves with the reason why it has failed, or with undefined. */
+type Check = (member: Member) => Promise<string | undefined>;
+
+const CHECKS = {
+  data_corruption: async ({ alarms }) => (alarms.get("CORRUPT").length > 0 ? "alarm activated: CORRUPT" : undefined),
+  serializable_read: (member) => failureOf(member.revision()),
+  linearizable_read: (member) => failureOf(member.query("Status", EMPTY, null)),
+} satisfies Record<string, Check>;
+
+type CheckName = keyof typeof CHECKS;
+
+const PROBES: Readonly<Record<string, readonly CheckName[]>> = {
+  "/livez": ["serializable_read"],
+  "/readyz": ["data_corruption", "serializable_read", "linearizable_read"],
+};
+
+/** Answers a GET request. */
+export type Page = (member: Member, query: URLSearchParams) => Promise<Answer>;
+
+/** `/health`, `/livez`, `/readyz`, and a path below the last two for each of their checks. */
+export function probePages(): Map<string, Page> {
+  const pages = new Map<string, Page>([["/health", health]]);
+  for (const [path, names] of Object.entries(PROBES)) {
+    pages.set(path, (member, query) => {
+      const included = names.filter((name) => !query.getAll("exclude").includes(name));
+      return probe(member, query, included);
+    });
+    for (const name of names) pages.set(`${path}/${name}`, (member, query) => probe(member, query, [name]));
+  }
+  return pages;
+}
+
+async function probe(member: Member, query: URLSearchParams, names: readonly CheckName[]): Promise<Answer> {
+  const failures = await Promise.all(names.map((name) => CHECKS[name](member)));
+  const report = names
+    .map((name, at) => (failures[at] === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${failures[at]}\n`))
+    .join("");
+  if (failures.some((failure) => failure !== undefined)) return textAnswer(503, `${report}\n`);
+  return textAnswer(200, `${query.has("verbose") ? report : ""}ok\n`);
+}
+
+async function health(member: Member, query: URLSearchParams): Promise<Answer> {
+  const reason = await illnessOf(member, query.getAll("exclude"), query.get("serializable") === "true");
+  return reason === undefined ? jsonAnswer(200, { health: "true" }) : jsonAnswer(503, { health: "false", reason });
+}
+
+async function illnessOf(member: Member, excluded: string[], isSerializable: boolean): Promise<string | undefined> {
+  const active = member.alarms.get("NONE").find(({ alarm }) => !excluded.includes(alarm));
+  if (active !== undefined) return `ALARM ${active.alarm}`;
+  if (!isSerializable && !(await member.hasLeader())) return "RAFT NO LEADER";
+  const failure = await CHECKS[isSerializable ? "serializable_read" : "linearizable_read"](member);
+  return failure && `RANGE ERROR:${failure}`;
+}
+
+function failureOf(read: Promise<unknown>): Promise<string | undefined> {
+  return read.then(
+    () => undefined,
+    (error: unknown) => errorOf(error).message,
+  );
+}

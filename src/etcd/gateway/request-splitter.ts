@@ -1,0 +1,110 @@
+import { clearTimeout, setTimeout } from "../../timers.ts";
+import { EtcdError, refusal } from "../errors.ts";
+import type { Limits } from "../limits.ts";
+import { EMPTY } from "../proto/protobuf-fields.ts";
+
+/** How long a request that has begun may wait for its next bytes, in milliseconds. Between requests a body may be idle for ever. */
+const STALL_MS = 30_000;
+
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
+const SPACES = [0x20, 0x09, 0x0a, 0x0d];
+const BYTE_ORDER_MARK = [0xef, 0xbb, 0xbf];
+const OPENING_BRACE = 0x7b;
+const CLOSING_BRACE = 0x7d;
+
+/** The memory for incomplete requests, which all streams of a port share. */
+export interface RequestBudget {
+  /** The longest request. */
+  readonly maxBytes: number;
+  /** How many more bytes may be held. */
+  freeBytes: number;
+}
+
+/** A request may be twice as long in JSON as in protobuf. Together they get 32 MiB, or the space of four if that is more. */
+export function budgetOf({ maxRequestBytes }: Limits): RequestBudget {
+  const maxBytes = 2 * maxRequestBytes;
+  return { maxBytes, freeBytes: Math.max(32 << 20, 4 * maxBytes) };
+}
+
+/** Cuts a body into its JSON objects as it arrives. It only matches braces: the parser checks the rest. */
+export class RequestSplitter {
+  readonly #budget: RequestBudget;
+  readonly #onStall: (error: EtcdError) => void;
+  /** Its first `#length` bytes are the start of the current request. Its whole size is taken from the budget. */
+  #held = EMPTY;
+  #length = 0;
+  #depth = 0;
+  #isInString = false;
+  #isEscaped = false;
+  #timer: NodeJS.Timeout | undefined;
+
+  /** @param onStall is called when the rest of a request does not arrive. */
+  constructor(budget: RequestBudget, onStall: (error: EtcdError) => void) {
+    this.#budget = budget;
+    this.#onStall = onStall;
+  }
+
+  /**
+   * The texts of the requests that end in this chunk. Text that begins no object is returned too, for the parser to refuse.
+   * @throws EtcdError when a request is too long, or the budget is used up.
+   */
+  *split(chunk: Buffer): Generator<string> {
+    clearTimeout(this.#timer);
+    let start = 0;
+    for (let at = 0; at < chunk.length; at++) {
+      const byte = chunk[at] as number;
+      if (this.#depth > 0 || byte === OPENING_BRACE) {
+        if (!this.#endsObject(byte)) continue;
+        yield this.#take(chunk.subarray(start, at + 1));
+      } else if (!SPACES.includes(byte) && !BYTE_ORDER_MARK.includes(byte)) {
+        yield chunk.toString("utf8", at);
+        return;
+      }
+      start = at + 1;
+    }
+    if (this.#depth === 0) return;
+    this.#hold(chunk.subarray(start));
+    const stall = () =>
+      this.#onStall(new EtcdError("DEADLINE_EXCEEDED", `the rest of a request did not arrive in ${STALL_MS} ms`));
+    this.#timer = setTimeout(stall, STALL_MS).unref();
+  }
+
+  /** Frees what is held. @returns the text of the incomplete request; "" if there is none. */
+  release(): string {
+    const text = this.#held.toString("utf8", 0, this.#length);
+    clearTimeout(this.#timer);
+    this.#budget.freeBytes += this.#held.length;
+    this.#held = EMPTY;
+    this.#length = 0;
+    return text;
+  }
+
+  #endsObject(byte: number): boolean {
+    if (this.#isEscaped) this.#isEscaped = false;
+    else if (byte === QUOTE) this.#isInString = !this.#isInString;
+    else if (this.#isInString) this.#isEscaped = byte === BACKSLASH;
+    else if (byte === OPENING_BRACE) this.#depth++;
+    else if (byte === CLOSING_BRACE) this.#depth--;
+    return this.#depth === 0;
+  }
+
+  #take(last: Buffer): string {
+    if (this.#length === 0 && last.length <= this.#budget.maxBytes) return last.toString();
+    this.#hold(last);
+    return this.release();
+  }
+
+  #hold(bytes: Buffer): void {
+    const length = this.#length + bytes.length;
+    if (length > this.#budget.maxBytes) throw refusal("requestTooLarge");
+    if (length > this.#held.length) {
+      const size = Math.min(2 * length, this.#budget.maxBytes);
+      if (size - this.#held.length > this.#budget.freeBytes) throw refusal("tooManyRequests");
+      this.#budget.freeBytes -= size - this.#held.length;
+      this.#held = Buffer.concat([this.#held], size);
+    }
+    this.#held.set(bytes, this.#length);
+    this.#length = length;
+  }
+}

@@ -1,0 +1,64 @@
+import { ENUMS, MESSAGES, type MessageName, type Scalars, UNSIGNED } from "../proto/messages.ts";
+
+/* The messages of `messages.ts` as JSON needs them. Names are looked up in maps, so "__proto__" is a name like any other. */
+
+/** A field of a message. */
+export interface Field {
+  readonly name: string;
+  readonly number: number;
+  readonly isRepeated: boolean;
+  readonly kind: keyof Scalars | "enum" | "message";
+  /** The name of the type, for an enum or a message. */
+  readonly type: string;
+  /** The names of the values of an enum; otherwise empty. */
+  readonly names: readonly string[];
+  /** The type in rpc.proto, for an integer. */
+  readonly integer: "int64" | "uint64" | "uint32";
+  /** Whether it belongs to the message's `oneof`. No message has two. */
+  readonly isOneof: boolean;
+}
+
+/** The fields of a message. */
+export interface Schema {
+  readonly fields: readonly Field[];
+  /** By the name in rpc.proto, and in camel case. */
+  readonly byName: ReadonlyMap<string, Field>;
+  readonly byNumber: ReadonlyMap<number, Field>;
+}
+
+type Table = Readonly<Record<string, readonly [number, string | readonly [string]]>>;
+
+const ONEOFS: Partial<Record<MessageName, readonly string[]>> = {
+  RequestOp: Object.keys(MESSAGES.RequestOp),
+  WatchRequest: Object.keys(MESSAGES.WatchRequest),
+  Compare: ["version", "create_revision", "mod_revision", "value", "lease"],
+};
+
+const schemas = new Map<MessageName, Schema>();
+
+/** The schema of a message, which is built at its first use. */
+export function schemaOf(message: MessageName): Schema {
+  let schema = schemas.get(message);
+  if (schema === undefined) {
+    const fields = Object.entries(MESSAGES[message] as Table).map(([name, entry]) => fieldOf(message, name, entry));
+    const byName = new Map(
+      fields.flatMap((field) => [field.name, camelCase(field.name)].map((name) => [name, field] as const)),
+    );
+    schema = { fields, byName, byNumber: new Map(fields.map((field) => [field.number, field])) };
+    schemas.set(message, schema);
+  }
+  return schema;
+}
+
+function fieldOf(message: MessageName, name: string, [number, given]: Table[string]): Field {
+  const isRepeated = typeof given !== "string";
+  const type = isRepeated ? given[0] : given;
+  const names = (ENUMS as Readonly<Record<string, readonly string[]>>)[type] ?? [];
+  const kind = type in MESSAGES ? "message" : type in ENUMS ? "enum" : (type as keyof Scalars);
+  const integer = UNSIGNED[`${message}.${name}`] ?? "int64";
+  return { name, number, isRepeated, kind, type, names, integer, isOneof: ONEOFS[message]?.includes(name) ?? false };
+}
+
+function camelCase(name: string): string {
+  return name.replace(/_([a-z])/g, (_, letter: string) => letter.toUpperCase());
+}

@@ -1,0 +1,79 @@
+import { clearInterval, nextTurn, setInterval } from "../../timers.ts";
+import { errorOf, refusal } from "../errors.ts";
+import type { Member } from "../member/member.ts";
+import type { Method, Receiver } from "../transport/call.ts";
+import { fromJson } from "./json-in.ts";
+import { atDeadline, deadlineOf, needsLeader } from "./metadata.ts";
+import type { Reply } from "./reply.ts";
+import { type RequestBudget, RequestSplitter } from "./request-splitter.ts";
+import type { MessageTypes } from "./routes.ts";
+import { StreamCall } from "./stream-call.ts";
+
+/** How often a stream that needs a leader checks that its member has one, in milliseconds. */
+const LEADER_CHECK_MS = 300;
+/** The stream ends after so many checks in a row without a leader. */
+const MAX_MISSES = 3;
+/** After so many requests a stream yields to the event loop. */
+const STEP_REQUESTS = 256;
+
+/**
+ * Passes the requests in a body to a streaming method, which then writes its responses until it or the client ends the call.
+ * @param budget undefined: the body is one request.
+ * @throws what fails before the method has begun. Later errors end the stream.
+ */
+export async function serveStream(
+  reply: Reply,
+  method: Method,
+  [requestType, responseType]: MessageTypes,
+  member: Member,
+  budget: RequestBudget | undefined,
+): Promise<void> {
+  const { exchange } = reply;
+  const call = new StreamCall(reply, responseType);
+  atDeadline(exchange, deadlineOf(exchange), (error) => call.end(error));
+  if (needsLeader(call.headers)) await requireLeader(reply, call, member);
+  let receiver: Receiver | undefined;
+  let count = 0;
+  try {
+    for await (const text of budget === undefined ? [await exchange.read()] : requestsOf(reply, call, budget)) {
+      if (++count % STEP_REQUESTS === 0) await nextTurn();
+      const request = fromJson(requestType, text);
+      await call.drained();
+      await reply.ready();
+      if (call.isOver) return;
+      if (receiver === undefined) {
+        receiver = method(call);
+        exchange.whenClosed(() => receiver?.onClose?.());
+      }
+      await receiver.onMessage(request);
+    }
+    if (receiver === undefined) call.end();
+    else if (!call.isOver) receiver.onEnd?.();
+  } catch (error) {
+    if (receiver === undefined) throw error;
+    call.end(errorOf(error));
+  }
+}
+
+/** The texts of the requests, as they arrive. The last one is incomplete if the body ends within it. */
+async function* requestsOf({ exchange }: Reply, call: StreamCall, budget: RequestBudget): AsyncGenerator<string> {
+  const splitter = new RequestSplitter(budget, (error) => call.end(error));
+  try {
+    for await (const chunk of exchange.chunks()) yield* splitter.split(chunk);
+    const rest = splitter.release();
+    if (rest !== "") yield rest;
+  } finally {
+    splitter.release();
+  }
+}
+
+/** Ends the call when the member loses its leader. @throws EtcdError when it has none now. */
+async function requireLeader({ exchange }: Reply, call: StreamCall, member: Member): Promise<void> {
+  if (!(await member.hasLeader())) throw refusal("noLeader");
+  let misses = 0;
+  const timer = setInterval(async () => {
+    misses = (await member.hasLeader()) ? 0 : misses + 1;
+    if (misses >= MAX_MISSES) call.end(refusal("noLeader"));
+  }, LEADER_CHECK_MS).unref();
+  exchange.whenClosed(() => clearInterval(timer));
+}

@@ -1,0 +1,66 @@
+import { type EtcdError, errorOf } from "../errors.ts";
+import type { MessageName } from "../proto/messages.ts";
+import type { Call, Outgoing } from "../transport/call.ts";
+import { streamErrorAnswer } from "./answers.ts";
+import { metadataOf } from "./metadata.ts";
+import type { Reply } from "./reply.ts";
+
+/** A call is congested while it has queued more than this, in bytes. */
+const MAX_QUEUED_BYTES = 64 << 10;
+
+/** A streaming call whose response has a line of JSON for each message, in the order in which they were sent. */
+export class StreamCall implements Call {
+  readonly headers: Call["headers"];
+  /** As in etcd, certificates identify a client only by gRPC. */
+  readonly commonName = "";
+  readonly #reply: Reply;
+  readonly #type: MessageName;
+  /** Resolves when all that was sent so far is written, or discarded. It never rejects. */
+  #written: Promise<void> = Promise.resolve();
+  #queuedBytes = 0;
+  #isEnded = false;
+
+  /** @param type that of the responses. */
+  constructor(reply: Reply, type: MessageName) {
+    this.headers = metadataOf(reply.exchange);
+    this.#reply = reply;
+    this.#type = type;
+  }
+
+  /** Whether the call was ended, or the client has gone. */
+  get isOver(): boolean {
+    return this.#isEnded || this.#reply.isOver;
+  }
+
+  get isCongested(): boolean {
+    return !this.isOver && (this.#queuedBytes > MAX_QUEUED_BYTES || this.#reply.exchange.isCongested);
+  }
+
+  async drained(): Promise<void> {
+    while (this.isCongested) {
+      await this.#written;
+      await this.#reply.exchange.drained();
+    }
+  }
+
+  send(message: Outgoing): void {
+    if (this.isOver) return;
+    this.#queuedBytes += message.length;
+    this.#written = this.#written.then(() => this.#write(message));
+  }
+
+  end(error?: EtcdError): void {
+    if (this.isOver) return;
+    this.#isEnded = true;
+    this.#written = this.#written.then(() => this.#reply.end(error && streamErrorAnswer(error)));
+  }
+
+  async #write(message: Outgoing): Promise<void> {
+    try {
+      if (!this.#reply.isOver) await this.#reply.message(this.#type, message, '{"result":', "}\n");
+    } catch (error) {
+      await this.#reply.end(streamErrorAnswer(errorOf(error)));
+    }
+    this.#queuedBytes -= message.length;
+  }
+}
