@@ -18,10 +18,11 @@ const COMMAND_BYTES = 1_024;
  * @throws RaftError as `Supervisor.start` does; the error of Node when a port cannot be had.
  */
 export async function startEtcd(options: StartOptions = {}): Promise<Etcd> {
-  const { host, port, tls, advertise, keepHistory, limits, snapshotEvery = SNAPSHOT_EVERY, ...others } = options;
+  const { host, port, tls, advertise, keepHistory, limits, snapshotEvery = SNAPSHOT_EVERY, ...rest } = options;
+  const { hostWhitelist, cors, metricsUrls, ...others } = rest;
   const maxCommandBytes = limitsOf(limits).maxRequestBytes + COMMAND_BYTES;
   const supervisor = await Supervisor.start({ ...others, snapshotEvery, machine: etcdMachine, maxCommandBytes });
-  return Etcd.serve(supervisor, { host, port, tls, advertise, keepHistory, limits }, () => supervisor.stop());
+  return Etcd.serve(supervisor, options, () => supervisor.stop());
 }
 
 /**
