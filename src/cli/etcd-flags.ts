@@ -1,12 +1,17 @@
+import { readConfigFile } from "./etcd-config.ts";
 import { parseOptions, UsageError } from "./usage.ts";
 
 const text = { type: "string" } as const;
 const yes = { type: "boolean", default: false } as const;
 
-/** `--peers`, and the flags of etcd that have an effect. */
+/** `--peers`, `--verify`, and the flags of etcd that have an effect. */
 const FLAGS = {
   "listen-client-urls": { type: "string", default: "http://localhost:2379" },
   "advertise-client-urls": text,
+  "listen-metrics-urls": text,
+  "host-whitelist": text,
+  cors: text,
+  "config-file": text,
   name: { type: "string", default: "default" },
   "data-dir": text,
   "max-request-bytes": text,
@@ -18,6 +23,7 @@ const FLAGS = {
   "auto-compaction-mode": { type: "string", default: "periodic" },
   "auto-compaction-retention": { type: "string", default: "0" },
   "experimental-watch-progress-notify-interval": text,
+  "watch-progress-notify-interval": text,
   "cert-file": text,
   "key-file": text,
   "client-cert-auth": yes,
@@ -25,6 +31,7 @@ const FLAGS = {
   "client-crl-file": text,
   "cipher-suites": text,
   peers: { type: "string", default: "1" },
+  verify: { type: "string", default: "full" },
   version: yes,
   help: yes,
 } as const;
@@ -71,6 +78,9 @@ const WITHOUT_EFFECT = {
   "enable-v2": yes,
   "experimental-initial-corrupt-check": yes,
   "experimental-corrupt-check-time": text,
+  "corrupt-check-time": text,
+  "feature-gates": text,
+  "log-format": text,
 } as const;
 
 const OPTIONS = { ...FLAGS, ...WITHOUT_EFFECT } as const;
@@ -78,19 +88,39 @@ const OPTIONS = { ...FLAGS, ...WITHOUT_EFFECT } as const;
 /** For the help. */
 export const flagsWithoutEffect = Object.keys(WITHOUT_EFFECT).map((name) => `--${name}`);
 
+/** The flags that etcd does not read from the environment or a file. Images of containers have ETCD_VERSION for another purpose. */
+const OWN = ["peers", "verify", "version", "help"];
+const SETTINGS = Object.keys(OPTIONS).filter((name) => !OWN.includes(name));
+
 /**
- * Reads the command line as etcd does. A flag that is not there may be in the environment: `--data-dir` as `ETCD_DATA_DIR`.
- * @throws UsageError for a flag that is unknown.
+ * Reads the command line as etcd does. A flag that is not there may be in the environment: `--data-dir` as `ETCD_DATA_DIR`. With
+ * `--config-file` the file replaces both, but for the flags that are not etcd's.
+ * @param warn is told of the settings in the file that are ignored.
+ * @throws UsageError for a flag that is unknown, and for a file that cannot be used.
  */
-export function parseFlags(args: readonly string[], environment: NodeJS.ProcessEnv) {
+export function parseFlags(args: readonly string[], environment: NodeJS.ProcessEnv, warn: (message: string) => void) {
   const given = new Set(args.map((arg) => FLAG.exec(arg)?.[1]));
-  // Images of containers have ETCD_VERSION for another purpose.
-  const names = Object.keys(OPTIONS).filter((name) => !["peers", "version", "help"].includes(name));
-  const fromEnvironment = names.flatMap((name) => {
+  const fromEnvironment = SETTINGS.flatMap((name) => {
     const value = environment[`ETCD_${name.toUpperCase().replaceAll("-", "_")}`];
     return value === undefined || value === "" || given.has(name) ? [] : plainFlag(`--${name}=${value}`);
   });
-  return parseOptions([...fromEnvironment, ...args.flatMap(plainFlag)], OPTIONS);
+  const values = parseOptions([...fromEnvironment, ...args.flatMap(plainFlag)], OPTIONS);
+  const { "config-file": file, peers, verify, version, help } = values;
+  if (!file || version || help) return values;
+  return { ...parseOptions(flagsOfFile(file, warn), OPTIONS), peers, verify };
+}
+
+/** etcd ignores the keys that it does not know. So does this, with a warning unless they are switched off. */
+function flagsOfFile(file: string, warn: (message: string) => void): string[] {
+  return [...readConfigFile(file)].flatMap(([name, value]) => {
+    // etcd reads YAML 1.1, which has more words for true and false.
+    const truth = value.replace(/^(?:y|yes|on)$/i, "true").replace(/^(?:n|no|off|false)$/i, "false");
+    if (SETTINGS.includes(name)) {
+      return plainFlag(`--${name}=${OPTIONS[name as keyof typeof OPTIONS].type === "boolean" ? truth : value}`);
+    }
+    if (truth !== "false") warn(`${file}: "${name}" is not supported, and is ignored`);
+    return [];
+  });
 }
 
 /** A flag, and what stands behind `=`. */
@@ -99,8 +129,8 @@ const FLAG = /^--?([a-z][a-z0-9-]+)(?:=(.*))?$/s;
 /** Go takes `-name` for `--name`, and `--pre-vote=true` for `--pre-vote`. */
 function plainFlag(arg: string): string[] {
   const [, name = "", value] = FLAG.exec(arg) ?? [];
-  const option = (OPTIONS as Readonly<Record<string, { readonly type: string }>>)[name];
-  if (option === undefined) return [arg];
+  if (!Object.hasOwn(OPTIONS, name)) return [arg];
+  const option = OPTIONS[name as keyof typeof OPTIONS];
   if (value === undefined) return [`--${name}`];
   if (option.type === "string") return [`--${name}=${value}`];
   if (/^(?:1|t|true)$/i.test(value)) return [`--${name}`];

@@ -1,6 +1,8 @@
 import { readFileSync } from "node:fs";
+import { type Address, addressOf } from "../etcd/addresses.ts";
 import { type KeptHistory, startEtcd } from "../etcd/index.ts";
 import { ETCD_VERSION } from "../etcd/services/cluster.ts";
+import { failureLogger, report, untilNoneIsLeft } from "./etcd-failures.ts";
 import { flagsWithoutEffect, parseFlags } from "./etcd-flags.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { parseInteger, UsageError } from "./usage.ts";
@@ -23,6 +25,11 @@ Any client of etcd can use it. The keys are in --data-dir, and are there again a
 Options, which are etcd's flags:
   --listen-client-urls <urls>    where to listen; several have the same port (default: http://localhost:2379)
   --advertise-client-urls <url>  the URL that clients are told when they ask for the members (default: the same)
+  --listen-metrics-urls <urls>   further URLs, which serve only /metrics, /version, /health, /livez and /readyz
+  --host-whitelist <names>       the Host headers that plain HTTP may have, or * (default: on loopback, IP addresses, this
+                                 machine's names and the advertised ones; otherwise *)
+  --cors <origins>               the web pages that may use the JSON gateway, or * (default: on loopback, none)
+  --config-file <file>           etcd's YAML file; etcd's other flags and the environment are then ignored
   --name <name>                  the name of the member (default: default)
   --data-dir <directory>         where the keys are (default: <name>.etcd)
   --max-request-bytes <n>        the longest request that writes (default: 1572864)
@@ -33,7 +40,7 @@ Options, which are etcd's flags:
   --auto-compaction-retention <n>, --auto-compaction-mode <periodic|revision>
                                  how much history is kept: so many hours, a duration such as 30m, or so many revisions
                                  (default: 0, which is all, and periodic)
-  --experimental-watch-progress-notify-interval <duration>
+  --watch-progress-notify-interval <duration>, --experimental-watch-progress-notify-interval <duration>
                                  how often watchers are told that nothing has changed (default: 10m)
   --cert-file <file>, --key-file <file>
                                  the certificate and key for TLS, for a URL that begins with https
@@ -45,18 +52,23 @@ Options, which are etcd's flags:
   --help                         this text
 
   --peers <n>                    not etcd's: the number of members, each at the port behind that of the one before (default: 1)
+  --verify <full|ends|false>     not etcd's: how much of the stores is checked for damage at the start (default: full)
 
 A flag may be in the environment: --data-dir as ETCD_DATA_DIR.
 
 These flags of etcd are accepted, and have no effect here:
 ${wrapped(flagsWithoutEffect)}
 
-Exit codes: 0 it was ended by SIGINT or SIGTERM, 1 it could not start, 2 wrong usage.
+A member that crashes or fails is reported on stderr.
+
+Exit codes: 0 it was ended by SIGINT or SIGTERM, 1 it could not start or all members have failed, 2 wrong usage.
 `;
+
+const INTERVAL = "watch-progress-notify-interval";
 
 /** The subcommand `etcd`. @returns the exit code. @throws UsageError; what `startEtcd` throws. */
 export async function etcd(args: string[]): Promise<number> {
-  const values = parseFlags(args, process.env);
+  const values = parseFlags(args, process.env, report);
   if (values.help) {
     process.stdout.write(HELP);
     return 0;
@@ -66,7 +78,11 @@ export async function etcd(args: string[]): Promise<number> {
     return 0;
   }
   const { name, "data-dir": directory = `${name}.etcd`, "advertise-client-urls": advertised } = values;
-  const { protocol, hosts, port } = parseUrls(values["listen-client-urls"]);
+  const { isTls, hosts, port } = parseClientUrls(values["listen-client-urls"]);
+  const metricsUrls = listOf(values["listen-metrics-urls"]);
+  if (metricsUrls?.some((url) => parseUrl("listen-metrics-urls", url).isTls && !isTls)) {
+    throw new UsageError("--listen-metrics-urls: https needs --listen-client-urls with https, and its certificate");
+  }
   const read = (file: string | undefined) => (file === undefined ? undefined : readFileSync(file));
   const tls = {
     cert: read(values["cert-file"]),
@@ -76,7 +92,7 @@ export async function etcd(args: string[]): Promise<number> {
     requestCert: values["client-cert-auth"],
     ciphers: values["cipher-suites"] && opensslNames(values["cipher-suites"]),
   };
-  if ((protocol === "https:") !== (tls.cert !== undefined && tls.key !== undefined)) {
+  if (isTls !== (tls.cert !== undefined && tls.key !== undefined)) {
     throw new UsageError("--cert-file and --key-file belong to a URL that begins with https");
   }
   const number = (
@@ -87,7 +103,8 @@ export async function etcd(args: string[]): Promise<number> {
     return given === undefined ? undefined : parseInteger(option, given, 0, max);
   };
   const peers = parseInteger("peers", values.peers, 1, 64);
-  const interval = values["experimental-watch-progress-notify-interval"];
+  const intervalFlag = values[INTERVAL] === undefined ? (`experimental-${INTERVAL}` as const) : INTERVAL;
+  const interval = values[intervalFlag];
   const interrupt = listenForInterrupt();
   const server = await startEtcd({
     peers: peers === 1 ? [name] : Array.from({ length: peers }, (_, at) => `${name}${at + 1}`),
@@ -96,42 +113,58 @@ export async function etcd(args: string[]): Promise<number> {
     snapshotEvery: number("snapshot-count", Number.MAX_SAFE_INTEGER),
     host: hosts,
     port,
-    tls: protocol === "https:" ? tls : undefined,
-    advertise: advertised?.split(","),
+    tls: isTls ? tls : undefined,
+    advertise: listOf(advertised),
+    metricsUrls,
+    hostWhitelist: listOf(values["host-whitelist"]),
+    cors: listOf(values.cors),
+    verify: parseVerify(values.verify),
+    logger: failureLogger,
     keepHistory: parseRetention(values["auto-compaction-mode"], values["auto-compaction-retention"]),
     limits: {
       maxRequestBytes: number("max-request-bytes", 63 << 20),
       maxTxnOps: number("max-txn-ops", Number.MAX_SAFE_INTEGER),
       maxStreams: number("max-concurrent-streams", 2 ** 32 - 1),
       quotaBackendBytes: number("quota-backend-bytes", Number.MAX_SAFE_INTEGER) || undefined,
-      watchProgressNotifyMs:
-        interval === undefined ? undefined : parseDuration("experimental-watch-progress-notify-interval", interval),
+      watchProgressNotifyMs: interval === undefined ? undefined : parseDuration(intervalFlag, interval) || undefined,
     },
   });
   process.stdout.write(`etcd's v3 API is served at ${server.hosts.join(", ")}, with the keys in ${directory}\n`);
-  if (!interrupt.signal.aborted) {
-    await new Promise((resolve) => interrupt.signal.addEventListener("abort", resolve, { once: true }));
-  }
+  if (metricsUrls !== undefined) process.stdout.write(`metrics are served at ${server.metricsUrls.join(", ")}\n`);
+  await untilNoneIsLeft(server.supervisor, interrupt.signal);
+  const hasFailed = !interrupt.signal.aborted;
+  if (hasFailed) report("no member is left");
   await server.stop();
   interrupt.release();
-  return 0;
+  return hasFailed ? 1 : 0;
+}
+
+/** The items between commas; undefined if there are none. */
+function listOf(given = ""): string[] | undefined {
+  const items = given.split(",").flatMap((item) => item.trim() || []);
+  return items.length === 0 ? undefined : items;
+}
+
+function parseUrl(option: string, url: string): Address {
+  const address = addressOf(url);
+  if (address !== undefined) return address;
+  throw new UsageError(`--${option}: expected a URL such as http://127.0.0.1:2379, got "${url}"`);
 }
 
 /** @param given URLs with commas between them. */
-function parseUrls(given: string): { readonly protocol: string; readonly hosts: string[]; readonly port: number } {
-  const urls = given.split(",").map((url) => (URL.canParse(url) ? new URL(url) : undefined));
-  const [first] = urls;
-  for (const url of urls) {
-    if (url === undefined || !/^https?:$/.test(url.protocol) || url.port === "") {
-      throw new UsageError(`--listen-client-urls: expected a URL such as http://127.0.0.1:2379, got "${given}"`);
-    }
-    if (url.protocol !== first?.protocol || url.port !== first.port) {
-      throw new UsageError(`--listen-client-urls: all URLs must have the same port, and TLS or not, got "${given}"`);
-    }
+function parseClientUrls(given: string): Address {
+  const addresses = (listOf(given) ?? [given]).map((url) => parseUrl("listen-client-urls", url));
+  const { port, isTls } = addresses[0] as Address;
+  if (addresses.some((other) => other.port !== port || other.isTls !== isTls)) {
+    throw new UsageError(`--listen-client-urls: all URLs must have the same port, and TLS or not, got "${given}"`);
   }
-  // An address of IPv6 stands in brackets there.
-  const hosts = urls.map((url) => url?.hostname.replace(/^\[|\]$/g, "") ?? "");
-  return { protocol: first?.protocol ?? "", hosts, port: Number(first?.port) };
+  return { hosts: addresses.flatMap(({ hosts }) => hosts), port, isTls };
+}
+
+function parseVerify(given: string): "full" | "ends" | false {
+  if (given === "full" || given === "ends") return given;
+  if (given === "false") return false;
+  throw new UsageError(`--verify: expected full, ends or false, got "${given}"`);
 }
 
 /** A list of revoked certificates as text, which is all that Node reads. */
@@ -156,7 +189,7 @@ function opensslNames(given: string): string {
   return given.split(",").map(nameOf).join(":");
 }
 
-const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
+const UNITS_MS: Readonly<Record<string, number>> = { ns: 1e-6, us: 1e-3, ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
 
 function parseRetention(mode: string, given: string): KeptHistory | undefined {
   if (mode !== "periodic" && mode !== "revision") {
@@ -170,7 +203,7 @@ function parseRetention(mode: string, given: string): KeptHistory | undefined {
 
 /** A duration as Go writes it, such as 1m30s. @returns milliseconds. */
 function parseDuration(option: string, given: string): number {
-  const parts = [...given.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h)/g)];
+  const parts = [...given.matchAll(/(\d+(?:\.\d+)?)(ns|us|ms|s|m|h)/g)];
   if (parts.length === 0 || parts.map(([part]) => part).join("") !== given) {
     throw new UsageError(`--${option}: expected a duration such as 10s, got "${given}"`);
   }

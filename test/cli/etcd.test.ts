@@ -59,8 +59,30 @@ test("flotilla etcd takes flags as etcd does, also from the environment", async 
   }
 });
 
+test("flotilla etcd takes the flags that kubeadm passes, and serves its probes", async () => {
+  const child = start([
+    `--data-dir=${temporaryFolder()}`,
+    "--listen-client-urls=http://127.0.0.1:0",
+    "--listen-metrics-urls=http://127.0.0.1:0",
+    "--feature-gates=InitialCorruptCheck=true",
+    "--experimental-initial-corrupt-check=true",
+    "--watch-progress-notify-interval=5s",
+    "--snapshot-count=10000",
+    "--verify=ends",
+  ]);
+  let url: string | undefined;
+  for await (const line of createInterface(child.stdout as NodeJS.ReadableStream)) {
+    url = /^metrics are served at (.*)/.exec(line)?.[1];
+    if (url !== undefined) break;
+  }
+  expect(await (await fetch(`${url}/readyz`)).text()).toBe("ok\n");
+});
+
 test.each([
   [["--auto-tls"], /Unknown option '--auto-tls'/],
+  [["--verify=some"], /expected full, ends or false, got "some"/],
+  [["--listen-metrics-urls=2381"], /--listen-metrics-urls: expected a URL/],
+  [["--config-file=missing.yml"], /--config-file: cannot use "missing.yml"/],
   [["--listen-client-urls", "http://127.0.0.1:0,http://127.0.0.2:1"], /must have the same port/],
   [["--pre-vote=maybe"], /--pre-vote: expected true or false, got "maybe"/],
   [["--listen-client-urls", "localhost"], /expected a URL such as http:\/\/127\.0\.0\.1:2379, got "localhost"/],

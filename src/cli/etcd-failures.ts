@@ -1,0 +1,32 @@
+import type { Logger } from "../actors/logger.ts";
+import type { Supervisor } from "../actors/supervisor.ts";
+
+/** Writes a line to stderr. */
+export function report(message: string): void {
+  process.stderr.write(`flotilla etcd: ${message}\n`);
+}
+
+/** Reports members that crash or fail, with the causes. It is a logger so that it also sees those that fail during the start. */
+export const failureLogger: Logger = { debug() {}, info() {}, warn: reportWithCauses, error: reportWithCauses };
+
+function reportWithCauses(message: string, fields: { readonly error?: Error } = {}): void {
+  let line = message;
+  for (let cause = fields.error?.cause; cause instanceof Error; cause = cause.cause) {
+    if (!line.includes(cause.message)) line += `: ${cause.message}`;
+  }
+  report(line);
+}
+
+/** Resolves when the signal is aborted, when all members have failed for good, or when the cluster has ended by itself. */
+export async function untilNoneIsLeft(supervisor: Supervisor, signal: AbortSignal): Promise<void> {
+  // Before the states are read, so that no change is missed.
+  const events = supervisor.events({ signal });
+  const isAnyLeft = async () => {
+    const statuses = await Promise.all(supervisor.peers.map((peer) => peer.status()));
+    return statuses.some(({ state }) => state !== "given-up" && state !== "wedged");
+  };
+  if (!(await isAnyLeft())) return;
+  for await (const { type } of events) {
+    if ((type === "given-up" || type === "wedged") && !(await isAnyLeft())) return;
+  }
+}
