@@ -87,13 +87,25 @@ it("pulls a message of 1 GB only as the client reads, and releases it when the c
   expect(source.isReleased).toBe(true);
 });
 
+it("lets one large message begin in each iteration of the event loop", async () => {
+  const streams = Array.from({ length: 20 }, () => streamTo(Number.POSITIVE_INFINITY));
+  for (const { call } of streams) {
+    call.send(PART);
+    call.end();
+  }
+  await nextTurn();
+  await nextTurn();
+  expect(streams.filter(({ client }) => client.text !== "").length).toBeLessThan(4);
+  await Promise.all(streams.map(({ client }) => client.closed));
+});
+
 it("releases a message when its paused member crashes", async () => {
   const { client, call, pause } = streamTo(Number.POSITIVE_INFINITY);
   const { source, message } = events(30);
   pause.begin();
   call.send(message);
   const drained = call.drained();
-  await nextTurn();
+  for (let turn = 0; turn < 10; turn++) await nextTurn();
   pause.drop();
   client.leave();
   await drained;

@@ -26,6 +26,7 @@ export type Gateway = (exchange: Exchange) => Promise<void>;
 /** Serves a member's methods as JSON, and the pages that tools look at. */
 export function gateway(member: Member, tokens: Tokens, { unary, streams }: Services, origins: OriginOptions): Gateway {
   const budget = budgetOf(member.limits);
+  const context = { member, tokens, backlogBytes: 0 };
   return withPages(member, origins, member.pause, async (reply, path) => {
     const name = methodAt(path);
     if (name === undefined) throw notFound(path);
@@ -33,7 +34,7 @@ export function gateway(member: Member, tokens: Tokens, { unary, streams }: Serv
     if (method === undefined && stream === undefined) throw unimplemented(name);
     if (reply.exchange.method !== "POST") return reply.end(notAllowed("POST", path));
     const types = METHODS[name.slice(name.indexOf("/") + 1) as MethodName];
-    if (method !== undefined) await serveUnary(reply, method, types, member, tokens);
+    if (method !== undefined) await serveUnary(reply, method, types, context);
     if (stream !== undefined)
       await serveStream(reply, stream, types, member, isBidirectional(name) ? budget : undefined);
   });

@@ -7,8 +7,38 @@ import { type Answer, JSON_TYPE } from "./answers.ts";
 import { toJson } from "./json-out.ts";
 import { longJson, WINDOW_BYTES } from "./long-json.ts";
 
-/** After so many characters a reply yields to the event loop. */
-const STEP_CHARACTERS = 64 << 10;
+/** A message up to this size, in bytes, does not wait for a step of its own. */
+const SMALL_BYTES = 4 << 10;
+/** Pieces are gathered to writes of so many characters. */
+const WRITE_CHARACTERS = 60 << 10;
+/** A step ends after so many characters. */
+const STEP_CHARACTERS = 512 << 10;
+
+/** How a message is written. */
+export interface MessageOptions {
+  /** Texts around its JSON. Default: none. */
+  readonly before?: string;
+  readonly after?: string;
+  /** Called when a large message has to wait before any of it is written. It may throw to drop the message. */
+  readonly onCongested?: () => void;
+}
+
+let lastIteration: Promise<unknown> = Promise.resolve();
+
+/**
+ * Resumes its callers in order, one in each iteration of the event loop. So many replies together block the app no longer than one, and
+ * each sees the congestion that those before it have caused.
+ */
+function ownIteration(): Promise<unknown> {
+  lastIteration = lastIteration.then(() => nextTurn());
+  return lastIteration;
+}
+
+function piecesOf(type: MessageName, message: Outgoing): Iterable<string> | AsyncIterable<string> {
+  if (!(message instanceof Uint8Array)) return longJson(type, message);
+  if (message.length <= WINDOW_BYTES) return [toJson(type, message)];
+  return longJson(type, { length: message.length, parts: [message] });
+}
 
 /**
  * Writes the response of an exchange: not while the member is paused, not faster than the client reads, and in bounded steps. The status
@@ -22,7 +52,7 @@ export class Reply {
   #hasBegun = false;
   #isWithinMessage = false;
   #isEnding = false;
-  /** The characters written since the reply last yielded. */
+  /** The characters written in the current step. */
   #written = 0;
 
   /** @param headers are added to those of the response. */
@@ -45,21 +75,22 @@ export class Reply {
   }
 
   /**
-   * Writes a message as JSON, between two texts. Await it before the next one.
-   * @throws what the parts of a long message throw.
+   * Writes a message as JSON. Await it before the next one.
+   * @throws what the parts of a long message throw, and what `onCongested` throws.
    */
-  async message(type: MessageName, message: Outgoing, before = "", after = ""): Promise<void> {
-    const isBytes = message instanceof Uint8Array;
+  async message(type: MessageName, message: Outgoing, options: MessageOptions = {}): Promise<void> {
+    const { before = "", after = "", onCongested } = options;
+    if (message.length <= SMALL_BYTES && this.#written < STEP_CHARACTERS) await this.ready();
+    else await this.#nextStep(onCongested);
+    if (this.isOver) return;
     let text = before;
-    if (isBytes && message.length <= WINDOW_BYTES) text += toJson(type, message);
-    else {
-      for await (const piece of longJson(type, isBytes ? { length: message.length, parts: [message] } : message)) {
-        text += piece;
-        if (text.length < STEP_CHARACTERS) continue;
-        await this.#write(text, true);
-        if (this.isOver) return;
-        text = "";
-      }
+    for await (const piece of piecesOf(type, message)) {
+      text += piece;
+      if (text.length < WRITE_CHARACTERS) continue;
+      await this.#write(text, true);
+      text = "";
+      if (this.#written >= STEP_CHARACTERS || this.exchange.isCongested) await this.#nextStep();
+      if (this.isOver) return;
     }
     await this.#write(text + after, false);
   }
@@ -75,12 +106,17 @@ export class Reply {
     this.exchange.end(this.exchange.method === "HEAD" ? "" : text);
   }
 
-  async #write(text: string, isWithinMessage: boolean): Promise<void> {
-    if (this.#written >= STEP_CHARACTERS) {
-      this.#written = 0;
-      await nextTurn();
+  /** Resolves in a loop iteration of its own in which the client is not congested, or when the reply is over. */
+  async #nextStep(onCongested?: () => void): Promise<void> {
+    this.#written = 0;
+    for (await ownIteration(); this.exchange.isCongested && !this.isOver; await ownIteration()) {
+      onCongested?.();
+      await this.exchange.drained();
     }
-    await this.ready();
+  }
+
+  async #write(text: string, isWithinMessage: boolean): Promise<void> {
+    if (this.#pause.isOn) await this.#resumed();
     if (this.isOver) return;
     this.#begin(200, JSON_TYPE);
     this.exchange.write(text);

@@ -1,21 +1,33 @@
 import type { Tokens } from "../auth/tokens.ts";
 import { refusal } from "../errors.ts";
 import type { Member } from "../member/member.ts";
-import { Client, type UnaryMethod } from "../transport/call.ts";
+import type { MessageName } from "../proto/messages.ts";
+import { Client, type Outgoing, type UnaryMethod } from "../transport/call.ts";
 import { errorAnswer } from "./answers.ts";
 import { fromJson } from "./json-in.ts";
 import { atDeadline, deadlineOf, metadataOf, needsLeader } from "./metadata.ts";
 import type { Reply } from "./reply.ts";
 import type { MessageTypes } from "./routes.ts";
 
+/** While a port holds more than this for its clients, in bytes, large responses to congested ones are refused. */
+const MAX_BACKLOG_BYTES = 96 << 20;
+
+/** What the unary calls of a port share. */
+export interface UnaryContext {
+  readonly member: Member;
+  readonly tokens: Tokens;
+  /** The bytes of responses that are in memory and not completely written. The transport does not know of them yet. */
+  backlogBytes: number;
+}
+
 /** Reads the request of a unary method, and writes its response. @throws what the request or the method fails with. */
 export async function serveUnary(
   reply: Reply,
   method: UnaryMethod,
   [requestType, responseType]: MessageTypes,
-  member: Member,
-  tokens: Tokens,
+  context: UnaryContext,
 ): Promise<void> {
+  const { member, tokens } = context;
   const { exchange } = reply;
   const deadline = deadlineOf(exchange);
   const client = Object.assign(new Client(), { deadline, drained: () => exchange.drained() });
@@ -29,6 +41,20 @@ export async function serveUnary(
   await reply.ready();
   if (needsLeader(metadata) && !(await member.hasLeader())) throw refusal("noLeader");
   if (reply.isOver) return;
-  await reply.message(responseType, await method(request, tokens.userOf(metadata), client));
+  await respond(reply, responseType, await method(request, tokens.userOf(metadata), client), context);
+}
+
+/** The size of a response is unknown when its request is dispatched, so backpressure alone cannot bound many at once. */
+async function respond(reply: Reply, type: MessageName, response: Outgoing, context: UnaryContext): Promise<void> {
+  const bytes = response instanceof Uint8Array ? response.length : 0;
+  const onCongested = () => {
+    if (bytes > 0 && context.backlogBytes > MAX_BACKLOG_BYTES) throw refusal("tooManyRequests");
+  };
+  context.backlogBytes += bytes;
+  try {
+    await reply.message(type, response, { onCongested });
+  } finally {
+    context.backlogBytes -= bytes;
+  }
   await reply.end();
 }

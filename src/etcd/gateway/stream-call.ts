@@ -8,6 +8,8 @@ import type { Reply } from "./reply.ts";
 /** A call is congested while it has queued more than this, in bytes. */
 const MAX_QUEUED_BYTES = 64 << 10;
 
+const LINE = { before: '{"result":', after: "}\n" } as const;
+
 /** A streaming call whose response has a line of JSON for each message, in the order in which they were sent. */
 export class StreamCall implements Call {
   readonly headers: Call["headers"];
@@ -57,7 +59,7 @@ export class StreamCall implements Call {
 
   async #write(message: Outgoing): Promise<void> {
     try {
-      if (!this.#reply.isOver) await this.#reply.message(this.#type, message, '{"result":', "}\n");
+      if (!this.#reply.isOver) await this.#reply.message(this.#type, message, LINE);
     } catch (error) {
       await this.#reply.end(streamErrorAnswer(errorOf(error)));
     }
