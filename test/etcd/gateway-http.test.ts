@@ -140,6 +140,15 @@ it("a member without a leader is live, and refuses calls that need one", async (
   expect(await send(`${url}/livez`)).toMatchObject({ status: 200 });
 });
 
+it("a watch ends when the rest of a request does not arrive", async () => {
+  const etcd = await start({ limits: { requestTimeoutMs: 1_000 } });
+  const watch = request(`${etcd.hosts[0]}/v3/watch`, { method: "POST", agent: false }).on("error", () => {});
+  watch.write('{"create_request":');
+  const [response] = await once(watch, "response");
+  expect(await text(response)).toContain("the rest of the request did not arrive");
+  watch.destroy();
+});
+
 it("startEtcd takes cors, hostWhitelist and metricsUrls", async () => {
   const origin = "http://localhost:3000";
   const etcd = await start({ cors: [origin], hostWhitelist: ["db", "127.0.0.1"], metricsUrls: ["http://127.0.0.1:0"] });

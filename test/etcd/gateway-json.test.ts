@@ -88,7 +88,7 @@ describe("the requests of a stream", () => {
     const objects = fc.array(fc.dictionary(fc.string({ unit: fc.constantFrom(...'{}"\\ä') }), fc.jsonValue()));
     const sizes = fc.array(fc.integer({ min: 1, max: 30 }));
     const property = fc.property(objects, sizes, fc.constantFrom("", "\r\n"), (given, cuts, between) => {
-      const budget = { maxBytes: 1e6, freeBytes: 1e6 };
+      const budget = { timeoutMs: 60_000, maxBytes: 1e6, freeBytes: 1e6 };
       const splitter = new RequestSplitter(budget, () => {});
       const texts = given.map((object) => JSON.stringify(object));
       const chunks = [...cut(Buffer.from(`\ufeff${texts.join(between)}`), cuts)];
@@ -99,7 +99,7 @@ describe("the requests of a stream", () => {
   });
 
   it("are limited one by one, and together while they are incomplete", () => {
-    const budget = { maxBytes: 100, freeBytes: 150 };
+    const budget = { timeoutMs: 60_000, maxBytes: 100, freeBytes: 150 };
     const [one, other] = [new RequestSplitter(budget, () => {}), new RequestSplitter(budget, () => {})];
     const start = Buffer.from("{".padEnd(60));
     expect([...one.split(start)]).toEqual([]);

@@ -103,7 +103,7 @@ export class Reply {
     if (this.exchange.isClosed) return;
     if (this.#isWithinMessage) return this.exchange.abort();
     this.#begin(status, headers);
-    this.exchange.end(this.exchange.method === "HEAD" ? "" : text);
+    this.exchange.end(text);
   }
 
   /** Resolves in a loop iteration of its own in which the client is not congested, or when the reply is over. */

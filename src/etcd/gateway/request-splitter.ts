@@ -1,10 +1,9 @@
 import { clearTimeout, setTimeout } from "../../timers.ts";
-import { EtcdError, refusal } from "../errors.ts";
+import { type EtcdError, refusal } from "../errors.ts";
 import type { Limits } from "../limits.ts";
 import { EMPTY } from "../proto/protobuf-fields.ts";
-
-/** How long a request that has begun may wait for its next bytes, in milliseconds. Between requests a body may be idle for ever. */
-const STALL_MS = 30_000;
+import { requestTimedOut } from "../transport/grpc-timeout.ts";
+import { MAX_TIMER_MS } from "./metadata.ts";
 
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
@@ -17,14 +16,16 @@ const CLOSING_BRACE = 0x7d;
 export interface RequestBudget {
   /** The longest request. */
   readonly maxBytes: number;
+  /** How long a request that has begun may wait for its next bytes. Between requests a body may be idle for ever. */
+  readonly timeoutMs: number;
   /** How many more bytes may be held. */
   freeBytes: number;
 }
 
 /** A request may be twice as long in JSON as in protobuf. Together they get 32 MiB, or the space of four if that is more. */
-export function budgetOf({ maxRequestBytes }: Limits): RequestBudget {
+export function budgetOf({ maxRequestBytes, requestTimeoutMs }: Limits): RequestBudget {
   const maxBytes = 2 * maxRequestBytes;
-  return { maxBytes, freeBytes: Math.max(32 << 20, 4 * maxBytes) };
+  return { maxBytes, timeoutMs: Math.min(requestTimeoutMs, MAX_TIMER_MS), freeBytes: Math.max(32 << 20, 4 * maxBytes) };
 }
 
 /** Cuts a body into its JSON objects as it arrives. It only matches braces: the parser checks the rest. */
@@ -65,9 +66,8 @@ export class RequestSplitter {
     }
     if (this.#depth === 0) return;
     this.#hold(chunk.subarray(start));
-    const stall = () =>
-      this.#onStall(new EtcdError("DEADLINE_EXCEEDED", `the rest of a request did not arrive in ${STALL_MS} ms`));
-    this.#timer = setTimeout(stall, STALL_MS).unref();
+    const stall = () => this.#onStall(requestTimedOut());
+    this.#timer = setTimeout(stall, this.#budget.timeoutMs).unref();
   }
 
   /** Frees what is held. @returns the text of the incomplete request; "" if there is none. */

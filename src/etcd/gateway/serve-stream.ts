@@ -1,18 +1,15 @@
-import { clearInterval, nextTurn, setInterval } from "../../timers.ts";
+import { clearInterval, nextTurn } from "../../timers.ts";
 import { errorOf, refusal } from "../errors.ts";
 import type { Member } from "../member/member.ts";
+import { endWithoutLeader, needsLeader } from "../services/grpc-methods.ts";
 import type { Method, Receiver } from "../transport/call.ts";
 import { fromJson } from "./json-in.ts";
-import { atDeadline, deadlineOf, needsLeader } from "./metadata.ts";
+import { atDeadline } from "./metadata.ts";
 import type { Reply } from "./reply.ts";
 import { type RequestBudget, RequestSplitter } from "./request-splitter.ts";
 import type { MessageTypes } from "./routes.ts";
 import { StreamCall } from "./stream-call.ts";
 
-/** How often a stream that needs a leader checks that its member has one, in milliseconds. */
-const LEADER_CHECK_MS = 300;
-/** The stream ends after so many checks in a row without a leader. */
-const MAX_MISSES = 3;
 /** After so many requests a stream yields to the event loop. */
 const STEP_REQUESTS = 256;
 
@@ -30,7 +27,7 @@ export async function serveStream(
 ): Promise<void> {
   const { exchange } = reply;
   const call = new StreamCall(reply, responseType);
-  atDeadline(exchange, deadlineOf(exchange), (error) => call.end(error));
+  atDeadline(exchange, call.deadline, (error) => call.end(error));
   if (needsLeader(call.headers)) await requireLeader(reply, call, member);
   let receiver: Receiver | undefined;
   let count = 0;
@@ -70,10 +67,6 @@ async function* requestsOf({ exchange }: Reply, call: StreamCall, budget: Reques
 /** Ends the call when the member loses its leader. @throws EtcdError when it has none now. */
 async function requireLeader({ exchange }: Reply, call: StreamCall, member: Member): Promise<void> {
   if (!(await member.hasLeader())) throw refusal("noLeader");
-  let misses = 0;
-  const timer = setInterval(async () => {
-    misses = (await member.hasLeader()) ? 0 : misses + 1;
-    if (misses >= MAX_MISSES) call.end(refusal("noLeader"));
-  }, LEADER_CHECK_MS).unref();
+  const timer = endWithoutLeader(member, call);
   exchange.whenClosed(() => clearInterval(timer));
 }

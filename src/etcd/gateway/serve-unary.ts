@@ -2,10 +2,11 @@ import type { Tokens } from "../auth/tokens.ts";
 import { refusal } from "../errors.ts";
 import type { Member } from "../member/member.ts";
 import type { MessageName } from "../proto/messages.ts";
+import { needsLeader } from "../services/grpc-methods.ts";
 import { Client, type Outgoing, type UnaryMethod } from "../transport/call.ts";
 import { errorAnswer } from "./answers.ts";
 import { fromJson } from "./json-in.ts";
-import { atDeadline, deadlineOf, metadataOf, needsLeader } from "./metadata.ts";
+import { atDeadline, deadlineOf, metadataOf } from "./metadata.ts";
 import type { Reply } from "./reply.ts";
 import type { MessageTypes } from "./routes.ts";
 
@@ -30,7 +31,7 @@ export async function serveUnary(
   const { member, tokens } = context;
   const { exchange } = reply;
   const deadline = deadlineOf(exchange);
-  const client = Object.assign(new Client(), { deadline, drained: () => exchange.drained() });
+  const client = Object.assign(new Client(deadline), { drained: () => exchange.drained() });
   exchange.whenClosed(() => client.leave());
   atDeadline(exchange, deadline, (error) => {
     reply.end(errorAnswer(error));

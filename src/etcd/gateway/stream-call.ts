@@ -2,7 +2,7 @@ import { type EtcdError, errorOf } from "../errors.ts";
 import type { MessageName } from "../proto/messages.ts";
 import type { Call, Outgoing } from "../transport/call.ts";
 import { streamErrorAnswer } from "./answers.ts";
-import { metadataOf } from "./metadata.ts";
+import { deadlineOf, metadataOf } from "./metadata.ts";
 import type { Reply } from "./reply.ts";
 
 /** A call is congested while it has queued more than this, in bytes. */
@@ -15,6 +15,7 @@ export class StreamCall implements Call {
   readonly headers: Call["headers"];
   /** As in etcd, certificates identify a client only by gRPC. */
   readonly commonName = "";
+  readonly deadline: number;
   readonly #reply: Reply;
   readonly #type: MessageName;
   /** Resolves when all that was sent so far is written, or discarded. It never rejects. */
@@ -22,9 +23,10 @@ export class StreamCall implements Call {
   #queuedBytes = 0;
   #isEnded = false;
 
-  /** @param type that of the responses. */
+  /** @param type that of the responses. @throws EtcdError when `Grpc-Timeout` is malformed. */
   constructor(reply: Reply, type: MessageName) {
     this.headers = metadataOf(reply.exchange);
+    this.deadline = deadlineOf(reply.exchange);
     this.#reply = reply;
     this.#type = type;
   }

@@ -34,7 +34,7 @@ function pathOf(name: string): string {
 }
 
 /** Whether the client wants an error at once when the member has no leader, and not to wait for one. */
-function needsLeader(headers: { readonly [name: string]: unknown }): boolean {
+export function needsLeader(headers: { readonly [name: string]: unknown }): boolean {
   return headers["hasleader"] === "true";
 }
 
@@ -95,7 +95,7 @@ function streamMethod(member: Member, method: Method, takesOneMessage: boolean):
 }
 
 /** Ends a call when its member has no leader. @returns the timer that polls for one. */
-function endWithoutLeader(member: Member, call: Call): NodeJS.Timeout {
+export function endWithoutLeader(member: Member, call: Call): NodeJS.Timeout {
   let misses = MAX_MISSES;
   const poll = async () => {
     misses = (await member.hasLeader()) ? 0 : misses + 1;
