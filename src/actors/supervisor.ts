@@ -13,7 +13,7 @@ import { Proposer } from "./client/proposer.ts";
 import type { Session } from "./client/session.ts";
 import type { SessionOptions } from "./client/session-options.ts";
 import { isProposeTraced, publishEvent, tracePropose } from "./diagnostics-channels.ts";
-import { type ClusterDirectory, openDirectory } from "./directory/directory.ts";
+import { type ClusterDirectory, type DirectoryOptions, openDirectory } from "./directory/directory.ts";
 import type { Engine } from "./engine.ts";
 import { type ClusterEvents, EventFeed, type EventsOptions } from "./event-feed.ts";
 import type { Faults } from "./fault-control.ts";
@@ -84,9 +84,14 @@ export class Supervisor implements Engine {
    * @typeParam Class the class of the state machine. `Supervisor.start<typeof Counter>(...)` gives `propose` and `query` its types.
    */
   static async start<Class = unknown>(options: SupervisorOptions = {}): Promise<SupervisorFor<Class>> {
+    return (await Supervisor.startPrepared(options, undefined)) as SupervisorFor<Class>;
+  }
+
+  /** @internal Like `start`, with a step that prepares the locked directory. */
+  static async startPrepared(options: SupervisorOptions, prepare: DirectoryOptions["prepare"]): Promise<Supervisor> {
     checkHome();
     const parsed = parseOptions(options);
-    const directory = await openDirectory(parsed);
+    const directory = await openDirectory({ ...parsed, prepare });
     const supervisor = await Supervisor.#make(parsed, directory);
     try {
       await supervisor.#control.call("start");
@@ -94,7 +99,7 @@ export class Supervisor implements Engine {
       await supervisor.stop();
       throw error;
     }
-    return supervisor as SupervisorFor<Class>;
+    return supervisor;
   }
 
   /** @internal Whether any peer is in a call of its state machine at this moment. */

@@ -14,6 +14,7 @@ import { storageError } from "../../storage/tables/codec.ts";
 import { writeCluster } from "../directory/directory.ts";
 import { type DirectoryLock, lockDirectory } from "../directory/directory-lock.ts";
 import { makeDirectorySynced } from "../directory/durable-files.ts";
+import { refuseEtcdDirectory } from "../directory/etcd-directory.ts";
 import { beginRestore, discardRestore, endRestore } from "../directory/unfinished-restore.ts";
 
 /** The cluster that `restore` has made. */
@@ -43,8 +44,7 @@ export async function makeCluster(
     const stream = streamOf(source);
     if (signal !== undefined) addAbortSignal(signal, stream);
     try {
-      const backup = await openBackup(stream);
-      return await inDirectory(path, (lock) => fill(path, lock, peers ?? backup.header.peers, backup, signal));
+      return await restoreInto(path, await openBackup(stream), peers, signal);
     } finally {
       stream.destroy();
     }
@@ -52,6 +52,16 @@ export async function makeCluster(
     if (signal?.aborted) throw new RaftError("ERR_ABORTED", `the restore into ${path} was ended`);
     throw storageError(`${path} cannot be restored`, error);
   }
+}
+
+/** Like {@link makeCluster}, for a backup that is open and an absolute path. Errors of the file system are thrown as they are. */
+export function restoreInto(
+  path: string,
+  backup: OpenBackup,
+  peers: readonly PeerId[] | undefined,
+  signal: AbortSignal | undefined,
+): Promise<RestoreResult> {
+  return inDirectory(path, (lock) => fillDirectory(path, lock, peers ?? backup.header.peers, backup, signal));
 }
 
 function streamOf(source: string | AsyncIterable<Uint8Array>): Readable {
@@ -62,6 +72,7 @@ function streamOf(source: string | AsyncIterable<Uint8Array>): Readable {
 
 /** Creates and locks a directory, and fills it. If that fails, a directory that was created is removed. */
 async function inDirectory<Result>(path: string, fill: (lock: DirectoryLock) => Promise<Result>): Promise<Result> {
+  refuseEtcdDirectory(path);
   const isNew = !existsSync(path);
   makeDirectorySynced(path);
   try {
@@ -77,7 +88,8 @@ async function inDirectory<Result>(path: string, fill: (lock: DirectoryLock) => 
   }
 }
 
-async function fill(
+/** Makes the cluster in a locked directory, which must be empty. If this fails or the process dies, there is no cluster. */
+export async function fillDirectory(
   path: string,
   lock: DirectoryLock,
   peers: readonly PeerId[],

@@ -17,7 +17,8 @@ import type { HeldLock } from "../shared/held-lock.ts";
 import { readBootMarker, writeBootMarker } from "./boot-marker.ts";
 import { type DirectoryLock, lockDirectory } from "./directory-lock.ts";
 import { keepSynced, makeDirectorySynced, replaceSynced, syncNames } from "./durable-files.ts";
-import { isRestoreUnfinished } from "./unfinished-restore.ts";
+import { refuseEtcdDirectory } from "./etcd-directory.ts";
+import { discardUnfinished, isRestoreUnfinished } from "./unfinished-restore.ts";
 
 /** A peer's folder, as it was when the cluster's directory was opened. */
 export interface PeerDirectory {
@@ -65,6 +66,8 @@ export interface DirectoryOptions {
   /** The names of all peers, in any order. An existing cluster must have the same ones. */
   readonly peers: readonly string[];
   readonly durability: Durability;
+  /** Runs when the directory is locked, before its cluster is read or created. It may restore one there. */
+  readonly prepare?: ((path: string, lock: DirectoryLock, peers: readonly string[]) => Promise<void>) | undefined;
 }
 
 const FORMAT = 1;
@@ -94,7 +97,7 @@ export type Identity = v.InferOutput<typeof identitySchema>;
  * without a boot id.
  * @throws RaftError
  * - `ERR_DIRECTORY_IN_USE` if another supervisor has it open,
- * - `ERR_INVALID_OPTION` if the cluster has other peers,
+ * - `ERR_INVALID_OPTION` if the cluster has other peers, or if the directory is that of etcd itself,
  * - `ERR_STORAGE_LOST` if a later version of flotilla wrote it, if there are stores but no `cluster.json`, or if the
  *   machine stopped during a run with durability "process",
  * - `ERR_STORAGE_CORRUPT` if `cluster.json` or the lock is invalid,
@@ -116,9 +119,11 @@ export async function openDirectory(options: DirectoryOptions): Promise<ClusterD
 }
 
 async function lockAndOpen(path: string, temporary: boolean, options: DirectoryOptions): Promise<ClusterDirectory> {
+  if (!existsSync(join(path, IDENTITY_FILE))) refuseEtcdDirectory(path);
   makeDirectorySynced(path);
   const lock = await lockDirectory(path, { isTemporary: temporary });
   try {
+    await options.prepare?.(path, lock, options.peers);
     const identity = await openIdentity(path, options);
     if (lock.isFormerSilent) for (const id of options.peers) renewLockFile(join(path, id));
     let released: Promise<void> | undefined;
@@ -161,6 +166,7 @@ async function close(path: string, lock: DirectoryLock, peers: readonly string[]
  */
 export async function removeAll(path: string, lock: DirectoryLock, peers: readonly string[]): Promise<void> {
   try {
+    discardUnfinished(path);
     for (const peer of peers) await rm(join(path, peer), { recursive: true, force: true });
     for (const name of [IDENTITY_FILE, `.${IDENTITY_FILE}.new`]) await rm(join(path, name), { force: true });
     if (existsSync(path)) writeBootMarker(path, undefined);

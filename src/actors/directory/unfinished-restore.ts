@@ -23,10 +23,7 @@ export function isRestoreUnfinished(directory: string): boolean {
  * @throws RaftError `ERR_INVALID_OPTION` if there is anything else in the directory.
  */
 export function beginRestore(directory: string, peers: readonly PeerId[]): void {
-  if (isRestoreUnfinished(directory)) {
-    const { peers: left } = JSON.parse(readFileSync(join(directory, NOTE_FILE), "utf8")) as { peers: PeerId[] };
-    discardRestore(directory, left);
-  }
+  discardUnfinished(directory);
   const found = readdirSync(directory).find((name) => !mayStay(name));
   if (found !== undefined) {
     throw new RaftError(
@@ -35,6 +32,13 @@ export function beginRestore(directory: string, peers: readonly PeerId[]): void 
     );
   }
   replaceSynced(join(directory, NOTE_FILE), JSON.stringify({ peers }));
+}
+
+/** Removes the remains of an interrupted restore, if there are any. The caller must have locked the directory. */
+export function discardUnfinished(directory: string): void {
+  if (!isRestoreUnfinished(directory)) return;
+  const { peers } = JSON.parse(readFileSync(join(directory, NOTE_FILE), "utf8")) as { peers: PeerId[] };
+  discardRestore(directory, peers);
 }
 
 /** Removes the note. Call it when `cluster.json` is on disk. */

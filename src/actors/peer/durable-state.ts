@@ -116,16 +116,7 @@ export class DurableState {
     this.release();
     const frozen = this.#table.freeze();
     this.#frozen = frozen;
-    function* records(): Generator<Uint8Array> {
-      yield packBriefly(MARK);
-      let count = 0;
-      for (const { key, value } of recordsOf(within(frozen, STATE))) {
-        yield packBriefly([key, value]);
-        count++;
-      }
-      yield packBriefly(count);
-    }
-    return joinRows(records());
+    return snapshotOf(recordsOf(within(frozen, STATE)));
   }
 
   /** Ends the use of the snapshot. */
@@ -227,6 +218,20 @@ function* recordsOf(table: Pick<StateTable, "page">): Generator<KeyedRecord> {
     if (last === undefined) return;
     from = `${last.key}\0`;
   }
+}
+
+/** The chunks of the snapshot of a durable state. @param records in any order, with packed values. They are read when the chunks are. */
+export function snapshotOf(records: Iterable<KeyedRecord>): Iterable<Uint8Array> {
+  function* rows(): Generator<Uint8Array> {
+    yield packBriefly(MARK);
+    let count = 0;
+    for (const { key, value } of records) {
+      yield packBriefly([key, value]);
+      count++;
+    }
+    yield packBriefly(count);
+  }
+  return joinRows(rows());
 }
 
 type Importer = DurableStateMachine & { [IMPORT_SNAPSHOT]?(): SnapshotImport };

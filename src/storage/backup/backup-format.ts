@@ -105,6 +105,11 @@ export class BackupEncoder {
   }
 }
 
+/** Whether a file that begins with these bytes claims to be a backup. */
+export function isBackup(head: Uint8Array): boolean {
+  return MAGIC.equals(head.subarray(0, MAGIC.byteLength));
+}
+
 interface Block {
   readonly kind: BlockKind;
   readonly data: Uint8Array;
@@ -119,7 +124,7 @@ interface Block {
 export async function* readBlocks(source: AsyncIterable<Uint8Array>): AsyncGenerator<Block, void> {
   const bytes = new ByteReader(source);
   const prefix = await bytes.take(PREFIX_BYTES);
-  if (prefix === undefined || !MAGIC.equals(prefix.subarray(0, MAGIC.byteLength))) {
+  if (prefix === undefined || !isBackup(prefix)) {
     throw corrupt("it is no backup of flotilla; one that was compressed has to be unpacked first");
   }
   const format = getUint32(prefix, MAGIC.byteLength);

@@ -1,6 +1,6 @@
 import { constants, existsSync } from "node:fs";
-import { copyFile, mkdir } from "node:fs/promises";
-import { syncFile, syncNewFolder } from "../files/sync.ts";
+import { copyFile, mkdir, open } from "node:fs/promises";
+import { canFlush, syncFile, syncNewFolder } from "../files/sync.ts";
 import { noGate } from "../gate.ts";
 import { journalFile } from "../journal/journal-file.ts";
 import { openJournaled } from "../journal/journaled.ts";
@@ -19,6 +19,15 @@ export async function copyFiles(from: string, to: string): Promise<void> {
   for (const file of filesOf(from)) await copyFile(file(from), file(to), constants.COPYFILE_FICLONE);
 }
 
+/** Flushes a store's files on the thread pool, so that the synchronous flushes that follow do not block for long. */
+async function flushCopies(path: string): Promise<void> {
+  if (!canFlush()) return;
+  for (const file of filesOf(path)) {
+    const handle = await open(file(path), "r+");
+    await handle.sync().finally(() => handle.close());
+  }
+}
+
 /**
  * Makes a store for one peer from the store of another. Log and snapshot are the same, but the identity, the vote and
  * the incarnation are those given here. On return the new store is on the disk.
@@ -32,6 +41,7 @@ export async function copyStore(
 ): Promise<void> {
   await mkdir(to);
   await copyFiles(from, to);
+  await flushCopies(to);
   prepareFolder(to);
   const records = await openJournaled({ path: to, durability: "disk", gate: noGate });
   try {

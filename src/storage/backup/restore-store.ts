@@ -58,6 +58,8 @@ class Filler {
   #bytes = 0;
   /** The number of chunks that the state has so far. */
   #chunkCount = 0;
+  /** Their size. */
+  #stateBytes = 0;
   #isStateSaved: boolean;
   /** The position of the next batch. */
   #position: number;
@@ -73,6 +75,7 @@ class Filler {
   addState(data: Uint8Array): void {
     if (this.#isStateSaved) throw corrupt("the backup continues with the state after the log has begun");
     this.#chunks.push({ number: this.#chunkCount++, data });
+    this.#stateBytes += data.byteLength;
     this.#added(data.byteLength);
   }
 
@@ -102,7 +105,7 @@ class Filler {
   #endState(): void {
     const { state } = this.#header;
     if (this.#isStateSaved || state === null) return;
-    const info = { ...state, chunks: this.#chunkCount, configuration: this.#configuration };
+    const info = { ...state, bytes: this.#stateBytes, chunks: this.#chunkCount, configuration: this.#configuration };
     this.#save({ snapshot: info, resetTo: info });
     this.#isStateSaved = true;
   }
