@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { type Address, addressOf } from "../etcd/addresses.ts";
 import { type KeptHistory, startEtcd } from "../etcd/index.ts";
 import { ETCD_VERSION } from "../etcd/services/cluster.ts";
+import { storedPeers } from "../etcd/stored-peers.ts";
 import { failureLogger, report, untilNoneIsLeft } from "./etcd-failures.ts";
 import { flagsWithoutEffect, parseFlags } from "./etcd-flags.ts";
 import { listenForInterrupt } from "./interrupt.ts";
@@ -107,7 +108,9 @@ export async function etcd(args: string[]): Promise<number> {
   const interval = values[intervalFlag];
   const interrupt = listenForInterrupt();
   const server = await startEtcd({
-    peers: peers === 1 ? [name] : Array.from({ length: peers }, (_, at) => `${name}${at + 1}`),
+    peers:
+      storedPeers(directory, peers) ??
+      (peers === 1 ? [name] : Array.from({ length: peers }, (_, at) => `${name}${at + 1}`)),
     directory,
     durability: values["unsafe-no-fsync"] ? "process" : "disk",
     snapshotEvery: number("snapshot-count", Number.MAX_SAFE_INTEGER),
