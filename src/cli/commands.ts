@@ -43,7 +43,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     run: async (args) => (await import("./backup.ts")).backup(args),
   },
   restore: {
-    summary: "makes a new cluster from a backup, with any number of peers",
+    summary: "makes a new cluster from a backup or from a snapshot of etcd",
     run: async (args) => (await import("./restore.ts")).restore(args),
   },
   move: {

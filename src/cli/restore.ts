@@ -1,15 +1,24 @@
-import { restore as makeCluster } from "../actors/backups.ts";
+import { resolve } from "node:path";
+import { type RestoreResult, restoreInto } from "../actors/backup/make-cluster.ts";
+import { shellWord } from "../actors/directory/etcd-directory.ts";
+import { parseOptions } from "../actors/options.ts";
+import { isEtcdSnapshot } from "../etcd/snapshot/as-backup.ts";
+import { withSource } from "../etcd/snapshot/source.ts";
+import { storageError } from "../storage/tables/codec.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { parseWithArguments, UsageError } from "./usage.ts";
 
-const HELP = `flotilla restore <file> <directory>: makes a new cluster from a backup
+const HELP = `flotilla restore <file> <directory>: makes a new cluster from a backup or from a snapshot of etcd
 
 The directory must be empty or not exist yet. The new cluster holds everything that is in the backup. It has an identity
 of its own, so the old cluster may go on running. With "-" as the file the backup is read from stdin:
   zstd -dc data.backup.zst | flotilla restore - ./data
 
+A snapshot of etcd is the file of "etcdctl snapshot save", or member/snap/db of an etcd that has stopped. Its keys, history,
+leases, users and roles are imported, and "flotilla etcd --data-dir <directory>" serves them.
+
 Options:
-  --peers <n>      the number of peers, or their names: a,b,c (default: those of the old cluster)
+  --peers <n>      the number of peers, or their names: a,b,c (default: those of the old cluster; 1 for etcd's snapshot)
   --help           this text
 
 To check a backup without restoring it: flotilla inspect <file>
@@ -35,20 +44,39 @@ export async function restore(args: string[]): Promise<number> {
   try {
     const source = file === "-" ? process.stdin : file;
     const peers = values.peers === undefined ? undefined : parsePeers(values.peers);
-    const restored = await makeCluster(source, directory, { peers, signal: interrupt.signal });
-    const { cluster, lastIndex, backup } = restored;
-    process.stdout.write(
-      `cluster ${cluster} up to entry ${lastIndex}, with the peers ${restored.peers.join(", ")}\n` +
-        `made of cluster ${backup.cluster}, as it was at ${backup.time}\n`,
-    );
+    const names = peers === undefined ? undefined : parseOptions({ peers }).peers;
+    const restored = await withSource(source, interrupt.signal, (backup) => {
+      const isNumbered = typeof peers === "number" && isEtcdSnapshot(backup.header);
+      return restoreInto(resolve(directory), backup, isNumbered ? memberNames(peers) : names, interrupt.signal);
+    });
+    process.stdout.write(report(restored, directory));
     return 0;
   } catch (error) {
-    if (!interrupt.signal.aborted) throw error;
+    if (!interrupt.signal.aborted) throw storageError(`${resolve(directory)} cannot be restored`, error);
     process.stderr.write("flotilla restore: ended early, and there is no cluster\n");
     return interrupt.exitCode;
   } finally {
     interrupt.release();
   }
+}
+
+function report({ cluster, lastIndex, peers, backup }: RestoreResult, directory: string): string {
+  if (!isEtcdSnapshot(backup)) {
+    return (
+      `cluster ${cluster} up to entry ${lastIndex}, with the peers ${peers.join(", ")}\n` +
+      `made of cluster ${backup.cluster}, as it was at ${backup.time}\n`
+    );
+  }
+  const path = shellWord(directory.startsWith("-") ? `./${directory}` : directory);
+  return (
+    `cluster ${cluster} with the peers ${peers.join(", ")}, made of a snapshot of etcd. To serve it:\n` +
+    `  flotilla etcd --data-dir ${path}${peers.length === 1 ? "" : ` --peers ${peers.length}`}\n`
+  );
+}
+
+/** The names that `flotilla etcd --peers` gives to so many members. */
+function memberNames(count: number): string[] {
+  return count === 1 ? ["default"] : Array.from({ length: count }, (_, at) => `default${at + 1}`);
 }
 
 /** Parses a number of peers, or their names with commas between them. */

@@ -1,12 +1,35 @@
+import { fileURLToPath } from "node:url";
 import type { SupervisorOptions } from "../actors/options.ts";
+import { isUrl, KNOWN_OPTIONS, optionsSchema } from "../actors/options-schema.ts";
+import { invalidOption, parseStrictly } from "../actors/parse-strictly.ts";
 import { Supervisor } from "../actors/supervisor.ts";
 import { RaftError } from "../raft/errors.ts";
 import { Etcd, type ServeOptions } from "./etcd.ts";
 import { limitsOf } from "./limits.ts";
 import { type EtcdQuery, etcdMachine } from "./machine.ts";
+import { startFrom } from "./snapshot/start-from.ts";
+import { storedPeers } from "./stored-peers.ts";
 
 /** The options of {@link startEtcd}: those of `Supervisor.start` too. */
-export interface StartOptions extends ServeOptions, Omit<SupervisorOptions, "machine" | "maxCommandBytes"> {}
+export interface StartOptions extends ServeOptions, Omit<SupervisorOptions, "machine" | "maxCommandBytes"> {
+  /**
+   * The path or `file:` URL of a file to start from: a snapshot of etcd (`etcdctl snapshot save`, or `member/snap/db` of an etcd that has
+   * stopped), or a backup of a cluster of `startEtcd`. It is imported if `directory` is empty or not given. A directory that was made from
+   * the same file is opened with all changes since; any other is refused. Default: none.
+   */
+  readonly snapshot?: string | URL | undefined;
+}
+
+/** The options that are not for `Supervisor.start`. */
+const OWN_OPTIONS = Object.keys({
+  host: true,
+  port: true,
+  tls: true,
+  advertise: true,
+  keepHistory: true,
+  limits: true,
+  snapshot: true,
+} satisfies Record<Exclude<keyof StartOptions, keyof SupervisorOptions>, true>);
 
 /** The default of `snapshotEvery`, which is etcd's too. Each snapshot copies the whole history, so more of them would slow down puts. */
 const SNAPSHOT_EVERY = 100_000;
@@ -15,14 +38,31 @@ const COMMAND_BYTES = 1_024;
 
 /**
  * Starts a cluster that speaks etcd's v3 API. `stop()` ends it.
- * @throws RaftError as `Supervisor.start` does; the error of Node when a port cannot be had.
+ * A directory that holds a cluster keeps the names of its peers, unless `peers` has other names or another number.
+ * @throws RaftError as `Supervisor.start` does, and with `snapshot` as `restore` does; the error of Node when a port cannot be had.
  */
 export async function startEtcd(options: StartOptions = {}): Promise<Etcd> {
-  const { host, port, tls, advertise, keepHistory, limits, snapshotEvery = SNAPSHOT_EVERY, ...rest } = options;
-  const { hostWhitelist, cors, metricsUrls, ...others } = rest;
-  const maxCommandBytes = limitsOf(limits).maxRequestBytes + COMMAND_BYTES;
-  const supervisor = await Supervisor.start({ ...others, snapshotEvery, machine: etcdMachine, maxCommandBytes });
-  return Etcd.serve(supervisor, options, () => supervisor.stop());
+  const cluster = clusterOptions(options);
+  const supervisor = await (options.snapshot === undefined
+    ? Supervisor.start(cluster)
+    : startFrom(pathOf(options.snapshot), cluster));
+  return Etcd.serve(supervisor, { ...options }, () => supervisor.stop());
+}
+
+function clusterOptions(options: StartOptions): SupervisorOptions {
+  const { peers, snapshotEvery = SNAPSHOT_EVERY, limits } = options;
+  const others = Object.fromEntries(Object.entries(options).filter(([name]) => !OWN_OPTIONS.includes(name)));
+  const fixed = { machine: etcdMachine, maxCommandBytes: limitsOf(limits).maxRequestBytes + COMMAND_BYTES };
+  const known = { ...KNOWN_OPTIONS, "": [...Object.keys(optionsSchema.entries), ...OWN_OPTIONS] };
+  const { directory } = parseStrictly(optionsSchema, known, { ...others, ...fixed });
+  const stored = directory === undefined || typeof peers === "object" ? undefined : storedPeers(directory, peers);
+  return { ...others, ...fixed, snapshotEvery, peers: stored ?? peers };
+}
+
+function pathOf(snapshot: unknown): string {
+  if (typeof snapshot === "string" && snapshot !== "") return snapshot;
+  if (isUrl(snapshot) && snapshot.href.startsWith("file:")) return fileURLToPath(snapshot.href);
+  throw invalidOption("snapshot", "the path or file: URL of a snapshot of etcd or of a backup", snapshot);
 }
 
 /**

@@ -241,7 +241,7 @@ export const MESSAGES = {
   SnapshotResponse: { ...HEADER, remaining_bytes: [2, "int"], blob: [3, "bytes"] },
   // As etcd stores them.
   StoredLease: { ID: [1, "id"], TTL: [2, "int"] },
-  StoredUser: { name: [1, "string"], roles: [3, ["string"]] },
+  StoredUser: { name: [1, "string"], password: [2, "string"], roles: [3, ["string"]], options: [4, "UserAddOptions"] },
   StoredRole: { name: [1, "string"], keyPermission: [2, ["Permission"]] },
 
   VersionsPartRequest: { revision: [1, "int"], from: [2, "string"] },

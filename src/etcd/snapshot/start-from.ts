@@ -1,0 +1,35 @@
+import { fillDirectory } from "../../actors/backup/make-cluster.ts";
+import { findIdentity } from "../../actors/directory/directory.ts";
+import type { SupervisorOptions } from "../../actors/options.ts";
+import { Supervisor } from "../../actors/supervisor.ts";
+import { RaftError } from "../../raft/errors.ts";
+import { withSource } from "./source.ts";
+
+/** The module of the state machine, wherever the flotilla that made a backup was installed. */
+const ETCD_MACHINE = /\/etcd\/machine\.[jt]s$/;
+
+/**
+ * Starts a cluster from a snapshot of etcd or a backup. It restores into an empty directory, and opens one that was restored from this file
+ * before.
+ * @throws RaftError `ERR_INVALID_OPTION` if the directory has other content; as `withSource`, `restore` and `Supervisor.start` do.
+ */
+export function startFrom(file: string, options: SupervisorOptions): Promise<Supervisor> {
+  return withSource(file, undefined, (backup) => {
+    const { cluster, lastIndex, machine } = backup.header;
+    if (machine !== undefined && !ETCD_MACHINE.test(machine)) {
+      throw new RaftError("ERR_INVALID_OPTION", `snapshot: ${file} is a backup of another state machine, ${machine}`);
+    }
+    return Supervisor.startPrepared(options, async (path, lock, peers) => {
+      const identity = findIdentity(path);
+      const origin = identity?.former?.at(-1);
+      if (identity === undefined) await fillDirectory(path, lock, peers, backup, undefined);
+      else if (origin?.cluster !== cluster || origin.lastIndex !== lastIndex) {
+        throw new RaftError(
+          "ERR_INVALID_OPTION",
+          `snapshot: ${path} holds a cluster that was not made from ${file}. Use a new directory to import the file, ` +
+            "or leave out the option snapshot to serve that cluster",
+        );
+      }
+    });
+  });
+}
