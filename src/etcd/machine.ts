@@ -14,7 +14,7 @@ import {
 } from "./proto/messages.ts";
 import { decode, encode } from "./proto/protobuf.ts";
 import { EMPTY } from "./proto/protobuf-fields.ts";
-import { Access } from "./store/access.ts";
+import { Access, readUser } from "./store/access.ts";
 import {
   authDisable,
   authEnable,
@@ -135,6 +135,7 @@ const QUERIES = {
   UserList: method("UserList", userList),
   RoleGet: method("RoleGet", roleGet),
   RoleList: method("RoleList", roleList),
+  UserPassword: method("UserPassword", ({ state }, { name }) => ({ token: readUser(state, name)?.password ?? "" })),
 } as const satisfies Partial<Record<MethodName, Method<View>>>;
 
 /** A request: its method, its message, who makes it, and how many bytes of key-values its response may hold. Default: all. */

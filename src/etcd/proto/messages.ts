@@ -357,6 +357,8 @@ export const METHODS = {
   RangePage: ["RangePageRequest", "PageResponse"],
   EventSizes: ["EventsRequest", "EventSizesResponse"],
   EventsPage: ["EventsRequest", "PageResponse"],
+  // For snapshots: `token` is the hash of the user's password.
+  UserPassword: ["AuthUserGetRequest", "AuthenticateResponse"],
 } as const satisfies Record<string, readonly [request: MessageName, response: MessageName]>;
 
 export type MethodName = keyof typeof METHODS;

@@ -85,4 +85,5 @@ export const PERMITS = {
   VersionsPart: administrators,
   UserList: administrators,
   RoleList: administrators,
+  UserPassword: administrators,
 } as const satisfies { readonly [Name in MethodName]?: Permit<Name> };
