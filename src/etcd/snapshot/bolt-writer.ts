@@ -1,28 +1,26 @@
 import type { FileHandle } from "node:fs/promises";
+import {
+  BRANCH,
+  BUCKET_BYTES,
+  checksumOf,
+  ELEMENT_BYTES,
+  type Entry,
+  FREE_LIST,
+  HEADER_BYTES,
+  IS_BUCKET,
+  LEAF,
+  MAGIC,
+  META,
+  META_BYTES,
+  VERSION,
+} from "./bolt-format.ts";
 
-/*
- * Writes a database of bbolt, which is etcd's own store: a B+ tree of pages. The first two pages say where everything is, and the third lists
- * the free pages, of which there are none here. All numbers are little-endian.
- *
- *     each page    0 u64 number   8 u16 kind   10 u16 elements   12 u32 further pages that belong to it   16 the elements
- *     leaf         for each entry u32 flags, u32 where it is, from here on, u32 length of the key, u32 length of the value
- *     branch       for each page below u32 where its first key is, from here on, u32 length of the key, u64 its number
- */
-
+/** A page is written as soon as it is full, so it has at most 257 elements, and their count fits its 16 bits. */
 const PAGE_BYTES = 4_096;
-const HEADER_BYTES = 16;
-const ELEMENT_BYTES = 16;
-
-const BRANCH = 0x01;
-const LEAF = 0x02;
-const META = 0x04;
-const FREE_LIST = 0x10;
-/** The flag of an entry whose value is a bucket. */
-const IS_BUCKET = 1;
-
-const MAGIC = 0xed0cdaed;
-const VERSION = 2;
+/** The list of the free pages, of which there are none. */
 const FREE_LIST_PAGE = 2;
+/** bbolt cannot rebalance a branch that has fewer children. */
+const MIN_CHILDREN = 2;
 /** Pages are written in runs of about this size. */
 const RUN_BYTES = 1 << 20;
 
@@ -33,7 +31,13 @@ interface Element {
   readonly page: number;
 }
 
-/** Writes a database: bucket after bucket, and then `end`. */
+/** The branch that is being filled at one level of a tree. */
+interface Level {
+  readonly children: Element[];
+  bytes: number;
+}
+
+/** Writes a database of bbolt: bucket after bucket, and then `end`. It holds one unfinished page for each level of a tree. */
 export class BoltWriter {
   readonly #file: FileHandle;
   #nextPage = FREE_LIST_PAGE + 1;
@@ -51,7 +55,7 @@ export class BoltWriter {
   /** Writes a bucket. @param entries in the order of their keys. Buckets must come in the order of their names. */
   async bucket(name: string, entries: Iterable<Entry> | AsyncIterable<Entry>): Promise<void> {
     const root = await this.#tree(entries, 0);
-    const value = Buffer.alloc(16);
+    const value = Buffer.alloc(BUCKET_BYTES);
     value.writeBigUInt64LE(BigInt(root));
     this.#buckets.push({ key: Buffer.from(name), value, page: 0 });
   }
@@ -66,37 +70,47 @@ export class BoltWriter {
       page(1, META, 0, meta(root, this.#nextPage, 1)),
       page(FREE_LIST_PAGE, FREE_LIST, 0, Buffer.alloc(0)),
     ]);
-    await this.#file.write(first, 0, first.length, 0);
+    await this.#write(first, 0);
     return this.#nextPage * PAGE_BYTES;
   }
 
   /** Writes the entries of a bucket, and the branches above them. @returns the number of the first page. */
   async #tree(entries: Iterable<Entry> | AsyncIterable<Entry>, flags: number): Promise<number> {
-    let below: Element[] = [];
+    const levels: Level[] = [];
     let leaf: Element[] = [];
     let bytes = HEADER_BYTES;
-    const write = async () => {
-      below.push({ key: leaf[0]?.key ?? EMPTY, value: EMPTY, page: await this.#page(LEAF, leaf, flags) });
-      leaf = [];
-      bytes = HEADER_BYTES;
-    };
     for await (const [key, value] of entries) {
       const more = ELEMENT_BYTES + key.length + value.length;
-      if (leaf.length > 0 && bytes + more > PAGE_BYTES) await write();
+      if (leaf.length > 0 && bytes + more > PAGE_BYTES) {
+        await this.#attach(levels, 0, leaf, flags);
+        leaf = [];
+        bytes = HEADER_BYTES;
+      }
       leaf.push({ key, value, page: 0 });
       bytes += more;
     }
-    if (leaf.length > 0 || below.length === 0) await write();
-    while (below.length > 1) below = await this.#branches(below);
-    return below[0]?.page ?? 0;
+    await this.#attach(levels, 0, leaf, flags);
+    for (let height = 0; ; height++) {
+      const { children } = levels[height] as Level;
+      if (children.length < MIN_CHILDREN) return (children[0] as Element).page;
+      await this.#attach(levels, height + 1, children, 0);
+    }
   }
 
-  async #branches(below: readonly Element[]): Promise<Element[]> {
-    const above: Element[] = [];
-    for (const some of divide(below)) {
-      above.push({ key: some[0]?.key ?? EMPTY, value: EMPTY, page: await this.#page(BRANCH, some, 0) });
-    }
-    return above;
+  /** Writes a page, and adds it to the branch above. @param height 0 for a leaf. */
+  async #attach(levels: Level[], height: number, elements: readonly Element[], flags: number): Promise<void> {
+    const page = await this.#page(height === 0 ? LEAF : BRANCH, elements, flags);
+    // A copy, since the key may share its memory with values.
+    const key = Uint8Array.from(elements[0]?.key ?? EMPTY);
+    const level = levels[height] ?? { children: [], bytes: HEADER_BYTES };
+    levels[height] = level;
+    level.children.push({ key, value: EMPTY, page });
+    level.bytes += ELEMENT_BYTES + key.length;
+    if (level.bytes <= PAGE_BYTES || level.children.length < 2 * MIN_CHILDREN) return;
+    // Some stay, in case no others follow.
+    const full = level.children.splice(0, level.children.length - MIN_CHILDREN);
+    for (const child of full) level.bytes -= ELEMENT_BYTES + child.key.length;
+    await this.#attach(levels, height + 1, full, 0);
   }
 
   async #page(kind: number, elements: readonly Element[], flags: number): Promise<number> {
@@ -110,32 +124,21 @@ export class BoltWriter {
   }
 
   async #flush(): Promise<void> {
-    await this.#file.write(Buffer.concat(this.#run), 0, this.#runBytes, this.#at);
+    await this.#write(Buffer.concat(this.#run), this.#at);
     this.#at += this.#runBytes;
     this.#run = [];
     this.#runBytes = 0;
   }
-}
 
-/** What a bucket has under a key. */
-export type Entry = readonly [key: Uint8Array, value: Uint8Array];
+  /** On a disk that is nearly full, a write may take only some of the bytes without an error. */
+  async #write(bytes: Buffer, position: number): Promise<void> {
+    for (let at = 0; at < bytes.length; ) {
+      at += (await this.#file.write(bytes, at, bytes.length - at, position + at)).bytesWritten;
+    }
+  }
+}
 
 const EMPTY = new Uint8Array();
-
-/** Divides the pages below so that each branch has at least two, and is about as long as a page. */
-function divide(below: readonly Element[]): Element[][] {
-  const parts: Element[][] = [];
-  let bytes = PAGE_BYTES;
-  for (const [at, element] of below.entries()) {
-    const part = parts.at(-1);
-    bytes += ELEMENT_BYTES + element.key.length;
-    if (part === undefined || (bytes > PAGE_BYTES && part.length > 1 && at < below.length - 1)) {
-      parts.push([element]);
-      bytes = HEADER_BYTES + ELEMENT_BYTES + element.key.length;
-    } else part.push(element);
-  }
-  return parts;
-}
 
 function contentOf(kind: number, elements: readonly Element[], flags: number): Buffer {
   const heads = Buffer.alloc(elements.length * ELEMENT_BYTES);
@@ -174,7 +177,7 @@ function page(number: number, kind: number, elements: number, content: Buffer): 
 
 /** Where everything is. @param pages how many there are. */
 function meta(root: number, pages: number, transaction: number): Buffer {
-  const written = Buffer.alloc(64);
+  const written = Buffer.alloc(META_BYTES);
   written.writeUInt32LE(MAGIC);
   written.writeUInt32LE(VERSION, 4);
   written.writeUInt32LE(PAGE_BYTES, 8);
@@ -182,13 +185,6 @@ function meta(root: number, pages: number, transaction: number): Buffer {
   written.writeBigUInt64LE(BigInt(FREE_LIST_PAGE), 32);
   written.writeBigUInt64LE(BigInt(pages), 40);
   written.writeBigUInt64LE(BigInt(transaction), 48);
-  written.writeBigUInt64LE(fnv(written.subarray(0, 56)), 56);
+  written.writeBigUInt64LE(checksumOf(written), 56);
   return written;
-}
-
-/** The hash FNV-1a of 64 bits. */
-function fnv(bytes: Uint8Array): bigint {
-  let hash = 0xcbf29ce484222325n;
-  for (const byte of bytes) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
-  return hash;
 }

@@ -1,17 +1,19 @@
 import { createHash } from "node:crypto";
-import { type FileHandle, mkdtemp, open, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import type { FileHandle } from "node:fs/promises";
 import type { Consistency } from "../../actors/shared/protocol.ts";
-import { authorize } from "../auth/authorize.ts";
 import type { Tokens } from "../auth/tokens.ts";
 import { errorOf, refusal } from "../errors.ts";
 import type { EtcdQuery } from "../machine.ts";
 import type { Member } from "../member/member.ts";
 import { type Fields, METHODS, type Message, type RequestOf, type ResponseOf } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
+import { ROOT } from "../store/access.ts";
 import type { Method } from "../transport/call.ts";
-import { BoltWriter, type Entry } from "./bolt-writer.ts";
+import type { Entry } from "./bolt-format.ts";
+import { BoltWriter } from "./bolt-writer.ts";
+import { FINISHED_COMPACTION, revisionKey, SCHEDULED_COMPACTION } from "./etcd-layout.ts";
+import { Semaphore } from "./semaphore.ts";
+import { withTemporaryFile } from "./temporary-file.ts";
 
 /* Snapshots in the format of etcd's own store, with which `etcdctl snapshot restore` begins a cluster of etcd. */
 
@@ -19,20 +21,27 @@ import { BoltWriter, type Entry } from "./bolt-writer.ts";
 const BLOB_BYTES = 64 << 10;
 /** How many leases are asked for at a time. */
 const LEASES = 1_000;
+/** How many snapshots a member writes or sends at a time. Each takes a temporary file of the store's size. Further calls wait. */
+const MAX_SNAPSHOTS = 2;
+/** The beginning of a hash of bcrypt, the only kind that etcd can check. */
+const BCRYPT = /^\$2[a-z]?\$/;
 
 /** The method Snapshot: sends the database, and then its hash by SHA-256. */
 export function snapshotMethod(member: Member, tokens: Tokens): Method {
+  const slots = new Semaphore(MAX_SNAPSHOTS);
   return (call) => {
-    let isClosed = false;
+    const closed = new AbortController();
+    const { signal } = closed;
     const send = async (blob: Uint8Array, remaining_bytes: number) => {
       while (call.isCongested) await call.drained();
+      signal.throwIfAborted();
       call.send(encode("SnapshotResponse", { header: member.header(), remaining_bytes, blob }));
     };
     const serve = async (file: FileHandle) => {
       const user = tokens.userOf(call.headers, call.commonName);
-      const size = await writeWhole(member, user, file);
+      const size = await writeWhole(member, user, file, signal);
       const hash = createHash("sha256");
-      for (let at = 0; at < size && !isClosed; at += BLOB_BYTES) {
+      for (let at = 0; at < size; at += BLOB_BYTES) {
         const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(BLOB_BYTES), 0, BLOB_BYTES, at);
         const blob = buffer.subarray(0, bytesRead);
         hash.update(blob);
@@ -42,35 +51,25 @@ export function snapshotMethod(member: Member, tokens: Tokens): Method {
     };
     return {
       onMessage() {
-        authorize(member, tokens.userOf(call.headers, call.commonName), "root")
-          .then(() => inTemporaryFile(serve))
+        return slots
+          .run(signal, () => withTemporaryFile(serve))
           .then(
             () => call.end(),
             (error: unknown) => call.end(errorOf(error)),
           );
       },
       onClose() {
-        isClosed = true;
+        closed.abort();
       },
     };
   };
 }
 
-async function inTemporaryFile(use: (file: FileHandle) => Promise<void>): Promise<void> {
-  const folder = await mkdtemp(join(tmpdir(), "flotilla-etcd-"));
-  try {
-    const file = await open(join(folder, "db"), "w+");
-    await use(file).finally(() => file.close());
-  } finally {
-    await rm(folder, { recursive: true });
-  }
-}
-
 /** Writes a snapshot, and begins anew when the history was compacted meanwhile. @returns the size. */
-async function writeWhole(member: Member, user: string, file: FileHandle): Promise<number> {
+async function writeWhole(member: Member, user: string, file: FileHandle, signal: AbortSignal): Promise<number> {
   for (;;) {
     try {
-      return await write(member, user, new BoltWriter(file));
+      return await write(member, user, new BoltWriter(file), signal);
     } catch (error) {
       if (errorOf(error).message !== refusal("compacted").message) throw error;
       await file.truncate(0);
@@ -79,18 +78,31 @@ async function writeWhole(member: Member, user: string, file: FileHandle): Promi
 }
 
 /** Writes everything that a member has. @returns the size. @throws EtcdError also when the history was compacted meanwhile. */
-async function write(member: Member, user: string, database: BoltWriter): Promise<number> {
+async function write(member: Member, user: string, database: BoltWriter, signal: AbortSignal): Promise<number> {
   const ask = async <Name extends EtcdQuery[0]>(
     name: Name,
     request: Fields<RequestOf<Name>>,
     asker: string | null = null,
     consistency: Consistency = "linearizable",
   ): Promise<Message<ResponseOf<Name>>> => {
+    signal.throwIfAborted();
     const [requestType, responseType] = METHODS[name];
     const bytes = await member.query(name, encode<RequestOf<Name>>(requestType, request), asker, consistency);
     return decode<ResponseOf<Name>>(responseType, bytes);
   };
+  /** The TTL of each lease. */
+  const granted = new Map<bigint, number>();
+  const readLeases = async () => {
+    const unknown = (await ask("LeaseLeases", {})).leases.filter(({ ID }) => !granted.has(ID));
+    for (let at = 0; at < unknown.length; at += LEASES) {
+      const found = await Promise.all(unknown.slice(at, at + LEASES).map(({ ID }) => ask("LeaseTimeToLive", { ID })));
+      for (const { ID, TTL, grantedTTL } of found) if (TTL >= 0) granted.set(ID, grantedTTL);
+    }
+  };
+  // Leases have no history, and a key whose lease is missing would never expire. So they are read just before and after the revision.
+  await readLeases();
   const revision = (await ask("Status", {})).header?.revision ?? 0;
+  await readLeases();
   let compacted = 0;
 
   async function* versions(): AsyncGenerator<Entry> {
@@ -109,20 +121,15 @@ async function write(member: Member, user: string, database: BoltWriter): Promis
         const { mod_revision, version } = decode("KeyValue", kv);
         change = mod_revision === last ? change + 1 : 0;
         last = mod_revision;
-        yield [keyOf(mod_revision, change, version === 0), kv];
+        yield [revisionKey({ revision: mod_revision, change, isDeletion: version === 0 }), kv];
       }
       from = part.next;
     }
   }
 
-  async function* leases(): AsyncGenerator<Entry> {
-    const { leases: all } = await ask("LeaseLeases", {});
-    const ids = all.map(({ ID }) => ID).sort((one, other) => (one < other ? -1 : 1));
-    for (let at = 0; at < ids.length; at += LEASES) {
-      const found = await Promise.all(ids.slice(at, at + LEASES).map((ID) => ask("LeaseTimeToLive", { ID })));
-      for (const { ID, TTL, grantedTTL } of found) {
-        if (TTL >= 0) yield [number(ID), encode("StoredLease", { ID, TTL: grantedTTL })];
-      }
+  function* leases(): Generator<Entry> {
+    for (const [ID, TTL] of [...granted].sort(([one], [other]) => (one < other ? -1 : 1))) {
+      yield [number(ID), encode("StoredLease", { ID, TTL })];
     }
   }
 
@@ -133,32 +140,43 @@ async function write(member: Member, user: string, database: BoltWriter): Promis
       .sort(([, one], [, other]) => Buffer.compare(one, other));
   };
 
+  async function* roles(): AsyncGenerator<Entry> {
+    for (const [role, name] of await names("RoleList")) {
+      const { perm } = await ask("RoleGet", { role });
+      yield [name, encode("StoredRole", { name: role, keyPermission: perm })];
+    }
+  }
+
+  const passwordOf = async (name: string) => (await ask("UserPassword", { name })).token;
+
+  async function* users(): AsyncGenerator<Entry> {
+    for (const [name, bytes] of await names("UserList")) {
+      const { roles } = await ask("UserGet", { name });
+      const password = await passwordOf(name);
+      yield [bytes, encode("StoredUser", { name, password, roles, options: { no_password: password === "" } })];
+    }
+  }
+
+  // With a password that etcd cannot check, root would be locked out there.
+  const isAuthEnabled = (await ask("AuthStatus", {})).enabled && BCRYPT.test(await passwordOf(ROOT));
   await database.bucket("alarm", []);
-  // Only the members here can check the passwords.
   await database.bucket("auth", [
-    [Buffer.from("authEnabled"), Buffer.of(0)],
+    [Buffer.from("authEnabled"), Buffer.of(isAuthEnabled ? 1 : 0)],
     [Buffer.from("authRevision"), number(1n)],
   ]);
-  const roles: Entry[] = [];
-  for (const [role, name] of await names("RoleList")) {
-    const { perm } = await ask("RoleGet", { role });
-    roles.push([name, encode("StoredRole", { name: role, keyPermission: perm })]);
-  }
-  await database.bucket("authRoles", roles);
-  const users: Entry[] = [];
-  for (const [name, bytes] of await names("UserList")) {
-    users.push([bytes, encode("StoredUser", { name, roles: (await ask("UserGet", { name })).roles })]);
-  }
-  await database.bucket("authUsers", users);
+  await database.bucket("authRoles", roles());
+  await database.bucket("authUsers", users());
   await database.bucket("cluster", []);
   await database.bucket("key", versions());
   await database.bucket("lease", leases());
   await database.bucket("members", []);
   await database.bucket("members_removed", []);
-  const compactions = compacted > 0 ? ["finishedCompactRev", "scheduledCompactRev"] : [];
+  const compactions = compacted > 0 ? [FINISHED_COMPACTION, SCHEDULED_COMPACTION] : [];
   await database.bucket("meta", [
     [Buffer.from("consistent_index"), number(1n)],
-    ...compactions.map((name): Entry => [Buffer.from(name), keyOf(compacted, 0, false)]),
+    ...compactions.map(
+      (name): Entry => [Buffer.from(name), revisionKey({ revision: compacted, change: 0, isDeletion: false })],
+    ),
   ]);
   return database.end();
 }
@@ -167,10 +185,4 @@ function number(value: bigint): Buffer {
   const bytes = Buffer.alloc(8);
   bytes.writeBigUInt64BE(value);
   return bytes;
-}
-
-/** The key that etcd has for a version: its revision and its place among the changes of that, and a mark for deletions. */
-function keyOf(revision: number, change: number, isDeletion: boolean): Buffer {
-  const parts = [number(BigInt(revision)), Buffer.from("_"), number(BigInt(change))];
-  return Buffer.concat(isDeletion ? [...parts, Buffer.from("t")] : parts);
 }
