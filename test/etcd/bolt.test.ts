@@ -107,6 +107,10 @@ test("a file that cannot be imported is named, with the cause", async () => {
     [gzipSync(snapshot), "compressed with gzip"],
     [Buffer.alloc(32_768, 1), "no backup of flotilla and no snapshot of etcd"],
     [readFileSync(await boltFile({ other: [] })), "not that of etcd"],
+    [
+      readFileSync(await boltFile({ authRoles: [[Buffer.alloc(1_200, "r"), Buffer.of()]], key: [], meta: [] })),
+      "over 1199 bytes",
+    ],
     [snapshot.subarray(0, 3 * PAGE), "truncated"],
     [snapshot.subarray(0, -1), "truncated"],
     [Buffer.from(snapshot).fill(1, 5 * PAGE + 500, 5 * PAGE + 501), "does not match the SHA-256"],

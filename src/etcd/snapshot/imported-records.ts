@@ -11,6 +11,8 @@ import { type Change, changeOf, FINISHED_COMPACTION, SCHEDULED_COMPACTION } from
 
 /** Versions share a record until it has this many bytes, like those that a peer writes. */
 const RECORD_BYTES = 1 << 10;
+/** The longest name of a user or role that fits into a key of the store, in bytes. */
+const MAX_NAME_BYTES = 1_199;
 
 /**
  * Translates etcd's database into the records of a peer's store. Members and alarms belong to the old cluster, and are left out.
@@ -49,12 +51,20 @@ function* auth(database: BoltReader): Generator<StateRecord> {
   }
   for (const [name, value] of database.bucket("authUsers") ?? []) {
     const { password, roles, options } = parse("StoredUser", value);
-    const user: User = { password: options?.no_password ? "" : password, roles: [...roles].sort() };
-    yield [USER + name.toString(), user];
+    const login = options?.no_password ? { password: "", noPassword: true as const } : { password };
+    yield [nameKey(USER, name), { ...login, roles: [...roles].sort() } satisfies User];
   }
   for (const [name, value] of database.bucket("authRoles") ?? []) {
-    yield [ROLE + name.toString(), parse("StoredRole", value).keyPermission];
+    yield [nameKey(ROLE, name), parse("StoredRole", value).keyPermission];
   }
+}
+
+function nameKey(prefix: string, bytes: Buffer): string {
+  const name = bytes.toString();
+  if (Buffer.byteLength(name) <= MAX_NAME_BYTES) return prefix + name;
+  throw corrupt(
+    `the user or role "${name.slice(0, 40)}…" has a name of over ${MAX_NAME_BYTES} bytes; delete it in etcd first`,
+  );
 }
 
 type Version = readonly [change: Change, message: Uint8Array];
