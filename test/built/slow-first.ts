@@ -47,6 +47,8 @@ export const SLOW: readonly string[] = [
   "test/object/changed-class.test.ts",
   "test/object/on-hosts.test.ts",
   "test/etcd/faults.test.ts",
+  "test/etcd/import.test.ts",
+  "test/etcd/differential.test.ts",
   "test/hosts/move.test.ts",
   "test/object/deploy.test.ts",
   "test/kv/client.test.ts",

@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { connect } from "node:http2";
 import { CODES } from "../../src/etcd/errors.ts";
-import { toJson } from "../../src/etcd/gateway/json.ts";
+import { toJson } from "../../src/etcd/gateway/json-out.ts";
 import { type Fields, METHODS, type MethodName, type RequestOf } from "../../src/etcd/proto/messages.ts";
-import { decode, encode } from "../../src/etcd/proto/protobuf.ts";
+import { encode } from "../../src/etcd/proto/protobuf.ts";
 import type { Reply } from "./client.ts";
 
 /** The first response of a call in its JSON form, or the status that the call has ended with. */
@@ -48,7 +48,7 @@ export async function byGrpc<Name extends MethodName>(
     for await (const chunk of stream) {
       bytes = Buffer.concat([bytes, chunk]);
       const end = bytes.length < 5 ? Number.POSITIVE_INFINITY : 5 + bytes.readUInt32BE(1);
-      if (bytes.length >= end) return { response: toJson(responseType, decode(responseType, bytes.subarray(5, end))) };
+      if (bytes.length >= end) return { response: JSON.parse(toJson(responseType, bytes.subarray(5, end))) };
     }
     if (status["grpc-status"] === undefined) await once(stream, "trailers");
     return failure(Number(status["grpc-status"]), decodeURIComponent(status["grpc-message"]));
@@ -62,7 +62,7 @@ export async function byJson(host: string, path: string, rpc: Rpc, request: obje
   const [requestType] = METHODS[nameOf(rpc)];
   const response = await fetch(`${host}/v3/${path}`, {
     method: "POST",
-    body: JSON.stringify(toJson(requestType, decode(requestType, encode(requestType, request)))),
+    body: toJson(requestType, encode(requestType, request)),
     headers: token === undefined ? {} : { authorization: token },
   });
   let text = "";

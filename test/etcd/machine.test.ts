@@ -169,10 +169,10 @@ describe("the state machine", () => {
           if (at % 3 === 2) together.restart();
         }
         const { revision } = alone.query("Status", {});
-        const { compact_revision } = alone.query("HashPart", { revision });
+        const { compact_revision } = alone.query("Changes", {});
         for (const peer of [alone, together]) while (peer.apply("Purge", {}).more);
         for (const ask of [
-          (peer: Peer) => peer.query("HashPart", { revision }),
+          (peer: Peer) => peer.query("HashPart", { revision, compacted: compact_revision }),
           (peer: Peer) => peer.query("Status", {}),
           (peer: Peer) => peer.query("Range", { key: "\0", range_end: "\0" }),
           ...Array.from({ length: revision - Math.max(1, compact_revision) + 1 }, (_, back) => (peer: Peer) => {

@@ -1,4 +1,4 @@
-import { ENUMS, MESSAGES, type MessageName, type Scalars, UNSIGNED } from "../proto/messages.ts";
+import { ENUMS, MESSAGES, type MessageName, ONEOFS, type Scalars, UNSIGNED } from "../proto/messages.ts";
 
 /* The messages of `messages.ts` as JSON needs them. Names are looked up in maps, so "__proto__" is a name like any other. */
 
@@ -28,12 +28,6 @@ export interface Schema {
 
 type Table = Readonly<Record<string, readonly [number, string | readonly [string]]>>;
 
-const ONEOFS: Partial<Record<MessageName, readonly string[]>> = {
-  RequestOp: Object.keys(MESSAGES.RequestOp),
-  WatchRequest: Object.keys(MESSAGES.WatchRequest),
-  Compare: ["version", "create_revision", "mod_revision", "value", "lease"],
-};
-
 const schemas = new Map<MessageName, Schema>();
 
 /** The schema of a message, which is built at its first use. */
@@ -56,7 +50,16 @@ function fieldOf(message: MessageName, name: string, [number, given]: Table[stri
   const names = (ENUMS as Readonly<Record<string, readonly string[]>>)[type] ?? [];
   const kind = type in MESSAGES ? "message" : type in ENUMS ? "enum" : (type as keyof Scalars);
   const integer = UNSIGNED[`${message}.${name}`] ?? "int64";
-  return { name, number, isRepeated, kind, type, names, integer, isOneof: ONEOFS[message]?.includes(name) ?? false };
+  return {
+    name,
+    number,
+    isRepeated,
+    kind,
+    type,
+    names,
+    integer,
+    isOneof: (ONEOFS[message] as readonly string[] | undefined)?.includes(name) ?? false,
+  };
 }
 
 function camelCase(name: string): string {

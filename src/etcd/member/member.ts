@@ -18,7 +18,7 @@ import { Pause } from "../transport/pause.ts";
 import { Feed } from "../watch/feed.ts";
 import { History } from "../watch/history.ts";
 import type { Alarms } from "./alarms.ts";
-import type { Holds } from "./holds.ts";
+import type { Hold, Holds } from "./holds.ts";
 import { fillGaps } from "./pages.ts";
 import { type PatientOptions, patiently } from "./patience.ts";
 import type { Purger } from "./purger.ts";
@@ -243,6 +243,17 @@ export class Member {
   async revisions(keys?: KeyRange, user: Requester = null): Promise<Revisions> {
     const [present, response] = await this.#ask(["Changes", encode("WatchCreateRequest", keys ?? {}), user], "local");
     return { present, compacted: decode("WatchResponse", response).compact_revision };
+  }
+
+  /** The peer's {@link revisions}, with a hold on all history since the compaction. */
+  async holdHistory(signal: AbortSignal): Promise<Revisions & Hold> {
+    const inFlight = this.holds.enter();
+    try {
+      const revisions = await this.revisions();
+      return { ...revisions, ...this.holds.hold(revisions.compacted, signal) };
+    } finally {
+      inFlight.count--;
+    }
   }
 
   #ask(query: EtcdQuery, consistency: Consistency, options?: PatientOptions): Promise<EtcdResult> {

@@ -244,10 +244,10 @@ export const MESSAGES = {
   StoredUser: { name: [1, "string"], password: [2, "string"], roles: [3, ["string"]], options: [4, "UserAddOptions"] },
   StoredRole: { name: [1, "string"], keyPermission: [2, ["Permission"]] },
 
-  VersionsPartRequest: { revision: [1, "int"], from: [2, "string"] },
-  VersionsPartResponse: { ...HEADER, kvs: [2, ["bytes"]], next: [3, "string"], compact_revision: [4, "int"] },
-  HashPartRequest: { revision: [1, "int"], hash: [2, "int"], from: [3, "string"] },
-  HashPartResponse: { ...HEADER, hash: [2, "int"], next: [3, "string"], compact_revision: [4, "int"] },
+  VersionsPartRequest: { revision: [1, "int"], from: [2, "string"], compacted: [3, "int"] },
+  VersionsPartResponse: { ...HEADER, kvs: [2, ["bytes"]], next: [3, "string"] },
+  HashPartRequest: { revision: [1, "int"], hash: [2, "int"], from: [3, "string"], compacted: [4, "int"] },
+  HashPartResponse: { ...HEADER, hash: [2, "int"], next: [3, "string"] },
   StatusRequest: {},
   StatusResponse: {
     ...HEADER,

@@ -1,11 +1,13 @@
 import { authorize } from "../auth/authorize.ts";
-import type { Requester } from "../machine.ts";
 import type { Member } from "../member/member.ts";
 import { decodePut } from "../proto/frequent-messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
 import { checkKey, checkPutRequest, checkRangeRequest, checkTxnRequest } from "../store/requests.ts";
 import { isReadOnly } from "../store/txn.ts";
-import type { UnaryMethods } from "../transport/call.ts";
+import type { Client, Outgoing, UnaryMethods } from "../transport/call.ts";
+
+/** A longer transaction takes milliseconds to validate, which a client without a token does not get. */
+const LARGE_TXN_BYTES = 64 << 10;
 
 /** The service KV of a member. */
 export function kvService(member: Member) {
@@ -32,13 +34,8 @@ export function kvService(member: Member) {
     },
     Txn(request, user, client) {
       member.alarms.checkCorruption();
-      const txn = decode("TxnRequest", request);
-      const { hasPuts, hasRanges } = checkTxnRequest(txn, member.limits.maxTxnOps);
-      const asked = { request, user, client, hasRanges };
-      if (hasPuts) return member.withSpace(request, () => member.write("Txn", asked));
-      if (!isReadOnly(txn)) return member.write("Txn", asked);
-      const isLocal = [...txn.success, ...txn.failure].every(({ request_range }) => request_range?.serializable);
-      return member.read("Txn", asked, isLocal ? "local" : "linearizable");
+      if (request.length < LARGE_TXN_BYTES) return txn(member, request, user, client);
+      return authorize(member, user, "user", "local").then(() => txn(member, request, user, client));
     },
     async Compact(request, user) {
       await authorize(member, user, "root");
@@ -52,6 +49,16 @@ export function kvService(member: Member) {
   } satisfies UnaryMethods;
 }
 
+function txn(member: Member, request: Uint8Array, user: string, client: Client): Promise<Outgoing> {
+  const decoded = decode("TxnRequest", request);
+  const { hasPuts, hasRanges } = checkTxnRequest(decoded, member.limits.maxTxnOps);
+  const asked = { request, user, client, hasRanges };
+  if (hasPuts) return member.withSpace(request, () => member.write("Txn", asked));
+  if (!isReadOnly(decoded)) return member.write("Txn", asked);
+  const isLocal = [...decoded.success, ...decoded.failure].every(({ request_range }) => request_range?.serializable);
+  return member.read("Txn", asked, isLocal ? "local" : "linearizable");
+}
+
 /** Compacts the history up to a revision, as a client would, and removes it. @throws EtcdError */
 export async function compactTo(member: Member, revision: number): Promise<void> {
   await member.propose("Compact", encode("CompactionRequest", { revision }), null);
@@ -59,6 +66,6 @@ export async function compactTo(member: Member, revision: number): Promise<void>
 }
 
 /** Removes what was compacted. */
-export async function purge(member: Member, _user: Requester = null): Promise<void> {
+export async function purge(member: Member): Promise<void> {
   await member.purger.purge(member, (await member.revisions()).compacted);
 }

@@ -67,24 +67,21 @@ const SEED = 1;
 
 /** The hash of all versions up to a revision, as this member has them. 0: the present. */
 async function hashOf(member: Member, given: number, user: string, client: Client): Promise<Fields<"HashKVResponse">> {
-  const present = await member.revision();
-  const revision = given === 0 ? present : given;
-  let compact_revision: number | undefined;
-  let hash = SEED;
-  let from = "";
-  for (;;) {
-    if (client.isGone) throw refusal("canceled");
-    const request = encode("HashPartRequest", { revision, hash, from });
-    const part = decode("HashPartResponse", await member.query("HashPart", request, user, "local"));
-    if (from !== "" && part.compact_revision !== compact_revision) {
-      // Versions that were counted may be gone.
-      hash = SEED;
-      from = "";
-      continue;
-    }
-    compact_revision = part.compact_revision;
-    hash = part.hash;
-    from = part.next;
-    if (from === "") return { header: member.header(present), hash, compact_revision, hash_revision: revision };
+  await authorize(member, user, "root", "local");
+  const { present, compacted, touch, release } = await member.holdHistory(client.signal);
+  try {
+    const revision = given === 0 ? present : given;
+    if (revision > present) throw refusal("futureRevision");
+    if (revision > 0 && revision < compacted) throw refusal("compacted");
+    let part = { hash: SEED, next: "" };
+    do {
+      if (client.isGone) throw refusal("canceled");
+      const request = encode("HashPartRequest", { revision, compacted, hash: part.hash, from: part.next });
+      part = decode("HashPartResponse", await member.query("HashPart", request, null, "local"));
+      touch();
+    } while (part.next !== "");
+    return { header: member.header(present), hash: part.hash, compact_revision: compacted, hash_revision: revision };
+  } finally {
+    release();
   }
 }

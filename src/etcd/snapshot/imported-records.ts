@@ -2,7 +2,7 @@ import type { StateRecord } from "../../machine/offers.ts";
 import { corrupt } from "../../storage/tables/codec.ts";
 import type { Message, MessageName } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
-import type { User } from "../store/access.ts";
+import { isStorable, MAX_NAME_BYTES, type User } from "../store/access.ts";
 import { AUTH_ENABLED, COMPACTION, type Compaction, leaseKey, ROLE, USER } from "../store/records.ts";
 import { recordOf } from "../store/versions.ts";
 import type { Entry } from "./bolt-format.ts";
@@ -11,8 +11,6 @@ import { type Change, changeOf, FINISHED_COMPACTION, SCHEDULED_COMPACTION } from
 
 /** Versions share a record until it has this many bytes, like those that a peer writes. */
 const RECORD_BYTES = 1 << 10;
-/** The longest name of a user or role that fits into a key of the store, in bytes. */
-const MAX_NAME_BYTES = 1_199;
 
 /**
  * Translates etcd's database into the records of a peer's store. Members and alarms belong to the old cluster, and are left out.
@@ -61,7 +59,7 @@ function* auth(database: BoltReader): Generator<StateRecord> {
 
 function nameKey(prefix: string, bytes: Buffer): string {
   const name = bytes.toString();
-  if (Buffer.byteLength(name) <= MAX_NAME_BYTES) return prefix + name;
+  if (isStorable(name)) return prefix + name;
   throw corrupt(
     `the user or role "${name.slice(0, 40)}…" has a name of over ${MAX_NAME_BYTES} bytes; delete it in etcd first`,
   );

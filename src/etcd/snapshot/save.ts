@@ -1,8 +1,9 @@
 import { createHash } from "node:crypto";
 import type { FileHandle } from "node:fs/promises";
 import type { Consistency } from "../../actors/shared/protocol.ts";
+import { authorize } from "../auth/authorize.ts";
 import type { Tokens } from "../auth/tokens.ts";
-import { errorOf, refusal } from "../errors.ts";
+import { errorOf } from "../errors.ts";
 import type { EtcdQuery } from "../machine.ts";
 import type { Member } from "../member/member.ts";
 import { type Fields, METHODS, type Message, type RequestOf, type ResponseOf } from "../proto/messages.ts";
@@ -38,8 +39,7 @@ export function snapshotMethod(member: Member, tokens: Tokens): Method {
       call.send(encode("SnapshotResponse", { header: member.header(), remaining_bytes, blob }));
     };
     const serve = async (file: FileHandle) => {
-      const user = tokens.userOf(call.headers, call.commonName);
-      const size = await writeWhole(member, user, file, signal);
+      const size = await write(member, new BoltWriter(file), signal);
       const hash = createHash("sha256");
       for (let at = 0; at < size; at += BLOB_BYTES) {
         const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(BLOB_BYTES), 0, BLOB_BYTES, at);
@@ -51,8 +51,8 @@ export function snapshotMethod(member: Member, tokens: Tokens): Method {
     };
     return {
       onMessage() {
-        return slots
-          .run(signal, () => withTemporaryFile(serve))
+        return authorize(member, tokens.userOf(call.headers, call.commonName), "root")
+          .then(() => slots.run(signal, () => withTemporaryFile(serve)))
           .then(
             () => call.end(),
             (error: unknown) => call.end(errorOf(error)),
@@ -65,29 +65,16 @@ export function snapshotMethod(member: Member, tokens: Tokens): Method {
   };
 }
 
-/** Writes a snapshot, and begins anew when the history was compacted meanwhile. @returns the size. */
-async function writeWhole(member: Member, user: string, file: FileHandle, signal: AbortSignal): Promise<number> {
-  for (;;) {
-    try {
-      return await write(member, user, new BoltWriter(file), signal);
-    } catch (error) {
-      if (errorOf(error).message !== refusal("compacted").message) throw error;
-      await file.truncate(0);
-    }
-  }
-}
-
-/** Writes everything that a member has. @returns the size. @throws EtcdError also when the history was compacted meanwhile. */
-async function write(member: Member, user: string, database: BoltWriter, signal: AbortSignal): Promise<number> {
+/** Writes everything that a member has. @returns the size. */
+async function write(member: Member, database: BoltWriter, signal: AbortSignal): Promise<number> {
   const ask = async <Name extends EtcdQuery[0]>(
     name: Name,
     request: Fields<RequestOf<Name>>,
-    asker: string | null = null,
     consistency: Consistency = "linearizable",
   ): Promise<Message<ResponseOf<Name>>> => {
     signal.throwIfAborted();
     const [requestType, responseType] = METHODS[name];
-    const bytes = await member.query(name, encode<RequestOf<Name>>(requestType, request), asker, consistency);
+    const bytes = await member.query(name, encode<RequestOf<Name>>(requestType, request), null, consistency);
     return decode<ResponseOf<Name>>(responseType, bytes);
   };
   /** The TTL of each lease. */
@@ -101,22 +88,16 @@ async function write(member: Member, user: string, database: BoltWriter, signal:
   };
   // Leases have no history, and a key whose lease is missing would never expire. So they are read just before and after the revision.
   await readLeases();
-  const revision = (await ask("Status", {})).header?.revision ?? 0;
+  const { present: revision, compacted, touch, release } = await member.holdHistory(signal);
   await readLeases();
-  let compacted = 0;
 
   async function* versions(): AsyncGenerator<Entry> {
     let last = 0;
     let change = 0;
     for (let from: string | undefined; from !== ""; ) {
-      const part: Message<"VersionsPartResponse"> = await ask(
-        "VersionsPart",
-        { revision, from: from ?? "" },
-        user,
-        "local",
-      );
-      if (from !== undefined && part.compact_revision !== compacted) throw refusal("compacted");
-      compacted = part.compact_revision;
+      const request = { revision, compacted, from: from ?? "" };
+      const part: Message<"VersionsPartResponse"> = await ask("VersionsPart", request, "local");
+      touch();
       for (const kv of part.kvs) {
         const { mod_revision, version } = decode("KeyValue", kv);
         change = mod_revision === last ? change + 1 : 0;
@@ -168,6 +149,7 @@ async function write(member: Member, user: string, database: BoltWriter, signal:
   await database.bucket("authUsers", users());
   await database.bucket("cluster", []);
   await database.bucket("key", versions());
+  release();
   await database.bucket("lease", leases());
   await database.bucket("members", []);
   await database.bucket("members_removed", []);
