@@ -115,22 +115,23 @@ it("builds four listings at a time, and none for a client that has gone or does 
 });
 
 describe("maintenance", () => {
-  const serviceOf = (query: () => Promise<Uint8Array>) =>
+  const serviceOf = (query: (name: string) => Promise<Uint8Array>) =>
     maintenanceService({
       query,
       alarms: new Alarms(),
       header: () => EMPTY,
       revision: async () => 1,
+      holdHistory: async () => ({ present: 1, compacted: -1, touch() {}, release() {} }),
     } as unknown as Member);
 
   it.each(["Hash", "HashKV"])("stops %s when the client has gone", async (method) => {
     const client = new Client();
-    const query = vi.fn(async () => {
-      client.leave();
+    const query = vi.fn(async (name: string) => {
+      if (name === "HashPart") client.leave();
       return encode("HashPartResponse", { next: query.mock.calls.length < 5 ? "more" : "" });
-    }) as ReturnType<typeof vi.fn<() => Promise<Uint8Array>>>;
+    }) as ReturnType<typeof vi.fn<(name: string) => Promise<Uint8Array>>>;
     await expect(serviceOf(query)[method]?.(EMPTY, "", client)).rejects.toThrow("request canceled");
-    expect(query).toHaveBeenCalledOnce();
+    expect(query.mock.calls.map(([name]) => name)).toEqual(["Authorize", "HashPart"]);
   });
 
   it("refuses unknown alarms, and too many", async () => {

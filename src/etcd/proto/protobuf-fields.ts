@@ -114,7 +114,7 @@ export class FieldReader {
   /** Moves past the value that belongs to a tag. */
   skip(tag: number): void {
     const wireType = tag & 7;
-    if (tag >> 3 <= 0) throw unreadable(`there is no field ${tag >> 3}`);
+    if (tag < 8) throw unreadable(`there is no tag ${tag}`);
     if (wireType === VARINT) this.id();
     else if (wireType === 1) this.#at += 8;
     else if (wireType === LENGTH_DELIMITED) this.#pass();

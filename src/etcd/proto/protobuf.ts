@@ -80,10 +80,23 @@ export function decode<Name extends MessageName>(name: Name, bytes: Uint8Array):
 /** How deep messages may nest. It bounds the recursion of everything that walks a transaction. */
 const MAX_DEPTH = 1_000;
 
-function readMessage(reader: FieldReader, type: MessageType, end: number, depth: number): unknown {
+type Decoded = Record<string, unknown>;
+
+function emptyMessage({ defaults, repeated }: MessageType): Decoded {
+  const message = { ...defaults };
+  for (const name of repeated) message[name] = [];
+  return message;
+}
+
+/** @param message what was read of it before: a message that is sent twice is merged. */
+function readMessage(
+  reader: FieldReader,
+  type: MessageType,
+  end: number,
+  depth: number,
+  message = emptyMessage(type),
+): unknown {
   if (depth > MAX_DEPTH) throw unreadable(`messages are nested more than ${MAX_DEPTH} deep`);
-  const message: Record<string, unknown> = { ...type.defaults };
-  for (const name of type.repeated) message[name] = [];
   /** The field of the `oneof` that is set. */
   let chosen: string | undefined;
   while (reader.isBefore(end)) {
@@ -97,7 +110,7 @@ function readMessage(reader: FieldReader, type: MessageType, end: number, depth:
         if (chosen !== undefined) message[chosen] = type.defaults[chosen];
         chosen = field.name;
       }
-      message[field.name] = readValue(reader, field, depth);
+      message[field.name] = readValue(reader, field, depth, message[field.name]);
     }
   }
   return message;
@@ -114,8 +127,9 @@ function wrongWireType(name: string, tag: number): Error {
   return unreadable(`wrong wire type ${tag & 7} for the field ${name}`);
 }
 
-function readValue(reader: FieldReader, { type, names, message }: Field, depth: number): unknown {
-  if (message !== undefined) return readMessage(reader, message, reader.end(), depth + 1);
+function readValue(reader: FieldReader, { type, names, message }: Field, depth: number, earlier?: unknown): unknown {
+  if (message !== undefined)
+    return readMessage(reader, message, reader.end(), depth + 1, earlier as Decoded | undefined);
   if (names !== undefined) {
     const number = reader.int();
     return names[number] ?? String(number);
