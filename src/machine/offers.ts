@@ -12,8 +12,8 @@ export type GradualMachine = Required<Pick<StateMachine, "beginRestore">>;
 export type PreparingMachine = Required<Pick<StateMachine, "prepareQuery">>;
 
 /**
- * The mark of a durable state machine of flotilla that neither keeps, changes nor returns the byte arrays in a command. It gets views of
- * the log instead of copies.
+ * The mark of a durable state machine of flotilla that neither keeps, changes nor returns the byte arrays in a command or in its state.
+ * It gets views of the log and of the records instead of copies.
  */
 export const BORROWS_BYTES: unique symbol = Symbol.for("flotilla.borrowsBytes");
 

@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
 import { SortedKeys } from "../raft/sorted-keys.ts";
-import { decode, encode } from "./codec.ts";
+import { decodeWithin, encode } from "./codec.ts";
 import type { StateRange, StateReader, StateWriter } from "./state-machine.ts";
 import { isWellFormed } from "./well-formed.ts";
 
@@ -43,6 +43,7 @@ type Change = Uint8Array | undefined;
  */
 export class Overlay {
   readonly #table: StateTable;
+  readonly #isBorrowed: boolean;
   /**
    * This map and `#undo` are replaced, not cleared. The table of a cleared Map keeps its entries and refers to the next table. So once one
    * of them is in V8's old generation, all later changes stay in memory until the whole heap is collected.
@@ -56,8 +57,10 @@ export class Overlay {
   #isOpen = false;
   #bytes = 0;
 
-  constructor(table: StateTable) {
+  /** @param isBorrowed whether byte arrays that are read may be views of the records, which the reader then must not change. */
+  constructor(table: StateTable, isBorrowed = false) {
     this.#table = table;
+    this.#isBorrowed = isBorrowed;
   }
 
   /** About how much memory the changes take. */
@@ -126,7 +129,7 @@ export class Overlay {
   #get(key: string): unknown {
     checkKey(key);
     const bytes = this.#bytesAt(key);
-    return bytes === undefined ? undefined : decode(bytes);
+    return bytes === undefined ? undefined : decodeWithin(bytes, 0, bytes.length, this.#isBorrowed);
   }
 
   /** The encoded value at a key; undefined if there is none. */
@@ -169,7 +172,7 @@ export class Overlay {
       const key = smaller(record?.key ?? BEHIND_ALL_KEYS, this.#changedFrom(next) ?? BEHIND_ALL_KEYS);
       if (key >= end) return;
       const bytes = this.#changes.has(key) ? this.#changes.get(key) : record?.value;
-      if (bytes !== undefined) yield [key, decode(bytes)];
+      if (bytes !== undefined) yield [key, decodeWithin(bytes, 0, bytes.length, this.#isBorrowed)];
       // The smallest string after `key`.
       next = `${key}\0`;
     }

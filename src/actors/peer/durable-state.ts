@@ -5,6 +5,7 @@ import { joinRows, RowFinder, type RowPlace } from "../../machine/rows.ts";
 import type { SessionChange, Sessions } from "../../machine/sessions.ts";
 import type { ApplyContext, DurableStateMachine, StateReader } from "../../machine/state-machine.ts";
 import { RaftError } from "../../raft/errors.ts";
+import { inReadScope } from "../../storage/read-scope.ts";
 import type { AppliedState, GradualTable, MachineChange } from "../../storage/store.ts";
 import type { FrozenTable, KeyedRecord } from "../../storage/tables/records.ts";
 import { eachAfter } from "./each-after.ts";
@@ -49,10 +50,13 @@ export class DurableState {
     this.#machine = machine;
     this.#table = table;
     const { page } = within(table, STATE);
-    this.#overlay = new Overlay({
-      get: (key) => this.#read(() => table.get(STATE + key)),
-      page: (range) => this.#read(() => page(range)),
-    });
+    this.#overlay = new Overlay(
+      {
+        get: (key) => this.#read(() => table.get(STATE + key)),
+        page: (range) => this.#read(() => page(range)),
+      },
+      this.borrowsBytes,
+    );
   }
 
   get version(): number {
@@ -82,7 +86,7 @@ export class DurableState {
   }
 
   query(query: unknown): unknown {
-    return this.#machine.query(query, this.#overlay.reader);
+    return inReadScope(() => this.#machine.query(query, this.#overlay.reader));
   }
 
   #read<T>(read: () => T): T {

@@ -87,16 +87,14 @@ export class FieldReader {
 
   int(): number {
     let value = 0;
-    let scale = 1;
-    // Seven bytes hold 49 bits, which a number can be exactly.
-    for (let at = this.#at; at < this.#at + 7; at++) {
+    // Four bytes hold 28 bits, which V8 keeps as a small integer.
+    for (let at = this.#at, shift = 0; shift < 28; at++, shift += 7) {
       const byte = this.#byte(at);
-      value += (byte & 0x7f) * scale;
+      value |= (byte & 0x7f) << shift;
       if (byte < 0x80) {
         this.#at = at + 1;
         return value;
       }
-      scale *= 0x80;
     }
     return Number(BigInt.asIntN(64, this.id()));
   }

@@ -3,6 +3,7 @@ import { RaftError } from "../../raft/errors.ts";
 import { noRoomError } from "../files/room.ts";
 import type { Gate } from "../gate.ts";
 import type { Place, PlaceWrite } from "../journal/places.ts";
+import { deferToScope } from "../read-scope.ts";
 import type { Durability } from "../store.ts";
 import { corrupt } from "../tables/codec.ts";
 import type { FrozenTable, Records, RecordWrite } from "../tables/records.ts";
@@ -92,16 +93,17 @@ function lmdbRecords(
 ): TableRecords {
   /**
    * Makes a native call that reads, and then resets lmdb's read transaction. lmdb would otherwise do that from a timer,
-   * which would be a native call outside the gate.
+   * which would be a native call outside the gate. A transaction costs as much as a read, so those of a read scope share one.
    */
   const reading = <T>(call: () => T): T =>
     native(() => {
       try {
         return call();
       } finally {
-        root.resetReadTxn();
+        if (!deferToScope(reset)) root.resetReadTxn();
       }
     });
+  const reset = () => native(() => root.resetReadTxn());
   const reader = readerOf(tables);
   /** The frozen tables, with their read transactions. Several may share one. */
   const views = new Map<FrozenTable, unknown>();

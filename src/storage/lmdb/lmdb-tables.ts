@@ -21,11 +21,29 @@ export interface Tables extends Readonly<Record<Exclude<Table, "machine">, Datab
 /** The six tables of a store, and the one in which LMDB keeps their names. */
 export const MAX_TABLES = 7;
 
+/** Has lmdb lend its own buffer, from which a value is copied into Node's pool. A buffer for each value costs more than the read. */
+const POOLED = {
+  decoderCopies: true,
+  decoder: {
+    decode(lent: Uint8Array): Uint8Array {
+      const value = Buffer.allocUnsafe(lent.length);
+      // lmdb overrides `length`, which `set` would not see.
+      value.set(new Uint8Array(lent.buffer, lent.byteOffset, lent.length));
+      return value;
+    },
+  },
+};
+
 /** Opens the tables, or creates them. */
 export function openTables(root: RootDatabase<Uint8Array, string | number>): Tables {
   // Keys have lmdb's ordered encoding. The alternative is 32-bit integers, for which indexes can become too large.
   const table = (name: Table) => root.openDB<Uint8Array, string | number>({ name, encoding: "binary" });
-  const machine = root.openDB<Uint8Array, Uint8Array>({ name: "machine", encoding: "binary", keyEncoding: "binary" });
+  const machine = root.openDB<Uint8Array, Uint8Array>({
+    name: "machine",
+    encoding: "binary",
+    keyEncoding: "binary",
+    ...POOLED,
+  });
   const places = root.openDB<Uint8Array, number>({ name: "places", encoding: "binary" });
   return {
     meta: table("meta"),
