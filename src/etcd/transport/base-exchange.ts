@@ -5,6 +5,9 @@ import { requestTimedOut } from "./grpc-timeout.ts";
 import { type Inbox, SMALL_REQUEST_BYTES } from "./inbox.ts";
 import { Waiter } from "./waiter.ts";
 
+/** What the gateway's work on a request costs beside the body, in bytes. */
+const WORK_BYTES = 4 << 10;
+
 /** The part of an exchange that both versions of HTTP share: the body of the request, backpressure and closing. */
 export class BaseExchange {
   isClosed = false;
@@ -17,8 +20,9 @@ export class BaseExchange {
   readonly #onceClosed: (() => void)[] = [];
   #wake: (() => void) | undefined;
   #hasTimedOut = false;
-  /** What the reader was given last. It counts as being served until the reader asks for more, or the exchange closes. */
+  /** What the reader was given last. It counts as being served until the reader asks for more, or both the work and the exchange are over. */
   #served = 0;
+  #isWorking = false;
 
   /** @param maxBytes the longest body that {@link read} accepts. */
   constructor(account: Account, inbox: Inbox, congestion: Congestion, maxBytes: number, contentLength?: string) {
@@ -72,6 +76,19 @@ export class BaseExchange {
     else this.#onceClosed.push(listener);
   }
 
+  /** Charges the gateway's work until it settles, so that a client cannot start more by abandoning requests. */
+  async charge(work: Promise<void>): Promise<void> {
+    this.#isWorking = true;
+    this.#account.held.add(WORK_BYTES);
+    try {
+      await work;
+    } finally {
+      this.#isWorking = false;
+      this.#account.held.add(-WORK_BYTES);
+      if (this.isClosed) this.#serve(0);
+    }
+  }
+
   onInput(): void {
     this.#wake?.();
   }
@@ -84,7 +101,7 @@ export class BaseExchange {
   onClose(): void {
     if (this.isClosed) return;
     this.isClosed = true;
-    this.#serve(0);
+    if (!this.#isWorking) this.#serve(0);
     this.#waiter.cancel();
     this.onInput();
     for (const listener of this.#onceClosed.splice(0)) listener();

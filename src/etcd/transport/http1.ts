@@ -2,7 +2,6 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { type Account, TIMEOUT_TICKS } from "./budget.ts";
-import type { Exchange } from "./exchange.ts";
 import { Http1Exchange } from "./http1-exchange.ts";
 
 /** What Node's objects for a request cost, and each name or value of a header beside its text, in bytes. */
@@ -24,7 +23,7 @@ export class Http1Connection extends Duplex {
   readonly #socket: Socket;
   readonly #account: Account;
   readonly #maxBytes: number;
-  readonly #serve: (exchange: Exchange) => void;
+  readonly #serve: (exchange: Http1Exchange) => void;
   /** The requests of at most one read of the socket. */
   readonly #queue: { request: IncomingMessage; response: ServerResponse; cost: number }[] = [];
   #current: Http1Exchange | undefined;
@@ -32,7 +31,7 @@ export class Http1Connection extends Duplex {
   #wantsInput = true;
 
   /** @param maxBytes the longest body that `Exchange.read` accepts. */
-  constructor(socket: Socket, account: Account, maxBytes: number, serve: (exchange: Exchange) => void) {
+  constructor(socket: Socket, account: Account, maxBytes: number, serve: (exchange: Http1Exchange) => void) {
     super();
     this.#socket = socket;
     this.#account = account;

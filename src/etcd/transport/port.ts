@@ -3,6 +3,7 @@ import { createServer as createTlsServer, TLSSocket, type TlsOptions } from "nod
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import type { Limits } from "../limits.ts";
 import { unimplemented } from "../services/left-out.ts";
+import type { BaseExchange } from "./base-exchange.ts";
 import { type Account, Budget, TIMEOUT_TICKS } from "./budget.ts";
 import type { Method } from "./call.ts";
 import type { Exchange } from "./exchange.ts";
@@ -184,8 +185,8 @@ export class Port {
     });
   }
 
-  #answer(exchange: Exchange): void {
-    this.#gateway(exchange).catch(() => exchange.abort());
+  #answer(exchange: Exchange & BaseExchange): void {
+    exchange.charge(this.#gateway(exchange)).catch(() => exchange.abort());
   }
 }
 

@@ -183,11 +183,19 @@ export class Outbox {
     const { output, pulls } = this.#account;
     if (this.#isPulling) return;
     if (parts.remaining === 0) this.#fetch(entry, parts);
-    else if (this.#window <= 0) return;
+    else if (this.#window <= 0) this.#park(entry, parts);
     else if (this.#scheduler.capacity <= 0) this.#scheduler.add(this);
     else if (!output.hasRoom && this.#cost < PART_BYTES) this.#waitAt(output);
     else if (!pulls.hasRoom) this.#waitAt(pulls);
     else this.#fetch(entry, parts);
+  }
+
+  /** While the stream's window is closed, the part that the producer may have read ahead is charged. */
+  #park(entry: Entry, parts: Parts): void {
+    if (!parts.hasBegun) return;
+    entry.cost = Math.min(parts.remaining, PART_BYTES);
+    this.#charge(entry.cost);
+    this.congestion.add(entry.cost);
   }
 
   async #fetch(entry: Entry, parts: Parts): Promise<void> {
