@@ -49,6 +49,7 @@ export const SLOW: readonly string[] = [
   "test/etcd/faults.test.ts",
   "test/etcd/import.test.ts",
   "test/etcd/differential.test.ts",
+  "test/etcd/transport/heap.test.ts",
   "test/hosts/move.test.ts",
   "test/object/deploy.test.ts",
   "test/kv/client.test.ts",
