@@ -89,6 +89,7 @@ const INVALID: Record<string, readonly [outcome: string, Frames]> = {
   "data after the end": ["stream 5", (id) => [...request(id, post("/")), frame(DATA, 0, id, bytes(1))]],
   "headers after the end": ["stream 5", (id) => [...request(id, post("/")), ...request(id, [["a", "b"]])]],
   "data after a reset": ["stream 5", (id) => [open(id), cancel(id), frame(DATA, 0, id, bytes(1))]],
+  "headers after a reset": ["connection 5", (id) => [open(id), cancel(id), open(id)]],
   "data on stream 0": ["connection 1", () => [frame(DATA, 0, 0, bytes(1))]],
   "headers on stream 0": ["connection 1", () => [open(0)]],
   "priority on stream 0": ["connection 1", () => [frame(PRIORITY, 0, 0, priority(1))]],
@@ -171,6 +172,7 @@ const INVALID: Record<string, readonly [outcome: string, Frames]> = {
 const DIFFERENCES: Record<string, string> = {
   "lower stream": "nghttp2 ignores it; section 5.1.1 demands an error of the connection",
   "data after a reset": "nghttp2 ignores it; section 6.1 demands an error of the stream",
+  "headers after a reset": "nghttp2 ignores them; section 5.1.1 forbids reusing an identifier",
   "line feed in a value": "Node drops the header; section 8.2.1 makes the request malformed",
 };
 

@@ -119,6 +119,17 @@ describe("a long message", () => {
     await eventually(() => expect(seen).toEqual({ pulled: 1, isClosed: true }));
   });
 
+  it("is charged for the part that may be read ahead while its window is closed", async () => {
+    const { raw, budget } = await serve({ "/long": answering(() => pages(3).long) });
+    const client = raw();
+    client.send(setting(4, MIB + 5), frame(WINDOW_UPDATE, 0, 0, uint32(100 * MIB)), unary(1, "/long"));
+    await client.find(() => client.frames.reduce((sum, { payload }) => sum + payload.length, 0) > MIB);
+    await client.sync();
+    expect(budget.bytes).toBeGreaterThan(MIB);
+    client.send(frame(WINDOW_UPDATE, 0, 1, uint32(2 * MIB)));
+    expect(await client.status(1)).toBe(CODES.OK);
+  });
+
   it("uses the client's frame size, and is not limited by the budget", async () => {
     const { raw } = await serve({ "/long": answering(() => pages(20).long) }, { limits: { maxClientBytes: MIB } });
     const client = raw();

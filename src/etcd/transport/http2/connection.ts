@@ -108,7 +108,7 @@ export class Http2Connection implements FrameListener {
     const list = this.#decode(block);
     const isEnd = (flags & END_STREAM) !== 0;
     if (id > this.#streams.lastId) {
-      this.#streams.lastId = id;
+      this.#streams.use(id);
       const refusal = dependency === id ? PROTOCOL_ERROR : this.#refusalOf(list, isEnd);
       if (refusal === undefined) this.#open(id, list, isEnd);
       else this.#streams.sendReset(id, refusal);
@@ -116,7 +116,8 @@ export class Http2Connection implements FrameListener {
     }
     const stream = this.#streams.open.get(id);
     if (stream === undefined) {
-      if (!this.#streams.wasReset(id)) throw new ConnectionError(PROTOCOL_ERROR);
+      if (this.#streams.wasReset(id)) return;
+      throw new ConnectionError(this.#streams.wasUsed(id) ? STREAM_CLOSED : PROTOCOL_ERROR);
     } else if (stream.inbox.hasEnded) stream.reset(STREAM_CLOSED);
     else if (isEnd && list.kind === "trailers" && dependency !== id) stream.receive(EMPTY, 0, true);
     else stream.reset(PROTOCOL_ERROR);

@@ -19,6 +19,8 @@ export class StreamTable implements StreamHost {
   open = new Map<number, Http2Stream>();
   /** The highest identifier that the client has used. */
   lastId = 0;
+  /** The client has used every identifier from this one to {@link lastId}. */
+  #consecutiveFrom = 1;
   /** How many streams were added since the map was made. */
   #added = 0;
   readonly #resets: number[] = [];
@@ -28,6 +30,17 @@ export class StreamTable implements StreamHost {
   constructor(account: Account, scheduler: Scheduler) {
     this.account = account;
     this.scheduler = scheduler;
+  }
+
+  /** Records the identifier of a new stream, which closes all idle streams below it. */
+  use(id: number): void {
+    if (id > this.lastId + 2) this.#consecutiveFrom = id;
+    this.lastId = id;
+  }
+
+  /** Whether a closed stream is known to have been open, and not merely skipped. */
+  wasUsed(id: number): boolean {
+    return id >= this.#consecutiveFrom;
   }
 
   /** Streams with even identifiers are the server's, which opens none. */
