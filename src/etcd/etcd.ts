@@ -91,8 +91,8 @@ export class Etcd {
     this.#stopCluster = stop;
     const { host = "127.0.0.1", port = 0, tls } = options;
     this.#address = { hosts: [host].flat(), port, isTls: tls !== undefined };
-    this.#lessor = new Lessor(supervisor.session());
     const limits = limitsOf(options.limits);
+    this.#lessor = new Lessor(supervisor.session());
     this.#budget = new Budget(limits);
     const tokens = new Tokens();
     const alarms = new Alarms();

@@ -120,7 +120,7 @@ describe("the JSON gateway", () => {
     expect((await send(`${url}/health`)).text).toBe('{"health":"false","reason":"ALARM CORRUPT"}');
     expect(await send(`${url}/readyz?exclude=data_corruption`)).toMatchObject({ status: 200 });
     await alarm("DEACTIVATE");
-    expect(await send(`${url}/livez`, "{}")).toMatchObject({ status: 405, headers: { allow: "GET" } });
+    expect(await send(`${url}/version`, "{}")).toMatchObject({ status: 200 });
   });
 });
 

@@ -63,7 +63,6 @@ function withPages(
       const [path = ""] = exchange.url.split("?", 1);
       const page = PAGES.get(path);
       if (page === undefined) await serve(reply, path);
-      else if (exchange.method !== "GET" && exchange.method !== "HEAD") await reply.end(notAllowed("GET", path));
       else await reply.end(await page(member, new URLSearchParams(exchange.url.slice(path.length))));
     } catch (error) {
       await reply.end(errorAnswer(errorOf(error)));
