@@ -3,6 +3,7 @@ import { type Address, addressOf } from "../etcd/addresses.ts";
 import { type KeptHistory, startEtcd } from "../etcd/index.ts";
 import { ETCD_VERSION } from "../etcd/services/cluster.ts";
 import { storedPeers } from "../etcd/stored-peers.ts";
+import { RaftError } from "../raft/errors.ts";
 import { failureLogger, report, untilNoneIsLeft } from "./etcd-failures.ts";
 import { flagsWithoutEffect, parseFlags } from "./etcd-flags.ts";
 import { listenForInterrupt } from "./interrupt.ts";
@@ -106,11 +107,14 @@ export async function etcd(args: string[]): Promise<number> {
   const peers = parseInteger("peers", values.peers, 1, 64);
   const intervalFlag = values[INTERVAL] === undefined ? (`experimental-${INTERVAL}` as const) : INTERVAL;
   const interval = values[intervalFlag];
+  const stored = storedPeers(directory, undefined);
+  if (stored !== undefined && stored.length !== peers) {
+    const message = `${directory} has ${stored.length} members, not ${peers}: give --peers ${stored.length}`;
+    throw new RaftError("ERR_INVALID_OPTION", message);
+  }
   const interrupt = listenForInterrupt();
   const server = await startEtcd({
-    peers:
-      storedPeers(directory, peers) ??
-      (peers === 1 ? [name] : Array.from({ length: peers }, (_, at) => `${name}${at + 1}`)),
+    peers: stored ?? (peers === 1 ? [name] : Array.from({ length: peers }, (_, at) => `${name}${at + 1}`)),
     directory,
     durability: values["unsafe-no-fsync"] ? "process" : "disk",
     snapshotEvery: number("snapshot-count", Number.MAX_SAFE_INTEGER),

@@ -52,6 +52,8 @@ import { hashPart, versionsPart } from "./store/parts.ts";
 import { PERMITS, type Permit } from "./store/permits.ts";
 import { readIndex } from "./store/records.ts";
 import { rangePage } from "./store/results.ts";
+import { finish, type Steps } from "./store/steps.ts";
+import { Suspended } from "./store/suspended.ts";
 import { Transaction } from "./store/transaction.ts";
 import { readOnlyTxn, txn } from "./store/txn.ts";
 import { NewVersions } from "./store/versions.ts";
@@ -76,6 +78,22 @@ function method<Name extends keyof typeof PERMITS, Keys extends View = View>(
     const request = decode<RequestOf<Name>>(requestType, bytes);
     if (needsPermit(keys, user)) permit(new Access(keys, user), request);
     return encode<ResponseOf<Name>>(responseType, run(keys, request));
+  };
+}
+
+/** Like {@link method}, for a query whose work grows with the data. */
+function longMethod<Name extends keyof typeof PERMITS>(
+  name: Name,
+  run: (view: View, request: Message<RequestOf<Name>>) => Steps<Fields<ResponseOf<Name>>>,
+): (view: View, request: Uint8Array, user: Requester) => Steps<EtcdResult> {
+  const [requestType, responseType] = METHODS[name];
+  const permit = PERMITS[name] as Permit<Name>;
+  return function* (view, bytes, user) {
+    const request = decode<RequestOf<Name>>(requestType, bytes);
+    if (needsPermit(view, user)) permit(new Access(view, user), request);
+    const { inlineBytes } = view;
+    const response = yield* run(view, request);
+    return resultOf(view, encode<ResponseOf<Name>>(responseType, response, inlineBytes - view.inlineBytes || 0));
   };
 }
 
@@ -113,10 +131,13 @@ const COMMANDS = {
   RoleRevokePermission: method("RoleRevokePermission", roleRevokePermission),
 } as const satisfies Partial<Record<MethodName, Method<Transaction>>>;
 
+const LONG_QUERIES = {
+  Range: longMethod("Range", range),
+  RangePage: longMethod("RangePage", rangePage),
+  Txn: longMethod("Txn", readOnlyTxn),
+} as const;
+
 const QUERIES = {
-  Range: method("Range", range),
-  RangePage: method("RangePage", rangePage),
-  Txn: method("Txn", readOnlyTxn),
   LeaseTimeToLive: method("LeaseTimeToLive", leaseTimeToLive),
   LeaseLeases: method("LeaseLeases", leaseLeases),
   Revocations: method("Revocations", revocations),
@@ -141,7 +162,12 @@ const QUERIES = {
 /** A request: its method, its message, who makes it, and how many bytes of key-values its response may hold. Default: all. */
 type Request<Name> = readonly [method: Name, request: Uint8Array, user: Requester, inlineBytes?: number];
 export type EtcdCommand = Request<keyof typeof COMMANDS>;
-export type EtcdQuery = Request<keyof typeof QUERIES>;
+export type EtcdQuery = Request<keyof typeof QUERIES | keyof typeof LONG_QUERIES>;
+/**
+ * One step of a query, whose answer is null unless it was the last. The same step with the same ticket continues it. With the ticket "" it
+ * is not kept, and a ticket alone ends it.
+ */
+export type EtcdStep = { readonly ticket: string; readonly query?: Request<keyof typeof LONG_QUERIES> };
 /** A gap in a response: how many bytes of the response follow it, its length, and the RangePageRequest that begins to fill it. */
 export type ResponseGap = readonly [fromEnd: number, bytes: number, request: Uint8Array];
 /** The revision after it, its message without a header, and the gaps in that. */
@@ -154,14 +180,21 @@ export type EtcdResults = readonly (EtcdResult | string)[];
  * is written. Requests that come in together are one command, an array of theirs.
  */
 export default class EtcdMachine
-  implements DurableStateMachine<EtcdCommand | readonly EtcdCommand[], EtcdResult | EtcdResults, EtcdQuery, EtcdResult>
+  implements
+    DurableStateMachine<
+      EtcdCommand | readonly EtcdCommand[],
+      EtcdResult | EtcdResults,
+      EtcdQuery | EtcdStep,
+      EtcdResult | null
+    >
 {
   readonly durable = true;
   readonly [BORROWS_BYTES] = true;
   #index: KeyIndex | undefined;
+  #suspended = new Suspended<EtcdResult>();
 
   opened(state: StateReader): void {
-    this.#index = readIndex(state);
+    this.#open(state);
   }
 
   apply(
@@ -177,15 +210,42 @@ export default class EtcdMachine
     return result;
   }
 
-  query([name, request, user, inlineBytes = ALL]: EtcdQuery, state: StateReader): EtcdResult {
-    this.#index ??= readIndex(state);
-    const view = new View(this.#index, state, inlineBytes);
-    return resultOf(view, QUERIES[name](view, request, user));
+  query(query: EtcdQuery, state: StateReader): EtcdResult;
+  query(query: EtcdQuery | EtcdStep, state: StateReader): EtcdResult | null;
+  query(query: EtcdQuery | EtcdStep, state: StateReader): EtcdResult | null {
+    if ("ticket" in query) return this.#step(query, state);
+    const [name, request, user, inlineBytes] = query;
+    const view = this.#view(state, inlineBytes);
+    return isLong(name)
+      ? finish(LONG_QUERIES[name](view, request, user))
+      : resultOf(view, QUERIES[name](view, request, user));
+  }
+
+  #step({ ticket, query }: EtcdStep, state: StateReader): EtcdResult | null {
+    if (query === undefined) {
+      this.#suspended.forget(ticket);
+      return null;
+    }
+    const [name, request, user, inlineBytes] = query;
+    return (
+      this.#suspended.step(ticket, () => LONG_QUERIES[name](this.#view(state, inlineBytes), request, user)) ?? null
+    );
+  }
+
+  #view(state: StateReader, inlineBytes = ALL): View {
+    return new View(this.#index ?? this.#open(state), state, inlineBytes);
+  }
+
+  #open(state: StateReader): KeyIndex {
+    // The old index must be garbage while the new one grows.
+    this.#index = undefined;
+    this.#suspended = new Suspended();
+    this.#index = readIndex(state);
+    return this.#index;
   }
 
   #write([name, request, user, inlineBytes = ALL]: EtcdCommand, state: StateWriter, made: NewVersions): EtcdResult {
-    this.#index ??= readIndex(state);
-    const transaction = new Transaction(this.#index, state, inlineBytes, made);
+    const transaction = new Transaction(this.#index ?? this.#open(state), state, inlineBytes, made);
     try {
       return resultOf(transaction, COMMANDS[name](transaction, request, user));
     } catch (error) {
@@ -209,9 +269,13 @@ export default class EtcdMachine
 
 const ALL = Number.POSITIVE_INFINITY;
 
-function resultOf({ index, gaps }: View, response: Uint8Array): EtcdResult {
-  if (gaps === undefined) return [index.revision, response];
-  return [index.revision, response, gaps.map(([{ fromEnd, bytes }, request]) => [fromEnd, bytes, request])];
+function resultOf({ revision, gaps }: View, response: Uint8Array): EtcdResult {
+  if (gaps === undefined) return [revision, response];
+  return [revision, response, gaps.map(([{ fromEnd, bytes }, request]) => [fromEnd, bytes, request])];
+}
+
+function isLong(name: string): name is keyof typeof LONG_QUERIES {
+  return name in LONG_QUERIES;
 }
 
 function isOne(command: EtcdCommand | readonly EtcdCommand[]): command is EtcdCommand {

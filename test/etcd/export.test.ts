@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { startEtcd } from "../../src/etcd/index.ts";
 import { Member } from "../../src/etcd/member/member.ts";
 import { encode } from "../../src/etcd/proto/protobuf.ts";
-import { Semaphore } from "../../src/etcd/snapshot/semaphore.ts";
+import { Semaphore } from "../../src/etcd/semaphore.ts";
 import { temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { manyKeys } from "./bolt-files.ts";
 

@@ -214,3 +214,11 @@ describe("the feed", () => {
     expect(await watch.responses()).toMatchObject([{ canceled: true, compact_revision: revision }]);
   });
 });
+
+it("a watcher gets a few large revisions of the history in one response, as from etcd", async () => {
+  const bench = new Bench();
+  for (let at = 0; at < 10; at++) bench.write([put(`k${at}`, 1 << 20)]);
+  const watch = bench.watch({ key: "k", range_end: "l", start_revision: 1 });
+  await bench.reached([watch]);
+  expect((await watch.responses()).map(({ events }) => events.length)).toEqual([10]);
+});

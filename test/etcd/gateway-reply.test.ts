@@ -25,6 +25,7 @@ function streamTo(capacity: number) {
       return isCongested();
     },
     drained: async () => (isCongested() ? closed : undefined),
+    withPages: (_, write) => write(),
     respond(status) {
       client.status = status;
     },

@@ -115,6 +115,6 @@ describe("a call whose work grows with the data", () => {
     const client = new Client();
     const call = patiently(supervisor, client.signal, endless);
     client.leave();
-    await expect(call).rejects.toThrow("aborted");
+    await expect(call).rejects.toThrow("request canceled");
   });
 });

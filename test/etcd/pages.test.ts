@@ -134,3 +134,45 @@ it("a query cannot write, whatever its bytes are", () => {
   expect(peer.query("Txn", { success: [Buffer.concat([nested, range])] }).responses[0]?.response_range?.count).toBe(1);
   expect(peer.query("Range", { ...ALL, count_only: true })).toMatchObject({ revision, count: 40 });
 });
+
+describe("a query whose work grows with the data", () => {
+  const peer = new Peer();
+  const values = Array.from({ length: 10_000 }, (_, at) => String((at * 7_919) % 1_000).padStart(3, "0"));
+  peer.apply("Txn", {
+    success: values.map((value, at) => ({ request_put: { key: `k${1e4 + at}`, value: Buffer.from(value) } })),
+  });
+  const request_range = { ...ALL, sort_target: "VALUE", sort_order: "DESCEND" } as const;
+  const request = encode("TxnRequest", {
+    compare: [{ ...ALL, target: "VALUE", result: "NOT_EQUAL" }],
+    success: [{ request_range }],
+  });
+  const query = ["Txn", request, ""] as const;
+
+  it("takes several steps, and answers with the revision of the first", () => {
+    const { revision } = peer.query("Status", {});
+    expect(peer.step({ ticket: "", query })).toBeNull();
+    let steps = 1;
+    let result = peer.step({ ticket: "a", query });
+    for (; result === null; steps++) {
+      peer.apply("Put", { key: `k${2e4 - steps}` });
+      result = peer.step({ ticket: "a", query });
+    }
+    expect(steps).toBeGreaterThan(10);
+    expect(result[0]).toBe(revision);
+    const kvs = decode("TxnResponse", result[1]).responses[0]?.response_range?.kvs ?? [];
+    const wanted = values
+      .map((value, at) => ({ value, key: `k${1e4 + at}` }))
+      .sort((one, other) => Number(other.value) - Number(one.value));
+    expect(kvs.map(({ key }) => key).join()).toBe(wanted.map(({ key }) => key).join());
+  });
+
+  it("begins anew when it was forgotten", () => {
+    const sorted = ["Range", encode("RangeRequest", { ...request_range, limit: 1 }), ""] as const;
+    expect(peer.step({ ticket: "b", query: sorted })).toBeNull();
+    peer.step({ ticket: "b" });
+    const { revision } = peer.apply("Put", { key: "z" });
+    let result = null;
+    while (result === null) result = peer.step({ ticket: "b", query: sorted });
+    expect(result[0]).toBe(revision);
+  });
+});

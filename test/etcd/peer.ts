@@ -3,6 +3,7 @@ import EtcdMachine, {
   type EtcdQuery,
   type EtcdResult,
   type EtcdResults,
+  type EtcdStep,
 } from "../../src/etcd/machine.ts";
 import {
   type Fields,
@@ -75,6 +76,10 @@ export class Peer {
   /** Answers a query as the member gets it. */
   answer(query: EtcdQuery): EtcdResult {
     return this.#machine.query(query, this.#overlay.reader);
+  }
+
+  step(step: EtcdStep): EtcdResult | null {
+    return this.#machine.query(step, this.#overlay.reader);
   }
 
   query<Name extends EtcdQuery[0]>(name: Name, request: Fields<RequestOf<Name>>, user = ""): Response<Name> {

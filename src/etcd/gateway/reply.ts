@@ -83,8 +83,13 @@ export class Reply {
     if (message.length <= SMALL_BYTES && this.#written < STEP_CHARACTERS) await this.ready();
     else await this.#nextStep(onCongested);
     if (this.isOver) return;
+    const write = () => this.#writePieces(before, piecesOf(type, message), after);
+    await (message instanceof Uint8Array ? write() : this.exchange.withPages(message.length, write));
+  }
+
+  async #writePieces(before: string, pieces: Iterable<string> | AsyncIterable<string>, after: string): Promise<void> {
     let text = before;
-    for await (const piece of piecesOf(type, message)) {
+    for await (const piece of pieces) {
       text += piece;
       if (text.length < WRITE_CHARACTERS) continue;
       await this.#write(text, true);

@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import { Caller, type CallerOptions } from "../../actors/client/caller.ts";
 import type { Session } from "../../actors/client/session.ts";
 import type { Peer } from "../../actors/peer-handle.ts";
@@ -9,10 +9,12 @@ import type { PeerId } from "../../raft/message.ts";
 import { performance } from "../../timers.ts";
 import { refusal, refusalOf } from "../errors.ts";
 import type { Limits } from "../limits.ts";
-import type { EtcdCommand, EtcdQuery, EtcdResult, Requester } from "../machine.ts";
+import type { EtcdCommand, EtcdQuery, EtcdResult, EtcdStep, Requester } from "../machine.ts";
 import { withHeader } from "../proto/frequent-messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
+import { Semaphore } from "../semaphore.ts";
 import type { KeyRange } from "../store/key-index.ts";
+import { MAX_LONG_QUERIES } from "../store/suspended.ts";
 import type { Client, Outgoing } from "../transport/call.ts";
 import { Pause } from "../transport/pause.ts";
 import { Feed } from "../watch/feed.ts";
@@ -67,6 +69,7 @@ export class Member {
   #told = 0;
   /** The last header. */
   #header = { revision: 0, term: 0, bytes: new Uint8Array() };
+  readonly #longQueries = new Semaphore(MAX_LONG_QUERIES);
   /** The number of requests in flight whose responses may hold key-values. */
   #reading = 0;
   /** When the last write was answered while there were watchers. */
@@ -124,8 +127,33 @@ export class Member {
   /** Like {@link query}, for a request whose response may hold key-values. */
   read(method: "Range" | "Txn", asked: KeysRequest, consistency: Consistency): Promise<Outgoing> {
     return this.#withKeys(asked, (inlineBytes, options) =>
-      this.#query([method, asked.request, asked.user, inlineBytes], consistency, options),
+      this.#inSteps([method, asked.request, asked.user, inlineBytes], asked.client, (step) =>
+        this.#query(step, consistency, options),
+      ),
     );
+  }
+
+  /** Asks for one step of a query after the other. Most have only one. The others hold memory at the peer, so they take turns. */
+  async #inSteps(
+    query: NonNullable<EtcdStep["query"]>,
+    client: Pick<Client, "signal">,
+    ask: (step: EtcdStep) => Promise<EtcdResult | null>,
+  ): Promise<EtcdResult> {
+    const result = await ask({ ticket: "", query });
+    if (result !== null) return result;
+    return this.#longQueries.run(client.signal, async () => {
+      const ticket = randomUUID();
+      try {
+        for (;;) {
+          client.signal.throwIfAborted();
+          const last = await ask({ ticket, query });
+          if (last !== null) return last;
+        }
+      } catch (error) {
+        this.#ask({ ticket }, "local").catch(() => {});
+        throw error;
+      }
+    });
   }
 
   async #withKeys(
@@ -150,7 +178,12 @@ export class Member {
   /** Has the peer read a page of a long message. It takes as long as the client waits. */
   async readPage(method: "RangePage" | "EventsPage", request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const options = { signal, timeoutMs: Number.POSITIVE_INFINITY };
-    return (await this.#ask([method, request, null], "local", options))[1];
+    const ask = (query: EtcdQuery | EtcdStep) => this.#ask(query, "local", options);
+    return (
+      await (method === "EventsPage"
+        ? ask([method, request, null])
+        : this.#inSteps([method, request, null], { signal }, ask))
+    )[1];
   }
 
   #propose<Response>(
@@ -216,12 +249,12 @@ export class Member {
     return this.#respond(await this.#query([method, request, user], consistency));
   }
 
-  #query(query: EtcdQuery, consistency: Consistency, options?: PatientOptions): Promise<EtcdResult> {
+  #query(query: EtcdQuery | EtcdStep, consistency: Consistency, options?: PatientOptions): Promise<EtcdResult> {
     return consistency === "local" ? this.#askSoon(query, options) : this.#ask(query, consistency, options);
   }
 
   /** Has a query answered with what the peer has. That is what was told at this port, too, unless the peer does not get it soon. */
-  async #askSoon(query: EtcdQuery, patient?: PatientOptions): Promise<EtcdResult> {
+  async #askSoon(query: EtcdQuery | EtcdStep, patient?: PatientOptions): Promise<EtcdResult> {
     const options = { ...patient, consistency: "local", via: [this.peer.id] } as const;
     try {
       return await this.#session.query<EtcdResult>(query, { ...options, timeoutMs: CATCH_UP_MS });
@@ -256,7 +289,7 @@ export class Member {
     }
   }
 
-  #ask(query: EtcdQuery, consistency: Consistency, options?: PatientOptions): Promise<EtcdResult> {
+  #ask(query: EtcdQuery | EtcdStep, consistency: Consistency, options?: PatientOptions): Promise<EtcdResult> {
     return this.#session.query<EtcdResult>(query, { consistency, via: [this.peer.id], ...options });
   }
 

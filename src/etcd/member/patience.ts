@@ -27,7 +27,7 @@ export async function patiently<Result>(
 ): Promise<Result> {
   cancelled?.throwIfAborted();
   const controller = new AbortController();
-  const abort = () => controller.abort();
+  const abort = () => controller.abort(cancelled?.reason);
   let idleLooks = 0;
   let wasWorking = false;
   const look = () => {

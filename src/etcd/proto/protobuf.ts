@@ -152,9 +152,13 @@ function readValue(reader: FieldReader, { type, names, message }: Field, depth: 
 
 // ---- writing
 
-/** Writes a message. The bytes are the caller's to keep. */
-export function encode<Name extends MessageName>(name: Name, message: Fields<Name>): Buffer {
+/**
+ * Writes a message. The bytes are the caller's to keep.
+ * @param expectedBytes about how long it is, if it is long.
+ */
+export function encode<Name extends MessageName>(name: Name, message: Fields<Name>, expectedBytes = 0): Buffer {
   writer.begin();
+  writer.reserve(expectedBytes);
   writeMessage(typeOf(name), message as Readonly<Record<string, unknown>>);
   return writer.toBuffer();
 }

@@ -1,5 +1,5 @@
 import { nextTurn } from "../../timers.ts";
-import { refusal } from "../errors.ts";
+import { Semaphore } from "../semaphore.ts";
 import type { Client } from "../transport/call.ts";
 
 /** How many listings a member builds at a time. */
@@ -10,36 +10,17 @@ const MAX_ACTIVE = 4;
  * reads nothing would have all the responses in memory at once.
  */
 export class Listings {
-  #active = 0;
-  /** In the order of their arrival. */
-  readonly #waiting = new Set<() => void>();
+  readonly #slots = new Semaphore(MAX_ACTIVE);
 
   /** Calls `build` when a slot is free and the client is reading. @throws EtcdError when the client has gone by then. */
   async build(client: Client, build: () => Promise<Uint8Array>): Promise<Uint8Array> {
     for (;;) {
       await client.drained();
-      await this.#acquire();
-      try {
-        if (client.isGone) throw refusal("canceled");
+      const built = await this.#slots.run(client.signal, async () => {
         // Earlier responses may have congested the connection meanwhile. Waiting for it in the slot would hold up other clients.
-        if (await Promise.race([client.drained().then(() => true), nextTurn(false)])) return await build();
-      } finally {
-        this.#release();
-      }
-    }
-  }
-
-  async #acquire(): Promise<void> {
-    if (this.#active < MAX_ACTIVE) this.#active++;
-    else await new Promise<void>((resolve) => this.#waiting.add(resolve));
-  }
-
-  #release(): void {
-    const [next] = this.#waiting;
-    if (next === undefined) this.#active--;
-    else {
-      this.#waiting.delete(next);
-      next();
+        return (await Promise.race([client.drained().then(() => true), nextTurn(false)])) ? build() : undefined;
+      });
+      if (built !== undefined) return built;
     }
   }
 }

@@ -8,12 +8,12 @@ import type { EtcdQuery } from "../machine.ts";
 import type { Member } from "../member/member.ts";
 import { type Fields, METHODS, type Message, type RequestOf, type ResponseOf } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
+import { Semaphore } from "../semaphore.ts";
 import { ROOT } from "../store/access.ts";
 import type { Method } from "../transport/call.ts";
 import type { Entry } from "./bolt-format.ts";
 import { BoltWriter } from "./bolt-writer.ts";
 import { FINISHED_COMPACTION, revisionKey, SCHEDULED_COMPACTION } from "./etcd-layout.ts";
-import { Semaphore } from "./semaphore.ts";
 import { withTemporaryFile } from "./temporary-file.ts";
 
 /* Snapshots in the format of etcd's own store, with which `etcdctl snapshot restore` begins a cluster of etcd. */

@@ -31,7 +31,7 @@ export function changes(view: View, request: WatchRequest): Fields<"WatchRespons
   if (start_revision < index.purged)
     return { header: { revision: index.purged - 1 }, compact_revision: index.compacted };
   const events: Fields<"Event">[] = [];
-  const step = new Step();
+  const step = new Step(FEW.versions);
   /** The revision that is being read, and the number of events before it. */
   let revision = start_revision;
   let complete = 0;
@@ -109,13 +109,22 @@ export function passes(type: Message<"Event">["type"], { filters }: Pick<WatchRe
   return !filters.includes(type === "PUT" ? "NOPUT" : "NODELETE");
 }
 
+/** A step takes a few versions even if they are large, up to these bytes: etcd's clients expect their events in one response. */
+const FEW = { versions: 16, bytes: 16 << 20 } as const;
+
 /** How much one query has read, and how long its answer is. */
 class Step {
   answerBytes = 0;
   #versions = 0;
   #readBytes = 0;
+  readonly #least: number;
+
+  constructor(leastVersions = 0) {
+    this.#least = leastVersions;
+  }
 
   get isFull(): boolean {
+    if (this.#versions < this.#least && this.answerBytes < FEW.bytes) return false;
     return this.#versions >= MAX_VERSIONS || this.#readBytes >= MAX_BYTES || this.answerBytes >= PAGE_BYTES;
   }
 

@@ -69,10 +69,10 @@ export class KeyIndex {
     if (version !== undefined) visit(version);
   }
 
-  /** The present versions of the keys of a range, in the order of the keys. */
-  within(keys: KeyRange): Version[] {
+  /** The versions of the keys of a range at a position, in the order of the keys. */
+  within(keys: KeyRange, position = after(this.revision)): Version[] {
     const found: Version[] = [];
-    this.visit(keys, after(this.revision), false, (version) => found.push(version) > 0);
+    this.visit(keys, position, false, (version) => found.push(version) > 0);
     return found;
   }
 

@@ -4,6 +4,7 @@ import { tagsOf } from "../proto/protobuf.ts";
 import { after } from "./key-history.ts";
 import { resultsOf } from "./results.ts";
 import { select } from "./selection.ts";
+import { type Steps, WORK } from "./steps.ts";
 import type { Transaction } from "./transaction.ts";
 import type { View } from "./view.ts";
 
@@ -14,19 +15,21 @@ const PREV_KV = tagsOf("PutResponse").prev_kv;
 const PREV_KVS = tagsOf("DeleteRangeResponse").prev_kvs;
 
 /** @throws EtcdError when the revision cannot be read. 0 is the present. */
-export function checkRevision({ index }: View, revision: number): void {
-  if (revision > index.revision) throw refusal("futureRevision");
+export function checkRevision({ index, revision: present }: View, revision: number): void {
+  if (revision > present) throw refusal("futureRevision");
   if (revision > 0 && revision < index.compacted) throw refusal("compacted");
 }
 
-export function range(view: View, request: Message<"RangeRequest">): Fields<"RangeResponse"> {
+export function* range(view: View, request: Message<"RangeRequest">): Steps<Fields<"RangeResponse">> {
   const { revision, limit } = request;
   checkRevision(view, revision);
   const position = revision > 0 ? after(revision) : view.position;
   // It comes before the limit and the filters.
   const count = view.index.count(request, position);
   if (request.count_only) return { count };
-  const versions = select(view, request, position);
+  const selected = limit > 0 && request.sort_target === "KEY" ? Math.min(limit, count) : count;
+  if (view.meter.spend(selected * WORK.selection)) yield;
+  const versions = yield* select(view, request, position);
   const more = limit > 0 && versions.length > limit;
   if (more) versions.pop();
   return { kvs: resultsOf(view, versions, request, position, KVS), more, count };

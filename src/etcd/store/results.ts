@@ -4,8 +4,8 @@ import type { Fields, Message } from "../proto/messages.ts";
 import { encode } from "../proto/protobuf.ts";
 import { EMPTY, fieldBytes, Gap, writer } from "../proto/protobuf-fields.ts";
 import type { Position, Version } from "./key-history.ts";
-import type { IndexReader } from "./key-index.ts";
 import { sorted, visitInKeyOrder } from "./selection.ts";
+import type { Steps } from "./steps.ts";
 import type { View } from "./view.ts";
 
 /*
@@ -48,7 +48,7 @@ export function resultsOf(
  * The next part of a gap, and the request for the one after it. The request's `bytes` are still missing, which implies the limit.
  * @throws EtcdError when the versions were purged.
  */
-export function rangePage(view: View, request: Message<"RangePageRequest">): Fields<"PageResponse"> {
+export function* rangePage(view: View, request: Message<"RangePageRequest">): Steps<Fields<"PageResponse">> {
   const { tag, offset } = request;
   const range = request.range as Message<"RangeRequest">;
   if (request.revision <= view.index.purged) throw refusal("compacted");
@@ -60,7 +60,7 @@ export function rangePage(view: View, request: Message<"RangePageRequest">): Fie
     return bytes < request.bytes && bytes + page.length * OVERHEAD_BYTES < PAGE_BYTES;
   };
   if (range.sort_target === "KEY") visitInKeyOrder(view, range, request, add);
-  else for (let all = sortedOnce(view, range, request), at = offset; add(all[at] as Version); at++);
+  else for (let all = yield* sorted(view, range, request), at = offset; add(all[at] as Version); at++);
   const rest = {
     range: behind(range, page.at(-1) as Version),
     bytes: request.bytes - bytes,
@@ -78,22 +78,6 @@ export function rangePage(view: View, request: Message<"RangePageRequest">): Fie
 function behind(range: Message<"RangeRequest">, { key }: Version): Message<"RangeRequest"> {
   if (range.sort_target !== "KEY") return range;
   return range.sort_order === "DESCEND" ? { ...range, range_end: key } : { ...range, key: `${key}\0` };
-}
-
-/** How many sorted ranges a peer remembers. */
-const MAX_SORTED = 8;
-const sortedRanges = new WeakMap<IndexReader, Map<string, readonly Version[]>>();
-
-/** Sorts a range once for all its pages. */
-function sortedOnce(view: View, range: Message<"RangeRequest">, { revision, change }: Position): readonly Version[] {
-  const known = sortedRanges.get(view.index) ?? new Map<string, readonly Version[]>();
-  const name = encode("RangePageRequest", { range, revision, change }).toString("latin1");
-  const versions = known.get(name) ?? sorted(view, range, { revision, change });
-  // The first in the map is the least recently used.
-  known.delete(name);
-  if (known.size === MAX_SORTED) known.delete(known.keys().next().value as string);
-  sortedRanges.set(view.index, known.set(name, versions));
-  return versions;
 }
 
 function bytesOf(version: Version, keysOnly: boolean): number {

@@ -1,6 +1,8 @@
-import { reportProgress } from "../../machine/command-clock.ts";
 import type { Message } from "../proto/messages.ts";
+import { encode } from "../proto/protobuf.ts";
 import type { Position, Version } from "./key-history.ts";
+import type { IndexReader } from "./key-index.ts";
+import { type Steps, sortInSteps } from "./steps.ts";
 import type { View } from "./view.ts";
 
 /* Which versions a RangeRequest selects, and in which order. */
@@ -8,9 +10,9 @@ import type { View } from "./view.ts";
 type Request = Message<"RangeRequest">;
 
 /** The versions that a request selects at a position, and one beyond its limit if there is any. */
-export function select(view: View, request: Request, position: Position): Version[] {
+export function* select(view: View, request: Request, position: Position): Steps<Version[]> {
   const most = request.limit > 0 ? request.limit + 1 : Number.POSITIVE_INFINITY;
-  if (request.sort_target !== "KEY") return sorted(view, request, position).slice(0, most);
+  if (request.sort_target !== "KEY") return (yield* sorted(view, request, position)).slice(0, most);
   const found: Version[] = [];
   visitInKeyOrder(view, request, position, (version) => found.push(version) < most);
   return found;
@@ -37,24 +39,43 @@ function passes({ mod_revision, create_revision }: Version, request: Request): b
   );
 }
 
+/** How many sorted ranges a peer remembers for their further pages. */
+const MAX_SORTED = 8;
+const sortedRanges = new WeakMap<IndexReader, Map<string, readonly Version[]>>();
+
 /** The versions that pass the filters, by another order than that of their keys. Equal ones are in the order of their keys. */
-export function sorted(view: View, request: Request, position: Position): Version[] {
+export function* sorted(view: View, range: Request, { revision, change }: Position): Steps<readonly Version[]> {
+  const known = sortedRanges.get(view.index) ?? new Map<string, readonly Version[]>();
+  sortedRanges.set(view.index, known);
+  const name = encode("RangePageRequest", { range, revision, change }).toString("latin1");
+  const versions = known.get(name) ?? (yield* sort(view, range, { revision, change }));
+  // The first in the map is the least recently used.
+  known.delete(name);
+  if (known.size === MAX_SORTED) known.delete(known.keys().next().value as string);
+  known.set(name, versions);
+  return versions;
+}
+
+function* sort(view: View, request: Request, position: Position): Steps<Version[]> {
   const { sort_target, sort_order } = request;
   const versions: Version[] = [];
   visitInKeyOrder(view, request, position, (version) => versions.push(version) > 0);
   const sign = sort_order === "DESCEND" ? -1 : 1;
-  if (sort_target === "VALUE") return sortedByValue(view, versions, sign);
+  if (sort_target === "VALUE") return yield* sortByValue(view, versions, sign);
   const field = sort_target === "VERSION" ? "version" : sort_target === "CREATE" ? "create_revision" : "mod_revision";
-  return versions.sort((one, other) => sign * (one[field] - other[field]));
+  return yield* sortInSteps(versions, (one, other) => sign * (one[field] - other[field]), view.meter);
 }
 
-function sortedByValue(view: View, versions: readonly Version[], sign: number): Version[] {
-  const withValue = (version: Version) => {
-    reportProgress();
-    return { version, value: view.value(version) };
-  };
-  return versions
-    .map(withValue)
-    .sort((one, other) => sign * Buffer.compare(one.value, other.value))
-    .map(({ version }) => version);
+function* sortByValue(view: View, versions: readonly Version[], sign: number): Steps<Version[]> {
+  const withValues: { readonly version: Version; readonly value: Uint8Array }[] = [];
+  for (const version of versions) {
+    withValues.push({ version, value: view.value(version) });
+    if (view.spendOnRead(version)) yield;
+  }
+  const inOrder = yield* sortInSteps(
+    withValues,
+    (one, other) => sign * Buffer.compare(one.value, other.value),
+    view.meter,
+  );
+  return inOrder.map(({ version }) => version);
 }

@@ -21,6 +21,11 @@ export class Transaction extends View {
     this.#made = made;
   }
 
+  /** That of the changes under way, once there are any. */
+  override get revision(): number {
+    return this.index.revision;
+  }
+
   override get position(): Position {
     return this.#changes === 0 ? super.position : { revision: this.index.revision, change: this.#changes };
   }

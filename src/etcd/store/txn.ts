@@ -3,6 +3,7 @@ import { refusal } from "../errors.ts";
 import type { Fields, Message } from "../proto/messages.ts";
 import type { Version } from "./key-history.ts";
 import { checkKeptKey, checkLease, checkRevision, deleteRange, put, range } from "./kv.ts";
+import { finish, type Steps } from "./steps.ts";
 import type { Transaction } from "./transaction.ts";
 import type { View } from "./view.ts";
 
@@ -31,35 +32,43 @@ export function isReadOnly({ success, failure }: Message<"TxnRequest">): boolean
 }
 
 /** Answers a request that {@link isReadOnly}. @throws EtcdError; Error for any other request. */
-export function readOnlyTxn(view: View, request: Message<"TxnRequest">): Fields<"TxnResponse"> {
-  const succeeded = request.compare.every((one) => holds(view, one));
-  const responses = (succeeded ? request.success : request.failure).map(({ request_range }) => {
+export function* readOnlyTxn(view: View, request: Message<"TxnRequest">): Steps<Fields<"TxnResponse">> {
+  const succeeded = yield* allHold(view, request.compare);
+  const ranges = (succeeded ? request.success : request.failure).map(({ request_range }) => {
     if (request_range === undefined) throw new Error("a query must not write");
-    reportProgress();
     checkRange(view, request_range);
-    return { response_range: withHeader(view, range(view, request_range)) };
+    return request_range;
   });
+  const responses: Fields<"ResponseOp">[] = [];
+  for (const one of ranges) {
+    const response = yield* range(view, one);
+    responses.push({ response_range: withHeader(view, response) });
+    if (view.meter.spend(response.count ?? 0)) yield;
+  }
   return { succeeded, responses };
 }
 
 function choose(view: View, { compare, success, failure }: Message<"TxnRequest">): Branch {
-  const succeeded = compare.every((one) => holds(view, one));
+  const succeeded = finish(allHold(view, compare));
   const operations = (succeeded ? success : failure).map((operation) =>
     operation.request_txn === undefined ? operation : choose(view, operation.request_txn),
   );
   return { succeeded, operations };
 }
 
-/** Whether a compare is true of every key in its range. */
-function holds(view: View, compare: Message<"Compare">): boolean {
-  let isHeld: boolean | undefined;
-  view.index.visit(compare, view.position, false, (version) => {
-    reportProgress();
-    isHeld = isTrue(compare, order(view, version, compare));
-    return isHeld;
-  });
-  // The numbers of a missing key are 0. It has no value, so no compare of that is true.
-  return isHeld ?? (compare.target !== "VALUE" && isTrue(compare, order(view, MISSING, compare)));
+/** Whether each compare is true of every key in its range. */
+function* allHold(view: View, compares: readonly Message<"Compare">[]): Steps<boolean> {
+  for (const compare of compares) {
+    const isOfValue = compare.target === "VALUE";
+    const versions = view.index.within(compare, view.position);
+    // The numbers of a missing key are 0. It has no value, so no compare of that is true.
+    if (versions.length === 0 && (isOfValue || !isTrue(compare, order(view, MISSING, compare)))) return false;
+    for (const version of versions) {
+      if (!isTrue(compare, order(view, version, compare))) return false;
+      if (isOfValue ? view.spendOnRead(version) : view.meter.spend(1)) yield;
+    }
+  }
+  return true;
 }
 
 const MISSING: Version = {
@@ -127,7 +136,7 @@ function carryOut(transaction: Transaction, { succeeded, operations }: Branch): 
     const { request_range, request_put, request_delete_range } = operation;
     reportProgress();
     if (request_range !== undefined)
-      return { response_range: withHeader(transaction, range(transaction, request_range)) };
+      return { response_range: withHeader(transaction, finish(range(transaction, request_range))) };
     if (request_put !== undefined) return { response_put: withHeader(transaction, put(transaction, request_put)) };
     if (request_delete_range === undefined) return {};
     return { response_delete_range: withHeader(transaction, deleteRange(transaction, request_delete_range)) };
@@ -135,7 +144,6 @@ function carryOut(transaction: Transaction, { succeeded, operations }: Branch): 
   return { succeeded, responses };
 }
 
-/** The revision is that of the changes under way, once there are any. */
-function withHeader<Response extends object>({ index }: View, response: Response) {
-  return { ...response, header: { revision: index.revision } };
+function withHeader<Response extends object>({ revision }: View, response: Response) {
+  return { ...response, header: { revision } };
 }

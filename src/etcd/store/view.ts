@@ -3,6 +3,7 @@ import { decode } from "../proto/protobuf.ts";
 import type { Gap } from "../proto/protobuf-fields.ts";
 import { after, type Position, type Version } from "./key-history.ts";
 import type { IndexReader } from "./key-index.ts";
+import { Meter, WORK } from "./steps.ts";
 import { messageAt, type Value } from "./versions.ts";
 
 /** The keys as one request reads them. It is all that a query gets, and nothing can be written through it. */
@@ -13,6 +14,9 @@ export class View {
   inlineBytes: number;
   /** The gaps of the response in their order, each with the RangePageRequest that begins to fill it. */
   gaps: (readonly [gap: Gap, request: Uint8Array])[] | undefined;
+  readonly meter = new Meter();
+  /** A query sees one revision, however many steps it takes. */
+  readonly #revision: number;
   /** The record that was read last. Keys that are read together were often written together. */
   #record = "";
   #value: Value | undefined;
@@ -21,11 +25,16 @@ export class View {
     this.index = index;
     this.state = state;
     this.inlineBytes = inlineBytes;
+    this.#revision = index.revision;
+  }
+
+  get revision(): number {
+    return this.#revision;
   }
 
   /** The present. */
   get position(): Position {
-    return after(this.index.revision);
+    return after(this.#revision);
   }
 
   /** A version as a message KeyValue. */
@@ -35,6 +44,11 @@ export class View {
       this.#record = record;
     }
     return messageAt(this.#value as Value, place);
+  }
+
+  /** Counts the work of reading a version's message. @returns whether a step is over. */
+  spendOnRead({ bytes }: Version): boolean {
+    return this.meter.spend(WORK.read + bytes / WORK.bytesPerUnit);
   }
 
   value(version: Version): Uint8Array {

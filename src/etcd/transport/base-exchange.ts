@@ -7,6 +7,8 @@ import { Waiter } from "./waiter.ts";
 
 /** What the gateway's work on a request costs beside the body, in bytes. */
 const WORK_BYTES = 4 << 10;
+/** The most that a long message has in memory: a page, and the one that is read ahead. */
+const PAGES_BYTES = 2 << 20;
 
 /** The part of an exchange that both versions of HTTP share: the body of the request, backpressure and closing. */
 export class BaseExchange {
@@ -19,6 +21,7 @@ export class BaseExchange {
   readonly #waiter = new Waiter(() => this.onInput());
   readonly #onceClosed: (() => void)[] = [];
   #wake: (() => void) | undefined;
+  #onPages = () => {};
   #hasTimedOut = false;
   /** What the reader was given last. It counts as being served until the reader asks for more, or both the work and the exchange are over. */
   #served = 0;
@@ -71,6 +74,24 @@ export class BaseExchange {
     }
   }
 
+  async withPages(length: number, write: () => Promise<void>): Promise<void> {
+    const { pages } = this.#account;
+    while (!pages.hasRoom && !this.isClosed) {
+      await new Promise<void>((resolve) => {
+        this.#onPages = resolve;
+        pages.wait(resolve);
+      });
+    }
+    if (this.isClosed) return;
+    const bytes = Math.min(length, PAGES_BYTES);
+    pages.add(bytes);
+    try {
+      await write();
+    } finally {
+      pages.add(-bytes);
+    }
+  }
+
   whenClosed(listener: () => void): void {
     if (this.isClosed) listener();
     else this.#onceClosed.push(listener);
@@ -103,6 +124,8 @@ export class BaseExchange {
     this.isClosed = true;
     if (!this.#isWorking) this.#serve(0);
     this.#waiter.cancel();
+    this.#account.pages.cancel(this.#onPages);
+    this.#onPages();
     this.onInput();
     for (const listener of this.#onceClosed.splice(0)) listener();
   }

@@ -112,6 +112,8 @@ export class Account {
   readonly served: Share;
   /** Responses that the operating system has not taken yet. When it is full, requests and producers wait. */
   readonly output: Share;
+  /** The pages that the gateway holds while it converts long messages. When it is full, further ones wait before their first page. */
+  readonly pages: Share;
   /** The number of parts of long messages that are being fetched. */
   readonly pulls: Share;
   /** Called at each tick, for the timeouts of whoever reads the connection. */
@@ -125,8 +127,14 @@ export class Account {
     this.uploads = new Share(pools.uploads, limits.uploads);
     this.served = new Share(pools.served, limits.served);
     this.output = new Share(pools.output, limits.output);
+    this.pages = new Share(pools.pages, limits.output);
     this.pulls = new Share(pools.pulls, PULLS);
     this.drop = drop;
+  }
+
+  /** The client has read something. */
+  noteProgress(): void {
+    this.output.stalledTicks = this.held.stalledTicks = this.pages.stalledTicks = 0;
   }
 
   /** What a request has to wait for before it is dispatched, if anything. */
@@ -136,7 +144,7 @@ export class Account {
   }
 }
 
-type Pools = Readonly<Record<"held" | "uploads" | "served" | "output" | "pulls", Pool>>;
+type Pools = Readonly<Record<"held" | "uploads" | "served" | "output" | "pages" | "pulls", Pool>>;
 
 function split(bytes: number) {
   return { held: bytes / 2, uploads: bytes / 8, served: bytes / 8, output: bytes / 4 };
@@ -157,14 +165,15 @@ export class Budget {
       uploads: new Pool(uploads),
       served: new Pool(served),
       output: new Pool(output),
+      pages: new Pool(output),
       pulls: new Pool(TOTAL_PULLS),
     };
   }
 
   /** The bytes that are accounted for. */
   get bytes(): number {
-    const { held, uploads, served, output } = this.#pools;
-    return held.used + uploads.used + served.used + output.used;
+    const { held, uploads, served, output, pages } = this.#pools;
+    return held.used + uploads.used + served.used + output.used + pages.used;
   }
 
   /** @param drop closes the connection. @returns undefined when there are `maxConnections` already. */
@@ -187,7 +196,7 @@ export class Budget {
 
   #tick(): void {
     for (const account of this.#accounts) account.onTick();
-    for (const use of ["held", "uploads", "output"] as const) this.#evict(use);
+    for (const use of ["held", "uploads", "output", "pages"] as const) this.#evict(use);
   }
 
   /** Drops stalled connections, the largest first, until the pool has room. */

@@ -1,4 +1,4 @@
-import type { EtcdError } from "../errors.ts";
+import { type EtcdError, refusal } from "../errors.ts";
 
 /* What services and transports (gRPC and the JSON gateway) know of each other. */
 
@@ -52,6 +52,9 @@ export interface Receiver {
 
 export type Method = (call: Call) => Receiver;
 
+/** One for all calls: the default reason takes longer to create than a call to serve. */
+const GONE = refusal("canceled");
+
 /** The client of a unary call. */
 export class Client {
   /** Whether the call is over: its response was sent to the end, it was cancelled, or its deadline has passed. */
@@ -67,7 +70,7 @@ export class Client {
   /** Aborts when {@link isGone} becomes true. It is created on demand, since most calls never need it. */
   get signal(): AbortSignal {
     this.#controller ??= new AbortController();
-    if (this.isGone) this.#controller.abort();
+    if (this.isGone) this.#controller.abort(GONE);
     return this.#controller.signal;
   }
 
@@ -76,7 +79,7 @@ export class Client {
 
   leave(): void {
     this.isGone = true;
-    this.#controller?.abort();
+    this.#controller?.abort(GONE);
   }
 }
 

@@ -17,6 +17,8 @@ export interface Exchange {
   read(): Promise<string>;
   /** The body as it arrives, without a limit or a timeout. The client is held back while nobody pulls. @throws EtcdError when it leaves. */
   chunks(): AsyncIterable<Buffer>;
+  /** Calls `write` for a long message when there is memory for its pages; not at all if the exchange closes before. One at a time. */
+  withPages(length: number, write: () => Promise<void>): Promise<void>;
   /** Begins the response. Has no effect when it has begun. */
   respond(status: number, headers: Readonly<Record<string, string>>): void;
   write(text: string): void;

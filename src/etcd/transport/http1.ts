@@ -87,7 +87,7 @@ export class Http1Connection extends Duplex {
 
   #send(bytes: Buffer, done: (error?: Error | null) => void): void {
     this.#socket.write(bytes.subarray(0, PIECE_BYTES), (error) => {
-      this.#account.output.stalledTicks = this.#account.held.stalledTicks = 0;
+      this.#account.noteProgress();
       if (error || bytes.length <= PIECE_BYTES) done(error);
       else this.#send(bytes.subarray(PIECE_BYTES), done);
     });

@@ -9,9 +9,6 @@ import type { Watcher } from "./feed.ts";
 import type { Interest } from "./interest.ts";
 import type { LongRevision } from "./long-revision.ts";
 
-/** Events of this many bytes are shared among the responses of all their watchers. Fewer are copied. */
-const SHARED_BYTES = 64 << 10;
-
 /** The call that a watcher belongs to. */
 export interface WatchCall {
   readonly member: Member;
@@ -61,11 +58,7 @@ export class CallWatcher implements Watcher {
   send(batch: Batch): void {
     const parts = batch.eventsFor(this.interest, this.next, this.#options.compacted);
     for (const [at, events] of parts.entries()) {
-      const head = this.#head(batch.revision, at < parts.length - 1);
-      const length = head.length + events.length;
-      this.#watch.call.send(
-        length < SHARED_BYTES ? Buffer.concat([head, events], length) : { length, parts: [head, events] },
-      );
+      this.#watch.call.send(Buffer.concat([this.#head(batch.revision, at < parts.length - 1), events]));
     }
   }
 

@@ -161,7 +161,7 @@ export class Outbox {
     this.credit -= data.length;
     this.#scheduler.window -= data.length;
     this.#scheduler.writer.data(this.#owner.id, data);
-    this.#account.output.stalledTicks = this.#account.held.stalledTicks = 0;
+    this.#account.noteProgress();
   }
 
   #release(entry: Entry): void {

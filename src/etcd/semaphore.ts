@@ -8,12 +8,12 @@ export class Semaphore {
   }
 
   /** Runs a task when a slot is free. @throws the reason of `signal` if that aborts before; what the task throws. */
-  async run(signal: AbortSignal, task: () => Promise<void>): Promise<void> {
+  async run<Result>(signal: AbortSignal, task: () => Promise<Result>): Promise<Result> {
     signal.throwIfAborted();
     if (this.#free > 0) this.#free--;
     else await this.#wait(signal);
     try {
-      await task();
+      return await task();
     } finally {
       const [next] = this.#waiting;
       if (next === undefined) this.#free++;
