@@ -122,12 +122,12 @@ function lateWatchers(watchers: number, revisions: number): Row {
   return { name: "watchers", label, prepare, measure };
 }
 
-/** From the request until it is answered and a watcher with `prev_kv` has all events. */
+/** From the request until it is answered and a watcher has all events. */
 function watchedDelete(keys: number): Row {
   const deleted = { key: keyOf(0), range_end: keyOf(keys) };
   const measure = async ({ client }: Server) => {
     const watch = client.watch(keys);
-    const create_request = { key: "/registry/pods/", range_end: "/registry/pods0", prev_kv: true };
+    const create_request = { key: "/registry/pods/", range_end: "/registry/pods0" };
     watch.send(encode("WatchRequest", { create_request }));
     await watch.created;
     const request = encode("DeleteRangeRequest", deleted);

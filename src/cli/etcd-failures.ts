@@ -1,5 +1,6 @@
 import type { Logger } from "../actors/logger.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
+import { majority } from "../raft/quorum.ts";
 
 /** Writes a line to stderr. */
 export function report(message: string): void {
@@ -14,7 +15,8 @@ function reportWithCauses(message: string, fields: { readonly error?: Error } = 
   for (let cause = fields.error?.cause; cause instanceof Error; cause = cause.cause) {
     if (!line.includes(cause.message)) line += `: ${cause.message}`;
   }
-  report(line);
+  // The advice is for programs.
+  report(line.replace("start the peer with start()", "run this command again"));
 }
 
 /** Resolves when the signal is aborted, when all members have failed for good, or when the cluster has ended by itself. */
@@ -23,7 +25,13 @@ export async function untilNoneIsLeft(supervisor: Supervisor, signal: AbortSigna
   const events = supervisor.events({ signal });
   const isAnyLeft = async () => {
     const statuses = await Promise.all(supervisor.peers.map((peer) => peer.status()));
-    return statuses.some(({ state }) => state !== "given-up" && state !== "wedged");
+    const left = statuses.filter(({ state }) => state !== "given-up" && state !== "wedged").length;
+    if (left > 0 && left < majority(statuses.length)) {
+      report(
+        `only ${left} of ${statuses.length} members are left, so only serializable reads work: run this command again`,
+      );
+    }
+    return left > 0;
   };
   if (!(await isAnyLeft())) return;
   for await (const { type } of events) {

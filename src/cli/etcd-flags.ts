@@ -107,7 +107,7 @@ export function parseFlags(args: readonly string[], environment: NodeJS.ProcessE
   const values = parseOptions([...fromEnvironment, ...args.flatMap(plainFlag)], OPTIONS);
   const { "config-file": file, peers, verify, version, help } = values;
   if (!file || version || help) return values;
-  return { ...parseOptions(flagsOfFile(file, warn), OPTIONS), peers, verify };
+  return { ...parseOptions(flagsOfFile(file, warn), OPTIONS), peers, verify, "config-file": file };
 }
 
 /** etcd ignores the keys that it does not know. So does this, with a warning unless they are switched off. */

@@ -79,6 +79,15 @@ export async function etcd(args: string[]): Promise<number> {
     process.stdout.write(`etcd Version: ${ETCD_VERSION}\n`);
     return 0;
   }
+  try {
+    return await serve(values);
+  } catch (error) {
+    if (!(error instanceof UsageError) || !values["config-file"]) throw error;
+    throw new UsageError(`${values["config-file"]}: ${error.message}`);
+  }
+}
+
+async function serve(values: ReturnType<typeof parseFlags>): Promise<number> {
   const { name, "data-dir": directory = `${name}.etcd`, "advertise-client-urls": advertised } = values;
   const { isTls, hosts, port } = parseClientUrls(values["listen-client-urls"]);
   const metricsUrls = listOf(values["listen-metrics-urls"]);
@@ -95,8 +104,10 @@ export async function etcd(args: string[]): Promise<number> {
     ciphers: values["cipher-suites"] && opensslNames(values["cipher-suites"]),
   };
   if (isTls !== (tls.cert !== undefined && tls.key !== undefined)) {
-    throw new UsageError("--cert-file and --key-file belong to a URL that begins with https");
+    throw new UsageError("--cert-file and --key-file belong to a URL that begins with https, which needs both");
   }
+  if (tls.requestCert && !isTls)
+    report("--client-cert-auth has no effect on a URL that begins with http: all clients are let in");
   const number = (
     option: "max-request-bytes" | "max-txn-ops" | "max-concurrent-streams" | "quota-backend-bytes" | "snapshot-count",
     max: number,

@@ -16,5 +16,6 @@ test("each member that fails is reported, and the wait ends with the last", asyn
     await vi.waitFor(() => expect(stderr).toHaveBeenCalledWith(line), { timeout: 20_000 });
   }
   await waiting;
+  expect(stderr).toHaveBeenCalledWith(expect.stringContaining("only 1 of 2 members are left"));
   await untilNoneIsLeft(etcd.supervisor, new AbortController().signal);
 });

@@ -65,6 +65,10 @@ export const WITHHELD: readonly Withheld[] = [
     refusal: INVALID_ARGUMENT,
   },
   {
+    reason: "3.4 lists what was granted to the role root. Since 3.5 it has one permission, for all keys.",
+    applies: ({ method, fields: { role } }) => method === "Auth/RoleGet" && role === "root",
+  },
+  {
     reason: "3.4 takes a negative start revision for one in the past. Current etcd refuses the watcher.",
     applies: ({ fields: { create_request } }) => create_request?.start_revision < 0,
   },
