@@ -106,8 +106,6 @@ async function serve(values: ReturnType<typeof parseFlags>): Promise<number> {
   if (isTls !== (tls.cert !== undefined && tls.key !== undefined)) {
     throw new UsageError("--cert-file and --key-file belong to a URL that begins with https, which needs both");
   }
-  if (tls.requestCert && !isTls)
-    report("--client-cert-auth has no effect on a URL that begins with http: all clients are let in");
   const number = (
     option: "max-request-bytes" | "max-txn-ops" | "max-concurrent-streams" | "quota-backend-bytes" | "snapshot-count",
     max: number,
@@ -147,6 +145,8 @@ async function serve(values: ReturnType<typeof parseFlags>): Promise<number> {
       watchProgressNotifyMs: interval === undefined ? undefined : parseDuration(intervalFlag, interval) || undefined,
     },
   });
+  if (tls.requestCert && !isTls)
+    report("--client-cert-auth has no effect on a URL that begins with http: all clients are let in");
   process.stdout.write(`etcd's v3 API is served at ${server.hosts.join(", ")}, with the keys in ${directory}\n`);
   if (metricsUrls !== undefined) process.stdout.write(`metrics are served at ${server.metricsUrls.join(", ")}\n`);
   await untilNoneIsLeft(server.supervisor, interrupt.signal);

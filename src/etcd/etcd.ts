@@ -1,4 +1,3 @@
-import type { TlsOptions } from "node:tls";
 import type { Faults } from "../actors/fault-control.ts";
 import type { Peer } from "../actors/peer-handle.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
@@ -7,13 +6,14 @@ import { type Address, isLoopback, metricsAddresses, urlOf } from "./addresses.t
 import { Passwords } from "./auth/passwords.ts";
 import { Tokens } from "./auth/tokens.ts";
 import { gateway, metricsGateway } from "./gateway/gateway.ts";
-import { type LimitOptions, limitsOf } from "./limits.ts";
+import { limitsOf } from "./limits.ts";
 import { Alarms } from "./member/alarms.ts";
-import { AutoCompaction, type KeptHistory } from "./member/auto-compaction.ts";
+import { AutoCompaction } from "./member/auto-compaction.ts";
 import { Front } from "./member/front.ts";
 import { Lessor } from "./member/lessor.ts";
 import { Member } from "./member/member.ts";
 import { Purger } from "./member/purger.ts";
+import type { ServeOptions } from "./options.ts";
 import type { Fields } from "./proto/messages.ts";
 import { grpcMethods } from "./services/grpc-methods.ts";
 import { compactTo } from "./services/kv.ts";
@@ -21,40 +21,6 @@ import { servicesOf } from "./services/services.ts";
 import { Budget } from "./transport/budget.ts";
 import { Pause } from "./transport/pause.ts";
 import { Port } from "./transport/port.ts";
-
-/** Where an etcd listens, and what its clients may ask. */
-export interface ServeOptions {
-  /** The address to listen on, or several. Default 127.0.0.1, which only this machine reaches. */
-  readonly host?: string | readonly string[] | undefined;
-  /** The port of the first peer; the others have the next ones. Default 0: each has a free one. */
-  readonly port?: number | undefined;
-  /**
-   * Certificate and key, as `tls.createServer` of Node takes them. With `ca` and `requestCert: true` clients need a certificate too; when
-   * etcd's auth is enabled, its common name is the name of the user. Default: no TLS.
-   */
-  readonly tls?: TlsOptions | undefined;
-  /** The URLs that clients are told when they ask for the members, in the order of the peers. Default: `hosts`. */
-  readonly advertise?: readonly string[] | undefined;
-  /**
-   * The host names that requests by plain HTTP may have in their Host header, or "*" for all. gRPC and TLS are not affected. Default: when
-   * all of `host` is loopback, IP addresses, this machine's own names and those in `advertise`; otherwise all.
-   */
-  readonly hostWhitelist?: readonly string[] | undefined;
-  /**
-   * The origins of web pages that may use the JSON gateway, such as "http://localhost:3000", or "*" for all. Default: none when some of
-   * `host` is loopback; otherwise pages may send requests, but not read the responses.
-   */
-  readonly cors?: readonly string[] | undefined;
-  /**
-   * Further URLs that serve only `/metrics`, `/version` and the health checks, such as "http://127.0.0.1:2381". The port is that of the
-   * first peer, as in `port`. A URL with https uses `tls`. Default: none.
-   */
-  readonly metricsUrls?: readonly string[] | undefined;
-  /** How much history stays readable. Default: all, until a client or `compact()` compacts it. */
-  readonly keepHistory?: KeptHistory | undefined;
-  /** What clients may ask. */
-  readonly limits?: LimitOptions | undefined;
-}
 
 /** A cluster that speaks etcd's v3 API, each peer at a port of its own. */
 export class Etcd {

@@ -1,8 +1,9 @@
 /** `flotilla/etcd`: a cluster that speaks etcd's v3 API, for the clients of etcd. */
 
 export { EtcdError } from "./errors.ts";
-export { Etcd, type ServeOptions } from "./etcd.ts";
+export { Etcd } from "./etcd.ts";
 export type { LimitOptions, Limits } from "./limits.ts";
 export { etcdMachine } from "./machine.ts";
 export type { KeptHistory } from "./member/auto-compaction.ts";
+export type { ServeOptions } from "./options.ts";
 export { type StartOptions, serveEtcd, startEtcd } from "./start.ts";

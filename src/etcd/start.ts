@@ -4,9 +4,10 @@ import { isUrl, KNOWN_OPTIONS, optionsSchema } from "../actors/options-schema.ts
 import { invalidOption, parseStrictly } from "../actors/parse-strictly.ts";
 import { Supervisor } from "../actors/supervisor.ts";
 import { RaftError } from "../raft/errors.ts";
-import { Etcd, type ServeOptions } from "./etcd.ts";
+import { Etcd } from "./etcd.ts";
 import { limitsOf } from "./limits.ts";
 import { type EtcdQuery, etcdMachine } from "./machine.ts";
+import { checkServeOptions, type ServeOptions } from "./options.ts";
 import { startFrom } from "./snapshot/start-from.ts";
 import { storedPeers } from "./stored-peers.ts";
 
@@ -45,6 +46,7 @@ const COMMAND_BYTES = 1_024;
  * @throws RaftError as `Supervisor.start` does, and with `snapshot` as `restore` does; the error of Node when a port cannot be had.
  */
 export async function startEtcd(options: StartOptions = {}): Promise<Etcd> {
+  checkServeOptions(options);
   const cluster = clusterOptions(options);
   const supervisor = await (options.snapshot === undefined
     ? Supervisor.start(cluster)
@@ -73,6 +75,7 @@ function pathOf(snapshot: unknown): string {
  * @throws RaftError `ERR_INVALID_OPTION` when the cluster runs another state machine; the error of Node when a port cannot be had.
  */
 export async function serveEtcd(supervisor: Supervisor, options: ServeOptions = {}): Promise<Etcd> {
+  checkServeOptions(options);
   const query: EtcdQuery = ["Status", new Uint8Array(), null];
   const status = await supervisor.query(query, { consistency: "local" }).catch((error: RaftError) => {
     if (error.code !== "ERR_MACHINE_THREW") throw error;

@@ -1,6 +1,7 @@
 import { connect } from "node:http2";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { etcdMachine, serveEtcd } from "../../src/etcd/index.ts";
+import { Supervisor } from "../../src/actors/supervisor.ts";
+import { etcdMachine, serveEtcd, startEtcd } from "../../src/etcd/index.ts";
 import { limitsOf } from "../../src/etcd/limits.ts";
 import { Alarms } from "../../src/etcd/member/alarms.ts";
 import { Member } from "../../src/etcd/member/member.ts";
@@ -102,4 +103,19 @@ test("what is no message, too long or compressed is refused, and other calls go 
   expect(await call("KV/Put", 1, 0, 0, 0, 0)).toBe(12);
   expect(await call("Cluster/MemberAdd", 0, 0, 0, 0, 0)).toBe(12);
   expect(await call("KV/Range", 0, 0, 0, 0, 3, 10, 1, 97)).toBe(0);
+});
+
+test.each([
+  { cors: "*" },
+  { cors: ["localhost:3000"] },
+  { hostWhitelist: "*" },
+  { advertise: "http://localhost:1" },
+  { metricsUrls: [2381] },
+  { keepHistory: 1_000 },
+  { keepHistory: { revision: 5 } },
+])("%j is refused before a cluster starts", async (options) => {
+  const start = vi.spyOn(Supervisor, "start");
+  await expect(startEtcd(options as object)).rejects.toMatchObject({ code: "ERR_INVALID_OPTION" });
+  expect(start).not.toHaveBeenCalled();
+  start.mockRestore();
 });
