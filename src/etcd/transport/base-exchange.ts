@@ -1,5 +1,5 @@
 import { EtcdError, refusal } from "../errors.ts";
-import type { Account, Gate } from "./budget.ts";
+import { type Account, type Gate, PAGES_BYTES } from "./budget.ts";
 import type { Congestion } from "./congestion.ts";
 import { requestTimedOut } from "./grpc-timeout.ts";
 import { type Inbox, SMALL_REQUEST_BYTES } from "./inbox.ts";
@@ -7,8 +7,6 @@ import { Waiter } from "./waiter.ts";
 
 /** What the gateway's work on a request costs beside the body, in bytes. */
 const WORK_BYTES = 4 << 10;
-/** The most that a long message has in memory: a page, and the one that is read ahead. */
-const PAGES_BYTES = 2 << 20;
 
 /** The part of an exchange that both versions of HTTP share: the body of the request, backpressure and closing. */
 export class BaseExchange {

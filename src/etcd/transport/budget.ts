@@ -8,6 +8,8 @@ import type { Limits } from "../limits.ts";
 
 /** `requestTimeoutMs` is counted in so many ticks. Unlike a clock, ticks do not advance while the event loop is blocked. */
 export const TIMEOUT_TICKS = 20;
+/** The most that a long message has in memory: a page, and the one that is read ahead. */
+export const PAGES_BYTES = 2 << 20;
 /** A connection may be evicted from an exhausted pool after so many ticks without progress. */
 const STALL_TICKS = TIMEOUT_TICKS / 2;
 /** A connection that holds less than this is not worth evicting, in bytes. */
@@ -112,7 +114,7 @@ export class Account {
   readonly served: Share;
   /** Responses that the operating system has not taken yet. When it is full, requests and producers wait. */
   readonly output: Share;
-  /** The pages that the gateway holds while it converts long messages. When it is full, further ones wait before their first page. */
+  /** The pages of long messages in progress. When it is full, further ones wait before their first page. */
   readonly pages: Share;
   /** The number of parts of long messages that are being fetched. */
   readonly pulls: Share;

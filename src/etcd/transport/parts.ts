@@ -12,11 +12,6 @@ export class Parts {
     this.#parts = parts;
   }
 
-  /** Whether a part was pulled. From then on the producer may hold the next one. */
-  get hasBegun(): boolean {
-    return this.#iterator !== undefined;
-  }
-
   /** @returns undefined after the last part. @throws what the iterator throws; Error when the length is wrong. */
   async next(): Promise<Uint8Array | undefined> {
     const { done, value } = await this.#open().next();

@@ -1,4 +1,4 @@
-import type { Account, Gate } from "../budget.ts";
+import { type Account, type Gate, PAGES_BYTES } from "../budget.ts";
 import type { Outgoing } from "../call.ts";
 import { Congestion } from "../congestion.ts";
 import { Parts } from "../parts.ts";
@@ -9,8 +9,6 @@ import type { Scheduler } from "./scheduler.ts";
 
 /** What a queued buffer costs beside its bytes. */
 const ENTRY_BYTES = 192;
-/** The expected size of a part of a long message. */
-const PART_BYTES = 1 << 20;
 const EMPTY = Buffer.alloc(0);
 
 /** A node of the queue: bytes to send, and for a long message the source of further ones. */
@@ -19,6 +17,8 @@ interface Entry {
   parts: Parts | undefined;
   /** What is charged for `data`. It is released at once, since the last byte retains the whole buffer. */
   cost: number;
+  /** What `data` counts for the congestion. */
+  queued: number;
   next: Entry | undefined;
 }
 
@@ -47,8 +47,8 @@ export class Outbox {
   #first: Entry | undefined;
   #last: Entry | undefined;
   #trailers: Buffer | undefined;
-  /** The sum of the entries' costs. */
-  #cost = 0;
+  /** What the long message in progress has reserved for its pages. */
+  #reserved = 0;
   #isPulling = false;
   #waiter: Waiter | undefined;
 
@@ -110,10 +110,11 @@ export class Outbox {
   close(): void {
     this.hasEnded = true;
     for (let entry = this.#first; entry !== undefined; entry = entry.next) {
-      this.#charge(-entry.cost);
+      this.#account.output.add(-entry.cost);
       entry.parts?.close();
     }
     this.#headers = this.#first = this.#last = this.#trailers = this.pause = undefined;
+    this.#reserve(0);
     this.#waiter?.cancel();
     this.#scheduler.remove(this);
     this.congestion.close();
@@ -128,8 +129,9 @@ export class Outbox {
   }
 
   #enqueue(data: Uint8Array, parts: Parts | undefined): void {
-    const entry = { data, parts, cost: data.length + ENTRY_BYTES, next: undefined };
-    this.#charge(entry.cost);
+    const cost = data.length + ENTRY_BYTES;
+    const entry = { data, parts, cost, queued: cost, next: undefined };
+    this.#account.output.add(entry.cost);
     this.congestion.add(entry.cost + (parts?.remaining ?? 0));
     if (this.#last === undefined) this.#first = entry;
     else this.#last.next = entry;
@@ -165,37 +167,29 @@ export class Outbox {
   }
 
   #release(entry: Entry): void {
-    this.#charge(-entry.cost);
-    this.congestion.add(-entry.cost);
-    entry.cost = 0;
+    this.#account.output.add(-entry.cost);
+    this.congestion.add(-entry.queued);
+    entry.cost = entry.queued = 0;
   }
 
-  #charge(bytes: number): void {
-    this.#cost += bytes;
-    this.#account.output.add(bytes);
-  }
-
-  /**
-   * Fetches the next part if it could be sent right now. Finding the end of the parts needs neither window nor memory. A stream with
-   * much queued after the long message does not wait for memory, since only sending that message can free it.
-   */
+  /** Fetches the next part if it could be sent right now. Finding the end of the parts needs neither window nor memory. */
   #pull(entry: Entry, parts: Parts): void {
-    const { output, pulls } = this.#account;
+    const { pages, pulls } = this.#account;
     if (this.#isPulling) return;
     if (parts.remaining === 0) this.#fetch(entry, parts);
-    else if (this.#window <= 0) this.#park(entry, parts);
+    else if (this.#window <= 0) return;
     else if (this.#scheduler.capacity <= 0) this.#scheduler.add(this);
-    else if (!output.hasRoom && this.#cost < PART_BYTES) this.#waitAt(output);
+    else if (this.#reserved === 0 && !pages.hasRoom) this.#waitAt(pages);
     else if (!pulls.hasRoom) this.#waitAt(pulls);
-    else this.#fetch(entry, parts);
+    else {
+      if (this.#reserved === 0) this.#reserve(Math.min(parts.remaining, PAGES_BYTES));
+      this.#fetch(entry, parts);
+    }
   }
 
-  /** While the stream's window is closed, the part that the producer may have read ahead is charged. */
-  #park(entry: Entry, parts: Parts): void {
-    if (!parts.hasBegun) return;
-    entry.cost = Math.min(parts.remaining, PART_BYTES);
-    this.#charge(entry.cost);
-    this.congestion.add(entry.cost);
+  #reserve(bytes: number): void {
+    this.#account.pages.add(bytes - this.#reserved);
+    this.#reserved = bytes;
   }
 
   async #fetch(entry: Entry, parts: Parts): Promise<void> {
@@ -204,11 +198,12 @@ export class Outbox {
     try {
       const part = await parts.next();
       if (this.#first !== entry) return;
-      if (part === undefined) entry.parts = undefined;
-      else {
+      if (part !== undefined) {
         entry.data = part;
-        entry.cost = part.length;
-        this.#charge(part.length);
+        entry.queued = part.length;
+      } else {
+        entry.parts = undefined;
+        this.#reserve(0);
       }
     } catch {
       this.#owner.abort();
