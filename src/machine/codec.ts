@@ -315,9 +315,12 @@ function toEncodable(result: unknown): Applied {
   }
 }
 
-/** Decodes the bytes of `encodeResults` or `encodeReply`. */
-export function decodeResults(bytes: Uint8Array): Applied[] {
-  const packed = decode(bytes) as unknown[] | { versions: number[] } | { values: unknown[]; throws: PackedThrow[] };
+/** Decodes the bytes of `encodeResults` or `encodeReply`. @param isBorrowed as for {@link decodeWithin}. */
+export function decodeResults(bytes: Uint8Array, isBorrowed = false): Applied[] {
+  const packed = decodeWithin(bytes, 0, bytes.length, isBorrowed) as
+    | unknown[]
+    | { versions: number[] }
+    | { values: unknown[]; throws: PackedThrow[] };
   if (Array.isArray(packed)) return packed.map((result) => ({ result, threw: undefined }));
   if ("versions" in packed) return packed.versions.map((version) => ({ result: succeeded(version), threw: undefined }));
   const results = packed.values.map((result): Applied => ({ result, threw: undefined }));

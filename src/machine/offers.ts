@@ -13,7 +13,7 @@ export type PreparingMachine = Required<Pick<StateMachine, "prepareQuery">>;
 
 /**
  * The mark of a durable state machine of flotilla that neither keeps, changes nor returns the byte arrays in a command or in its state.
- * It gets views of the log and of the records instead of copies.
+ * It gets views of the log and of the records instead of copies, and its clients get views of long replies.
  */
 export const BORROWS_BYTES: unique symbol = Symbol.for("flotilla.borrowsBytes");
 

@@ -285,10 +285,10 @@ export class Lane<Called extends Call = Call> {
         }
         break;
       case "results":
-        this.#settleAll(reply.firstId, reply.results, reply.index, 1, reply.term);
+        this.#settleAll(reply.firstId, decodeResults(reply.results), reply.index, 1, reply.term);
         break;
       case "answers":
-        this.#settleAll(reply.firstId, reply.answers, reply.index, 0, 0);
+        this.#settleAll(reply.firstId, decodeResults(reply.answers, reply.isLent), reply.index, 0, 0);
         break;
       case "refused":
         this.#refuse(reply.firstId, reply.count, reply.error);
@@ -312,8 +312,7 @@ export class Lane<Called extends Call = Call> {
   }
 
   /** Settles consecutive calls. @param step how much the index rises from one to the next. */
-  #settleAll(firstId: number, encoded: Uint8Array, index: number, step: number, term: number): void {
-    const results = decodeResults(encoded);
+  #settleAll(firstId: number, results: readonly Applied[], index: number, step: number, term: number): void {
     for (let at = 0; at < results.length; ) {
       this.#clear(firstId + at);
       const call = this.#take(firstId + at);

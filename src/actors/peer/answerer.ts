@@ -14,10 +14,12 @@ const ANSWER_MS_PER_TURN = 5;
 const PREPARE_MS_PER_TURN = 2.5;
 /** After this long the answers of a batch so far are sent, which bounds how much is encoded at once. */
 const MAX_MS_PER_REPLY = 1;
+/** Shorter answers are copied out of their reply. For longer ones, not copying saves a fifth of the time of etcd's large ranges. */
+const MIN_LENT_BYTES = 64 << 10;
 
 /** The surroundings of an answerer. */
 export interface AnswererOptions {
-  readonly replica: Pick<Replica, "lastApplied" | "answer" | "doStep">;
+  readonly replica: Pick<Replica, "lastApplied" | "answer" | "doStep"> & { readonly borrowsBytes?: boolean };
   readonly queries: Queries;
   readonly replies: Replies;
   readonly now: () => number;
@@ -91,6 +93,10 @@ export class Answerer {
       if (now() >= until) break;
     }
     if (answers.length === 0) return;
-    replies.add(client, { kind: "answers", firstId, answers: encodeResults(answers), index: replica.lastApplied });
+    const reply = { kind: "answers", firstId, answers: encodeResults(answers), index: replica.lastApplied } as const;
+    replies.add(
+      client,
+      replica.borrowsBytes && reply.answers.length >= MIN_LENT_BYTES ? { ...reply, isLent: true } : reply,
+    );
   }
 }

@@ -81,6 +81,11 @@ export class Replica {
     return this.#durable !== undefined;
   }
 
+  /** See `BORROWS_BYTES`. */
+  get borrowsBytes(): boolean {
+    return this.#durable?.borrowsBytes === true;
+  }
+
   get lastApplied(): number {
     return this.#lastApplied;
   }

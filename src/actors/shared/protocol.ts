@@ -109,6 +109,8 @@ export type LaneReply =
   | { readonly kind: "refused"; readonly firstId: number; readonly count: number; readonly error: ErrorData }
   | {
       readonly kind: "answers";
+      /** Whether the byte arrays in the answers may be views of this reply. See `BORROWS_BYTES`. */
+      readonly isLent?: true;
       readonly firstId: number;
       readonly answers: Uint8Array;
       /** The last entry that the answers reflect. */
