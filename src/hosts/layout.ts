@@ -7,11 +7,11 @@ import { RaftError } from "../raft/errors.ts";
  *
  *     log/guard                    the class that the log is for; each put of this key begins a new generation
  *     log/manifest                 the last complete state
- *     log/<generation>/<host>/<n>  a batch of commands
+ *     log/<generation>/<host>/<n>  a batch of commands; <n> is its number, "+" and its bytes, or only its number
  *     head                         the key of the last batch; put in the same transaction as that
  *     state/<generation>/<n>       a part of a state
  *     lock                         the host that writes a state, with the lease of that host
- *     hosts/<host>                 the hosts that are up, with their leases
+ *     hosts/<host>                 the hosts that are up, with their leases; see presence.ts
  *
  * A generation is the revision of the guard. The log is the batches in the order of their revisions.
  */
@@ -29,15 +29,22 @@ export class Layout {
 
   /** @param prefix the prefix as the app has written it. */
   constructor(prefix: string) {
-    this.prefix = Buffer.from(prefix, "utf8").toString("latin1");
+    this.prefix = asKey(prefix);
     this.guard = `${this.prefix}log/guard`;
     this.manifest = `${this.prefix}log/manifest`;
     this.head = `${this.prefix}head`;
     this.lock = `${this.prefix}lock`;
   }
 
-  batch(generation: number, host: string, number: number): string {
-    return `${this.prefix}log/${digits(generation)}/${host}/${number}`;
+  /** @param bytes the length of its value, by which readers divide the log into pages. */
+  batch(generation: number, host: string, number: number, bytes: number): string {
+    return `${this.prefix}log/${digits(generation)}/${asKey(host)}/${number}+${bytes}`;
+  }
+
+  /** The bytes in the key of a batch; undefined if an earlier version has written it. */
+  bytesOf(batch: string): number | undefined {
+    const [, bytes] = /\+(\d+)$/.exec(batch) ?? [];
+    return bytes === undefined ? undefined : Number(bytes);
   }
 
   /** The generation in the key of a batch. */
@@ -57,13 +64,14 @@ export class Layout {
     return `${this.prefix}state/${digits(generation)}/${digits(number)}`;
   }
 
-  /** The parts of the states before a generation. */
-  chunksBefore(generation: number): { readonly key: string; readonly range_end: string } {
-    return { key: `${this.prefix}state/`, range_end: `${this.prefix}state/${digits(generation)}` };
+  /** The parts of the states of the generations from `first` up to but not including `end`. */
+  chunks(first: number, end?: number): { readonly key: string; readonly range_end: string } {
+    const all = `${this.prefix}state/`;
+    return { key: all + digits(first), range_end: all + (end === undefined ? "g" : digits(end)) };
   }
 
   host(name: string): string {
-    return `${this.prefix}hosts/${name}`;
+    return `${this.prefix}hosts/${asKey(name)}`;
   }
 
   get hosts(): { readonly key: string; readonly range_end: string } {
@@ -75,9 +83,19 @@ export class Layout {
     return startingWith(`${this.prefix}log/`);
   }
 
+  /** What a host watches: the hosts, the lock and the log. */
+  get watched(): { readonly key: string; readonly range_end: string } {
+    return { key: this.hosts.key, range_end: this.log.range_end };
+  }
+
   get everything(): { readonly key: string; readonly range_end: string } {
     return startingWith(this.prefix);
   }
+}
+
+/** Text in UTF-8, with one character for each byte. */
+function asKey(text: string): string {
+  return Buffer.from(text, "utf8").toString("latin1");
 }
 
 /** A number as text that orders as the number does. */

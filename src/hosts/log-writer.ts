@@ -126,11 +126,11 @@ export class LogWriter<Given extends Commands> {
     });
     const commands = this.#waiting.splice(0, end < 0 ? this.#waiting.length : end);
     const { layout, host, stamp } = this.#options;
-    const put = { key: layout.batch(generation, host, ++this.#number), commands };
     const value = encodeBatch(
       stamp(),
       commands.map(({ packed }) => packed),
     );
+    const put = { key: layout.batch(generation, host, ++this.#number, value.length), commands };
     this.#underWay = put;
     this.#unseen.set(put.key, put);
     void this.#write(put, generation, value);

@@ -11,11 +11,11 @@ import {
 import { decode, encode } from "../etcd/proto/protobuf.ts";
 import { RaftError } from "../raft/errors.ts";
 import { wallNow } from "../timers.ts";
-import type { Etcd, Watcher } from "./etcd.ts";
+import { ANSWER_MS, type Etcd, is, isRefusal, type Watcher } from "./etcd.ts";
 import type { EtcdSettings } from "./settings.ts";
 
-/** How long a member may take to answer. Then nobody knows whether it has carried out the request. */
-const ANSWER_MS = 5_000;
+/** How long a member may take to shrink its file, in milliseconds. */
+const DEFRAGMENT_MS = 300_000;
 
 const OPTIONS: Grpc.ClientOptions = {
   // A connection that carries nothing any more breaks after 15 seconds. etcd refuses more than one ping in 5 seconds.
@@ -31,11 +31,15 @@ const OPTIONS: Grpc.ClientOptions = {
 
 const SERVICES: Partial<Record<MethodName, string>> = {
   Range: "KV",
+  Put: "KV",
+  DeleteRange: "KV",
   Txn: "KV",
   Compact: "KV",
   LeaseGrant: "Lease",
   LeaseRevoke: "Lease",
   Status: "Maintenance",
+  Alarm: "Maintenance",
+  Defragment: "Maintenance",
   Authenticate: "Auth",
 };
 
@@ -43,12 +47,16 @@ const NAMES = new Map<number, Code>(Object.entries(CODES).map(([name, code]) => 
 
 /** The members of an etcd cluster. Requests go to one of them, until that fails. */
 export class Members implements Etcd {
+  /** Is told why requests fail, whenever that changes; undefined when they succeed again. */
+  onTrouble: (error: RaftError | undefined) => void = () => {};
   readonly #grpc: typeof Grpc;
   readonly #settings: EtcdSettings;
   readonly #credentials: Grpc.ChannelCredentials;
   /** By their addresses. */
   readonly #clients = new Map<string, Grpc.Client>();
   #at: number;
+  /** The last failure. A refusal lasts until a request of its kind succeeds, and any other until any does. */
+  #trouble: { readonly text: string; readonly refused: MethodName | undefined } | undefined;
   #token: Promise<string | undefined> | undefined;
 
   /** @throws RaftError `ERR_INVALID_OPTION` if the package for gRPC is not installed, or the credentials are invalid. */
@@ -84,35 +92,64 @@ export class Members implements Etcd {
   async call<Name extends MethodName>(
     name: Name,
     request: Fields<RequestOf<Name>>,
+    timeoutMs = ANSWER_MS,
   ): Promise<Message<ResponseOf<Name>>> {
-    const token = await this.#authenticated();
+    const address = this.#address;
     try {
-      return await this.#unary(name, request, token);
+      const response = await this.#withToken((token) => this.#unary(address, name, request, token, timeoutMs));
+      this.#succeeded(name);
+      return response;
     } catch (error) {
-      if (!isOutdated(error)) throw error;
-      this.#token = undefined;
-      return this.#unary(name, request, await this.#authenticated());
+      // Other refusals are outcomes that the caller expects.
+      if (name === "Txn" || !isRefusal(error)) this.#failed(address, name, asEtcdError(error));
+      throw error;
     }
   }
 
+  async defragment(): Promise<void> {
+    let failure: unknown;
+    for (const address of this.#settings.addresses) {
+      await this.#withToken((token) => this.#unary(address, "Defragment", {}, token, DEFRAGMENT_MS)).catch((error) => {
+        failure = error;
+      });
+    }
+    if (failure !== undefined) throw failure;
+  }
+
   watch(request: Fields<"WatchCreateRequest">, watcher: Watcher): () => void {
+    const address = this.#address;
+    const token = this.#authenticated();
     let end = () => {};
     let isOver = false;
     const finish = (error: unknown) => {
       if (isOver) return;
       isOver = true;
-      if (isOutdated(error)) this.#token = undefined;
-      watcher.onEnd(asEtcdError(error));
+      end();
+      const failure = asEtcdError(error);
+      if (mayBeOutdated(failure)) this.#forget(token);
+      this.#failed(address, "Watch", failure);
+      watcher.onEnd(failure);
     };
-    this.#authenticated().then((token) => {
+    const take = (response: Message<"WatchResponse">) => {
+      // etcd refuses a watch in a response, and 3.4 says "permission denied" for a token that has expired.
+      if (response.canceled && response.compact_revision === 0) {
+        this.#forget(token);
+        finish(new EtcdError("PERMISSION_DENIED", `the watch was refused: ${response.cancel_reason}`));
+      } else if (!isOver) {
+        this.#succeeded("Watch");
+        watcher.onResponse(response);
+      }
+    };
+    token.then((value) => {
       if (isOver) return;
       const [serialize, deserialize] = codec("Watch");
-      const metadata = this.#metadata(token);
+      const metadata = this.#metadata(value);
       // Without this, a member that has lost its leader keeps the watch open and silent.
       metadata.set("hasleader", "true");
-      const stream = this.#client.makeBidiStreamRequest("/etcdserverpb.Watch/Watch", serialize, deserialize, metadata);
+      const path = "/etcdserverpb.Watch/Watch";
+      const stream = this.#client(address).makeBidiStreamRequest(path, serialize, deserialize, metadata);
       end = () => stream.cancel();
-      stream.on("data", (response) => isOver || watcher.onResponse(response));
+      stream.on("data", take);
       stream.on("error", finish);
       stream.on("end", () => finish(new EtcdError("UNAVAILABLE", "the watch has ended")));
       stream.write({ create_request: request });
@@ -132,8 +169,41 @@ export class Members implements Etcd {
     this.#clients.clear();
   }
 
-  get #client(): Grpc.Client {
-    const address = this.#settings.addresses[this.#at] ?? "";
+  get #address(): string {
+    return this.#settings.addresses[this.#at] ?? "";
+  }
+
+  #failed(address: string, name: MethodName, cause: EtcdError): void {
+    const text = `etcd at ${address}: ${cause.message}`;
+    if (this.#trouble?.text === text) return;
+    this.#trouble = { text, refused: cause.code === "PERMISSION_DENIED" || isRefusal(cause) ? name : undefined };
+    this.onTrouble(new RaftError(is(cause, "noSpace") ? "ERR_STORAGE_FULL" : "ERR_TIMEOUT", text, { cause }));
+  }
+
+  #succeeded(name: MethodName): void {
+    if (this.#trouble === undefined || (this.#trouble.refused ?? name) !== name) return;
+    this.#trouble = undefined;
+    this.onTrouble(undefined);
+  }
+
+  /** Makes a request, and once more with a new token if etcd may have refused the old one. It has then changed nothing. */
+  async #withToken<Response>(request: (token: string | undefined) => Promise<Response>): Promise<Response> {
+    const token = this.#authenticated();
+    const value = await token;
+    try {
+      return await request(value);
+    } catch (error) {
+      if (this.#settings.auth === undefined || !mayBeOutdated(error)) throw error;
+      this.#forget(token);
+      return request(await this.#authenticated());
+    }
+  }
+
+  #forget(token: Promise<string | undefined>): void {
+    if (this.#token === token) this.#token = undefined;
+  }
+
+  #client(address: string): Grpc.Client {
     const known = this.#clients.get(address);
     if (known !== undefined) return known;
     const client = new this.#grpc.Client(address, this.#credentials, OPTIONS);
@@ -147,11 +217,11 @@ export class Members implements Etcd {
     if (auth === undefined) return Promise.resolve(undefined);
     if (this.#token === undefined) {
       const { username: name, password } = auth;
-      const asked = this.#unary("Authenticate", { name, password }, undefined).then(
+      const asked = this.#unary(this.#address, "Authenticate", { name, password }, undefined, ANSWER_MS).then(
         ({ token }) => token,
         (error: unknown) => {
-          if (error instanceof EtcdError && error.code === "FAILED_PRECONDITION") return undefined;
-          if (this.#token === asked) this.#token = undefined;
+          if (is(error, "authNotEnabled")) return undefined;
+          this.#forget(asked);
           throw error;
         },
       );
@@ -167,17 +237,20 @@ export class Members implements Etcd {
   }
 
   #unary<Name extends MethodName>(
+    address: string,
     name: Name,
     request: Fields<RequestOf<Name>>,
     token: string | undefined,
+    timeoutMs: number,
   ): Promise<Message<ResponseOf<Name>>> {
     // Keeping a lease alive is the one request that is a stream. Each stands for itself here.
-    if (name === "LeaseKeepAlive") return this.#keepAlive(request, token) as Promise<Message<ResponseOf<Name>>>;
+    if (name === "LeaseKeepAlive")
+      return this.#keepAlive(address, request, token) as Promise<Message<ResponseOf<Name>>>;
     const [serialize, deserialize] = codec(name);
     const path = `/etcdserverpb.${SERVICES[name]}/${name}`;
     return new Promise((resolve, reject) => {
-      const options = { deadline: wallNow() + ANSWER_MS };
-      this.#client.makeUnaryRequest(
+      const options = { deadline: wallNow() + timeoutMs };
+      this.#client(address).makeUnaryRequest(
         path,
         serialize,
         deserialize,
@@ -193,6 +266,7 @@ export class Members implements Etcd {
   }
 
   #keepAlive(
+    address: string,
     request: Fields<"LeaseKeepAliveRequest">,
     token: string | undefined,
   ): Promise<Message<"LeaseKeepAliveResponse">> {
@@ -200,7 +274,13 @@ export class Members implements Etcd {
     return new Promise((resolve, reject) => {
       const path = "/etcdserverpb.Lease/LeaseKeepAlive";
       const options = { deadline: wallNow() + ANSWER_MS };
-      const stream = this.#client.makeBidiStreamRequest(path, serialize, deserialize, this.#metadata(token), options);
+      const stream = this.#client(address).makeBidiStreamRequest(
+        path,
+        serialize,
+        deserialize,
+        this.#metadata(token),
+        options,
+      );
       stream.on("data", resolve);
       stream.on("error", (error) => reject(asEtcdError(error)));
       stream.on("end", () => reject(new EtcdError("UNAVAILABLE", "the lease was not kept alive")));
@@ -218,9 +298,12 @@ function codec<Name extends MethodName>(
   return [serialize, deserialize];
 }
 
-/** Whether etcd does not accept the token any more. After a change of users it refuses the older ones. */
-function isOutdated(error: unknown): boolean {
-  return error instanceof EtcdError && /invalid auth token|revision of auth store is old/.test(error.message);
+/** Whether a new token may help: the old one has expired, users were changed since, or auth was enabled after it was asked for. */
+function mayBeOutdated(error: unknown): boolean {
+  return (
+    error instanceof EtcdError &&
+    /invalid auth token|revision of auth store is old|user name is empty/.test(error.message)
+  );
 }
 
 function asEtcdError(error: unknown): EtcdError {

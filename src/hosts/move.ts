@@ -110,7 +110,7 @@ class Mover {
   /** The revision of the guard, which each transaction requires. */
   #guard = 0;
   #chunks = 0;
-  #batches = 0;
+  readonly #batches: string[] = [];
   #bytes = 0;
   /** Of all that was written, in order. */
   #checksum = 0;
@@ -176,10 +176,10 @@ class Mover {
 
   async #addBatch({ bytes }: Batch): Promise<void> {
     const { layout } = this.#place;
-    const key = layout.batch(this.#guard, "move", this.#batches++);
-    await this.#add(key, encodeBatch(0, [bytes]), [
-      { request_put: { key: layout.head, value: Buffer.from(key, "latin1") } },
-    ]);
+    const value = encodeBatch(0, [bytes]);
+    const key = layout.batch(this.#guard, "move", this.#batches.length, value.length);
+    this.#batches.push(key);
+    await this.#add(key, value, [{ request_put: { key: layout.head, value: Buffer.from(key, "latin1") } }]);
   }
 
   /** Puts a key, once: a late copy of the request must not change the order of the revisions. */
@@ -210,10 +210,7 @@ class Mover {
   /** Reads everything back. */
   async #check(): Promise<void> {
     const { requests, layout } = this.#place;
-    const keys = [
-      ...Array.from({ length: this.#chunks }, (_, at) => layout.chunk(this.#guard, at)),
-      ...Array.from({ length: this.#batches }, (_, at) => layout.batch(this.#guard, "move", at)),
-    ];
+    const keys = [...Array.from({ length: this.#chunks }, (_, at) => layout.chunk(this.#guard, at)), ...this.#batches];
     let checksum = 0;
     for (const key of keys) {
       const { kvs } = await requests.call("Range", { key });

@@ -170,6 +170,9 @@ export class ReplicaRunner {
         if (notice.error === undefined) tell({ type: "up", peer, incarnation: this.#incarnation });
         else tell({ type: "disk-full", peer, error: notice.error });
         break;
+      case "trouble":
+      case "warning":
+      case "progress":
       case "stopped":
         break;
       default:

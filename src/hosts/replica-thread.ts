@@ -48,6 +48,7 @@ async function main(
   const replica = new Replica(name, isDurable(machine) ? new DurableState(machine, store.machine) : machine, calls);
   replica.start({ applied: undefined, snapshot: undefined }, () => []);
   const etcd = await Members.connect(settings.etcd);
+  etcd.onTrouble = (error) => tell({ kind: "trouble", error: error && errorData(error, error.code) });
   if (cluster === undefined) await reach(etcd, settings.etcd);
   const host = new HostReplica({
     id: name,

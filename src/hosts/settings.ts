@@ -56,4 +56,10 @@ export type HostNotice =
   | { readonly kind: "state"; readonly index: number; readonly bytes: number; readonly installed: boolean }
   /** etcd is nearly full; without an error: there is room again. */
   | { readonly kind: "full"; readonly error: ErrorData | undefined }
+  /** Why requests to etcd fail at present; without an error: they succeed again. */
+  | { readonly kind: "trouble"; readonly error: ErrorData | undefined }
+  /** Something that the operator should change. Each is told once. */
+  | { readonly kind: "warning"; readonly message: string }
+  /** A part of a state was written. */
+  | { readonly kind: "progress" }
   | { readonly kind: "stopped" };

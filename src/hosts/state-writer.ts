@@ -133,7 +133,7 @@ export class StateWriter {
       if (!succeeded) return false;
       await this.#change([
         { request_delete_range: layout.batches(0, generation) },
-        { request_delete_range: layout.chunksBefore(generation) },
+        { request_delete_range: layout.chunks(0, generation) },
       ]);
       // It is only about room: etcd may refuse it to this user, or have compacted more already.
       if (compacts && before > 0) await requests.etcd.call("Compact", { revision: before }).catch(() => {});

@@ -74,6 +74,7 @@ export class ModelEtcd {
         });
         return () => this.#watches.delete(watch);
       },
+      defragment: async () => {},
       moveOn: () => {
         member = (member + 1) % MEMBERS;
       },

@@ -1,0 +1,119 @@
+import type { Message } from "../etcd/proto/messages.ts";
+import { RaftError } from "../raft/errors.ts";
+import { type Insistent, is } from "./etcd.ts";
+import type { Layout, Manifest } from "./layout.ts";
+
+/*
+ * Reads a state and a log from the present keys. Their values never change, so this needs none of etcd's history, which may be compacted
+ * sooner than a slow link has carried them. They are deleted only after a newer manifest was put.
+ */
+
+/** About how many bytes of batches one request reads. */
+const PAGE_BYTES = 1 << 20;
+/** What a batch is taken for whose key does not tell its bytes. */
+const UNKNOWN_BYTES = PAGE_BYTES / 2;
+/** How many keys one request lists. etcd reads their values too. */
+const LISTED_KEYS = 256;
+
+/** What is put into the log. */
+export type KeyValue = Pick<Message<"KeyValue">, "key" | "value" | "mod_revision">;
+
+/** An etcd in which the keys of one prefix are read and written. */
+export interface Place {
+  readonly requests: Insistent;
+  readonly layout: Layout;
+}
+
+/** The keys that describe a log, at one revision. */
+export interface Outline {
+  readonly revision: number;
+  readonly guard: KeyValue | undefined;
+  readonly manifest: KeyValue | undefined;
+  readonly head: KeyValue | undefined;
+}
+
+/** A newer state has replaced what was being read. */
+export class Replaced extends Error {}
+
+/** @throws EtcdError */
+export async function readOutline({ requests, layout }: Place): Promise<Outline> {
+  for (;;) {
+    const { kvs, header } = await requests.call("Range", { key: layout.guard });
+    const revision = header?.revision ?? 0;
+    const read = async (key: string) => (await requests.call("Range", { key, revision })).kvs[0];
+    try {
+      const [manifest, head] = await Promise.all([read(layout.manifest), read(layout.head)]);
+      return { revision, guard: kvs[0], manifest, head };
+    } catch (error) {
+      if (!is(error, "compacted") && !is(error, "futureRevision")) throw error;
+    }
+  }
+}
+
+/** Reads the parts of the outline's state. @throws Replaced; RaftError `ERR_STORAGE_LOST`; EtcdError */
+export async function* readChunks(place: Place, outline: Outline, manifest: Manifest): AsyncGenerator<Uint8Array> {
+  for (let number = 0; number < manifest.chunks; number++) {
+    const [chunk] = (await place.requests.call("Range", { key: place.layout.chunk(manifest.generation, number) }, true))
+      .kvs;
+    if (chunk === undefined) throw await missing(place, outline, `part ${number} of the state`);
+    yield chunk.value;
+  }
+}
+
+/**
+ * Reads the batches of the outline's log, in their order.
+ * @param generation that of its state, or 0.
+ * @param after only those behind this revision.
+ * @throws Replaced; RaftError `ERR_STORAGE_LOST`; EtcdError
+ */
+export async function readBatches(place: Place, outline: Outline, generation: number, after = 0): Promise<KeyValue[]> {
+  const { requests, layout } = place;
+  const between = { min_mod_revision: after + 1, max_mod_revision: outline.revision };
+  const keys = (await listBatches(place, generation))
+    .filter(({ mod_revision }) => mod_revision > after && mod_revision <= outline.revision)
+    .map(({ key }) => key);
+  await checkManifest(place, outline);
+  const batches: KeyValue[] = [];
+  for (const page of pagesOf(keys, layout)) {
+    const range = { key: page[0], range_end: `${page.at(-1)}\0`, ...between };
+    const { kvs } = await requests.call("Range", range, true);
+    if (kvs.length < page.length) throw await missing(place, outline, "a part of the log");
+    for (const kv of kvs) batches.push(kv);
+  }
+  return batches.sort((one, other) => one.mod_revision - other.mod_revision);
+}
+
+async function listBatches({ requests, layout }: Place, generation: number): Promise<KeyValue[]> {
+  const all: KeyValue[] = [];
+  for (let range = layout.batches(generation); ; ) {
+    const { kvs, more } = await requests.call("Range", { ...range, limit: LISTED_KEYS, keys_only: true });
+    all.push(...kvs);
+    if (!more) return all;
+    range = { ...range, key: `${kvs.at(-1)?.key}\0` };
+  }
+}
+
+function pagesOf(keys: readonly string[], layout: Layout): string[][] {
+  const pages: string[][] = [];
+  let bytes = Number.POSITIVE_INFINITY;
+  for (const key of keys) {
+    const more = key.length + (layout.bytesOf(key) ?? UNKNOWN_BYTES);
+    if (bytes + more > PAGE_BYTES) {
+      pages.push([]);
+      bytes = 0;
+    }
+    pages.at(-1)?.push(key);
+    bytes += more;
+  }
+  return pages;
+}
+
+async function checkManifest({ requests, layout }: Place, { manifest }: Outline): Promise<void> {
+  const [present] = (await requests.call("Range", { key: layout.manifest, keys_only: true })).kvs;
+  if (present?.mod_revision !== manifest?.mod_revision) throw new Replaced();
+}
+
+async function missing(place: Place, outline: Outline, what: string): Promise<RaftError> {
+  await checkManifest(place, outline);
+  return new RaftError("ERR_STORAGE_LOST", `${what} in etcd is missing`);
+}
