@@ -1,12 +1,12 @@
 import { randomUUID } from "node:crypto";
-import type { Message } from "../etcd/proto/messages.ts";
 import { OBJECT_VERSIONS } from "../machine/offers.ts";
 import { RaftError } from "../raft/errors.ts";
 import type { Clock } from "./clock.ts";
 import type { Insistent } from "./etcd.ts";
 import { type Code, decodeJson, encodeJson, type Guard, isSameCode, type Layout, type Manifest } from "./layout.ts";
+import { type KeyValue, type Outline, readOutline } from "./stored-log.ts";
 
-/** How long the hosts with the former code may take for their last state, in milliseconds. */
+/** How long the hosts with the former code may take for each part of their last state, in milliseconds. */
 const HAND_OVER_MS = 60_000;
 const LOOK_MS = 200;
 
@@ -14,9 +14,9 @@ const LOOK_MS = 200;
 export const NO_FORMER_HOST =
   "the log in etcd has commands of another version of the state machine, and no host with that version is up";
 
-/** Where a host begins to read: the log at this revision, behind the state of the manifest. */
+/** Where a host begins to read. */
 export interface Entrance {
-  readonly revision: number;
+  readonly outline: Outline;
   readonly guard: Guard;
   /** The revision of the guard. */
   readonly generation: number;
@@ -46,11 +46,10 @@ interface Entering {
  */
 export async function enter(entering: Entering): Promise<Entrance> {
   const { requests, layout, clock, code } = entering;
-  const until = clock.now() + HAND_OVER_MS;
+  let progress = { chunks: -1, at: 0 };
   for (;;) {
-    const { kvs, header } = await requests.call("Range", { key: layout.guard });
-    const [found] = kvs;
-    const revision = header?.revision ?? 0;
+    const outline = await readOutline(entering);
+    const found = outline.guard;
     if (found === undefined) {
       if (entering.cluster !== undefined) throw lost();
       await create(entering);
@@ -68,25 +67,26 @@ export async function enter(entering: Entering): Promise<Entrance> {
       await put(entering, found, { ...guard, code });
       continue;
     }
-    const { kvs: manifests } = await requests.call("Range", { key: layout.manifest, revision });
-    const manifest = manifests[0] && decodeJson<Manifest>(layout.manifest, manifests[0].value);
+    const manifest = outline.manifest && decodeJson<Manifest>(layout.manifest, outline.manifest.value);
     if (isSameCode(guard.code, code)) {
-      if (!guard.isClosing) return { revision, guard, generation: found.mod_revision, manifest };
+      if (!guard.isClosing) return { outline, guard, generation: found.mod_revision, manifest };
       // A host with newer code waits for the last state, or has died. With this host the log goes on.
       await put(entering, found, { ...guard, isClosing: false });
       continue;
     }
     refuseOtherKind(guard.code, code);
     refuseOlder(guard.code, guard.former, code);
-    const behind = layout.batches(manifest?.generation ?? 0);
-    const { count } = await requests.call("Range", { ...behind, revision, count_only: true });
-    if (count === 0) {
+    if ((outline.head?.mod_revision ?? 0) <= (manifest?.generation ?? 0)) {
       const former = guard.code.hash === "" ? guard.former : [...guard.former, guard.code.hash];
-      await put(entering, found, { ...guard, code, former, isClosing: false }, behind);
+      await put(entering, found, { ...guard, code, former, isClosing: false }, outline.head?.mod_revision ?? 0);
       continue;
     }
     const { count: hosts } = await requests.call("Range", { ...layout.hosts, count_only: true });
-    if (hosts === 0 || clock.now() > until) {
+    const { count: chunks } = await requests.call("Range", { ...layout.chunks(0), count_only: true });
+    if (chunks !== progress.chunks) progress = { chunks, at: clock.now() };
+    if (hosts === 0 || clock.now() - progress.at > HAND_OVER_MS) {
+      // The last host may have written the state and stopped since the outline was read.
+      if ((await readOutline(entering)).manifest?.mod_revision !== outline.manifest?.mod_revision) continue;
       if (guard.isClosing) await put(entering, found, { ...guard, isClosing: false });
       throw new RaftError(
         "ERR_MACHINE_MODULE",
@@ -99,7 +99,7 @@ export async function enter(entering: Entering): Promise<Entrance> {
 }
 
 /** Another history has taken the place of the one that this host knows. Its app must decide whether it goes on with that. */
-function lost(): RaftError {
+export function lost(): RaftError {
   return new RaftError(
     "ERR_STORAGE_LOST",
     "the log of this state machine is not in etcd any more: the keys were deleted, or etcd was restored from an older backup",
@@ -148,17 +148,19 @@ export function occupied(key: string): RaftError {
   );
 }
 
-/** Replaces the guard, unless somebody else has. @param empty a range that must have no keys. */
+/** Replaces the guard, unless somebody else has. @param head the revision that the head must still have. */
 async function put(
   { requests, layout, host }: Entering,
-  { mod_revision }: Message<"KeyValue">,
+  { mod_revision }: KeyValue,
   guard: Guard,
-  empty?: { readonly key: string; readonly range_end: string },
+  head?: number,
 ): Promise<void> {
   await requests.call("Txn", {
     compare: [
       { target: "MOD", result: "EQUAL", key: layout.guard, mod_revision },
-      ...(empty === undefined ? [] : [{ target: "CREATE", result: "EQUAL", ...empty, create_revision: 0 } as const]),
+      ...(head === undefined
+        ? []
+        : [{ target: "MOD", result: "EQUAL", key: layout.head, mod_revision: head } as const]),
     ],
     success: [{ request_put: { key: layout.guard, value: encodeJson({ ...guard, by: host }) } }],
   });

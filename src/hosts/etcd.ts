@@ -84,6 +84,8 @@ export class Insistent {
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
   readonly #patienceMs: number;
+  /** The time that the next large request gets. */
+  #largeMs = ANSWER_MS;
 
   /**
    * @param signal ends all waiting.
@@ -98,7 +100,7 @@ export class Insistent {
 
   /**
    * Makes a request that may be carried out twice.
-   * @param isLarge whether it or its answer has about a megabyte. Then each attempt that times out doubles the time of the next.
+   * @param isLarge whether it or its answer has about a megabyte. Its timeout then follows the speed of the link.
    * @throws EtcdError when it is refused, or that of the last attempt when the patience has ended; the reason of the signal.
    */
   async call<Name extends MethodName>(
@@ -107,19 +109,25 @@ export class Insistent {
     isLarge = false,
   ): Promise<Message<ResponseOf<Name>>> {
     const until = this.#clock.now() + this.#patienceMs;
-    let timeoutMs = ANSWER_MS;
     for (let waitMs: number = RETRY_MS[0]; ; waitMs = Math.min(2 * waitMs, RETRY_MS[1])) {
       this.#signal.throwIfAborted();
       try {
-        return await this.etcd.call(method, request, timeoutMs);
+        const began = this.#clock.now();
+        const response = await this.etcd.call(method, request, isLarge ? this.#largeMs : ANSWER_MS);
+        if (isLarge) this.#allow(4 * (this.#clock.now() - began));
+        return response;
       } catch (error) {
         this.#signal.throwIfAborted();
         if (!(error instanceof EtcdError)) throw error;
-        if (isLarge && error.code === "DEADLINE_EXCEEDED") timeoutMs = Math.min(2 * timeoutMs, MAX_PAGE_MS);
+        if (isLarge && error.code === "DEADLINE_EXCEEDED") this.#allow(2 * this.#largeMs);
         if (this.#clock.now() >= until || isRefusal(error)) throw error;
         this.etcd.moveOn();
       }
       await this.#clock.delay(waitMs);
     }
+  }
+
+  #allow(ms: number): void {
+    this.#largeMs = Math.max(ANSWER_MS, Math.min(ms, MAX_PAGE_MS));
   }
 }

@@ -22,6 +22,7 @@ export class HeadReads {
   /** The queries that wait for the next look. */
   #unasked: number[] = [];
   #isAsking = false;
+  #isLookDue = false;
   /** The queries that wait until this host has read a revision. */
   #waiting: { readonly revision: number; readonly ids: readonly number[] }[] = [];
 
@@ -34,6 +35,12 @@ export class HeadReads {
     void this.#ask();
   }
 
+  /** Looks at the head without a query, so that a watch that has fallen silent is noticed. */
+  look(): void {
+    this.#isLookDue = true;
+    void this.#ask();
+  }
+
   /** This host has carried out everything up to a revision. */
   reached(revision: number): void {
     while (this.#waiting[0] !== undefined && this.#waiting[0].revision <= revision) {
@@ -42,15 +49,18 @@ export class HeadReads {
   }
 
   async #ask(): Promise<void> {
-    if (this.#isAsking || this.#unasked.length === 0) return;
+    if (this.#isAsking || (this.#unasked.length === 0 && !this.#isLookDue)) return;
+    this.#isLookDue = false;
     this.#isAsking = true;
     const ids = this.#unasked;
     this.#unasked = [];
     const { requests, layout, reader, onFailed } = this.#options;
     try {
+      const known = reader.head;
       const { kvs } = await requests.call("Range", { key: layout.head, keys_only: true });
       const revision = kvs[0]?.mod_revision ?? 0;
-      this.#waiting.push({ revision, ids });
+      if (revision < known) return reader.restored();
+      if (ids.length > 0) this.#waiting.push({ revision, ids });
       this.reached(reader.revision);
       reader.expect(revision);
     } catch (error) {

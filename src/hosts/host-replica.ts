@@ -3,7 +3,6 @@ import { Queries, type QueryBatch } from "../actors/peer/queries.ts";
 import { describeApplied, type Replica } from "../actors/peer/replica.ts";
 import { Replies } from "../actors/peer/replies.ts";
 import { type AppliedEntry, errorData, type LaneReply, type LaneRequest } from "../actors/shared/protocol.ts";
-import { EtcdError } from "../etcd/errors.ts";
 import { encodeResults } from "../machine/codec.ts";
 import type { FormerCluster } from "../machine/command-clock.ts";
 import { EntryReader, parseBatches, stampBatch } from "../raft/entry.ts";
@@ -11,16 +10,19 @@ import { RaftError } from "../raft/errors.ts";
 import type { PeerId } from "../raft/message.ts";
 import type { SnapshotInfo } from "../raft/snapshot-info.ts";
 import type { Clock } from "./clock.ts";
-import { type Entrance, enter } from "./entrance.ts";
-import { type Etcd, Insistent, isRefusal, refusalOf } from "./etcd.ts";
+import { Digests } from "./digests.ts";
+import { type Entrance, enter, lost } from "./entrance.ts";
+import { type Etcd, Insistent, is, isRefusal, refusalOf } from "./etcd.ts";
 import { HeadReads } from "./head-reads.ts";
 import { type Code, decodeBatch, decodeJson, type Guard, isSameCode, type Layout, type Manifest } from "./layout.ts";
-import { type KeyValue, LogReader } from "./log-reader.ts";
+import { LogReader } from "./log-reader.ts";
 import { LogTime } from "./log-time.ts";
 import { type Commands, LogWriter } from "./log-writer.ts";
 import { Membership } from "./membership.ts";
+import { Presence, type Report } from "./presence.ts";
 import { Room } from "./room.ts";
 import { StateWriter } from "./state-writer.ts";
+import { type KeyValue, Replaced, readChunks } from "./stored-log.ts";
 
 /** The number of the only client, the app's thread. */
 const APP = 1;
@@ -30,8 +32,8 @@ const BATCH_OVERHEAD_BYTES = 512;
 const OTHERS_WAIT_MS = 5_000;
 /** How often a host looks whether another one has written the last state, in milliseconds. */
 const HAND_OVER_LOOK_MS = 200;
-/** How much the log's time may lag behind the wall clock of a host that is alone, in milliseconds. */
-const MAX_TIME_LAG_MS = 1_000;
+/** The same while it stops. */
+const STOP_LOOK_MS = 20;
 
 /** The surroundings of a host's replica: a thread and a real etcd, or a simulator. */
 export interface HostReplicaOptions {
@@ -64,6 +66,10 @@ export interface HostReplicaOptions {
   readonly onState: (state: { readonly index: number; readonly bytes: number; readonly installed: boolean }) => void;
   /** etcd is nearly full, and commands are refused with this error; undefined when there is room again. */
   readonly onFull: (error: RaftError | undefined) => void;
+  /** A part of a state was written. */
+  readonly onProgress: () => void;
+  /** Something that the operator should change. Each message comes once. */
+  readonly onWarning: (message: string) => void;
 }
 
 /** Commands of the app that arrived in one message. */
@@ -91,14 +97,23 @@ export class HostReplica {
   readonly #states: StateWriter;
   readonly #membership: Membership;
   readonly #room: Room;
+  readonly #presence: Presence;
+  readonly #digests = new Digests();
   #guard: Guard | undefined;
   #generation = 0;
   #manifest: Pick<Manifest, "generation" | "bytes"> = { generation: 0, bytes: 0 };
-  /** The bytes of the batches behind the last state. */
+  /** The bytes of the batches behind the last state, in all and by their generations. */
   #logBytes = 0;
-  #isAlone = false;
-  /** Whether this host is about to write a state, or waits for another one that may do it. */
-  #isStateDue = false;
+  readonly #bytesByGeneration = new Map<number, number>();
+  /** See {@link Report}. */
+  #joined = 0;
+  #knowsTime = false;
+  #isUp = false;
+  #isLeaving = false;
+  /** The last entry whose result was published in a digest. */
+  #published = 0;
+  /** When this host will try to write a state. Infinity if none is due, and -Infinity while it tries. */
+  #stateDueAt = Number.POSITIVE_INFINITY;
   /** Settles when the state for a host with newer code was written. */
   #handingOver: Promise<void> | undefined;
   #isTurnDue = false;
@@ -108,6 +123,12 @@ export class HostReplica {
     this.#options = options;
     const requests = new Insistent(etcd, clock, this.#over.signal);
     this.#requests = requests;
+    const warned = new Set<string>();
+    const warn = (message: string) => {
+      if (!warned.has(message)) options.onWarning(message);
+      warned.add(message);
+    };
+    const lease = () => this.#membership.lease;
     this.#replies = new Replies((_client, replies) => options.reply(replies));
     this.#answerer = new Answerer({ replica, queries: this.#queries, replies: this.#replies, now: () => clock.now() });
     this.#writer = new LogWriter({
@@ -115,9 +136,10 @@ export class HostReplica {
       layout,
       clock,
       host,
-      stamp: () => this.#time.stamp(clock.now(), clock.wall(), this.#takeAlone()),
+      stamp: () => this.#time.stamp(clock.now(), clock.wall()),
       onPut: (batch, previous) => this.#reader.put(batch, previous),
       onFound: (revision) => this.#reader.expect(revision),
+      onNoSpace: () => this.#room.alarmed(),
       onRefused: (proposals, error) => this.#refuse(proposals, refusalOf(error)),
     });
     this.#reader = new LogReader({
@@ -125,6 +147,9 @@ export class HostReplica {
       layout,
       clock,
       onPut: (kv) => this.#onPut(kv),
+      onHost: (kv) => this.#presence.take(kv),
+      onGap: (kv) => this.#checkGuard(decodeJson<Guard>(kv.key, kv.value)),
+      lastApplied: () => replica.lastApplied,
       onLost: (error) => this.#fail(error),
     });
     this.#headReads = new HeadReads({
@@ -137,13 +162,33 @@ export class HostReplica {
       },
       onFailed: (error) => this.#fail(error),
     });
-    this.#membership = new Membership(requests, layout, clock, host);
+    this.#membership = new Membership(requests, clock, (isNew) => this.#tick(isNew));
+    this.#presence = new Presence({
+      requests,
+      layout,
+      clock,
+      host,
+      lease,
+      report: () => this.#report(),
+      onReport: (report, other) => this.#compare(report, other),
+    });
     this.#room = new Room({
       requests,
+      layout,
       clock,
       quotaBytes: options.quotaBytes,
-      stateBytes: () => this.#manifest.bytes,
-      onChange: options.onFull,
+      compacts: options.compacts,
+      sizes: () => ({ generation: this.#manifest.generation, state: this.#manifest.bytes, log: this.#logBytes }),
+      onHold: (isOn) => this.#writer.hold(isOn),
+      onChange: (error) => {
+        if (error !== undefined) this.#refuse(this.#writer.takeWaiting(), error);
+        options.onFull(error);
+      },
+      onTight: (hasRoomForState) => {
+        this.#presence.publish();
+        if (hasRoomForState && this.#logBytes > 0) this.#writeStateAfter(0);
+      },
+      warn,
     });
     this.#states = new StateWriter({
       requests,
@@ -151,8 +196,14 @@ export class HostReplica {
       clock,
       replica,
       host,
-      lease: () => this.#membership.lease,
+      lease,
       compacts: options.compacts,
+      confirm: async () => {
+        await this.#presence.ask().catch(() => {});
+        this.#over.signal.throwIfAborted();
+      },
+      onProgress: options.onProgress,
+      warn,
     });
   }
 
@@ -167,22 +218,26 @@ export class HostReplica {
    */
   async begin(): Promise<void> {
     const { id, layout, host, code, clock, cluster } = this.#options;
-    for (let isMember = false; ; ) {
-      try {
-        const entrance = await enter({ requests: this.#requests, layout, clock, host, code, cluster });
+    for (let isMember = false; ; isMember = true) {
+      const entrance = await enter({ requests: this.#requests, layout, clock, host, code, cluster });
+      if (!isMember) {
+        this.#joined = entrance.outline.revision;
+        await this.#membership.begin();
         // Not before: a new state machine needs a prefix without keys.
-        if (!isMember) this.#isAlone = await this.#membership.begin();
-        isMember = true;
+        this.#presence.publish();
+      }
+      try {
         await this.#load(entrance);
         break;
       } catch (error) {
-        // etcd has compacted the revision that was being read.
-        if (!(error instanceof EtcdError) || error.code !== "OUT_OF_RANGE") throw error;
+        if (!(error instanceof Replaced)) throw error;
       }
     }
+    await this.#greet();
+    this.#isUp = true;
+    this.#room.update();
     this.#replies.addClient(APP);
     this.#replies.add(APP, { kind: "leader", term: 1, leader: id });
-    if (this.#isAlone && clock.wall() - this.#time.last > MAX_TIME_LAG_MS) this.#writer.writeTime();
     this.#turnSoon();
   }
 
@@ -212,19 +267,34 @@ export class HostReplica {
    */
   async end(): Promise<void> {
     if (this.#over.signal.aborted) return;
-    try {
-      for (;;) {
-        // A host with newer code waits for this state.
-        await this.#handingOver;
-        if (this.#logBytes === 0 || !(await this.#membership.isAlone()) || (await this.#writeState())) break;
-        // Such a host has just closed the log, or one that was killed still has the lock.
-        await this.#options.clock.delay(HAND_OVER_LOOK_MS);
-      }
-    } catch {
-      // Without the state, the next start carries out the log again.
-    }
+    this.#writer.end();
+    this.#isLeaving = true;
+    // Without the state, the next start carries out the log again.
+    await this.#writeLastState().catch(() => {});
     this.#stop();
     await this.#membership.end();
+  }
+
+  /** Of hosts that stop together, each learns that the others stop too. The lock lets one of them write. */
+  async #writeLastState(): Promise<void> {
+    const { clock, etcd, layout } = this.#options;
+    // These requests are made once, since nobody stops a host to wait for etcd.
+    const { reports } = await this.#presence.ask();
+    const head = (await etcd.call("Range", { key: layout.head, keys_only: true })).kvs[0]?.mod_revision ?? 0;
+    this.#reader.expect(head);
+    const isLast = reports.every(({ isLeaving }) => isLeaving);
+    for (;;) {
+      // A host with newer code waits for this state.
+      await this.#handingOver;
+      // A state that this host has begun is of use to all.
+      const isNeeded = this.#states.isWriting || (isLast && (this.#logBytes > 0 || this.#reader.revision < head));
+      if (!isNeeded || this.#over.signal.aborted) return;
+      if (!this.#states.isWriting && this.#reader.revision >= head) {
+        if (!this.#room.hasRoomForState || (await this.#writeState())) return;
+      }
+      // The manifest is on its way, another host has the lock, or one that was killed still has it.
+      await clock.delay(STOP_LOOK_MS);
+    }
   }
 
   /** Ends the replica at once, as if its process had died. */
@@ -233,8 +303,8 @@ export class HostReplica {
     this.#membership.abandon();
   }
 
-  #stop(): void {
-    this.#over.abort(new RaftError("ERR_STOPPED", "the host was stopped"));
+  #stop(reason: unknown = new RaftError("ERR_STOPPED", "the host was stopped")): void {
+    this.#over.abort(reason);
     this.#reader.end();
     this.#writer.end();
     this.#room.end();
@@ -242,37 +312,74 @@ export class HostReplica {
 
   #fail(error: unknown): void {
     if (this.#over.signal.aborted) return;
-    this.#stop();
+    this.#stop(error);
+    this.#membership.abandon();
     this.#options.onFailed(error);
   }
 
-  async #load({ revision, guard, generation: present, manifest }: Entrance): Promise<void> {
+  async #load({ outline, guard, generation: present, manifest }: Entrance): Promise<void> {
     this.#guard = guard;
     this.#generation = present;
-    const { layout, replica, onState, onCluster } = this.#options;
+    const { layout, clock, replica, onState, onCluster } = this.#options;
     onCluster(guard.cluster, guard.past);
     if (manifest !== undefined) {
       const { generation, ...described } = manifest;
       const info: SnapshotInfo = { ...described, configuration: { voters: [] } };
       const chunks: Uint8Array[] = [];
-      for (let number = 0; number < manifest.chunks; number++) {
-        const key = layout.chunk(generation, number);
-        const {
-          kvs: [chunk],
-        } = await this.#requests.call("Range", { key, revision });
-        if (chunk === undefined)
-          throw new RaftError("ERR_STORAGE_LOST", `part ${number} of the state in etcd is missing`);
-        chunks.push(chunk.value);
-        replica.prepare({ number, data: chunk.value, of: info });
+      for await (const data of readChunks({ requests: this.#requests, layout }, outline, manifest)) {
+        replica.prepare({ number: chunks.push(data) - 1, data, of: info });
       }
       replica.restore(info, chunks);
-      this.#time.seen(info.time, this.#options.clock.now());
+      this.#time.seen(info.time, clock.now(), clock.wall());
       this.#manifest = manifest;
       onState({ index: info.index, bytes: info.bytes, installed: true });
     }
-    await this.#reader.begin(revision, manifest?.generation ?? 0);
-    // A later guard may have been read already.
-    if (this.#generation === present) this.#writer.guarded(present);
+    this.#writer.guarded(present);
+    await this.#reader.begin(outline);
+  }
+
+  /** Asks the other hosts for the log's time, and compares results with them. Without an answer, this host's wall clock is taken at its word. */
+  async #greet(): Promise<void> {
+    const { clock } = this.#options;
+    const { reports } = await this.#presence.ask().catch(() => ({ reports: [] }));
+    this.#over.signal.throwIfAborted();
+    if (reports.every(({ time }) => time === undefined)) this.#time.advance(clock.wall(), clock.now());
+    this.#knowsTime = true;
+  }
+
+  #report(): Report {
+    const { clock, replica } = this.#options;
+    this.#published = replica.lastApplied;
+    const time = this.#knowsTime ? this.#time.stamp(clock.now(), clock.wall()) : undefined;
+    return { joined: this.#joined, time, marks: this.#digests.marks, isLeaving: this.#isLeaving };
+  }
+
+  /** @throws RaftError `ERR_MACHINE_MODULE` if an earlier host has had other results. */
+  #compare({ joined, time, marks }: Report, other: string): void {
+    const { clock, host } = this.#options;
+    if (time !== undefined && !this.#knowsTime) this.#time.advance(time, clock.now());
+    const mark = marks.find((one) => this.#digests.contradicts(one));
+    if (mark === undefined) return;
+    if (joined > this.#joined || (joined === this.#joined && other > host)) {
+      // It finds the same in this host's report.
+      this.#presence.publish();
+      return;
+    }
+    throw new RaftError(
+      "ERR_MACHINE_MODULE",
+      `the results of the commands up to entry ${mark[1]} differ from those of the host ${other}, which was up before this one. ` +
+        "If apply was changed, raise the state machine's version; otherwise it is not deterministic",
+    );
+  }
+
+  /** Called every few seconds. @param hasNewLease then this host's key is gone. */
+  #tick(hasNewLease: boolean): void {
+    if (this.#over.signal.aborted) return;
+    if (hasNewLease || this.#presence.isDue || this.#options.replica.lastApplied > this.#published)
+      this.#presence.publish();
+    if (!this.#isUp) return;
+    this.#headReads.look();
+    if (this.#membership.lease === undefined) this.#room.alarmed();
   }
 
   #onPut(kv: KeyValue): void {
@@ -285,28 +392,31 @@ export class HostReplica {
 
   /** A new generation begins. See `LogWriter` for what that means for the commands under way. */
   #onGuard(kv: KeyValue): void {
-    const { code, host } = this.#options;
     const guard = decodeJson<Guard>(kv.key, kv.value);
+    this.#checkGuard(guard);
     this.#guard = guard;
     this.#generation = kv.mod_revision;
-    if (!isSameCode(guard.code, code)) {
-      this.#fail(new RaftError("ERR_MACHINE_MODULE", replaced().message));
-      return;
-    }
+    this.#states.guarded(kv.mod_revision, guard.by === this.#options.host && !guard.isClosing);
     this.#writer.guarded(guard.isClosing ? undefined : kv.mod_revision);
     if (guard.isClosing) {
       this.#refuse(this.#writer.takeWaiting(), replaced());
       this.#handingOver = this.#handOver(kv.mod_revision).catch((error) => this.#fail(error));
-    } else if (guard.by === host) this.#states.guarded(kv.mod_revision);
+    }
+  }
+
+  /** @throws RaftError if this host may not carry out the batches under a guard. */
+  #checkGuard({ cluster, code }: Guard): void {
+    if (cluster !== this.cluster) throw lost();
+    if (!isSameCode(code, this.#options.code)) throw replaced();
   }
 
   /** A host with newer code waits for the state at the end of the log: writes it, unless another host does. */
   async #handOver(generation: number): Promise<void> {
-    const frozen = this.#states.freeze(generation);
+    const isClosed = () => this.#generation === generation;
     while (this.#manifest.generation < generation) {
       // The newer host has given up, and the log goes on.
-      if (this.#generation !== generation) return;
-      if (await this.#states.writeEarlier(frozen, this.#manifest.generation)) break;
+      if (!isClosed()) return;
+      if (await this.#states.writeClosed(generation, isClosed, this.#manifest.generation)) break;
       await this.#options.clock.delay(HAND_OVER_LOOK_MS);
       this.#over.signal.throwIfAborted();
     }
@@ -315,7 +425,12 @@ export class HostReplica {
   #onManifest(kv: KeyValue): void {
     const manifest = decodeJson<Manifest>(kv.key, kv.value);
     this.#manifest = manifest;
-    this.#logBytes = 0;
+    for (const [generation, bytes] of this.#bytesByGeneration) {
+      if (generation >= manifest.generation) continue;
+      this.#bytesByGeneration.delete(generation);
+      this.#logBytes -= bytes;
+    }
+    this.#room.update();
     this.#options.onState({ index: manifest.index, bytes: manifest.bytes, installed: false });
   }
 
@@ -323,18 +438,27 @@ export class HostReplica {
     const { clock, save, layout } = this.#options;
     const { time, entries } = decodeBatch(kv.key, kv.value);
     const mine = this.#writer.seen(kv.key);
+    const generation = layout.generationOf(kv.key);
+    const isFirst = this.#digests.begin(generation);
     let at = 0;
     for (const batch of parseBatches(entries)) {
       // Those that were moved here from a directory keep their terms and times.
-      this.#time.seen(Math.max(time, batch.time), clock.now());
-      this.#apply(batch.bytes, batch.term || layout.generationOf(kv.key), mine?.[at]);
+      this.#time.seen(Math.max(time, batch.time), clock.now(), clock.wall());
+      this.#apply(batch.bytes, batch.term || generation, mine?.[at]);
       at++;
     }
     save();
-    this.#logBytes += kv.value.length + BATCH_OVERHEAD_BYTES;
-    if (mine !== undefined) this.#room.wrote();
+    this.#digests.end(this.#options.replica.lastApplied);
+    const bytes = kv.value.length + BATCH_OVERHEAD_BYTES;
+    this.#logBytes += bytes;
+    this.#bytesByGeneration.set(generation, (this.#bytesByGeneration.get(generation) ?? 0) + bytes);
     this.#headReads.reached(kv.mod_revision);
-    this.#writeStateIfDue(mine !== undefined);
+    if (!this.#isUp) return;
+    // With the last digest of the generation before.
+    if (isFirst) this.#presence.publish();
+    this.#room.update();
+    const dueBytes = Math.min(Math.max(this.#options.minLogBytes, this.#manifest.bytes), this.#room.maxLogBytes);
+    if (this.#logBytes >= dueBytes) this.#writeStateAfter(mine === undefined ? OTHERS_WAIT_MS : 0);
   }
 
   #apply(packed: Uint8Array, term: number, proposal: Proposal | undefined): void {
@@ -343,9 +467,13 @@ export class HostReplica {
     const batch = stampBatch(packed, { firstIndex: index, term, time: this.#time.last });
     const applied: AppliedEntry[] = [];
     const entries = new EntryReader(batch, index);
+    /** A command that was repeated has its stored result, which need not be the same object on a host that has loaded a state. */
+    const wereAsked: boolean[] = [];
     const results = replica.apply(entries, batch.lastIndex, (wasAsked) => {
+      wereAsked.push(wasAsked);
       if (trace) applied.push(describeApplied(entries, wasAsked));
     });
+    for (const [at, result] of results.entries()) if (wereAsked[at]) this.#digests.add(result);
     if (trace) this.#replies.addForAll({ kind: "applied", incarnation: 1, entries: applied });
     if (proposal === undefined) return;
     const { firstId, count, tellAppended } = proposal;
@@ -382,34 +510,32 @@ export class HostReplica {
     });
   }
 
-  #takeAlone(): boolean {
-    const isAlone = this.#isAlone;
-    this.#isAlone = false;
-    return isAlone;
-  }
-
-  #writeStateIfDue(isMine: boolean): void {
-    if (this.#isStateDue || this.#logBytes < Math.max(this.#options.minLogBytes, this.#manifest.bytes)) return;
-    this.#isStateDue = true;
-    this.#writeDueState(isMine ? 0 : OTHERS_WAIT_MS)
-      .catch((error) => this.#fail(error))
-      .finally(() => {
-        this.#isStateDue = false;
-      });
-  }
-
-  async #writeDueState(waitMs: number): Promise<void> {
+  /** Writes a state, unless another host does meanwhile. */
+  #writeStateAfter(waitMs: number): void {
     const { clock } = this.#options;
+    const at = clock.now() + waitMs;
+    if (at >= this.#stateDueAt) return;
+    this.#stateDueAt = at;
     const { generation } = this.#manifest;
-    await clock.delay(waitMs);
-    // Another host may have written one meanwhile.
-    if (this.#over.signal.aborted || this.#manifest.generation !== generation) return;
-    const isWritten = await this.#writeState().catch((error: unknown) => {
-      // Without room in etcd, the log goes on until the commands stop.
-      if (isRefusal(error)) return false;
-      throw error;
+    void clock.delay(waitMs).then(async () => {
+      if (this.#stateDueAt !== at) return;
+      this.#stateDueAt = Number.NEGATIVE_INFINITY;
+      const isWanted =
+        !this.#over.signal.aborted &&
+        !this.#isLeaving &&
+        !this.#guard?.isClosing &&
+        this.#manifest.generation === generation;
+      try {
+        if (isWanted && this.#room.hasRoomForState) await this.#writeState();
+      } catch (error) {
+        if (is(error, "noSpace")) this.#room.alarmed();
+        // After a refusal the log goes on until the commands stop.
+        else if (!isRefusal(error)) this.#fail(error);
+      }
+      // The manifest arrives meanwhile, or the host with the lock gets on.
+      await clock.delay(HAND_OVER_LOOK_MS);
+      this.#stateDueAt = Number.POSITIVE_INFINITY;
     });
-    if (!isWritten) await clock.delay(OTHERS_WAIT_MS);
   }
 
   async #writeState(): Promise<boolean> {

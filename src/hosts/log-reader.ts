@@ -1,34 +1,32 @@
-import { EtcdError } from "../etcd/errors.ts";
 import type { Message } from "../etcd/proto/messages.ts";
 import { RaftError } from "../raft/errors.ts";
 import type { Clock } from "./clock.ts";
-import { type Insistent, isRefusal } from "./etcd.ts";
-import type { Layout } from "./layout.ts";
+import { is } from "./etcd.ts";
+import { decodeJson, type Manifest } from "./layout.ts";
+import { type KeyValue, type Outline, type Place, Replaced, readBatches, readOutline } from "./stored-log.ts";
 
 /** How long a member may be behind what others have told, in milliseconds. Then another one is watched. */
 const MAX_LAG_MS = 2_000;
-/** The wait before a watch that has broken off is begun again, in milliseconds. */
-const RETRY_MS = 50;
-/** How many batches are read first, and about how many bytes at a time after that, while the log is loaded. */
-const FIRST_PAGE = 16;
-const PAGE_BYTES = 4 << 20;
+/** The wait before a watch that has broken off is begun again, in milliseconds. It doubles each time. */
+const RETRY_MS = [50, 2_000] as const;
 
-/** What is put into the log. */
-export type KeyValue = Pick<Message<"KeyValue">, "key" | "value" | "mod_revision">;
-
-/** The last batch that was read: the revision and the value of the key `head`. */
-interface Head {
+/** A put of the head or the guard. No other history has the same, since both values name a host. */
+interface Seen {
   readonly revision: number;
   readonly value: string;
 }
 
 /** The surroundings of a log reader. */
-export interface LogReaderOptions {
-  readonly requests: Insistent;
-  readonly layout: Layout;
+export interface LogReaderOptions extends Place {
   readonly clock: Clock;
   /** Takes the guards, manifests and batches in order. It must be synchronous. */
   readonly onPut: (kv: KeyValue) => void;
+  /** Takes a host's key, after the batches before it. Some are missed while there is no watch. */
+  readonly onHost: (kv: KeyValue) => void;
+  /** Is shown the present guard before batches are read whose own guards were missed. It may throw. */
+  readonly onGap: (guard: KeyValue) => void;
+  /** The index of the last command that was carried out. */
+  readonly lastApplied: () => number;
   /** The log cannot be followed any further: this host must load the state anew. */
   readonly onLost: (error: unknown) => void;
 }
@@ -36,21 +34,30 @@ export interface LogReaderOptions {
 /**
  * Reads a log in the order of its revisions, and each put once.
  *
- * A watch goes on behind the last revision that was read, at any member. After a break the history may be another one,
- * if etcd was restored from a backup. So before anything is taken from a new watch, the last batch is looked up at its
- * revision.
+ * A watch goes on behind the last put that was read, at any member. After a break the history may be another one, if etcd
+ * was restored from a backup. So before anything is taken from a new watch, the head and the guard are looked up in it.
+ *
+ * If that history was compacted, as it is whenever the log was idle for long, the present keys tell what was missed.
  */
 export class LogReader {
   readonly #options: LogReaderOptions;
-  /** The watch has brought everything up to this revision. */
+  /** That of the last put of the log that was read in order. */
   #revision = 0;
   /** All batches up to this one were read. It may be ahead of the watch: see `put`. */
-  #head: Head = headOf(undefined);
+  #head = seenOf(undefined);
+  #guard = seenOf(undefined);
+  #manifest = seenOf(undefined);
   #endWatch = () => {};
+  #retryMs: number = RETRY_MS[0];
   #isOver = false;
   /** The latest revision that others have told of. */
   #expected = 0;
   #isLagWatched = false;
+  #isCatchingUp = false;
+  /** Whether nothing has arrived since another member was tried. */
+  #hasLagged = false;
+  /** When a watch last brought something. */
+  #heardAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: LogReaderOptions) {
     this.#options = options;
@@ -61,58 +68,41 @@ export class LogReader {
     return Math.max(this.#revision, this.#head.revision);
   }
 
+  /** The revision of the last batch that was read. */
+  get head(): number {
+    return this.#head.revision;
+  }
+
   /**
    * This host has put a batch into the log, when the key `head` was `previous`. If the batch named there was the last one
    * read, this one need not come back with the watch first. No guard can be between them: the batch would have been refused.
    */
   put(batch: KeyValue, previous: KeyValue | undefined): void {
     if (this.#isOver) return;
-    const { revision, value } = headOf(previous);
     // After a backup was restored, another batch may have the same revision.
-    if (this.#head.revision !== revision || this.#head.value !== value) {
+    if (!isSame(this.#head, previous)) {
       this.expect(batch.mod_revision);
       return;
     }
     try {
       this.#take(batch);
     } catch (error) {
-      this.end();
-      this.#options.onLost(error);
+      this.#lose(error);
     }
   }
 
   /**
-   * Reads the log as it was at a revision, from a generation on, and then what follows.
-   * @throws EtcdError `OUT_OF_RANGE` if etcd has compacted that revision meanwhile.
+   * Reads the batches behind the outline's state, and then what follows.
+   * @throws Replaced, before anything was taken.
    */
-  async begin(revision: number, generation: number): Promise<void> {
-    const { requests, layout, onPut } = this.#options;
-    const at = { revision } as const;
-    const log = (await this.#readAll(at)).filter(({ mod_revision }) => mod_revision > generation);
-    const { kvs } = await requests.call("Range", { key: layout.head, ...at });
-    // Nothing was taken before everything was read, so this can be repeated.
-    for (const kv of log.sort((one, other) => one.mod_revision - other.mod_revision)) onPut(kv);
-    this.#head = headOf(kvs[0]);
-    this.#revision = revision;
-    this.#watch();
-  }
-
-  /** Reads all batches in the order of their keys, as many at a time as have about {@link PAGE_BYTES}. */
-  async #readAll(at: { readonly revision: number }): Promise<KeyValue[]> {
-    const { requests, layout } = this.#options;
-    const all: KeyValue[] = [];
-    let { key, range_end } = layout.batches();
-    let bytes = 0;
-    for (let limit = FIRST_PAGE; ; limit = Math.max(1, Math.floor((PAGE_BYTES * all.length) / bytes))) {
-      const { kvs, more } = await requests.call("Range", { key, range_end, limit, ...at });
-      for (const kv of kvs) {
-        all.push(kv);
-        bytes += kv.value.length;
-      }
-      const last = kvs.at(-1);
-      if (!more || last === undefined) return all;
-      key = `${last.key}\0`;
-    }
+  async begin(outline: Outline): Promise<void> {
+    const batches = await readBatches(this.#options, outline, this.#manifestOf(outline)?.generation ?? 0);
+    for (const batch of batches) this.#take(batch);
+    this.#head = seenOf(outline.head);
+    this.#guard = seenOf(outline.guard);
+    this.#manifest = seenOf(outline.manifest);
+    this.#revision = Math.max(this.#head.revision, this.#guard.revision, this.#manifest.revision);
+    this.#watch(outline.revision);
   }
 
   /** Others have told of this revision. If it does not come soon, another member is watched. */
@@ -120,13 +110,26 @@ export class LogReader {
     this.#expected = Math.max(this.#expected, revision);
     if (this.#isLagWatched || this.revision >= revision) return;
     this.#isLagWatched = true;
+    const { clock, requests } = this.#options;
     const before = this.#expected;
-    void this.#options.clock.delay(MAX_LAG_MS).then(() => {
+    void clock.delay(MAX_LAG_MS).then(() => {
       this.#isLagWatched = false;
       if (this.#isOver || this.revision >= this.#expected) return;
-      if (this.revision < before) this.#watchAgain();
+      if (this.revision < before && !this.#isCatchingUp && clock.now() - this.#heardAt >= MAX_LAG_MS) {
+        requests.etcd.moveOn();
+        this.#endWatch();
+        // Over a slow link, one response of a watch may take longer than that each time. Pages do not.
+        if (this.#hasLagged) this.#catchUp().catch((error) => this.#lose(error));
+        else this.#watch(this.#revision);
+        this.#hasLagged = true;
+      }
       this.expect(this.#expected);
     });
+  }
+
+  /** A linearizable read has found the head before a batch that was read earlier. */
+  restored(): void {
+    this.#lose(restored());
   }
 
   end(): void {
@@ -134,99 +137,172 @@ export class LogReader {
     this.#endWatch();
   }
 
-  #watchAgain(): void {
-    this.#endWatch();
-    this.#options.requests.etcd.moveOn();
-    this.#watch();
+  #lose(error: unknown): void {
+    if (this.#isOver) return;
+    this.end();
+    this.#options.onLost(error);
   }
 
-  #watch(): void {
-    const { requests, layout, clock, onLost } = this.#options;
+  /** @param after a revision up to which everything was read. */
+  #watch(after: number): void {
+    if (this.#isOver) return;
+    const { requests, layout, clock } = this.#options;
     /** What has arrived before the history was checked. Undefined afterwards. */
     let early: Message<"WatchResponse">[] | undefined = [];
     let isCurrent = true;
-    const lose = (error: unknown) => {
-      if (!isCurrent || this.#isOver) return;
-      this.end();
-      onLost(error);
+    const end = () => {
+      isCurrent = false;
+      endWatch();
+    };
+    const catchUp = () => {
+      if (!isCurrent) return;
+      end();
+      this.#catchUp().catch((error) => this.#lose(error));
+    };
+    const check = async () => {
+      if (!(await this.#isSameHistory(after))) return catchUp();
+      this.#retryMs = RETRY_MS[0];
+      for (const response of early ?? []) if (isCurrent) this.#read(response);
+      early = undefined;
     };
     const endWatch = requests.etcd.watch(
-      { ...layout.log, start_revision: this.#revision + 1, filters: ["NODELETE"] },
+      { ...layout.watched, start_revision: after + 1, filters: ["NODELETE"] },
       {
         onResponse: (response) => {
-          if (response.compact_revision > 0) {
-            lose(new RaftError("ERR_COMPACTED", "etcd has compacted a part of the log that this host has not read"));
-          } else if (response.canceled) {
-            this.#watchAgain();
-          } else if (response.created) {
-            this.#checkHistory().then(() => {
-              const waiting = early ?? [];
-              early = undefined;
-              for (const one of waiting) if (isCurrent) this.#read(one, lose);
-            }, lose);
-          } else if (early !== undefined) early.push(response);
-          else this.#read(response, lose);
+          if (response.compact_revision > 0) catchUp();
+          else if (response.created) check().catch((error) => isCurrent && this.#lose(error));
+          else if (early !== undefined) early.push(response);
+          else this.#read(response);
         },
         onEnd: () => {
           if (!isCurrent) return;
           isCurrent = false;
           requests.etcd.moveOn();
-          void clock.delay(RETRY_MS).then(() => this.#isOver || this.#watch());
+          const waitMs = this.#retryMs;
+          this.#retryMs = Math.min(2 * waitMs, RETRY_MS[1]);
+          void clock
+            .delay(waitMs)
+            .then(() => this.#endWatch === end && !this.#isCatchingUp && this.#watch(this.#revision));
         },
       },
     );
-    this.#endWatch = () => {
-      isCurrent = false;
-      endWatch();
-    };
+    this.#endWatch = end;
   }
 
-  #read({ events }: Message<"WatchResponse">, lose: (error: unknown) => void): void {
+  #read({ events }: Message<"WatchResponse">): void {
+    const { layout, onHost, clock } = this.#options;
+    this.#heardAt = clock.now();
+    this.#hasLagged = false;
     try {
       for (const { kv } of events) {
-        if (kv === undefined || kv.mod_revision <= this.#revision) continue;
-        this.#revision = kv.mod_revision;
-        this.#take(kv);
+        if (kv === undefined || kv.mod_revision <= this.#revision || this.#isOver) continue;
+        if (kv.key.startsWith(layout.hosts.key)) onHost(kv);
+        else if (kv.key.startsWith(layout.log.key)) this.#takeNext(kv);
       }
     } catch (error) {
-      lose(error);
+      this.#lose(error);
     }
+  }
+
+  #takeNext(kv: KeyValue): void {
+    this.#revision = kv.mod_revision;
+    this.#take(kv);
   }
 
   #take(kv: KeyValue): void {
     const { layout, onPut } = this.#options;
-    if (kv.key !== layout.guard && kv.key !== layout.manifest) {
-      if (kv.mod_revision <= this.#head.revision) return;
-      this.#head = { revision: kv.mod_revision, value: kv.key };
-    }
+    if (kv.key === layout.guard) this.#guard = seenOf(kv);
+    else if (kv.key === layout.manifest) this.#manifest = seenOf(kv);
+    else if (kv.mod_revision <= this.#head.revision) return;
+    else this.#head = { revision: kv.mod_revision, value: kv.key };
     onPut(kv);
   }
 
-  /** @throws RaftError `ERR_STORAGE_LOST` if the last batch is not in etcd's history, or nobody can tell any more. */
-  async #checkHistory(): Promise<void> {
-    if (this.#head.revision === 0) return;
+  /**
+   * Whether etcd's history has what was read, up to a revision at least. False if it was compacted.
+   * @throws RaftError `ERR_STORAGE_LOST` if it has something else; EtcdError.
+   */
+  async #isSameHistory(after: number): Promise<boolean> {
     const { requests, layout } = this.#options;
-    const { revision, value } = this.#head;
+    const [head, guard] = [this.#head, this.#guard];
+    const revision = Math.max(after, this.revision);
+    const read = async (key: string) => (await requests.call("Range", { key, revision })).kvs[0];
     try {
-      const {
-        kvs: [head],
-      } = await requests.call("Range", { key: layout.head, revision });
-      if (head?.mod_revision === revision && textOf(head.value) === value) return;
+      const found = await Promise.all([read(layout.head), read(layout.guard)]);
+      if (isSame(head, found[0]) && isSame(guard, found[1])) return true;
     } catch (error) {
-      if (!(error instanceof EtcdError) || !isRefusal(error)) throw error;
+      if (is(error, "compacted")) return false;
+      if (!is(error, "futureRevision")) throw error;
     }
-    throw new RaftError(
-      "ERR_STORAGE_LOST",
-      `etcd does not have the batch of revision ${revision} in its history: it was restored from a backup, or compacted`,
-    );
+    throw restored();
+  }
+
+  /** Reads what was missed from the present keys, and watches from there. @throws RaftError if the state must be loaded anew. */
+  async #catchUp(): Promise<void> {
+    const { onGap } = this.#options;
+    this.#isCatchingUp = true;
+    for (;;) {
+      const head = this.#head;
+      const lastApplied = this.#options.lastApplied();
+      const outline = await readOutline(this.#options);
+      const { guard, manifest } = outline;
+      if (guard === undefined || guard.mod_revision < this.#guard.revision) throw restored();
+      onGap(guard);
+      const { generation = 0, index = 0 } = this.#manifestOf(outline) ?? {};
+      try {
+        const batches = isSame(head, outline.head)
+          ? []
+          : await this.#readBehind(head, outline, generation, index > lastApplied);
+        const puts = [...batches, guard, ...(manifest === undefined ? [] : [manifest])];
+        for (const kv of puts.sort((one, other) => one.mod_revision - other.mod_revision)) {
+          if (kv.mod_revision > this.#revision && !this.#isOver) this.#takeNext(kv);
+        }
+        this.#isCatchingUp = false;
+        this.#watch(outline.revision);
+        return;
+      } catch (error) {
+        if (!(error instanceof Replaced)) throw error;
+      }
+    }
+  }
+
+  /** The batches behind a head, if that is of the outline's history. */
+  async #readBehind(head: Seen, outline: Outline, generation: number, isStateAhead: boolean): Promise<KeyValue[]> {
+    if (seenOf(outline.head).revision <= head.revision) throw restored();
+    if (isStateAhead) throw behind();
+    const isDeleted = head.revision < generation;
+    const batches = await readBatches(this.#options, outline, generation, isDeleted ? 0 : head.revision - 1);
+    // If the last batch that was read is gone, the state has the same index. Only the guard or manifest can show that it is the same.
+    if (isDeleted) {
+      if (!isSame(this.#guard, outline.guard) && !isSame(this.#manifest, outline.manifest)) throw behind();
+    } else if (head.revision > 0 && (batches[0]?.key !== head.value || batches[0].mod_revision !== head.revision)) {
+      throw restored();
+    }
+    return batches;
+  }
+
+  #manifestOf({ manifest }: Outline): Manifest | undefined {
+    return manifest && decodeJson<Manifest>(manifest.key, manifest.value);
   }
 }
 
-/** @param head the key `head`; undefined if there was no batch yet. */
-function headOf(head: KeyValue | undefined): Head {
-  return head === undefined ? { revision: 0, value: "" } : { revision: head.mod_revision, value: textOf(head.value) };
+function restored(): RaftError {
+  return new RaftError(
+    "ERR_STORAGE_LOST",
+    "etcd does not have what this host has read of the log: it was restored from a backup",
+  );
 }
 
-function textOf(value: Uint8Array): string {
-  return Buffer.from(value).toString("latin1");
+function behind(): RaftError {
+  return new RaftError("ERR_COMPACTED", "a state has replaced a part of the log that this host has not read");
+}
+
+function seenOf(kv: KeyValue | undefined): Seen {
+  if (kv === undefined) return { revision: 0, value: "" };
+  return { revision: kv.mod_revision, value: Buffer.from(kv.value).toString("latin1") };
+}
+
+function isSame(seen: Seen, kv: KeyValue | undefined): boolean {
+  const { revision, value } = seenOf(kv);
+  return seen.revision === revision && seen.value === value;
 }

@@ -1,40 +1,56 @@
 /**
- * How much faster or slower than a host's clocks the log's time may pass, as a part of the time that passes. So the log
- * comes near to the true time, and a host whose wall clock is an hour wrong does no harm in an hour.
+ * How much faster or slower than a host's monotonic clock the log's time may pass, as a part of the time that passes. So the log comes
+ * near to the true time, and a host whose wall clock is an hour wrong does no harm in an hour.
  */
 const MAX_SLEW = 0.1;
+/** Clocks that differ by no more than this agree, in milliseconds. */
+const AGREEMENT_MS = 1_000;
 
 /**
- * Stamps batches with the log's time, which commands see as their clock. No host's wall clock decides it: a host adds
- * what has passed by its monotonic clock since it saw the last batch. The time of an entry is the latest of all stamps
- * up to it.
+ * The log's time, which commands see as their clock. Each host runs it on its monotonic clock, and steers it slowly towards its wall
+ * clock. The time of an entry is the latest stamp of the batches up to it.
+ *
+ * `now` is always of a clock that never goes back.
  */
 export class LogTime {
+  #last = 0;
+  /** The log's time was this at the moment `#at`, as far as this host knows. */
   #time = 0;
-  #seenAt = 0;
+  #at = 0;
 
-  /** A batch with this stamp was applied. @param now of a clock that never goes back, as for `stamp`. */
-  seen(time: number, now: number): void {
-    if (time <= this.#time) return;
-    this.#time = time;
-    this.#seenAt = now;
-  }
-
-  /** The log's time at the last batch. */
+  /** The time of the last entry. */
   get last(): number {
-    return this.#time;
+    return this.#last;
   }
 
   /**
-   * The stamp of the next batch.
-   * @param isAlone whether no other host was up when this one came. Then nobody knows how long the log has rested, and
-   * this host's wall clock is taken at its word.
+   * A batch with this stamp was applied. It may have arrived late, so it does not set back a time that agrees with the wall clock. Any other
+   * follows it, or the host whose clock is most ahead would always win.
    */
-  stamp(now: number, wall: number, isAlone: boolean): number {
-    if (this.#time === 0 || isAlone) return Math.max(this.#time, wall);
-    const passed = now - this.#seenAt;
-    const time = this.#time + passed;
-    const slew = MAX_SLEW * passed;
-    return time + Math.max(-slew, Math.min(slew, wall - time));
+  seen(time: number, now: number, wall: number): void {
+    if (time <= this.#last) return;
+    this.#last = time;
+    if (Math.abs(this.#running(now) - wall) > AGREEMENT_MS) this.#time = 0;
+    this.advance(time, now);
+  }
+
+  /** The log's time is at least this. */
+  advance(time: number, now: number): void {
+    if (this.#time > 0 && time <= this.#running(now)) return;
+    this.#time = time;
+    this.#at = now;
+  }
+
+  /** The log's time at this moment. */
+  stamp(now: number, wall: number): number {
+    const time = this.#running(now);
+    const slew = MAX_SLEW * (now - this.#at);
+    this.#time = this.#time === 0 ? wall : time + Math.max(-slew, Math.min(slew, wall - time));
+    this.#at = now;
+    return this.#time;
+  }
+
+  #running(now: number): number {
+    return this.#time + (now - this.#at);
   }
 }

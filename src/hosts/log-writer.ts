@@ -1,14 +1,12 @@
 import { EtcdError } from "../etcd/errors.ts";
 import type { Fields } from "../etcd/proto/messages.ts";
 import type { Clock } from "./clock.ts";
-import { type Etcd, isRefusal } from "./etcd.ts";
+import { type Etcd, is, isRefusal, RETRY_MS } from "./etcd.ts";
 import { encodeBatch, type Layout } from "./layout.ts";
-import type { KeyValue } from "./log-reader.ts";
+import type { KeyValue } from "./stored-log.ts";
 
 /** The most bytes of commands in one put, unless a single message has more. etcd refuses requests of 1.5 MiB. */
 const MAX_PUT_BYTES = 1 << 20;
-/** The wait before a put is repeated whose outcome is unknown, in milliseconds. It doubles each time. */
-const RETRY_MS = [20, 1_000] as const;
 
 /** Commands that arrived in one message, packed. */
 export interface Commands {
@@ -34,7 +32,9 @@ export interface LogWriterOptions<Given> {
   readonly onPut: (batch: KeyValue, previous: KeyValue | undefined) => void;
   /** A batch is in the log since an earlier attempt, whose answer was lost. */
   readonly onFound: (revision: number) => void;
-  /** etcd refuses to write these commands. */
+  /** etcd has reached its quota. */
+  readonly onNoSpace: () => void;
+  /** etcd refuses to write these commands, and they will never be in the log. */
   readonly onRefused: (commands: readonly Given[], error: EtcdError) => void;
 }
 
@@ -56,7 +56,7 @@ export class LogWriter<Given extends Commands> {
   readonly #unseen = new Map<string, Put<Given>>();
   #underWay: Put<Given> | undefined;
   #number = 0;
-  #isTimeWanted = false;
+  #isHeld = false;
   #isOver = false;
 
   constructor(options: LogWriterOptions<Given>) {
@@ -68,9 +68,9 @@ export class LogWriter<Given extends Commands> {
     this.#next();
   }
 
-  /** Writes a batch even if there are no commands, since the log's time is far behind. */
-  writeTime(): void {
-    this.#isTimeWanted = true;
+  /** Backpressure: no further put begins while this is on. */
+  hold(isOn: boolean): void {
+    this.#isHeld = isOn;
     this.#next();
   }
 
@@ -92,7 +92,7 @@ export class LogWriter<Given extends Commands> {
     const lost = [...this.#unseen.values()].flatMap(({ commands }) => commands);
     this.#unseen.clear();
     this.#underWay = undefined;
-    this.#waiting.unshift(...lost);
+    this.#waiting = [...lost, ...this.#waiting];
     this.#next();
   }
 
@@ -116,9 +116,8 @@ export class LogWriter<Given extends Commands> {
 
   #next(): void {
     const generation = this.#generation;
-    const isWanted = this.#waiting.length > 0 || this.#isTimeWanted;
+    const isWanted = this.#waiting.length > 0 && !this.#isHeld;
     if (this.#isOver || this.#underWay !== undefined || generation === undefined || !isWanted) return;
-    this.#isTimeWanted = false;
     let bytes = 0;
     const end = this.#waiting.findIndex(({ packed }, at) => {
       bytes += packed.length;
@@ -137,7 +136,7 @@ export class LogWriter<Given extends Commands> {
   }
 
   async #write(put: Put<Given>, generation: number, value: Uint8Array): Promise<void> {
-    const { etcd, layout, clock, onPut, onFound, onRefused } = this.#options;
+    const { etcd, layout, clock, onPut, onFound, onRefused, onNoSpace } = this.#options;
     const request: Fields<"TxnRequest"> = {
       compare: [
         { target: "MOD", result: "EQUAL", key: layout.guard, mod_revision: generation },
@@ -151,6 +150,8 @@ export class LogWriter<Given extends Commands> {
       failure: [{ request_range: { key: put.key, keys_only: true } }],
     };
     const isOver = () => this.#isOver || this.#underWay !== put;
+    /** Whether an attempt may still arrive, so that no refusal is the last word. */
+    let isDoubtful = false;
     for (let waitMs: number = RETRY_MS[0]; !isOver(); waitMs = Math.min(2 * waitMs, RETRY_MS[1])) {
       try {
         const { succeeded, header, responses } = await etcd.call("Txn", request);
@@ -162,19 +163,34 @@ export class LogWriter<Given extends Commands> {
         this.#end(put);
         return;
       } catch (error) {
+        if (!(error instanceof EtcdError)) throw error;
+        if (is(error, "noSpace")) onNoSpace();
+        isDoubtful ||= !isRefusal(error);
+        // The watch brings a batch that is in the log in spite of the error.
+        const isLost = !isDoubtful && (!is(error, "noSpace") || (await this.#isAbsent(put, generation)));
         if (isOver()) return;
-        if (isRefusal(error)) {
-          // An earlier attempt may be in the log nevertheless, and is found there.
-          if (waitMs === RETRY_MS[0]) {
-            this.#unseen.delete(put.key);
-            onRefused(put.commands, error);
-            this.#end(put);
-            return;
-          }
-        } else if (!(error instanceof EtcdError)) throw error;
+        if (isLost) {
+          this.#unseen.delete(put.key);
+          onRefused(put.commands, error);
+          this.#end(put);
+          return;
+        }
         etcd.moveOn();
       }
       await clock.delay(waitMs);
+    }
+  }
+
+  /** Whether a batch is certainly not in the log. It is not a transaction, since a full etcd 3.4 refuses those that only read too. */
+  async #isAbsent({ key }: Put<Given>, generation: number): Promise<boolean> {
+    const { etcd, layout } = this.#options;
+    try {
+      const { count } = await etcd.call("Range", { key, count_only: true });
+      // A batch is deleted only after a new guard.
+      const { kvs } = await etcd.call("Range", { key: layout.guard, keys_only: true });
+      return count === 0 && kvs[0]?.mod_revision === generation;
+    } catch {
+      return false;
     }
   }
 }

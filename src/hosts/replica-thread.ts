@@ -6,14 +6,14 @@ import { MachineCalls } from "../actors/shared/machine-calls.ts";
 import { monotonicNow } from "../actors/shared/monotonic.ts";
 import { errorData, type LaneRequest } from "../actors/shared/protocol.ts";
 import { endWhenFailed } from "../actors/threads/end-when-failed.ts";
-import { seedCommands } from "../machine/command-clock.ts";
+import { seedCommands, watchProgress } from "../machine/command-clock.ts";
 import { CODE, isDurable, loadMachine, mayNeedPreloads } from "../machine/load.ts";
 import { EMPTY_SAVE } from "../raft/effects.ts";
 import { RaftError } from "../raft/errors.ts";
 import { MemoryDisk, MemoryStore } from "../storage/memory.ts";
 import { delay, nextTurn, setImmediate, wallNow } from "../timers.ts";
 import type { Clock } from "./clock.ts";
-import { isRefusal } from "./etcd.ts";
+import { isRefusal, refusalOf } from "./etcd.ts";
 import { HostReplica } from "./host-replica.ts";
 import { Layout } from "./layout.ts";
 import { Members } from "./members.ts";
@@ -36,6 +36,7 @@ async function main(
 ): Promise<void> {
   const tell = (notice: HostNotice) => app.postMessage(notice);
   const calls = new MachineCalls(memory, 0);
+  watchProgress(() => calls.progress());
   calls.enter("load", 0);
   const machine = await loadMachine(settings.machine, leftOut).catch((error: unknown) => {
     if (leftOut.length > 0 && mayNeedPreloads(error)) tell({ kind: "needs-preloads" });
@@ -73,6 +74,8 @@ async function main(
     onCluster: seedCommands,
     reply: (replies) => lane.postMessage(replies),
     onFull: (error) => tell({ kind: "full", error: error && errorData(error, "ERR_STORAGE_FULL") }),
+    onProgress: () => tell({ kind: "progress" }),
+    onWarning: (message) => tell({ kind: "warning", message }),
     onFailed: (error) => fail(app, error),
     onState: ({ index, bytes, installed }) => tell({ kind: "state", index, bytes, installed }),
   });
@@ -108,7 +111,10 @@ async function reach(etcd: Members, { addresses }: EtcdSettings): Promise<void> 
 
 /** Tells the app why the thread ends, and ends it. */
 function fail(app: MessagePort, error: unknown): void {
-  app.postMessage({ kind: "failed", error: errorData(error, "ERR_STORAGE_FAILED") } satisfies HostNotice);
+  app.postMessage({
+    kind: "failed",
+    error: errorData(isRefusal(error) ? refusalOf(error) : error, "ERR_STORAGE_FAILED"),
+  } satisfies HostNotice);
   setImmediate(() => {
     throw error;
   });

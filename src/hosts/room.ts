@@ -1,34 +1,67 @@
 import { RaftError } from "../raft/errors.ts";
 import type { Clock } from "./clock.ts";
-import type { Insistent } from "./etcd.ts";
+import { isRefusal } from "./etcd.ts";
+import { compact, compactionRefused, disarm, sweep } from "./reclaim.ts";
+import { CHUNK_BYTES } from "./state-writer.ts";
+import type { Place } from "./stored-log.ts";
 
-/** How often etcd is asked for its size while commands are written, in milliseconds. */
+/** How often etcd is asked for its size while commands are written, in milliseconds, and while they wait. */
 const LOOK_MS = 2_000;
-/** The part of the quota that is left free for other keys and for commands under way. */
+const TIGHT_LOOK_MS = 250;
+/** How long commands wait while no state advances, before they are refused, in milliseconds. */
+const HOLD_MS = 2_000;
+/** The least time between two defragmentations, in milliseconds. */
+const DISARM_MS = 10_000;
+/** The part of the quota that is left free for other keys, for etcd's own overhead and for commands under way. */
 const RESERVE = 1 / 8;
 
+/** What the log has in etcd, in bytes. */
+export interface Sizes {
+  /** The generation of the last state. */
+  readonly generation: number;
+  readonly state: number;
+  /** The batches behind that state. */
+  readonly log: number;
+}
+
 /** The surroundings of {@link Room}. */
-export interface RoomOptions {
-  readonly requests: Insistent;
+export interface RoomOptions extends Place {
   readonly clock: Clock;
   /** etcd's `--quota-backend-bytes`. */
   readonly quotaBytes: number;
-  /** The bytes of the last state. */
-  readonly stateBytes: () => number;
-  /** Called with the error for further commands when etcd is nearly full, and with undefined when it has room again. */
+  /** Whether etcd is ours to compact and to defragment. */
+  readonly compacts: boolean;
+  readonly sizes: () => Sizes;
+  /** Commands are to wait, or may go on. */
+  readonly onHold: (isOn: boolean) => void;
+  /** Called with the error for further commands when etcd stays nearly full, and with undefined when it has room again. */
   readonly onChange: (error: RaftError | undefined) => void;
+  /** Called again and again while commands wait. etcd counts the pages that it has freed only after a write. */
+  readonly onTight: (hasRoomForState: boolean) => void;
+  readonly warn: (message: string) => void;
 }
 
 /**
- * Stops the commands while etcd still has room for another state.
- *
- * If etcd gets full, it refuses all that takes room until an operator comes, and the log can never become shorter, since
- * that needs a state.
+ * Keeps room in etcd for the next state, without which the log can never become shorter. That state is taken to be as large as the last
+ * one and the log together. Commands wait when it would not fit beside what etcd has, and are refused if that lasts.
  */
 export class Room {
   readonly #options: RoomOptions;
+  /** What etcd had at the last look beside the state, the log and a state in progress: history, other keys and overhead. */
+  #others = 0;
+  /** The bytes of the state in progress at the last look. */
+  #written = 0;
+  #looked = { at: Number.NEGATIVE_INFINITY, generation: -1, log: 0 };
+  /** The generation of the last state for which the history was compacted. */
+  #compacted = -1;
+  #disarmedAt = Number.NEGATIVE_INFINITY;
+  /** Whether etcd has raised its alarm NOSPACE, as far as this host knows. */
+  #isAlarmed = false;
+  /** Why room could not be reclaimed. */
+  #obstacle = "";
+  #isHeld = false;
   #error: RaftError | undefined;
-  #lookedAt = Number.NEGATIVE_INFINITY;
+  #isLooking = false;
   #isOver = false;
 
   constructor(options: RoomOptions) {
@@ -40,42 +73,143 @@ export class Room {
     return this.#error;
   }
 
-  /** Something was written. Looks how full etcd is, if the last look was some time ago. */
-  wrote(): void {
-    const now = this.#options.clock.now();
-    // While etcd is nearly full it is looked at anyway.
-    if (this.#error !== undefined || now - this.#lookedAt < LOOK_MS) return;
-    this.#lookedAt = now;
-    void this.#look();
+  /** How long the log may become before a state is due, so that half of the room is left for the commands meanwhile. */
+  get maxLogBytes(): number {
+    const { quotaBytes, sizes } = this.#options;
+    return Math.max(quotaBytes / 64, (quotaBytes * (1 - RESERVE) - 2 * sizes().state) / 4);
+  }
+
+  /** Whether the next state would stay within the quota. Where we can disarm etcd's alarm, it is worth trying at the last one's size. */
+  get hasRoomForState(): boolean {
+    const { quotaBytes, compacts, sizes } = this.#options;
+    return !this.#isAlarmed && this.#needed - (compacts ? sizes().log : 0) < quotaBytes * (1 - RESERVE / 4);
+  }
+
+  /** The log or the state has changed. */
+  update(): void {
+    const { clock, quotaBytes, sizes } = this.#options;
+    const { generation, log } = sizes();
+    const looked = this.#looked;
+    this.#hold(this.#isTight);
+    const isStale =
+      clock.now() - looked.at >= LOOK_MS || generation !== looked.generation || log - looked.log > quotaBytes / 64;
+    if ((isStale || this.#isHeld) && !this.#isLooking) void this.#watch();
+  }
+
+  /** etcd has answered that it has reached its quota. */
+  alarmed(): void {
+    this.#isAlarmed = true;
+    this.update();
   }
 
   end(): void {
     this.#isOver = true;
   }
 
-  async #look(): Promise<void> {
-    const { requests, clock, quotaBytes, stateBytes, onChange } = this.#options;
-    do {
-      // Without an answer nothing is known, and the next look tells more.
-      const status = await requests.etcd.call("Status", {}).catch(() => undefined);
-      if (this.#isOver) return;
-      if (status !== undefined) {
-        const used = status.dbSizeInUse || status.dbSize;
-        const isFull = used + quotaBytes * RESERVE + 1.5 * stateBytes() > quotaBytes;
-        if (isFull !== (this.#error !== undefined)) {
-          this.#error = isFull ? nearlyFull(used, quotaBytes) : undefined;
-          onChange(this.#error);
-        }
-      }
-      if (this.#error !== undefined) await clock.delay(LOOK_MS);
-    } while (this.#error !== undefined && !this.#isOver);
+  /** What etcd has when the next state is complete. */
+  get #needed(): number {
+    const { state, log } = this.#options.sizes();
+    return this.#others + 2 * (state + log);
   }
-}
 
-function nearlyFull(used: number, quota: number): RaftError {
-  return new RaftError(
-    "ERR_STORAGE_FULL",
-    `etcd has ${used} bytes of the ${quota} that etcd.quotaBytes allows, and the rest is kept for the next state. ` +
-      "Compact etcd's history, or raise its --quota-backend-bytes and etcd.quotaBytes",
-  );
+  get #isTight(): boolean {
+    return this.#isAlarmed || this.#needed > this.#options.quotaBytes * (1 - RESERVE);
+  }
+
+  #hold(isOn: boolean): void {
+    if (isOn === this.#isHeld) return;
+    this.#isHeld = isOn;
+    if (!isOn && this.#error !== undefined) this.#setError(undefined);
+    this.#options.onHold(isOn);
+  }
+
+  #setError(error: RaftError | undefined): void {
+    this.#error = error;
+    this.#options.onChange(error);
+  }
+
+  /** Looks once, and again as long as commands wait. */
+  async #watch(): Promise<void> {
+    const { clock, onTight } = this.#options;
+    this.#isLooking = true;
+    for (let advancedAt = clock.now(); !this.#isOver; ) {
+      const [written, generation] = [this.#written, this.#looked.generation];
+      await this.#look();
+      if (await this.#reclaim()) await this.#look();
+      if (this.#isOver) return;
+      this.#hold(this.#isTight);
+      if (!this.#isHeld) break;
+      if (this.#written > written || this.#looked.generation !== generation) advancedAt = clock.now();
+      if (this.#error === undefined && clock.now() - advancedAt >= HOLD_MS) this.#setError(this.#full());
+      onTight(this.hasRoomForState);
+      await clock.delay(this.#error === undefined ? TIGHT_LOOK_MS : LOOK_MS);
+    }
+    this.#isLooking = false;
+  }
+
+  async #look(): Promise<void> {
+    const { requests, layout, clock, sizes, warn } = this.#options;
+    const before = sizes();
+    this.#looked = { at: clock.now(), generation: before.generation, log: before.log };
+    try {
+      const status = await requests.etcd.call("Status", {}).catch((error: unknown) => {
+        if (!isRefusal(error)) throw error;
+        warn(
+          `etcd refuses to tell its size (${error.message}), so only this log's own keys count against etcd.quotaBytes. ` +
+            "In etcd 3.6.0 to 3.6.11 the user needs the role root for that",
+        );
+      });
+      const { count } = await requests.etcd.call("Range", {
+        ...layout.chunks(before.generation + 1),
+        count_only: true,
+      });
+      const { generation, state, log } = sizes();
+      this.#written = count * CHUNK_BYTES;
+      if (generation !== before.generation) return;
+      this.#others = Math.max(0, (status?.dbSizeInUse || status?.dbSize || 0) - state - log - this.#written);
+      // Without a status, the next write tells whether the alarm is still on.
+      const { errors = [], dbSize = 0 } = status ?? {};
+      this.#isAlarmed = errors.some((text) => text.includes("NOSPACE")) || dbSize >= this.#options.quotaBytes;
+    } catch {
+      // Without an answer nothing is known, and the next look tells more.
+    }
+  }
+
+  /** @returns whether it has tried anything. */
+  async #reclaim(): Promise<boolean> {
+    const { compacts, quotaBytes, clock, warn } = this.#options;
+    const { generation } = this.#looked;
+    // While there is plenty of room, the history stays for hosts that lag.
+    const isWorthIt = this.#isTight || (generation !== this.#compacted && this.#needed > quotaBytes / 2);
+    const isWaitingForState = this.#written > 0 && generation === this.#compacted && this.#error === undefined;
+    if (!isWorthIt || isWaitingForState) return false;
+    this.#compacted = generation;
+    try {
+      const revision = await sweep(this.#options);
+      if (compacts) await compact(this.#options, revision, true);
+      if (compacts && this.#isAlarmed && clock.now() - this.#disarmedAt >= DISARM_MS) {
+        this.#disarmedAt = clock.now();
+        await disarm(this.#options);
+        this.#isAlarmed = false;
+      }
+      this.#obstacle = "";
+    } catch (error) {
+      if (!isRefusal(error)) return true;
+      this.#obstacle = compactionRefused(error);
+      warn(this.#obstacle);
+    }
+    return true;
+  }
+
+  #full(): RaftError {
+    const { quotaBytes, compacts, sizes } = this.#options;
+    const { state, log } = sizes();
+    const raise = "raise its --quota-backend-bytes and etcd.quotaBytes";
+    const why = this.#isAlarmed
+      ? "etcd has reached its quota, and refuses all writes"
+      : `etcd has ${Math.round(this.#others + state + log)} bytes of the ${quotaBytes} that etcd.quotaBytes allows, and the rest is kept for the next state`;
+    const byHand = this.#isAlarmed ? "Run etcdctl compact, defrag and alarm disarm" : "Compact etcd's history";
+    const advice = compacts && this.#obstacle === "" ? `Delete other keys, or ${raise}` : `${byHand}, or ${raise}`;
+    return new RaftError("ERR_STORAGE_FULL", [why, this.#obstacle, advice].filter((part) => part !== "").join(". "));
+  }
 }

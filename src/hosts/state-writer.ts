@@ -1,13 +1,13 @@
 import type { Replica } from "../actors/peer/replica.ts";
 import { Snapshotter } from "../actors/peer/snapshotter.ts";
-import { EtcdError } from "../etcd/errors.ts";
 import type { Fields } from "../etcd/proto/messages.ts";
 import type { Clock } from "./clock.ts";
-import type { Insistent } from "./etcd.ts";
+import { type Insistent, is, isRefusal } from "./etcd.ts";
 import { decodeJson, encodeJson, type Guard, type Layout, type Manifest } from "./layout.ts";
+import { compact, compactionRefused, sweep } from "./reclaim.ts";
 
 /** The size of a part of a state. */
-const CHUNK_BYTES = 512 << 10;
+export const CHUNK_BYTES = 512 << 10;
 
 /** The surroundings of a state writer. */
 export interface StateWriterOptions {
@@ -17,9 +17,14 @@ export interface StateWriterOptions {
   readonly replica: Replica;
   readonly host: string;
   /** The host's present lease. */
-  readonly lease: () => bigint;
+  readonly lease: () => bigint | undefined;
   /** Whether etcd's history may be compacted, since nobody else needs it. */
   readonly compacts: boolean;
+  /** Resolves when the other hosts have had their say on this host's results. Rejects if the state must not be published. */
+  readonly confirm: () => Promise<void>;
+  /** A part of the state was written. */
+  readonly onProgress: () => void;
+  readonly warn: (message: string) => void;
 }
 
 /** The state before a generation. */
@@ -39,10 +44,14 @@ export class StateWriter {
   readonly #options: StateWriterOptions;
   /** The `create_revision` of this host's lock. */
   #lock: number | undefined;
-  #onFrozen: ((frozen: Frozen) => void) | undefined;
+  #onFrozen: ((frozen: Frozen | undefined) => void) | undefined;
 
   constructor(options: StateWriterOptions) {
     this.#options = options;
+  }
+
+  get isWriting(): boolean {
+    return this.#lock !== undefined;
   }
 
   /**
@@ -53,36 +62,38 @@ export class StateWriter {
   async write(guard: Guard, generation: number, before: number): Promise<boolean> {
     if (!(await this.#takeLock())) return false;
     try {
-      const frozen = new Promise<Frozen>((resolve) => {
+      const frozen = new Promise<Frozen | undefined>((resolve) => {
         this.#onFrozen = resolve;
       });
-      return (await this.#beginGeneration(guard, generation)) && (await this.#writeFrozen(await frozen, before));
+      const state = (await this.#beginGeneration(guard, generation)) ? await frozen : undefined;
+      return state !== undefined && (await this.#writeFrozen(state, before));
     } finally {
+      this.#options.replica.releaseSnapshot();
       await this.#releaseLock();
     }
   }
 
-  /** The log has come to a guard that this host has put. */
-  guarded(generation: number): void {
-    if (this.#onFrozen === undefined) return;
-    this.#onFrozen(this.freeze(generation));
+  /** The log has come to a guard. One of another host means that this host's was not put, or was missed. */
+  guarded(generation: number, isMine: boolean): void {
+    this.#onFrozen?.(isMine ? this.#freeze(generation) : undefined);
     this.#onFrozen = undefined;
   }
 
   /** Freezes the present state, which is that before a generation. */
-  freeze(generation: number): Frozen {
+  #freeze(generation: number): Frozen {
     const { replica } = this.#options;
     const { lastApplied: index, lastTime: time, version } = replica;
     const head = { index, term: generation, time, version, configuration: { voters: [] } };
     return { generation, state: new Snapshotter(replica, head, CHUNK_BYTES) };
   }
 
-  /** Writes a state that was frozen before. @returns false if another host has the lock. */
-  async writeEarlier(frozen: Frozen, before: number): Promise<boolean> {
+  /** Writes the state of a log that is closed, and so does not change. @returns false if another host has the lock. */
+  async writeClosed(generation: number, isClosed: () => boolean, before: number): Promise<boolean> {
     if (!(await this.#takeLock())) return false;
     try {
-      return await this.#writeFrozen(frozen, before);
+      return isClosed() && (await this.#writeFrozen(this.#freeze(generation), before));
     } finally {
+      this.#options.replica.releaseSnapshot();
       await this.#releaseLock();
     }
   }
@@ -102,7 +113,8 @@ export class StateWriter {
   }
 
   async #writeFrozen({ generation, state }: Frozen, before: number): Promise<boolean> {
-    const { layout, clock, requests, compacts, replica } = this.#options;
+    const { layout, clock, compacts, confirm, onProgress, warn } = this.#options;
+    await sweep(this.#options, generation).catch(() => {});
     let chunk: { readonly number: number; readonly data: Uint8Array } | undefined;
     let manifest: Omit<Manifest, "format"> | undefined;
     const taker = {
@@ -114,46 +126,47 @@ export class StateWriter {
         manifest = { generation, index, term, time, version, chunks, bytes };
       },
     };
-    try {
-      while (manifest === undefined || chunk !== undefined) {
-        const began = clock.now();
-        if (manifest === undefined) state.step(taker, () => clock.now());
-        state.rest(clock.now(), clock.now() - began);
-        if (chunk === undefined) await clock.delay(Math.max(1, state.wakeAt - clock.now()));
-        else {
-          const key = layout.chunk(generation, chunk.number);
-          const { succeeded } = await this.#change([{ request_put: { key, value: chunk.data } }]);
-          if (!succeeded) return false;
-          chunk = undefined;
-        }
+    while (manifest === undefined || chunk !== undefined) {
+      const began = clock.now();
+      if (manifest === undefined) state.step(taker, () => clock.now());
+      state.rest(clock.now(), clock.now() - began);
+      if (chunk === undefined) await clock.delay(Math.max(1, state.wakeAt - clock.now()));
+      else {
+        const key = layout.chunk(generation, chunk.number);
+        const { succeeded } = await this.#change([{ request_put: { key, value: chunk.data } }]);
+        if (!succeeded) return false;
+        chunk = undefined;
+        onProgress();
       }
-      const { succeeded } = await this.#change([
-        { request_put: { key: layout.manifest, value: encodeJson(manifest) } },
-      ]);
-      if (!succeeded) return false;
-      await this.#change([
-        { request_delete_range: layout.batches(0, generation) },
-        { request_delete_range: layout.chunks(0, generation) },
-      ]);
-      // It is only about room: etcd may refuse it to this user, or have compacted more already.
-      if (compacts && before > 0) await requests.etcd.call("Compact", { revision: before }).catch(() => {});
-      return true;
-    } finally {
-      replica.releaseSnapshot();
     }
+    await confirm();
+    const { succeeded } = await this.#change([{ request_put: { key: layout.manifest, value: encodeJson(manifest) } }]);
+    if (!succeeded) return false;
+    await this.#change([
+      { request_delete_range: layout.batches(0, generation) },
+      { request_delete_range: layout.chunks(0, generation) },
+    ]);
+    // The history since the state before stays for hosts that lag, unless `Room` needs its room.
+    if (compacts) {
+      await compact(this.#options, Math.max(1, before), false).catch(
+        (error) => isRefusal(error) && warn(compactionRefused(error)),
+      );
+    }
+    return true;
   }
 
   async #takeLock(): Promise<boolean> {
-    if (this.#lock !== undefined) return false;
+    const { requests, layout, host } = this.#options;
+    const lease = this.#options.lease();
+    if (this.#lock !== undefined || lease === undefined) return false;
     // Nobody else may begin meanwhile in this thread.
     this.#lock = -1;
-    const { requests, layout, lease, host } = this.#options;
     const key = layout.lock;
     const value = Buffer.from(host);
     try {
       const { succeeded, header, responses } = await requests.call("Txn", {
         compare: [{ target: "CREATE", result: "EQUAL", key, create_revision: 0 }],
-        success: [{ request_put: { key, value, lease: lease() } }],
+        success: [{ request_put: { key, value, lease } }],
         failure: [{ request_range: { key } }],
       });
       const held = responses[0]?.response_range?.kvs[0];
@@ -163,16 +176,21 @@ export class StateWriter {
     } catch (error) {
       this.#lock = undefined;
       // The lease has expired, and the host will have another one soon.
-      if (error instanceof EtcdError && error.code === "NOT_FOUND") return false;
+      if (is(error, "leaseNotFound")) return false;
       throw error;
     }
     return this.#lock !== undefined;
   }
 
   async #releaseLock(): Promise<void> {
+    const key = this.#options.layout.lock;
     this.#onFrozen = undefined;
     try {
-      await this.#change([{ request_delete_range: { key: this.#options.layout.lock } }]);
+      await this.#change([{ request_delete_range: { key } }]);
+    } catch (error) {
+      if (!is(error, "noSpace")) throw error;
+      // A full etcd 3.4 refuses all transactions. If the lock is another host's by now, that only gives up its state.
+      await this.#options.requests.call("DeleteRange", { key });
     } finally {
       this.#lock = undefined;
     }
@@ -182,6 +200,6 @@ export class StateWriter {
   #change(success: Fields<"RequestOp">[], compare: Fields<"Compare">[] = [], failure: Fields<"RequestOp">[] = []) {
     const { requests, layout } = this.#options;
     const isMine = { target: "CREATE", result: "EQUAL", key: layout.lock, create_revision: this.#lock ?? -1 } as const;
-    return requests.call("Txn", { compare: [isMine, ...compare], success, failure });
+    return requests.call("Txn", { compare: [isMine, ...compare], success, failure }, true);
   }
 }

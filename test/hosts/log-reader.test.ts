@@ -1,7 +1,8 @@
 import { expect, it } from "vitest";
 import { Insistent } from "../../src/hosts/etcd.ts";
 import { Layout } from "../../src/hosts/layout.ts";
-import { type KeyValue, LogReader } from "../../src/hosts/log-reader.ts";
+import { LogReader } from "../../src/hosts/log-reader.ts";
+import type { KeyValue } from "../../src/hosts/stored-log.ts";
 import { seededRandom } from "../../src/raft/random.ts";
 import { ModelEtcd } from "./model-etcd.ts";
 import { VirtualTime } from "./virtual-time.ts";
@@ -15,6 +16,9 @@ it("takes a host's own batch at once only behind the batch that it has read", ()
     layout,
     clock: time.clock(),
     onPut: ({ key }) => read.push(key),
+    onHost: () => {},
+    onGap: () => {},
+    lastApplied: () => 0,
     onLost: (error) => {
       throw error;
     },

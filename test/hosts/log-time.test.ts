@@ -8,19 +8,20 @@ it("passes nearly as the true time does, however wrong the clock of a host is", 
   const began = Date.UTC(2030, 0);
   let last = 0;
   for (let now = 0; now <= 2 * HOUR; now += 1_000) {
-    const stamp =
-      now % 2_000 === 0 ? right.stamp(now, began + now, false) : ahead.stamp(now, began + now + HOUR, false);
+    const stamp = now % 2_000 === 0 ? right.stamp(now, began + now) : ahead.stamp(now, began + now + HOUR);
     expect(stamp).toBeGreaterThanOrEqual(last);
     if (last > 0) expect(Math.abs(stamp - last - 1_000)).toBeLessThanOrEqual(101);
     last = stamp;
-    for (const host of [right, ahead]) host.seen(stamp, now);
+    right.seen(stamp, now, began + now);
+    ahead.seen(stamp, now, began + now + HOUR);
   }
   expect(Math.abs(last - began - 2 * HOUR)).toBeLessThan(HOUR);
 });
 
-it("takes the clock of a host that comes alone, but never goes back", () => {
+it("does not fall behind by a stamp that arrives late", () => {
   const time = new LogTime();
-  time.seen(5 * HOUR, 0);
-  expect(time.stamp(1, 9 * HOUR, true)).toBe(9 * HOUR);
-  expect(time.stamp(1, 2 * HOUR, true)).toBe(5 * HOUR);
+  time.advance(5 * HOUR, 0);
+  time.seen(5 * HOUR + 1_000, HOUR, 6 * HOUR);
+  expect(time.stamp(HOUR, 6 * HOUR)).toBe(6 * HOUR);
+  expect(time.last).toBe(5 * HOUR + 1_000);
 });

@@ -24,15 +24,37 @@ export interface Troubles {
   readonly breakWatch: number;
   /** A member that stands still for up to ten seconds. */
   readonly pause: number;
+  /** An error with the status code of a refusal that is none: etcd is overloaded, or the connection ends while it goes on. */
+  readonly exhausted: number;
+  /** A watch that is refused, as with a token that has expired. */
+  readonly refuseWatch: number;
 }
 
-const NONE: Troubles = { loseRequest: 0, loseReply: 0, late: 0, breakWatch: 0, pause: 0 };
+export const NONE: Troubles = {
+  loseRequest: 0,
+  loseReply: 0,
+  late: 0,
+  breakWatch: 0,
+  pause: 0,
+  exhausted: 0,
+  refuseWatch: 0,
+};
 
 /** A cluster of etcd: one history, and members that tell of it late. Its keys and transactions are those of `src/etcd`. */
 export class ModelEtcd {
   troubles: Troubles = NONE;
-  /** How much etcd says that it has on disk. */
+  /** What other users have in etcd. */
   bytes = 0;
+  quotaBytes = Number.POSITIVE_INFINITY;
+  /** The methods that need a role that the hosts do not have. */
+  forbidden: readonly MethodName[] = [];
+  /** The speed of the link to the hosts. */
+  bytesPerMs = Number.POSITIVE_INFINITY;
+  /** How many watches were begun, and how often the alarm NOSPACE was raised. */
+  readonly counts = { watches: 0, alarms: 0 };
+  #isAlarmed = false;
+  /** The size of the file, which only a defragmentation shrinks. The quota applies to it. */
+  #fileBytes = 0;
   #peer = new Peer();
   readonly #time: VirtualTime;
   readonly #random: Random;
@@ -41,6 +63,8 @@ export class ModelEtcd {
   /** Until when each member stands still. */
   readonly #pausedUntil = Array.from({ length: MEMBERS }, () => 0);
   #nextLease = 1n;
+  /** No request outlasts a restore, which ends all members. */
+  #restores = 0;
   #done: [name: EtcdCommand[0], request: Fields<never>][] = [];
 
   constructor(time: VirtualTime, random: Random) {
@@ -57,12 +81,13 @@ export class ModelEtcd {
       cutOff: (isNow) => {
         isCutOff = isNow;
       },
-      call: async (method, request) => {
+      call: async (method, request, timeoutMs = TIMEOUT_MS) => {
         if (isCutOff) throw unreachable();
-        return this.#call(member, method, request);
+        return this.#call(member, method, request, timeoutMs);
       },
       watch: (request, watcher) => {
-        if (isCutOff) {
+        this.counts.watches++;
+        if (isCutOff || this.#random() < this.troubles.refuseWatch) {
           this.#time.after(1, () => watcher.onEnd(unreachable()));
           return () => {};
         }
@@ -74,11 +99,23 @@ export class ModelEtcd {
         });
         return () => this.#watches.delete(watch);
       },
-      defragment: async () => {},
+      defragment: async () => {
+        if (isCutOff) throw unreachable();
+        await this.#call(member, "Defragment", {}, TIMEOUT_MS);
+      },
       moveOn: () => {
         member = (member + 1) % MEMBERS;
       },
     };
+  }
+
+  /** Compacts the history again and again, as `--auto-compaction-retention` does. */
+  compactEvery(ms: number): void {
+    const { revision } = this;
+    this.#time.after(ms, () => {
+      if (revision > this.#compacted && revision <= this.revision) this.#apply("Compact", { revision });
+      this.compactEvery(ms);
+    });
   }
 
   /** Breaks all watches. */
@@ -107,6 +144,12 @@ export class ModelEtcd {
     this.#peer = new Peer();
     this.#done = [];
     for (const [name, request] of kept) this.#apply(name, request);
+    this.#leases.clear();
+    for (const { ID } of this.#peer.query("LeaseLeases", {}).leases) {
+      const ttlMs = this.#peer.query("LeaseTimeToLive", { ID }).grantedTTL * 1_000;
+      this.#leases.set(ID, { ttlMs, expiresAt: this.#time.now + ttlMs });
+    }
+    this.#restores++;
     this.breakWatches();
   }
 
@@ -126,16 +169,20 @@ export class ModelEtcd {
     member: number,
     name: Name,
     request: Fields<RequestOf<Name>>,
+    timeoutMs: number,
   ): Promise<Message<ResponseOf<Name>>> {
-    const { loseRequest, loseReply, late } = this.troubles;
+    const { loseRequest, loseReply, late, exhausted } = this.troubles;
+    const restores = this.#restores;
     return new Promise((resolve, reject) => {
-      const fail = () => reject(new EtcdError("UNAVAILABLE", "etcdserver: request timed out"));
-      this.#time.after(TIMEOUT_MS, fail);
+      const fail = () => reject(new EtcdError("DEADLINE_EXCEEDED", "Deadline exceeded"));
+      this.#time.after(timeoutMs, fail);
       if (this.#random() < loseRequest) return;
+      if (this.#random() < exhausted) return reject(refusal("tooManyRequests"));
+      if (this.#random() < exhausted) reject(new EtcdError("RESOURCE_EXHAUSTED", "Bandwidth exhausted"));
       if (this.#random() < late) {
         this.#time.after(this.#random() * 30_000, () => {
           try {
-            this.#carryOut(name, request);
+            if (restores === this.#restores) this.#carryOut(name, request);
           } catch {
             // Nobody waits for the refusal.
           }
@@ -143,14 +190,18 @@ export class ModelEtcd {
         return;
       }
       this.#later(member, () => {
+        if (restores !== this.#restores) return;
         let settle: () => void;
+        let bytes = 0;
         try {
           const response = this.#carryOut(name, request);
+          if (name === "Range")
+            for (const { value } of (response as Message<"RangeResponse">).kvs) bytes += value.length;
           settle = () => resolve(response);
         } catch (error) {
           settle = () => reject(error);
         }
-        if (this.#random() >= loseReply) this.#time.after(this.#delay(), settle);
+        if (this.#random() >= loseReply) this.#time.after(this.#delay() + bytes / this.bytesPerMs, settle);
       });
     });
   }
@@ -159,13 +210,29 @@ export class ModelEtcd {
     this.#expire();
     const respond = (response: object) =>
       ({ header: { revision: this.revision }, ...response }) as unknown as Message<ResponseOf<Name>>;
+    if (this.forbidden.includes(name)) throw refusal("permissionDenied");
     if (name === "LeaseKeepAlive") {
       const { ID = 0n } = request as Fields<"LeaseKeepAliveRequest">;
       const lease = this.#leases.get(ID);
       if (lease !== undefined) lease.expiresAt = this.#time.now + lease.ttlMs;
       return respond({ ID, TTL: lease === undefined ? 0 : lease.ttlMs / 1_000 });
     }
-    if (name === "Status") return respond({ dbSize: this.bytes, dbSizeInUse: this.bytes });
+    const usedBytes = this.bytes + this.#peer.query("Status", {}).dbSize;
+    this.#fileBytes = name === "Defragment" ? usedBytes : Math.max(this.#fileBytes, usedBytes);
+    if (name === "Defragment") return respond({});
+    if (name === "Status") {
+      return respond({
+        dbSize: this.#fileBytes,
+        dbSizeInUse: usedBytes,
+        errors: this.#isAlarmed ? ["memberID:1 alarm:NOSPACE "] : [],
+      });
+    }
+    if (name === "Alarm") {
+      const alarms = this.#isAlarmed ? [{ memberID: 1n, alarm: "NOSPACE" }] : [];
+      if ((request as Fields<"AlarmRequest">).action === "DEACTIVATE") this.#isAlarmed = false;
+      return respond({ alarms });
+    }
+    if (["Put", "Txn", "LeaseGrant"].includes(name)) this.#checkQuota(name as "Txn", request);
     if (QUERIES.includes(name)) {
       const query = name as "Range";
       return respond({ ...this.#peer.query(query, request as Fields<"RangeRequest">), header: this.#header });
@@ -177,6 +244,20 @@ export class ModelEtcd {
     this.#apply("LeaseGrant", { ID, TTL });
     this.#leases.set(ID, { ttlMs: TTL * 1_000, expiresAt: this.#time.now + TTL * 1_000 });
     return respond({ ID, TTL });
+  }
+
+  /** etcd 3.4 refuses even transactions that put nothing. The request that crosses the quota may be applied and still be refused. */
+  #checkQuota(name: "Put" | "Txn" | "LeaseGrant", request: Fields<"TxnRequest">): void {
+    if (this.#isAlarmed) throw refusal("noSpace");
+    if (this.#fileBytes < this.quotaBytes) return;
+    this.#isAlarmed = true;
+    this.counts.alarms++;
+    if (name === "Txn" && this.#random() < 0.7) this.#apply(name, request);
+    throw refusal("noSpace");
+  }
+
+  get #compacted(): number {
+    return this.#peer.query("Changes", {}).compact_revision;
   }
 
   /** The latest revision. */
@@ -192,6 +273,7 @@ export class ModelEtcd {
     const before = this.revision;
     const response = this.#peer.apply(name, request);
     this.#done.push([name, request]);
+    if (name === "Compact") while (this.#peer.apply("Purge", {}).more);
     if (response.revision > before) for (const watch of this.#watches) this.#bring(watch);
     return response;
   }
@@ -219,7 +301,7 @@ export class ModelEtcd {
         this.#end(watch);
         return;
       }
-      const { revision, events, compact_revision } = this.#peer.query("Changes", {
+      const { header, events, compact_revision } = this.#peer.query("Changes", {
         ...watch.request,
         start_revision: watch.next,
       });
@@ -228,6 +310,7 @@ export class ModelEtcd {
         this.#watches.delete(watch);
         return;
       }
+      const revision = header?.revision ?? 0;
       watch.next = Math.max(watch.next, revision + 1);
       const wanted = events.filter(({ type }) => type === "PUT");
       if (wanted.length > 0) this.#tell(watch, { events: wanted });

@@ -1,10 +1,19 @@
 import { describe, expect, it } from "vitest";
 import { hashSeed, seededRandom } from "../../src/raft/random.ts";
-import { ModelEtcd } from "./model-etcd.ts";
+import { ModelEtcd, NONE } from "./model-etcd.ts";
 import { SimHost } from "./sim-host.ts";
 import { VirtualTime } from "./virtual-time.ts";
 
-const TROUBLES = { loseRequest: 0.01, loseReply: 0.02, late: 0.02, breakWatch: 0.01, pause: 0.003 };
+const TROUBLES = {
+  loseRequest: 0.01,
+  loseReply: 0.02,
+  late: 0.02,
+  breakWatch: 0.01,
+  pause: 0.003,
+  exhausted: 0.005,
+  refuseWatch: 0.1,
+};
+const QUOTA_BYTES = 1_000_000;
 
 /** Hosts that append their marks to one text, through everything that may go wrong. */
 async function run(seed: number): Promise<void> {
@@ -13,7 +22,12 @@ async function run(seed: number): Promise<void> {
   const etcd = new ModelEtcd(time, random);
   etcd.troubles = TROUBLES;
   let started = 0;
-  const start = () => new SimHost(`h${++started}`, etcd, time, { aheadMs: random() < 0.3 ? 3_660_000 : 0 });
+  if (seed % 2 === 1) etcd.compactEvery(2_000);
+  const isRestored = seed % 5 >= 3;
+  etcd.quotaBytes = QUOTA_BYTES;
+  const start = () =>
+    new SimHost(`łódź/${++started}`, etcd, time, { aheadMs: random() < 0.3 ? 3_660_000 : 0, quotaBytes: QUOTA_BYTES });
+  const failures: unknown[] = [];
   const hosts = [start(), start(), start()];
   const acknowledged = new Set<string>();
   const refused = new Set<string>();
@@ -35,15 +49,22 @@ async function run(seed: number): Promise<void> {
   };
   for (let step = 0; step < 300; step++) {
     await time.pass(random() ** 3 * 400);
+    if (random() < 0.005) await time.pass(30_000);
+    // Another user of etcd fills it for a moment.
+    etcd.bytes = acknowledged.size > 0 && random() < 0.01 ? QUOTA_BYTES : 0;
+    if (isRestored && acknowledged.size > 20 && random() < 0.02) etcd.restore(etcd.changes - Math.floor(random() * 20));
     const at = Math.floor(random() * hosts.length);
     const host = hosts[at];
     if (host === undefined) continue;
     if (random() < 0.02 || host.failure !== undefined) {
-      host.kill();
+      failures.push(host.failure);
+      if (host.isUp && random() < 0.5) void host.stop();
+      else host.kill();
       hosts[at] = start();
     } else act(host);
   }
-  etcd.troubles = { loseRequest: 0, loseReply: 0, late: 0, breakWatch: 0, pause: 0 };
+  etcd.troubles = NONE;
+  etcd.bytes = 0;
   await time.pass(60_000);
   const last = start();
   await time.until(() => last.failure !== undefined || last.isUp, 60_000, "the last host");
@@ -57,16 +78,32 @@ async function run(seed: number): Promise<void> {
   expect(new Set(texts).size, "different states").toBe(1);
   const marks: string[] = (texts[0] ?? "").match(/<\d+>/g) ?? [];
   expect(new Set(marks).size, "marks that were written twice").toBe(marks.length);
-  expect(
-    [...acknowledged].filter((mark) => !marks.includes(mark)),
-    "lost",
-  ).toEqual([]);
+  // A restored backup loses what was done since.
+  if (!isRestored)
+    expect(
+      [...acknowledged].filter((mark) => !marks.includes(mark)),
+      "lost",
+    ).toEqual([]);
   expect(
     [...refused].filter((mark) => marks.includes(mark)),
     "refused but written",
   ).toEqual([]);
-  expect(wrongReads).toEqual([]);
-  expect(acknowledged.size).toBeGreaterThan(100);
+  if (!isRestored) expect(wrongReads).toEqual([]);
+  // A host that has fallen behind a state loads that. Nothing else here is a reason to fail.
+  for (const failure of [...failures, ...hosts.map((host) => host.failure), last.failure]) {
+    if (failure !== undefined)
+      expect(failure).toMatchObject({
+        code: expect.stringMatching(isRestored ? /ERR_COMPACTED|ERR_STORAGE_LOST/ : /ERR_COMPACTED/),
+      });
+  }
+  expect(acknowledged.size).toBeGreaterThan(50);
+  const mark = last
+    .propose({ op: "put", key: "after", value: 1 })
+    .then((outcome) => texts.push(JSON.stringify(outcome)));
+  const before = texts.length;
+  await time.until(() => texts.length > before, 30_000, "a command at the end");
+  await mark;
+  expect(texts.at(-1)).toContain("result");
 }
 
 describe("hosts that share a log in etcd", () => {

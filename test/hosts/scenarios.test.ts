@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, it } from "vitest";
+import { Layout } from "../../src/hosts/layout.ts";
 import { seededRandom } from "../../src/raft/random.ts";
-import { ModelEtcd } from "./model-etcd.ts";
+import { ModelEtcd, NONE } from "./model-etcd.ts";
 import { type Outcome, PREFIX, SimHost, type SimHostOptions } from "./sim-host.ts";
 import { VirtualTime } from "./virtual-time.ts";
 
@@ -188,4 +189,244 @@ describe("a host", () => {
     expect(await settled(host.propose({ op: "put", key: "k", value: "x".repeat(1 << 21) }))).toEqual(refused);
     expect(await append(host, "a")).toEqual({ result: 1 });
   });
+
+  it("carries out each command once, whatever its name is", async () => {
+    const named = new SimHost("łódź/1 🚢", etcd, time, { minLogBytes: 100 });
+    const other = await start();
+    for (const mark of "abcd") {
+      void other.propose({ op: "put", key: "k", value: 1 });
+      await append(named, mark);
+    }
+    await time.pass(10_000);
+    expect(await text(other)).toEqual({ result: "abcd" });
+  });
+
+  describe("that is idle", () => {
+    it("outlasts compactions and broken watches without loading the state or spinning", async () => {
+      etcd.compactEvery(2_000);
+      const [one, other] = [await start(), await start()];
+      await append(one, "a");
+      for (let round = 0; round < 3; round++) {
+        await start();
+        await time.pass(20_000);
+        etcd.breakWatches();
+      }
+      other.cutOff(true);
+      await append(one, "b");
+      await start();
+      await time.pass(20_000);
+      other.cutOff(false);
+      await time.pass(5_000);
+      expect([one.failure, other.failure]).toEqual([undefined, undefined]);
+      expect(await settled(other.query({ op: "get", key: "text" }, "local"))).toEqual({ result: "ab" });
+      expect(etcd.counts.watches).toBeLessThan(60);
+    });
+
+    it("waits longer and longer while its watch is refused", async () => {
+      await start();
+      etcd.troubles = { ...NONE, refuseWatch: 1 };
+      etcd.breakWatches();
+      await time.pass(60_000);
+      expect(etcd.counts.watches).toBeLessThan(40);
+    });
+
+    it("notices a restored backup whose history was compacted", async () => {
+      const host = await start();
+      await append(host, "a");
+      const backup = etcd.changes;
+      await append(host, "b");
+      host.cutOff(true);
+      etcd.restore(backup);
+      const next = await start();
+      for (const mark of "cdefgh") await append(next, mark);
+      etcd.change("Compact", { revision: etcd.revision });
+      host.cutOff(false);
+      await time.until(() => host.failure !== undefined, 60_000, "the failure");
+    });
+
+    it.each([0, 3_600_000, -3_600_000])(
+      "keeps the true time when a host joins whose clock is %i ms ahead",
+      async (aheadMs) => {
+        const one = await start({ machine: new Clocks() });
+        await settled(one.propose("now"));
+        await time.pass(600_000);
+        const other = await start({ machine: new Clocks(), aheadMs });
+        for (const host of [other, one]) {
+          const { result } = (await settled(host.propose("now"))) as { result: number };
+          expect(Math.abs(result - time.clock().wall())).toBeLessThan(1_000);
+        }
+      },
+    );
+
+    it("has the true time after all hosts were killed, and start together", async () => {
+      const first = await start({ machine: new Clocks() });
+      await settled(first.propose("now"));
+      await time.pass(600_000);
+      first.kill();
+      const next = ["x", "y"].map((name) => new SimHost(name, etcd, time, { machine: new Clocks() }));
+      for (const host of next) {
+        const { result } = (await settled(host.propose("now"))) as { result: number };
+        expect(Math.abs(result - time.clock().wall())).toBeLessThan(1_000);
+      }
+    });
+  });
+
+  describe("that stops", () => {
+    const batches = () => etcd.read({ ...new Layout(PREFIX).batches(), count_only: true }).count;
+
+    it("together with all others leaves a state with all commands", async () => {
+      const hosts = [await start(), await start(), await start()];
+      for (const host of hosts) await append(host, "a");
+      await settled(Promise.all(hosts.map((host) => host.stop())));
+      expect(batches()).toBe(0);
+      expect(await text(await start({ code: { version: 10, hash: "" } }))).toEqual({ result: "aaa" });
+    });
+
+    it("just after another was killed leaves one too", async () => {
+      const [killed, last] = [await start(), await start()];
+      await append(killed, "a");
+      killed.kill();
+      await settled(last.stop());
+      expect(batches()).toBe(0);
+    });
+
+    it.each([0, 5, 10, 20, 40, 80])("%i ms into a snapshot, with commands behind it, leaves one too", async (ms) => {
+      const host = await start({ minLogBytes: 100 });
+      await append(host, "a");
+      const more = async (): Promise<unknown> => host.propose({ op: "append", key: "text", value: "b" }).then(more);
+      void more();
+      await time.pass(ms);
+      await settled(host.stop());
+      expect(batches()).toBe(0);
+    });
+
+    it("while another goes on writes no state", async () => {
+      const [one] = [await start(), await start()];
+      await append(one, "a");
+      await settled(one.stop());
+      expect(batches()).toBe(1);
+    });
+  });
+
+  describe("whose results differ", () => {
+    const disagreement = {
+      code: "ERR_MACHINE_MODULE",
+      message: expect.stringContaining("differ from those of the host h1"),
+    };
+
+    it("on the log so far does not come up", async () => {
+      const old = await start({ machine: new Sum(1) });
+      await settled(old.propose(100));
+      const next = await start({ machine: new Sum(2) });
+      expect([next.isUp, next.failure, old.failure]).toMatchObject([false, disagreement, undefined]);
+    });
+
+    it.each([2_000, 1])(
+      "later stops within seconds, and writes no state, with a log of %i bytes",
+      async (minLogBytes) => {
+        const old = await start({ machine: new Sum(1) });
+        const next = await start({ machine: new Sum(2), minLogBytes });
+        await settled(next.propose(100));
+        await time.pass(4_000);
+        expect([next.failure, old.failure]).toMatchObject([disagreement, undefined]);
+        expect(await settled((await start({ machine: new Sum(1) })).query(null))).toEqual({ result: 99 });
+      },
+    );
+  });
+
+  describe("in an etcd with a quota", () => {
+    const value = "x".repeat(10_000);
+
+    it("goes on for ten states at the edge of the manual's rule", async () => {
+      const quotaBytes = (2.5 * 200 * 10_030) / (7 / 8);
+      etcd.quotaBytes = quotaBytes;
+      const [host] = [
+        await start({ quotaBytes, minLogBytes: 8 << 20 }),
+        await start({ quotaBytes, minLogBytes: 8 << 20 }),
+      ];
+      for (let count = 0; count < 600; count++) {
+        expect(await settled(host.propose({ op: "put", key: String(count % 200), value }))).toHaveProperty("result");
+      }
+      expect(etcd.counts.alarms).toBe(0);
+    });
+
+    it("says truly whether the command that crosses it was carried out, and recovers by itself", async () => {
+      etcd.quotaBytes = 1_000_000;
+      const host = await start({ quotaBytes: etcd.quotaBytes });
+      let wanted = "";
+      for (const mark of "abcdefgh") {
+        etcd.bytes = etcd.quotaBytes;
+        if ("result" in (await append(host, mark))) wanted += mark;
+        etcd.bytes = 0;
+        await time.pass(30_000);
+        expect(await append(host, "-")).toHaveProperty("result");
+        wanted += "-";
+      }
+      expect(wanted).toMatch(/[a-h]/);
+      expect(await text(host)).toEqual({ result: wanted });
+    });
+
+    it("starts while it is full, answers queries, and says what to do", async () => {
+      await append(await start({ compacts: false }), "a");
+      etcd.bytes = etcd.quotaBytes = 1_000_000;
+      const host = await start({ quotaBytes: etcd.quotaBytes, compacts: false });
+      await time.pass(5_000);
+      expect(await text(host)).toEqual({ result: "a" });
+      expect(await append(host, "b")).toEqual({ refused: "ERR_STORAGE_FULL" });
+      expect(host.refusal).toContain("alarm disarm");
+    });
+
+    it("reports once that it may not compact, or ask for the size", async () => {
+      etcd.forbidden = ["Compact", "Status"];
+      const host = await start({ minLogBytes: 100 });
+      for (const mark of "abcd") await append(host, mark).then(() => time.pass(3_000));
+      expect(host.warnings).toEqual([expect.stringContaining("3.6.11"), expect.stringContaining("3.5.28")]);
+    });
+  });
+
+  it.each([4_000, 50])(
+    "joins over a link of %i kB a second, though the history is compacted meanwhile",
+    async (bytesPerMs) => {
+      const first = await start({ minLogBytes: 2 ** 30 });
+      for (let count = 0; count < 30; count++) await append(first, "a");
+      for (let key = 0; key < 50; key++)
+        await settled(first.propose({ op: "put", key: String(key), value: "x".repeat(500_000) }));
+      etcd.compactEvery(2_000);
+      etcd.bytesPerMs = bytesPerMs;
+      const next = new SimHost("next", etcd, time);
+      await time.until(() => next.isUp, 10_000 + (2 * 25_000_000) / bytesPerMs, "the start");
+      expect(await text(next)).toEqual({ result: "a".repeat(30) });
+    },
+  );
 });
+
+/** Returns the time of each command. */
+class Clocks {
+  apply(_command: unknown, { time }: { time: number }): number {
+    return time;
+  }
+  query(): void {}
+  snapshot = () => new Uint8Array();
+  restore(): void {}
+}
+
+class Sum {
+  #sum = 0;
+  readonly #fee: number;
+
+  constructor(fee: number) {
+    this.#fee = fee;
+  }
+
+  apply(amount: number): number {
+    this.#sum += amount - this.#fee;
+    return this.#sum;
+  }
+
+  query = () => this.#sum;
+  snapshot = () => Buffer.from(String(this.#sum));
+
+  restore(chunks: Iterable<Uint8Array>): void {
+    this.#sum = Number(Buffer.concat([...chunks]));
+  }
+}

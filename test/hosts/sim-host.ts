@@ -5,6 +5,7 @@ import { HostReplica } from "../../src/hosts/host-replica.ts";
 import { type Code, Layout } from "../../src/hosts/layout.ts";
 import { decodeResults, encodeRange } from "../../src/machine/codec.ts";
 import { KeyValueMap } from "../../src/machine/key-value.ts";
+import type { StateMachine } from "../../src/machine/state-machine.ts";
 import { EntryKind, packRanges } from "../../src/raft/entry.ts";
 import type { ModelEtcd } from "./model-etcd.ts";
 import type { VirtualTime } from "./virtual-time.ts";
@@ -12,6 +13,8 @@ import type { VirtualTime } from "./virtual-time.ts";
 export const PREFIX = "stock/";
 
 export interface SimHostOptions {
+  readonly machine?: StateMachine;
+  readonly compacts?: boolean;
   readonly code?: Code;
   readonly aheadMs?: number;
   readonly minLogBytes?: number;
@@ -24,10 +27,13 @@ export type Outcome = { readonly result: unknown } | { readonly refused: string 
 /** A host with a key-value map, and its app. */
 export class SimHost {
   readonly replica: HostReplica;
-  readonly machine = new KeyValueMap();
+  readonly machine: StateMachine;
   /** Whether the host has read the log up to its start. */
   isUp = false;
   failure: unknown;
+  readonly warnings: string[] = [];
+  /** The error of the last call that was refused. */
+  refusal = "";
   readonly #etcd: ReturnType<ModelEtcd["client"]>;
   #nextId = 1;
   readonly #waiting = new Map<number, (outcome: Outcome) => void>();
@@ -39,8 +45,16 @@ export class SimHost {
     name: string,
     etcd: ModelEtcd,
     time: VirtualTime,
-    { code, aheadMs, minLogBytes = 2_000, quotaBytes = 2 ** 31 }: SimHostOptions = {},
+    {
+      machine = new KeyValueMap(),
+      compacts = true,
+      code,
+      aheadMs,
+      minLogBytes = 2_000,
+      quotaBytes = 2 ** 31,
+    }: SimHostOptions = {},
   ) {
+    this.machine = machine;
     this.#etcd = etcd.client();
     const calls = { enter: () => {}, leave: () => {} };
     this.replica = new HostReplica({
@@ -51,9 +65,9 @@ export class SimHost {
       layout: new Layout(PREFIX),
       clock: time.clock(aheadMs),
       replica: new Replica(name, this.machine, calls),
-      code: code ?? { version: this.machine.version, hash: "" },
+      code: code ?? { version: machine.version ?? 0, hash: "" },
       save: () => {},
-      compacts: true,
+      compacts,
       quotaBytes,
       minLogBytes,
       onCluster: () => {},
@@ -64,6 +78,8 @@ export class SimHost {
         this.failure ??= error;
       },
       onState: () => {},
+      onProgress: () => {},
+      onWarning: (message) => this.warnings.push(message),
     });
     this.replica.begin().then(
       () => {
@@ -79,6 +95,7 @@ export class SimHost {
   /** The process is killed: its app hears nothing more, and nothing is tidied up. */
   kill(): void {
     this.#isDead = true;
+    this.#etcd.cutOff(true);
     this.replica.abandon();
   }
 
@@ -99,9 +116,9 @@ export class SimHost {
     );
   }
 
-  query(query: unknown): Promise<Outcome> {
+  query(query: unknown, consistency: "linearizable" | "local" = "linearizable"): Promise<Outcome> {
     const packed = packQueries([encodeRange(query, "query", 1 << 20)]);
-    const options = { consistency: "linearizable", minIndex: 0 } as const;
+    const options = { consistency, minIndex: 0 };
     return this.#ask((firstId) => this.replica.request({ kind: "query", firstId, count: 1, packed, ...options }));
   }
 
@@ -120,6 +137,7 @@ export class SimHost {
         const results = decodeResults(reply.kind === "results" ? reply.results : reply.answers);
         for (const [at, { result }] of results.entries()) this.#settle(reply.firstId + at, { result });
       } else if (reply.kind === "refused") {
+        this.refusal = reply.error.message;
         for (let at = 0; at < reply.count; at++) this.#settle(reply.firstId + at, { refused: reply.error.code });
       }
     }

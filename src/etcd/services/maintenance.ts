@@ -22,6 +22,7 @@ export function maintenanceService(member: Member): UnaryMethods {
         raftIndex: commitIndex,
         raftTerm: currentTerm,
         raftAppliedIndex: lastApplied,
+        errors: member.alarms.get("NONE").map(({ memberID, alarm }) => `memberID:${memberID} alarm:${alarm} `),
       });
       return Buffer.concat([response, status]);
     },

@@ -1,0 +1,108 @@
+import { types } from "node:util";
+import { crc32 } from "node:zlib";
+import type { Applied } from "../machine/apply.ts";
+
+/** How many batches back a host can compare. */
+const MAX_KEPT = 16_384;
+/** How many parts of one result count. A result may be circular. */
+const MAX_PARTS = 100_000;
+const MAX_DEPTH = 64;
+/** Longer texts are hashed natively. */
+const MAX_SHORT_TEXT = 64;
+
+/** The digest of the results of a generation's commands up to an index. */
+export type Mark = readonly [generation: number, index: number, digest: number];
+
+/**
+ * A running digest of a replica's results, by which hosts find out that they carry out the log differently. It begins anew with each
+ * generation, since a host that loads a state has not seen the results before it.
+ */
+export class Digests {
+  #generation = 0;
+  #digest = 0;
+  /** The last mark of the generation before, and the latest. */
+  #marks: readonly Mark[] = [];
+  /** By index, in two halves, of which the older is dropped at once. */
+  #recent = new Map<number, Mark>();
+  #older = new Map<number, Mark>();
+
+  /** What this host publishes. */
+  get marks(): readonly Mark[] {
+    return this.#marks;
+  }
+
+  /** A batch of this generation follows. @returns whether it is the first. */
+  begin(generation: number): boolean {
+    if (generation === this.#generation) return false;
+    this.#generation = generation;
+    this.#digest = 0;
+    return true;
+  }
+
+  /** Of an error only the name counts: messages and stacks differ between machines and versions of Node. */
+  add({ result, threw }: Applied): void {
+    this.#digest = mix(this.#digest, threw === undefined ? digestOf(result) : ~digestOf(threw.name));
+  }
+
+  /** The batch has ended with this index. */
+  end(index: number): void {
+    const mark: Mark = [this.#generation, index, this.#digest];
+    const earlier = this.#marks.findLast(([generation]) => generation !== this.#generation);
+    this.#marks = earlier === undefined ? [mark] : [earlier, mark];
+    if (this.#recent.size === MAX_KEPT / 2) [this.#older, this.#recent] = [this.#recent, new Map()];
+    this.#recent.set(index, mark);
+  }
+
+  /** Whether this host has had other results than those of a mark. False if it cannot tell. */
+  contradicts([generation, index, digest]: Mark): boolean {
+    const own = this.#recent.get(index) ?? this.#older.get(index);
+    return own !== undefined && own[0] === generation && own[2] !== digest;
+  }
+}
+
+function mix(digest: number, word: number): number {
+  const mixed = Math.imul(digest ^ word, 0x9e3779b1) + 1;
+  return mixed ^ (mixed >>> 15);
+}
+
+const float = new Float64Array(1);
+const words = new Int32Array(float.buffer);
+let parts = 0;
+
+/** 32 bits that are the same for results that a client cannot tell apart. The order of an object's keys does not count. */
+function digestOf(result: unknown): number {
+  parts = 0;
+  try {
+    return hash(result, 0);
+  } catch {
+    // A getter has thrown, or the result is too large to count.
+    return 0;
+  }
+}
+
+function hash(value: unknown, depth: number): number {
+  if (++parts > MAX_PARTS || depth > MAX_DEPTH) throw new RangeError("too large");
+  if (typeof value === "number") {
+    // NaN has many bit patterns, and adding 0 turns -0 into 0.
+    if (Number.isNaN(value)) return 9;
+    float[0] = value + 0;
+    return mix(mix(1, words[0] as number), words[1] as number);
+  }
+  if (typeof value === "string") return hashText(value);
+  if (typeof value === "function") return 2;
+  if (typeof value !== "object" || value === null) return mix(3, hashText(String(value)));
+  let digest = Array.isArray(value) ? 4 : 8;
+  if (Array.isArray(value)) for (const item of value) digest = mix(digest, hash(item, depth + 1));
+  else if (types.isUint8Array(value)) digest = mix(5, crc32(value));
+  else if (types.isDate(value)) digest = mix(6, hash(value.getTime(), depth));
+  else
+    for (const [key, item] of Object.entries(value)) digest = (digest + mix(hashText(key), hash(item, depth + 1))) | 0;
+  return digest;
+}
+
+function hashText(text: string): number {
+  if (text.length > MAX_SHORT_TEXT) return crc32(text) | 0;
+  let digest = 7;
+  for (let at = 0; at < text.length; at++) digest = mix(digest, text.charCodeAt(at));
+  return digest;
+}

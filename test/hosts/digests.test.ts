@@ -1,0 +1,61 @@
+import { expect, it } from "vitest";
+import { Digests, type Mark } from "../../src/hosts/digests.ts";
+import type { Applied } from "../../src/machine/apply.ts";
+
+function digestsOf(...results: Applied[]): Digests {
+  const digests = new Digests();
+  digests.begin(1);
+  for (const result of results) digests.add(result);
+  digests.end(results.length);
+  return digests;
+}
+
+const ok = (result: unknown): Applied => ({ result, threw: undefined });
+const threw = (name: string, message: string): Applied => ({ result: undefined, threw: { name, message } });
+const differ = (one: Applied, other: Applied) => digestsOf(one).contradicts(digestsOf(other).marks[0] as Mark);
+
+it("tells results apart", () => {
+  const values = [
+    undefined,
+    null,
+    true,
+    false,
+    0,
+    1,
+    0.5,
+    Number.NaN,
+    1n,
+    "",
+    "1",
+    "x".repeat(99),
+    [],
+    [0],
+    [1, 2],
+    [2, 1],
+    [[1], 2],
+  ];
+  const objects = [
+    { a: 1 },
+    { a: 2 },
+    { b: 1 },
+    { a: 1, b: 2 },
+    { a: 2, b: 1 },
+    {},
+    new Date(1),
+    new Date(2),
+    Buffer.of(1),
+    Buffer.of(2),
+  ];
+  const all = [...[...values, ...objects].map(ok), threw("Error", ""), threw("TypeError", "")];
+  expect(new Set(all.map((result) => digestsOf(result).marks[0]?.[2])).size).toBe(all.length);
+});
+
+it("does not tell apart what may differ between hosts with the same code", () => {
+  const circle: unknown[] = [];
+  circle.push(circle, circle);
+  expect(differ(ok({ a: 1, b: [2] }), ok({ b: [2], a: 1 }))).toBe(false);
+  expect(differ(ok(Buffer.of(1)), ok(Uint8Array.of(1)))).toBe(false);
+  expect(differ(ok(0), ok(-0))).toBe(false);
+  expect(differ(threw("TypeError", "on Node 20"), threw("TypeError", "on Node 24"))).toBe(false);
+  expect(differ(ok(circle), ok(circle))).toBe(false);
+});
