@@ -1,6 +1,9 @@
+import { execFile } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
 import { findProgram, freePorts, type RivalProcess, startProcess } from "../../src/cli/bench/versus/process.ts";
 
 /** Whether etcd is installed here. */
@@ -37,6 +40,37 @@ export class EtcdServers {
 
   get pids(): readonly number[] {
     return this.#processes.map(({ pid }) => pid);
+  }
+
+  /** Runs etcdctl against all members. @returns its output. */
+  async ctl(...args: string[]): Promise<string> {
+    const env = { ...process.env, ETCDCTL_API: "3" };
+    return (await promisify(execFile)("etcdctl", ["--endpoints", this.hosts.join(), ...args], { env })).stdout;
+  }
+
+  /** Resolves when the cluster answers. It must not ask for a user yet. */
+  async ready(): Promise<void> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        await this.ctl("endpoint", "health");
+        return;
+      } catch (error) {
+        if (attempt === 10) throw error;
+        await sleep(500);
+      }
+    }
+  }
+
+  /** Enables auth with the users "root" and "app". The second may only read and write the keys with the prefix. */
+  async enableAuth(prefix: string, password: string): Promise<void> {
+    await this.ready();
+    for (const name of ["root", "app"]) {
+      await this.ctl("user", "add", `${name}:${password}`);
+      await this.ctl("role", "add", name);
+      await this.ctl("user", "grant-role", name, name);
+    }
+    await this.ctl("role", "grant-permission", "app", "--prefix=true", "readwrite", prefix);
+    await this.ctl("auth", "enable");
   }
 
   pause(member: number): void {

@@ -1,174 +1,155 @@
-import { type ChildProcess, fork } from "node:child_process";
-import { once } from "node:events";
-import { fileURLToPath } from "node:url";
 import type * as flotilla from "../../src/index.ts";
 import { hashSeed, type Random, seededRandom } from "../../src/raft/random.ts";
 import type * as testing from "../../src/testing/index.ts";
 import { EtcdServers } from "../hosts/etcd-servers.ts";
-import type { HostAnswer, HostCall } from "./apps/host-app.ts";
 import { ChaosClients, type Perform } from "./chaos-clients.ts";
+import { HostProcess, type HostProcessOptions } from "./host-process.ts";
 import { sleep } from "./load.ts";
 import { type Figures, runForMinutes, type TimedSoakOptions } from "./script.ts";
 
 const HOSTS = 3;
 const MEMBERS = 3;
-const ROUND_MS = 60_000;
+const PREFIX = "soak/";
+const PASSWORD = "secret";
+const QUOTA_BYTES = 64 << 20;
+const FLAGS = [
+  "--bcrypt-cost=4",
+  "--auth-token-ttl=5",
+  "--auto-compaction-mode=periodic",
+  "--auto-compaction-retention=5s",
+  `--quota-backend-bytes=${QUOTA_BYTES}`,
+];
+/** How long load or idleness lasts, in milliseconds. A short run has shorter phases. */
+const PHASE_MS = 60_000;
 const CHECK_TIMEOUT_MS = 300_000;
 /** The longest time between two faults, and the longest time for which a process stands still, in milliseconds. */
 const MAX_CALM_MS = 4_000;
 const MAX_PAUSE_MS = 15_000;
+/** Commands that make a state due after about 15 seconds of load. */
+const BALLAST = { keys: 16, bytes: 128 << 10, everyMs: 200 };
 
-/** A process with a host, started again and again. */
-class HostProcess {
-  readonly #start: () => ChildProcess;
-  readonly #gone: () => Error;
-  readonly #toError: (error: Extract<HostAnswer, { error: unknown }>["error"]) => Error;
-  readonly #waiting = new Map<number, (answer: HostAnswer | Error) => void>();
-  #child: ChildProcess;
-  #up: Promise<unknown> = Promise.resolve();
-  #nextId = 1;
-
-  constructor(
-    start: () => ChildProcess,
-    gone: () => Error,
-    toError: (error: Extract<HostAnswer, { error: unknown }>["error"]) => Error,
-  ) {
-    this.#start = start;
-    this.#gone = gone;
-    this.#toError = toError;
-    this.#child = this.#launch();
-  }
-
-  /** Resolves when the present process is up. */
-  get up(): Promise<unknown> {
-    return this.#up;
-  }
-
-  #launch(): ChildProcess {
-    const child = this.#start();
-    this.#up = new Promise((resolve) => {
-      child.on("message", (message: "up" | HostAnswer) => {
-        if (message === "up") resolve(undefined);
-        else this.#settle(message.id, message);
-      });
-    });
-    child.once("exit", () => {
-      if (child === this.#child) for (const id of [...this.#waiting.keys()]) this.#settle(id, this.#gone());
-    });
-    return child;
-  }
-
-  #settle(id: number, answer: HostAnswer | Error): void {
-    this.#waiting.get(id)?.(answer);
-    this.#waiting.delete(id);
-  }
-
-  async call(call: Omit<HostCall, "id">): Promise<unknown> {
-    const id = this.#nextId++;
-    const child = this.#child;
-    const answer = await new Promise<HostAnswer | Error>((resolve) => {
-      this.#waiting.set(id, resolve);
-      child.send({ id, ...call }, (error) => error && this.#settle(id, this.#gone()));
-    });
-    if (answer instanceof Error) throw answer;
-    if ("error" in answer) throw this.#toError(answer.error);
-    return answer.output;
-  }
-
-  /** Ends the process and starts another. */
-  async restart(how: "kill" | "stop"): Promise<void> {
-    const child = this.#child;
-    const exited = once(child, "exit");
-    if (how === "kill") child.kill("SIGKILL");
-    else child.send("stop");
-    await exited;
-    this.#child = this.#launch();
-  }
-
-  async pause(ms: number): Promise<void> {
-    const child = this.#child;
-    child.kill("SIGSTOP");
-    await sleep(ms);
-    child.kill("SIGCONT");
-  }
-
-  async stop(): Promise<void> {
-    const exited = once(this.#child, "exit");
-    this.#child.send("stop");
-    await exited;
-  }
+/** What the phases of a run share. */
+interface Run {
+  readonly random: Random;
+  readonly etcd: EtcdServers;
+  readonly processes: readonly HostProcess[];
+  /** The host that joins while the others are idle. */
+  readonly guest: HostProcess;
+  readonly counts: Map<string, number>;
+  /** Why hosts have failed. The first failure ends the run. */
+  readonly failures: Error[];
+  isIdle: boolean;
 }
 
 /**
- * Kills and pauses hosts and members of a real etcd, while clients of all hosts record their calls. After each minute the
- * faults end, and the history must be linearizable.
+ * Runs hosts on a real etcd with auth, short tokens, auto-compaction and a small quota. Each round has a minute of load
+ * with deploys, kills and pauses, and every other round an idle minute behind that. The history must be linearizable, and
+ * no host may fail. With `--compact` the hosts are root and compact; otherwise they have only the permission for their prefix.
  */
-export async function hosts({ minutes, seed, dist }: TimedSoakOptions): Promise<Figures> {
-  const { RaftError } = (await import(dist ? "../../dist/index.js" : "../../src/index.ts")) as typeof flotilla;
-  const { checkLinearizable, explain, History, keyValueModel } = (await import(
-    dist ? "../../dist/testing/index.js" : "../../src/testing/index.ts"
-  )) as typeof testing;
-  const random = seededRandom(hashSeed(seed, "hosts"));
-  const etcd = await EtcdServers.start(MEMBERS);
-  const options = JSON.stringify({ hosts: etcd.hosts, prefix: "soak/", compact: true });
-  const program = fileURLToPath(new URL("./apps/host-app.ts", import.meta.url));
-  const gone = () => new RaftError("ERR_UNKNOWN_OUTCOME", "the process has ended", { outcome: "unknown" });
-  const processes = Array.from({ length: HOSTS }, (_, at) => {
-    const args = [`h${at + 1}`, dist ? "dist" : "src", options];
-    const start = () => fork(program, args, { execArgv: ["--import", "tsx"], serialization: "advanced" });
-    return new HostProcess(start, gone, ({ code, outcome, message }) => {
-      const known = code === "ERR_STOPPED" ? "ERR_PEER_DOWN" : code;
-      return new RaftError(known, message, { outcome });
-    });
-  });
-  const faults = new Map<string, number>();
-  const outcomes = new Map<string, number>();
+export async function hosts(options: TimedSoakOptions): Promise<Figures> {
+  const until = performance.now() + options.minutes * 60_000;
+  const etcd = await EtcdServers.start(MEMBERS, FLAGS);
   try {
-    const connect = (client: string, isPlain: boolean): Perform => {
-      const process = processes[Math.floor(random() * HOSTS)];
-      return (input, timeoutMs) => process?.call({ client, isPlain, input, timeoutMs }) ?? Promise.reject(gone());
-    };
-    const clients = new ChaosClients(random, connect);
-    await Promise.all(processes.map(({ up }) => up));
-    const rounds = Math.max(1, Math.round((minutes * 60_000) / ROUND_MS));
-    for (let round = 1; round <= rounds; round++) {
-      const history = new History<testing.KeyValueInput, unknown>();
-      const load = clients.run(history, `${round}/`);
-      await disturb(random, processes, etcd, faults);
-      await Promise.all(processes.map(({ up }) => up));
-      await load.stop();
-      await clients.readAll(history, `${round}/`);
-      for (const { input, outcome } of history) count(outcomes, `${input.op}, ${outcome}`);
-      const result = await checkLinearizable(history.operations, keyValueModel, { timeoutMs: CHECK_TIMEOUT_MS });
-      if (result.verdict === "ok") continue;
-      const why = result.verdict === "illegal" ? result.violations.map((one) => explain(one, keyValueModel)) : result;
-      throw new Error(`seed ${seed}, round ${round}: ${result.verdict}\n${why}`);
+    await etcd.enableAuth(PREFIX, PASSWORD);
+    const run = await prepare(etcd, options);
+    try {
+      return await playRounds(run, until, options);
+    } catch (error) {
+      // Calls fail too when a host has failed.
+      throw run.failures[0] ?? error;
+    } finally {
+      await Promise.all([...run.processes, run.guest].map((process) => process.end("kill")));
     }
-    return { seed, rounds, ...Object.fromEntries([...outcomes, ...clients.errors, ...faults].sort()) };
   } finally {
-    await Promise.all(processes.map((process) => process.stop()));
     await etcd.stop();
   }
 }
 
-/** Kills and pauses processes for a minute. At the end all of them run. */
-async function disturb(
-  random: Random,
-  processes: readonly HostProcess[],
-  etcd: EtcdServers,
-  faults: Map<string, number>,
-): Promise<void> {
-  const until = performance.now() + ROUND_MS;
-  while (performance.now() < until) {
+async function prepare(etcd: EtcdServers, { seed, dist, compact = false }: TimedSoakOptions): Promise<Run> {
+  const { RaftError } = (await import(dist ? "../../dist/index.js" : "../../src/index.ts")) as typeof flotilla;
+  const auth = { username: compact ? "root" : "app", password: PASSWORD };
+  const options: HostProcessOptions = {
+    dist,
+    etcd: { hosts: etcd.hosts, prefix: PREFIX, auth, compact, quotaBytes: QUOTA_BYTES },
+    RaftError,
+    onFailed: (error) => run.failures.push(error),
+    onNews(name, { news, message }) {
+      if (news === "written" || news === "loaded") count(run, `states ${news}, as each host saw them`);
+      else if (news === "crash" && !run.isIdle) count(run, `reload: ${message.replace(/\d+/g, "N")}`);
+      else run.failures.push(new Error(`${name}${run.isIdle ? ", idle" : ""}: ${news}: ${message}`));
+    },
+  };
+  const run: Run = {
+    random: seededRandom(hashSeed(seed, "hosts")),
+    etcd,
+    processes: Array.from({ length: HOSTS }, (_, at) => new HostProcess(`h${at + 1}`, options)),
+    guest: new HostProcess("łódź-1", options),
+    counts: new Map(),
+    failures: [],
+    isIdle: false,
+  };
+  return run;
+}
+
+async function playRounds(run: Run, until: number, { minutes, seed, dist }: TimedSoakOptions): Promise<Figures> {
+  const { checkLinearizable, explain, History, keyValueModel } = (await import(
+    dist ? "../../dist/testing/index.js" : "../../src/testing/index.ts"
+  )) as typeof testing;
+  const clients = new ChaosClients(run.random, (client, isPlain): Perform => {
+    const process = pick(run, run.processes);
+    return (input, timeoutMs) => process.call({ client, isPlain, input, timeoutMs });
+  });
+  const phaseMs = Math.min(PHASE_MS, (minutes * 60_000) / 3);
+  const left = () => until - performance.now();
+  for (const process of run.processes) process.start();
+  await allUp(run);
+  let rounds = 0;
+  do {
+    const prefix = `${++rounds}/`;
+    const history = new History<testing.KeyValueInput, unknown>();
+    const loads = [clients.run(history, prefix), addBallast(run)];
+    try {
+      await disturb(run, Math.min(phaseMs, left()));
+      await allUp(run);
+    } finally {
+      await Promise.all(loads.map((load) => load.stop()));
+    }
+    if (rounds % 2 === 1 && left() > phaseMs / 2) await idle(run, phaseMs);
+    await clients.readAll(history, prefix);
+    for (const { input, outcome } of history) count(run, `${input.op}, ${outcome}`);
+    const result = await checkLinearizable(history.operations, keyValueModel, { timeoutMs: CHECK_TIMEOUT_MS });
+    if (result.verdict !== "ok") {
+      const why = result.verdict === "illegal" ? result.violations.map((one) => explain(one, keyValueModel)) : result;
+      throw new Error(`seed ${seed}, round ${rounds}: ${result.verdict}\n${why}`);
+    }
+    console.error(`round ${rounds} is linearizable`);
+  } while (left() > phaseMs / 4);
+  await Promise.all(run.processes.map((process) => process.end("stop")));
+  checkHosts(run);
+  return { seed, rounds, ...Object.fromEntries([...run.counts, ...clients.errors].sort()) };
+}
+
+/** Deploys, kills and pauses for some time. At the end all processes run. */
+async function disturb(run: Run, ms: number): Promise<void> {
+  const { random, etcd, processes } = run;
+  const restart = async (some: readonly HostProcess[], how: "kill" | "stop") => {
+    await Promise.all(some.map((process) => process.end(how)));
+    for (const process of some) process.start();
+  };
+  for (const until = performance.now() + ms; performance.now() < until; checkHosts(run)) {
     await sleep(random() * MAX_CALM_MS);
     const member = Math.floor(random() * MEMBERS);
-    const host = processes[Math.floor(random() * HOSTS)];
-    if (host === undefined) continue;
+    const host = pick(run, processes);
     const pauseMs = random() ** 3 * MAX_PAUSE_MS;
     const kinds: Readonly<Record<string, () => Promise<unknown>>> = {
-      "host killed": () => host.restart("kill"),
-      "host stopped": () => host.restart("stop"),
+      "host killed": () => restart([host], "kill"),
+      "host stopped": () => restart([host], "stop"),
       "host paused": () => host.pause(pauseMs),
+      "all hosts killed": () => restart(processes, "kill").then(() => allUp(run)),
+      "all hosts stopped": () => restart(processes, "stop").then(() => allUp(run)),
+      async "rolling restart"() {
+        for (const process of processes) await restart([process], "stop").then(() => process.up);
+      },
       "member killed": () => etcd.restart(member),
       async "member paused"() {
         etcd.pause(member);
@@ -177,14 +158,76 @@ async function disturb(
       },
       "etcd killed": () => Promise.all(etcd.hosts.map((_, at) => etcd.restart(at))),
     };
-    const [name, act] = Object.entries(kinds)[Math.floor(random() * Object.keys(kinds).length)] ?? [];
-    if (name === undefined || act === undefined) continue;
-    count(faults, name);
+    const [name, act] = pick(run, Object.entries(kinds));
+    count(run, name);
     await act();
   }
 }
 
-function count(counts: Map<string, number>, name: string): void {
+/** Makes no call for some time, in which a member is restarted and a host joins. No replica may crash or become stale. */
+async function idle(run: Run, ms: number): Promise<void> {
+  const { random, etcd, processes, guest } = run;
+  // A crash that the faults have caused is over when each host has answered.
+  await checkFresh(run, processes);
+  count(run, "idle phases");
+  run.isIdle = true;
+  await sleep(ms / 3);
+  await etcd.restart(Math.floor(random() * MEMBERS));
+  await sleep(ms / 3);
+  guest.start();
+  await Promise.all([sleep(ms / 3), guest.up]);
+  checkHosts(run);
+  await checkFresh(run, [...processes, guest]);
+  await guest.end("stop");
+  run.isIdle = false;
+  checkHosts(run);
+}
+
+/** Writes a value through one of the hosts, and reads it through each. */
+async function checkFresh(run: Run, processes: readonly HostProcess[]): Promise<void> {
+  const call = { client: "fresh", isPlain: false, timeoutMs: 60_000 };
+  const value = String(run.random());
+  await pick(run, processes).call({ ...call, input: { op: "put", key: "fresh", value } });
+  for (const process of processes) {
+    const found = await process.call({ ...call, input: { op: "get", key: "fresh" } });
+    if (found !== value) throw new Error(`a host has read ${found} after ${value} was written`);
+  }
+}
+
+function addBallast(run: Run): { stop(): Promise<void> } {
+  const value = "x".repeat(BALLAST.bytes);
+  let isStopping = false;
+  const done = (async () => {
+    for (let number = 0; !isStopping; number++) {
+      const input = { op: "put", key: `ballast/${number % BALLAST.keys}`, value } as const;
+      await pick(run, run.processes)
+        .call({ client: "ballast", isPlain: true, input, timeoutMs: 1_000 })
+        .catch((error: flotilla.RaftError) => count(run, `ballast, ${error.code}`));
+      await sleep(BALLAST.everyMs);
+    }
+  })();
+  return {
+    stop() {
+      isStopping = true;
+      return done;
+    },
+  };
+}
+
+async function allUp(run: Run): Promise<void> {
+  await Promise.all(run.processes.map(({ up }) => up));
+  checkHosts(run);
+}
+
+function checkHosts({ failures: [first] }: Run): void {
+  if (first !== undefined) throw first;
+}
+
+function pick<Item>({ random }: Run, items: readonly Item[]): Item {
+  return items[Math.floor(random() * items.length)] as Item;
+}
+
+function count({ counts }: Run, name: string): void {
   counts.set(name, (counts.get(name) ?? 0) + 1);
 }
 

@@ -25,6 +25,8 @@ export interface TimedSoakOptions extends CommonOptions {
   readonly out: string | undefined;
   /** Whether to use the key-value map whose entries are in the stores. */
   readonly durable: boolean;
+  /** Whether hosts are etcd's user root and compact its history. Default false. */
+  readonly compact?: boolean;
 }
 
 /** What a run has measured, by name. */
@@ -67,10 +69,22 @@ export async function runForMinutes(
       minutes: { type: "string" },
       out: { type: "string" },
       durable: { type: "boolean", default: false },
+      compact: { type: "boolean", default: false },
     },
   });
-  const { seed = 1, dist, out, durable } = values;
-  await print(loop({ minutes: Number(values.minutes ?? minutes), seed: Number(seed), dist, out, durable }));
+  const { seed = 1, dist, out, durable, compact } = values;
+  await print(loop({ minutes: Number(values.minutes ?? minutes), seed: Number(seed), dist, out, durable, compact }));
+}
+
+/** Like {@link runAsScript}, with the options `--megabytes` and `--dist`. */
+export async function runWithMegabytes(
+  meta: ImportMeta,
+  megabytes: number,
+  loop: (options: { readonly megabytes: number; readonly dist: boolean }) => Promise<Figures>,
+): Promise<void> {
+  if (!isStarted(meta)) return;
+  const { values } = parseArgs({ options: { dist: COMMON.dist, megabytes: { type: "string" } } });
+  await print(loop({ megabytes: Number(values.megabytes ?? megabytes), dist: values.dist }));
 }
 
 function isStarted(meta: ImportMeta): boolean {

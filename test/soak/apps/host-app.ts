@@ -20,6 +20,12 @@ export type HostAnswer =
   | { readonly id: number; readonly output: unknown }
   | { readonly id: number; readonly error: Pick<ErrorData, "code" | "outcome" | "message"> };
 
+/** What has happened to the host. With "loaded" its replica has begun anew with a state from etcd. */
+export interface HostNews {
+  readonly news: "crash" | "given-up" | "written" | "loaded";
+  readonly message: string;
+}
+
 const [name = "", dist, etcd = ""] = process.argv.slice(2);
 const isBuilt = dist === "dist";
 const { Host }: typeof hosts = await import(isBuilt ? "../../../dist/hosts/host.js" : "../../../src/hosts/host.ts");
@@ -49,3 +55,9 @@ process.on("message", async (message: HostCall | "stop") => {
   if (process.connected) process.send?.(answer);
 });
 process.send?.("up");
+
+const tell = (news: HostNews["news"], message = "") => process.connected && process.send?.({ news, message });
+for await (const event of host.events()) {
+  if (event.type === "crash" || event.type === "given-up") tell(event.type, event.error?.message);
+  if (event.type === "snapshot") tell(event.installed ? "loaded" : "written");
+}
