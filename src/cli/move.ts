@@ -6,7 +6,8 @@ import { parseWithArguments, UsageError } from "./usage.ts";
 const HELP = `flotilla move <directory> --etcd <addresses> --prefix <prefix>: moves a stopped cluster to etcd
 
 The prefix must be empty. The directory stays as it is, so you can go back to it as long as nothing was done in etcd.
-With --back it makes a new cluster in an empty directory from what is in etcd. Stop all hosts before.
+With --back it makes a new cluster in an empty directory from what is in etcd. Stop all hosts before;
+after hosts were killed it waits about 10 seconds for their leases. It fails if etcd does not answer for 15 seconds.
 
 Options:
   --etcd <addresses>  the members of the etcd cluster, with commas between them: http://etcd-1:2379,http://etcd-2:2379

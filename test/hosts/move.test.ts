@@ -50,9 +50,6 @@ describe("a move", () => {
     expect(await text(host)).toMatch(/^0,1,.*24,last$/);
     expect((await append(host, " more")).index).toBeGreaterThan(index);
     const after = await text(host);
-    expect(await raftError(moveFromEtcd(etcd, join(folder, "back")))).toMatchObject({
-      message: expect.stringContaining("1 hosts are up"),
-    });
     await host.stop();
 
     await moveFromEtcd(etcd, join(folder, "back"));
@@ -63,6 +60,14 @@ describe("a move", () => {
     } finally {
       await back.stop();
     }
+  });
+
+  it("is refused while a host renews its lease", async () => {
+    const host = await startHost();
+    expect(await raftError(moveFromEtcd(etcd, join(folder, "back")))).toMatchObject({
+      message: expect.stringContaining("1 hosts are up"),
+    });
+    await host.stop();
   });
 
   it("refuses a prefix with other keys, and replaces what an interrupted move has left", async () => {

@@ -60,7 +60,7 @@ export interface BackupHeader {
   readonly currentTerm: number;
   /**
    * The last entry that the state includes. Null if there is no state; the log then begins with entry 2, after the
-   * configuration.
+   * configuration. With the index 0 it is the initial state, which has no bytes, and the log begins with entry 1.
    */
   readonly state: BackupState | null;
   /** The last entry of the log, or of the state if no entries follow it. */
@@ -69,6 +69,9 @@ export interface BackupHeader {
 
 /** The fields of {@link SnapshotInfo} that a restored cluster needs. */
 export type BackupState = Pick<SnapshotInfo, "index" | "term" | "time" | "version" | "bytes">;
+
+/** The state of a backup whose entry 1 is no configuration, as in a log that hosts have written. */
+export const INITIAL_STATE: BackupState = { index: 0, term: 0, time: 0, version: 0, bytes: 0 };
 
 /** Makes the bytes of a backup. Call `begin` first, `end` last, and write the results in order. */
 export class BackupEncoder {

@@ -5,6 +5,7 @@ import { LmdbStore } from "../lmdb.ts";
 import type { Store, StoreIdentity } from "../store.ts";
 import { corrupt } from "../tables/codec.ts";
 import type { BackupHeader } from "./backup-format.ts";
+import { storeFirstEntry } from "./first-entry.ts";
 import type { OpenBackup } from "./read-backup.ts";
 
 /** The store to create. */
@@ -24,17 +25,12 @@ const SAVE_BYTES = 1 << 20;
  * @throws RaftError as the parts of the backup, `LmdbStore.open` and `Store.save` do.
  */
 export async function restoreStore(
-  { header, parts }: OpenBackup,
+  backup: OpenBackup,
   { path, identity, hardState, configuration }: RestoredStore,
 ): Promise<void> {
-  const store = await LmdbStore.open({
-    path,
-    identity,
-    configuration,
-    born: false,
-    durability: "disk",
-    gate: noGate,
-  });
+  const options = { path, identity, configuration, born: false, durability: "disk", gate: noGate } as const;
+  const { header, parts } = backup.header.state?.index === 0 ? await storeFirstEntry(backup, options) : backup;
+  const store = await LmdbStore.open(options);
   try {
     const filler = new Filler(store, header, configuration);
     for await (const part of parts) {

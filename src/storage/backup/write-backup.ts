@@ -1,10 +1,10 @@
-import { type Batch, sliceBatch } from "../../raft/entry.ts";
+import { type Batch, EntryKind, EntryReader, sliceBatch } from "../../raft/entry.ts";
 import { readMeta } from "../tables/layout.ts";
-import { type LogBounds, readBatches } from "../tables/log-records.ts";
+import { batchAt, type LogBounds, readBatches } from "../tables/log-records.ts";
 import { openLog } from "../tables/opening.ts";
 import type { ReadableRecords } from "../tables/records.ts";
 import { chunkAt } from "../tables/snapshot-records.ts";
-import { BackupEncoder, type BackupHeader } from "./backup-format.ts";
+import { BackupEncoder, type BackupHeader, INITIAL_STATE } from "./backup-format.ts";
 
 /** The fields of a backup's header that the caller must know, since they are not in the store. */
 export type BackupOrigin = Omit<BackupHeader, "state" | "lastIndex">;
@@ -23,22 +23,28 @@ export function* backupOf(records: ReadableRecords, origin: BackupOrigin): Gener
   const { log } = openLog(records, pointer?.info);
   const { lastIndex } = log;
   const { currentTerm } = readMeta(records, "hardState");
+  const state = pointer === null ? stateBefore(batchAt(records, log, 1)) : stateOf(pointer.info);
   const encoder = new BackupEncoder();
   yield encoder.begin({
     ...origin,
     currentTerm: Math.max(currentTerm, origin.currentTerm),
-    state: pointer && stateOf(pointer.info),
+    state,
     lastIndex,
   });
   for (let chunk = 0; chunk < (pointer?.info.chunks ?? 0); chunk++) {
     if (pointer !== null) yield* encoder.content("state", chunkAt(records, pointer, chunk));
   }
-  // The backup leaves out entry 1, the configuration, since a restored cluster has its own.
-  const first = (pointer?.info.index ?? 1) + 1;
+  const first = (state?.index ?? 1) + 1;
   for (const batches of batchesFrom(records, log, first)) {
     yield* encoder.content("log", Buffer.concat(batches.map(({ bytes }) => bytes)));
   }
   yield encoder.end();
+}
+
+/** A backup leaves out entry 1 if that is the configuration, since a restored cluster has its own. */
+function stateBefore(first: Batch): BackupHeader["state"] {
+  const entries = new EntryReader(first, 1);
+  return entries.next() && entries.kind === EntryKind.configuration ? null : INITIAL_STATE;
 }
 
 function stateOf({ index, term, time, version, bytes }: NonNullable<BackupHeader["state"]>): BackupHeader["state"] {

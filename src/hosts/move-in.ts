@@ -1,0 +1,162 @@
+import { randomUUID } from "node:crypto";
+import { crc32 } from "node:zlib";
+import { formerOf } from "../actors/backup/make-cluster.ts";
+import type { Fields } from "../etcd/proto/messages.ts";
+import { type Batch, EntryKind, packEntries, sliceBatch, stampBatch } from "../raft/entry.ts";
+import { RaftError } from "../raft/errors.ts";
+import type { OpenBackup } from "../storage/backup/read-backup.ts";
+import { occupied } from "./entrance.ts";
+import { decodeJson, encodeBatch, encodeJson, type Guard } from "./layout.ts";
+import type { Place } from "./stored-log.ts";
+
+/** About how many bytes one put has. */
+const PUT_BYTES = 512 << 10;
+
+/** What was moved. */
+export interface MoveResult {
+  /** The id of the state machine at its new place. */
+  readonly cluster: string;
+  /** The index of its last command. */
+  readonly lastIndex: number;
+  /** The bytes of its state and log. */
+  readonly bytes: number;
+}
+
+/** Fills an empty prefix. */
+export class Mover {
+  readonly #place: Place;
+  readonly #cluster = randomUUID();
+  /** The revision of the guard, which each transaction requires. */
+  #guard = 0;
+  #chunks = 0;
+  readonly #batches: string[] = [];
+  #bytes = 0;
+  /** Of all that was written, in order. */
+  #checksum = 0;
+
+  constructor(place: Place) {
+    this.#place = place;
+  }
+
+  /** Writes a backup, reads it back, and then opens the prefix for hosts. */
+  async fill({ header, parts }: OpenBackup): Promise<MoveResult> {
+    const { layout } = this.#place;
+    const guard: Omit<Guard, "format"> = {
+      cluster: this.#cluster,
+      code: null,
+      former: [],
+      isClosing: false,
+      by: "move",
+      past: formerOf(header),
+    };
+    await this.#begin(guard);
+    // Without a state the backup begins with entry 2. The first one was the configuration of the peers.
+    if (header.state === null) await this.#addBatch(stampBatch(packEntries(EntryKind.noop, [new Uint8Array()]), FIRST));
+    for await (const part of parts) {
+      if (part.kind === "state") await this.#addChunk(part.data);
+      else for (const batch of part.batches) for (const piece of inPieces(batch)) await this.#addBatch(piece);
+    }
+    await this.#check();
+    const generation = this.#guard;
+    // The initial state is not stored.
+    const manifest = header.state?.index ? { ...header.state, generation, chunks: this.#chunks } : null;
+    await this.#change([
+      ...(manifest === null ? [] : [{ request_put: { key: layout.manifest, value: encodeJson(manifest) } }]),
+      { request_put: { key: layout.guard, value: encodeJson(guard) } },
+    ]);
+    return { cluster: guard.cluster, lastIndex: header.lastIndex, bytes: this.#bytes };
+  }
+
+  /** Takes the prefix. What an interrupted move has left there is deleted. */
+  async #begin(guard: Omit<Guard, "format">): Promise<void> {
+    const { requests, layout } = this.#place;
+    const value = encodeJson({ ...guard, isFilling: true });
+    for (;;) {
+      const { succeeded, header, responses } = await requests.call("Txn", {
+        compare: [{ target: "CREATE", result: "EQUAL", ...layout.everything, create_revision: 0 }],
+        success: [{ request_put: { key: layout.guard, value } }],
+        failure: [{ request_range: { key: layout.guard } }, { request_range: { ...layout.everything, limit: 1 } }],
+      });
+      const [found, other] = responses.map(({ response_range }) => response_range?.kvs[0]);
+      if (succeeded || (found !== undefined && Buffer.from(found.value).equals(value))) {
+        this.#guard = found?.mod_revision ?? header?.revision ?? 0;
+        return;
+      }
+      if (found === undefined || !decodeJson<Guard>(found.key, found.value).isFilling) throw occupied(other?.key ?? "");
+      await requests.call("Txn", {
+        compare: [{ target: "MOD", result: "EQUAL", key: layout.guard, mod_revision: found.mod_revision }],
+        success: [{ request_delete_range: layout.everything }],
+      });
+    }
+  }
+
+  async #addChunk(data: Uint8Array): Promise<void> {
+    const key = this.#place.layout.chunk(this.#guard, this.#chunks++);
+    await this.#add(key, data);
+  }
+
+  async #addBatch({ bytes }: Batch): Promise<void> {
+    const { layout } = this.#place;
+    const value = encodeBatch(0, [bytes]);
+    const key = layout.batch(this.#guard, "move", this.#batches.length, value.length);
+    this.#batches.push(key);
+    await this.#add(key, value, [{ request_put: { key: layout.head, value: Buffer.from(key, "latin1") } }]);
+  }
+
+  /** Puts a key, once: a late copy of the request must not change the order of the revisions. */
+  async #add(key: string, value: Uint8Array, more: readonly Fields<"RequestOp">[] = []): Promise<void> {
+    this.#checksum = crc32(value, this.#checksum);
+    this.#bytes += value.length;
+    await this.#change(
+      [{ request_put: { key, value } }, ...more],
+      [{ target: "CREATE", result: "EQUAL", key, create_revision: 0 }],
+      true,
+    );
+  }
+
+  async #change(
+    success: readonly Fields<"RequestOp">[],
+    compare: readonly Fields<"Compare">[] = [],
+    isLarge = false,
+  ): Promise<void> {
+    const { requests, layout } = this.#place;
+    const isMine = { target: "MOD", result: "EQUAL", key: layout.guard, mod_revision: this.#guard } as const;
+    const { succeeded, responses } = await requests.call(
+      "Txn",
+      {
+        compare: [isMine, ...compare],
+        success,
+        failure: [{ request_range: { key: layout.guard } }],
+      },
+      isLarge,
+    );
+    if (succeeded) return;
+    // An earlier attempt has succeeded and its answer was lost, unless the prefix is not ours any more.
+    const guard = responses[0]?.response_range?.kvs[0];
+    if (guard !== undefined && decodeJson<Guard>(guard.key, guard.value).cluster === this.#cluster) return;
+    throw new RaftError("ERR_STORAGE_FAILED", "another move into the same prefix has begun");
+  }
+
+  /** Reads everything back. */
+  async #check(): Promise<void> {
+    const { requests, layout } = this.#place;
+    const keys = [...Array.from({ length: this.#chunks }, (_, at) => layout.chunk(this.#guard, at)), ...this.#batches];
+    let checksum = 0;
+    for (const key of keys) {
+      const { kvs } = await requests.call("Range", { key }, true);
+      checksum = crc32(kvs[0]?.value ?? new Uint8Array(), checksum);
+    }
+    if (checksum !== this.#checksum) throw new RaftError("ERR_STORAGE_FAILED", "etcd does not have what was written");
+  }
+}
+
+const FIRST = { firstIndex: 1, term: 1, time: 0 };
+
+/** Splits a batch that is too large for one request. */
+function* inPieces(batch: Batch): Generator<Batch> {
+  for (let from = batch.firstIndex; from <= batch.lastIndex; ) {
+    const piece = sliceBatch(batch, from, batch.lastIndex, PUT_BYTES);
+    yield piece;
+    from = piece.lastIndex + 1;
+  }
+}

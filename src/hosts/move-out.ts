@@ -1,0 +1,120 @@
+import { type Batch, parseBatches, stampBatch } from "../raft/entry.ts";
+import { RaftError } from "../raft/errors.ts";
+import { BackupEncoder, type BackupHeader, type BackupState, INITIAL_STATE } from "../storage/backup/backup-format.ts";
+import { delay, performance, wallNow } from "../timers.ts";
+import { VERSION } from "../version.ts";
+import { decodeBatch, decodeJson, type Guard, type Layout, type Manifest } from "./layout.ts";
+import {
+  type KeyValue,
+  type Outline,
+  type Place,
+  Replaced,
+  readBatches,
+  readChunks,
+  readOutline,
+} from "./stored-log.ts";
+
+/** The names of the peers of a cluster that is made from the state in etcd. */
+const PEERS = ["p1", "p2", "p3"];
+/** How long the key of a killed host may stay, in milliseconds: its lease, and what an election in etcd adds to that. */
+const EXPIRY_MS = 13_000;
+/** How often the keys of the hosts are counted meanwhile, in milliseconds. */
+const LOOK_MS = 250;
+
+/**
+ * The state in etcd and the log behind it, as a backup.
+ * @throws RaftError `ERR_INVALID_OPTION` if hosts are up or no complete log is there; `ERR_STORAGE_LOST`; EtcdError
+ */
+export async function* backupOf(place: Place): AsyncGenerator<Uint8Array> {
+  await waitForNoHosts(place);
+  const outline = await readOutline(place);
+  const encoder = new BackupEncoder();
+  try {
+    yield* encodeContent(place, outline, encoder);
+  } catch (error) {
+    throw error instanceof Replaced ? hostHasCome() : error;
+  }
+  // The backup would lack what such a host has acknowledged.
+  const hosts = await countHosts(place);
+  const { head } = await readOutline(place);
+  if (hosts > 0 || head?.mod_revision !== outline.head?.mod_revision) throw hostHasCome();
+  yield* encoder.end();
+}
+
+async function* encodeContent(place: Place, outline: Outline, encoder: BackupEncoder): AsyncGenerator<Uint8Array> {
+  const { layout } = place;
+  const guard = guardOf(outline, layout);
+  const manifest = outline.manifest && decodeJson<Manifest>(layout.manifest, outline.manifest.value);
+  const { index, term, time, version, bytes } = manifest ?? INITIAL_STATE;
+  const state = { index, term, time, version, bytes };
+  const batches = stampLog(await readBatches(place, outline, manifest?.generation ?? 0), state, layout);
+  const lastIndex = batches.at(-1)?.lastIndex ?? index;
+  const header: BackupHeader = {
+    flotilla: VERSION,
+    time: new Date(wallNow()).toISOString(),
+    cluster: guard.cluster,
+    former: guard.past,
+    peers: PEERS,
+    currentTerm: batches.at(-1)?.term ?? term,
+    // Without any entry, the new cluster begins as every other: with its configuration.
+    ...(lastIndex === 0 ? { state: null, lastIndex: 1 } : { state, lastIndex }),
+  };
+  yield* encoder.begin(header);
+  if (manifest !== undefined && index > 0) {
+    for await (const chunk of readChunks(place, outline, manifest)) {
+      for (const blocks of encoder.content("state", chunk)) yield* blocks;
+    }
+  }
+  for (const batch of batches) for (const blocks of encoder.content("log", batch.bytes)) yield* blocks;
+}
+
+/**
+ * Gives the entries behind a state the indexes, times and terms that the hosts have given them. Only a term that would
+ * decrease is raised, since Raft forbids that: a generation may be lower than the terms that were moved to etcd.
+ */
+function stampLog(log: readonly KeyValue[], state: BackupState, layout: Layout): Batch[] {
+  const batches: Batch[] = [];
+  let { index, term, time } = state;
+  for (const { key, value } of log) {
+    const stored = decodeBatch(key, value);
+    for (const batch of parseBatches(stored.entries)) {
+      term = Math.max(term, batch.term || layout.generationOf(key));
+      time = Math.max(time, stored.time, batch.time);
+      const stamped = stampBatch(batch.bytes, { firstIndex: index + 1, term, time });
+      batches.push(stamped);
+      index = stamped.lastIndex;
+    }
+  }
+  return batches;
+}
+
+function guardOf({ guard: found }: Outline, layout: Layout): Guard {
+  const prefix = JSON.stringify(Buffer.from(layout.prefix, "latin1").toString());
+  if (found === undefined) throw notReady(`no state machine has the prefix ${prefix}. Check the prefix`);
+  const guard = decodeJson<Guard>(layout.guard, found.value);
+  if (!guard.isFilling) return guard;
+  throw notReady(
+    `a move to the prefix ${prefix} is unfinished. Repeat it, or go on with the directory that it came from`,
+  );
+}
+
+/** Waits until the leases of killed hosts have expired. A key that stays longer is that of a host which renews its lease. */
+async function waitForNoHosts(place: Place): Promise<void> {
+  let hosts = await countHosts(place);
+  for (const until = performance.now() + EXPIRY_MS; hosts > 0; hosts = await countHosts(place)) {
+    if (performance.now() >= until) throw notReady(`${hosts} hosts are up. Stop them first`);
+    await delay(LOOK_MS);
+  }
+}
+
+async function countHosts({ requests, layout }: Place): Promise<number> {
+  return (await requests.call("Range", { ...layout.hosts, count_only: true })).count;
+}
+
+function hostHasCome(): RaftError {
+  return notReady("a host has started during the move. Stop it, and repeat the move");
+}
+
+function notReady(why: string): RaftError {
+  return new RaftError("ERR_INVALID_OPTION", `the state cannot be taken from etcd: ${why}`);
+}

@@ -1,0 +1,58 @@
+import type { Fields, Message, MethodName, RequestOf, ResponseOf } from "../etcd/proto/messages.ts";
+import type { Clock } from "./clock.ts";
+import { type Etcd, Insistent } from "./etcd.ts";
+
+/** How long etcd may be silent, in milliseconds. */
+export const PATIENCE_MS = 15_000;
+/** How long a request of about a megabyte may take while etcd answers small ones, in milliseconds. */
+const LARGE_PATIENCE_MS = 300_000;
+/** The time between two small requests beside a large one, in milliseconds. */
+const PROBE_MS = 1_000;
+
+/** A clock whose waits a signal may end, so that no timer outlives a request. */
+interface AbortableClock extends Clock {
+  delay(ms: number, value?: undefined, options?: { readonly signal: AbortSignal }): Promise<void>;
+}
+
+/**
+ * Repeats requests until etcd has been silent for {@link PATIENCE_MS}. Over a slow link a large request takes longer than
+ * that, so small ones beside it tell whether etcd is there.
+ */
+export class MoveRequests extends Insistent {
+  readonly #clock: AbortableClock;
+  readonly #signal: AbortSignal;
+  readonly #key: string;
+
+  /** @param key one that the user may read. */
+  constructor(etcd: Etcd, clock: AbortableClock, signal: AbortSignal, key: string) {
+    super(etcd, clock, signal, PATIENCE_MS);
+    this.#clock = clock;
+    this.#signal = signal;
+    this.#key = key;
+  }
+
+  override async call<Name extends MethodName>(
+    method: Name,
+    request: Fields<RequestOf<Name>>,
+    isLarge = false,
+  ): Promise<Message<ResponseOf<Name>>> {
+    if (!isLarge) return super.call(method, request);
+    const over = new AbortController();
+    const signal = AbortSignal.any([this.#signal, over.signal]);
+    try {
+      const large = new Insistent(this.etcd, this.#clock, signal, LARGE_PATIENCE_MS).call(method, request, true);
+      return await Promise.race([large, this.#probe(signal)]);
+    } finally {
+      over.abort();
+    }
+  }
+
+  /** Rejects when etcd is silent, or with the reason of the signal. */
+  async #probe(signal: AbortSignal): Promise<never> {
+    const requests = new Insistent(this.etcd, this.#clock, signal, PATIENCE_MS);
+    for (;;) {
+      await this.#clock.delay(PROBE_MS, undefined, { signal }).catch(() => {});
+      await requests.call("Range", { key: this.#key, count_only: true });
+    }
+  }
+}
