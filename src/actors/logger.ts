@@ -37,6 +37,11 @@ export function logWarning(logger: Logger, error: RaftError): void {
   log(logger, { level: "warn", message: error.message }, { error });
 }
 
+/** Logs a line that belongs to no event and no error. */
+export function logText(logger: Logger, level: keyof Logger, message: string): void {
+  log(logger, { level, message }, {});
+}
+
 /** An error of the logger becomes an uncaught exception of its own, so that it does not interrupt the caller. */
 function log(logger: Logger, { level, message }: Line, fields: object): void {
   try {

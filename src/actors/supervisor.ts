@@ -12,6 +12,7 @@ import { ClientNetwork } from "./client/client-network.ts";
 import { Proposer } from "./client/proposer.ts";
 import type { Session } from "./client/session.ts";
 import type { SessionOptions } from "./client/session-options.ts";
+import { FullDisks } from "./client/troubles.ts";
 import { isProposeTraced, publishEvent, tracePropose } from "./diagnostics-channels.ts";
 import { type ClusterDirectory, type DirectoryOptions, openDirectory } from "./directory/directory.ts";
 import type { Engine } from "./engine.ts";
@@ -74,6 +75,7 @@ export class Supervisor implements Engine {
   readonly #proposer: Proposer;
   readonly #calls: Calls;
   readonly #events: EventFeed;
+  readonly #fullDisks = new FullDisks();
   readonly #endExitGuard: () => void;
   #stopped: Promise<void> | undefined;
 
@@ -141,6 +143,7 @@ export class Supervisor implements Engine {
     const clientFaults = new FaultTable(ids);
     const clients = new ClientNetwork(clientFaults, seededRandom(hashSeed(options.seed, "clients")));
     this.#proposer = new Proposer(options.maxPendingBytes, clients, {
+      trouble: () => this.#fullDisks.trouble(ids.length, this.#proposer.leader !== undefined),
       onLeader: (peer, term) => this.#publish({ type: "leader", peer, term }),
       onApplied: (peer, incarnation, entries) => {
         this.#report({ type: "applied", peer, incarnation, entries }, options.trace !== false);
@@ -378,6 +381,7 @@ export class Supervisor implements Engine {
   }
 
   #publish(event: ClusterEvent): void {
+    this.#fullDisks.note(event);
     this.#events.push(event);
     publishEvent(this, event);
     if (this.#options.logger !== undefined) logEvent(this.#options.logger, event);

@@ -2,11 +2,14 @@ import type { Proposed, ProposeOptions, QueryOptions } from "../actors/client/ca
 import { Calls } from "../actors/client/calls.ts";
 import { ClientNetwork } from "../actors/client/client-network.ts";
 import { Proposer } from "../actors/client/proposer.ts";
+import { Restarts } from "../actors/client/restarts.ts";
 import type { Session } from "../actors/client/session.ts";
 import type { SessionOptions } from "../actors/client/session-options.ts";
+import type { Trouble } from "../actors/client/troubles.ts";
+import { withoutStack } from "../actors/client/without-stack.ts";
 import type { Engine } from "../actors/engine.ts";
 import { type ClusterEvents, EventFeed, type EventsOptions } from "../actors/event-feed.ts";
-import { logEvent } from "../actors/logger.ts";
+import { logEvent, logText, logWarning } from "../actors/logger.ts";
 import { appMetrics, type Metric } from "../actors/metrics.ts";
 import { FaultTable } from "../actors/network/faults.ts";
 import { type ClusterEvent, type EventData, eventOf } from "../actors/shared/protocol.ts";
@@ -17,6 +20,9 @@ import { ReplicaRunner } from "./replica-runner.ts";
 
 /** The wait for an answer before a session sends a command again. etcd needs about a second for another leader. */
 const RETRY_MS = 3_000;
+
+/** The reason for a timeout while no request to etcd has failed. */
+const NO_ANSWER = withoutStack(() => new RaftError("ERR_TIMEOUT", "etcd has not answered"));
 
 /**
  * One of several hosts with the same replicated state. etcd orders their commands and keeps them; each host has a replica
@@ -30,6 +36,10 @@ export class Host implements Engine {
   readonly #calls: Calls;
   readonly #events: EventFeed;
   readonly #logger: HostOptions["logger"];
+  /** Why requests to etcd fail. */
+  #etcdTrouble: Trouble;
+  /** Why the replica takes no commands: its thread has ended, or etcd is nearly full. */
+  #replicaTrouble: Trouble;
   #stopped: Promise<void> | undefined;
 
   /**
@@ -57,15 +67,19 @@ export class Host implements Engine {
     this.#logger = logger;
     this.#events = new EventFeed([name]);
     const network = new ClientNetwork(new FaultTable([name]), Math.random);
+    const restarts = new Restarts();
     this.#proposer = new Proposer(maxPendingBytes, network, {
       onLeader: () => {},
       onApplied: (peer, incarnation, entries) => this.#publish({ type: "applied", peer, incarnation, entries }),
       onTrace: () => {},
+      onFirstAnswer: (index) => restarts.add(index),
+      // A local query does not wait for etcd.
+      trouble: (kind) => this.#etcdTrouble ?? this.#replicaTrouble ?? (kind === "local" ? undefined : NO_ANSWER),
     });
     const checkPeer = (id: string) => {
       if (id !== name) throw new RaftError("ERR_UNKNOWN_PEER", `no peer is named "${id}"; this host is ${name}`);
     };
-    this.#calls = new Calls({ proposer: this.#proposer, maxCommandBytes, retryMs: RETRY_MS, checkPeer });
+    this.#calls = new Calls({ proposer: this.#proposer, maxCommandBytes, retryMs: RETRY_MS, restarts, checkPeer });
     this.#runner = new ReplicaRunner({
       name,
       settings,
@@ -73,6 +87,8 @@ export class Host implements Engine {
       stuckMs,
       lane: (port) => this.#proposer.addLane(name, port, () => {}),
       tell: (event) => this.#onEvent(event),
+      trouble: (error) => this.#onTrouble(error),
+      warn: (message) => (logger === undefined ? process.emitWarning(message) : logText(logger, "warn", message)),
     });
   }
 
@@ -129,8 +145,19 @@ export class Host implements Engine {
     this.#events.end();
   }
 
+  /** Only the start and the end of a trouble are logged: its text changes with each member that is tried. */
+  #onTrouble(error: Trouble): void {
+    const before = this.#etcdTrouble;
+    this.#etcdTrouble = error;
+    if (this.#logger === undefined) return;
+    if (before === undefined && error !== undefined) logWarning(this.#logger, error);
+    if (before !== undefined && error === undefined) logText(this.#logger, "info", "requests to etcd succeed again");
+  }
+
   #onEvent(data: EventData): void {
     const event = eventOf(data);
+    if (event.type === "up") this.#replicaTrouble = undefined;
+    if (event.type === "crash" || event.type === "disk-full") this.#replicaTrouble = event.error;
     if (event.type === "crash" || event.type === "down") this.#proposer.endLane(event.peer);
     this.#publish(event);
     if (event.type !== "given-up") return;

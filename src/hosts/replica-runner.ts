@@ -2,16 +2,16 @@ import { MessageChannel, type MessagePort, type Worker } from "node:worker_threa
 import { type CurrentCall, createMachineCalls, describeCall, MachineCalls } from "../actors/shared/machine-calls.ts";
 import { type EventData, errorData, fromErrorData } from "../actors/shared/protocol.ts";
 import type { RestartSettings } from "../actors/shared/settings.ts";
-import { withTimeout } from "../actors/shared/with-timeout.ts";
 import { Restarter } from "../actors/supervision/restarter.ts";
 import { watchCalls } from "../actors/supervision/watchdog.ts";
 import { appFlags } from "../actors/threads/app-flags.ts";
 import { Preloads } from "../actors/threads/preloads.ts";
 import { spawnThread } from "../actors/threads/thread.ts";
 import { RaftError } from "../raft/errors.ts";
+import { clearTimeout, setTimeout } from "../timers.ts";
 import type { HostData, HostNotice, HostSettings } from "./settings.ts";
 
-/** How long the last state may take when the host stops, in milliseconds. Then its thread is killed. */
+/** How long a host that stops may make no progress with the last state, in milliseconds. Then its thread is killed. */
 const STOP_MS = 60_000;
 
 /** Errors that the next start would meet again. */
@@ -20,6 +20,9 @@ const HOPELESS: ReadonlySet<string> = new Set([
   "ERR_MACHINE_MODULE",
   "ERR_MACHINE_THREW",
 ] satisfies RaftError["code"][]);
+
+/** Errors with which a running replica ends in order to load the state anew: etcd was restored, or has a newer state. */
+const RELOADS: ReadonlySet<string> = new Set(["ERR_STORAGE_LOST", "ERR_COMPACTED"] satisfies RaftError["code"][]);
 
 /** The surroundings of a {@link ReplicaRunner}. */
 export interface ReplicaRunnerOptions {
@@ -30,6 +33,10 @@ export interface ReplicaRunnerOptions {
   /** Called with the app's end of a new thread's lane. */
   readonly lane: (port: MessagePort) => void;
   readonly tell: (event: EventData) => void;
+  /** Is told why requests to etcd fail; undefined while they succeed. */
+  readonly trouble: (error: RaftError | undefined) => void;
+  /** Is told what the operator should change. */
+  readonly warn: (message: string) => void;
 }
 
 /** A started thread. */
@@ -37,6 +44,8 @@ interface Started {
   readonly worker: Worker;
   readonly exited: Promise<void>;
   error: RaftError | undefined;
+  /** Why its requests to etcd fail. */
+  trouble: RaftError | undefined;
   isUp: boolean;
   needsPreloads: boolean;
 }
@@ -86,13 +95,7 @@ export class ReplicaRunner {
     this.#settleUp(new RaftError("ERR_STOPPED", "the host was stopped before it was up"));
     const started = this.#started;
     if (started === undefined) return;
-    if (started.isUp) {
-      const stopped = new Promise<void>((resolve) => {
-        started.worker.on("message", ({ kind }: HostNotice) => kind === "stopped" && resolve());
-      });
-      started.worker.postMessage("stop");
-      await withTimeout(Promise.race([stopped, started.exited]), STOP_MS);
-    }
+    if (started.isUp) await askToStop(started);
     await started.worker.terminate();
     await started.exited;
   }
@@ -125,6 +128,7 @@ export class ReplicaRunner {
         onExited = resolve;
       }),
       error: undefined,
+      trouble: undefined,
       isUp: false,
       needsPreloads: false,
     };
@@ -145,13 +149,15 @@ export class ReplicaRunner {
   }
 
   #onNotice(started: Started, notice: HostNotice): void {
-    const { name: peer, tell } = this.#options;
+    const { name: peer, tell, trouble, warn } = this.#options;
     switch (notice.kind) {
       case "up":
         started.isUp = true;
         this.#cluster = notice.cluster;
         this.#preloads.haveWorked();
         this.#restarter.onUp();
+        // This ends the trouble of an earlier thread.
+        trouble(started.trouble);
         tell({ type: "up", peer, incarnation: this.#incarnation });
         this.#settleUp();
         break;
@@ -171,7 +177,12 @@ export class ReplicaRunner {
         else tell({ type: "disk-full", peer, error: notice.error });
         break;
       case "trouble":
+        started.trouble = notice.error && fromErrorData(notice.error);
+        trouble(started.trouble);
+        break;
       case "warning":
+        warn(notice.message);
+        break;
       case "progress":
       case "stopped":
         break;
@@ -214,6 +225,7 @@ export class ReplicaRunner {
     const isHopeless = HOPELESS.has(error.code) || this.#cluster === undefined;
     const isLast = this.#options.restart === false;
     if (isLast || (isHopeless && (!isUp || error.code === "ERR_MACHINE_MODULE"))) this.#giveUp(error);
+    else if (isUp && RELOADS.has(error.code)) this.#restarter.onBlamelessExit();
     else this.#restarter.onExit(error, call);
   }
 
@@ -221,4 +233,23 @@ export class ReplicaRunner {
     this.#settleUp(error);
     this.#options.tell({ type: "given-up", peer: this.#options.name, error: errorData(error, "ERR_GIVEN_UP") });
   }
+}
+
+/** Resolves when the thread has done its last work, has ended, or has made no progress for {@link STOP_MS}. */
+function askToStop({ worker, exited }: Started): Promise<void> {
+  return new Promise((resolve) => {
+    const end = () => {
+      clearTimeout(timer);
+      worker.off("message", onNotice);
+      resolve();
+    };
+    const onNotice = ({ kind }: HostNotice) => {
+      if (kind === "progress") timer.refresh();
+      else if (kind === "stopped") end();
+    };
+    const timer = setTimeout(end, STOP_MS);
+    worker.on("message", onNotice);
+    void exited.then(end);
+    worker.postMessage("stop");
+  });
 }

@@ -82,6 +82,7 @@ export class KvClient {
     this.#session = cluster.session({ client: name, via, expireMs });
     this.#watcher = {
       session: this.#session,
+      restarts: this.#session.restarts,
       via: via ?? cluster.peers.map(({ id }) => id),
       positions: new Positions(cluster.cluster),
       stopped: new StoppedWatches(),
@@ -164,7 +165,8 @@ export class KvClient {
    * @throws RaftError `ERR_INVALID_COMMAND` or `ERR_INVALID_OPTION` at once. While you iterate:
    * - `ERR_COMPACTED` if no peer in reach has all changes since `after`. The error's `firstIndex` is the earliest that
    *   one has.
-   * - `ERR_UNKNOWN_POSITION` if `after` is of another cluster, or this cluster has not reached it.
+   * - `ERR_UNKNOWN_POSITION` if `after` is of another cluster, or this cluster has not reached it; also if etcd was
+   *   restored from a backup that ends before the position of the watch.
    * - `ERR_STOPPED` if the supervisor was stopped.
    *
    * After the first two, save `position`, read the keys again, and watch from the saved position.

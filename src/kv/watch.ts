@@ -1,5 +1,6 @@
 import { inspect } from "node:util";
 import type { QueryOptions } from "../actors/client/call-options.ts";
+import type { Restarts } from "../actors/client/restarts.ts";
 import type { Session } from "../actors/client/session.ts";
 import { forgetAbort, whenAborted } from "../actors/shared/abort.ts";
 import type { KeyValueChange, KeyValueChanges, KeyValueQuery } from "../machine/key-value-types.ts";
@@ -56,6 +57,8 @@ export interface KvWatchOptions {
 /** What a watch needs from its client. */
 export interface Watcher {
   readonly session: Pick<Session, "read" | "lastSeen">;
+  /** Those of a host's replica. */
+  readonly restarts?: Restarts | undefined;
   /** The peers that the watch may ask. */
   readonly via: readonly PeerId[];
   readonly positions: Positions;
@@ -99,6 +102,8 @@ class Watch {
   readonly #ended = new AbortController();
   /** The peer to ask, as a position in `via`, modulo its length. */
   #turn = 0;
+  /** `Restarts.count` when the place of the watch was last known to be in the log. */
+  #checkedAt = 0;
 
   constructor(watcher: Watcher, options: KvWatchOptions) {
     this.#watcher = watcher;
@@ -111,6 +116,7 @@ class Watch {
 
   async *changes(): AsyncGenerator<KvChange, void, undefined> {
     let place = await this.#begin();
+    this.#checkedAt = this.#watcher.restarts?.count ?? 0;
     try {
       while (place !== undefined) {
         const found = await this.#find(place);
@@ -164,8 +170,9 @@ class Watch {
    * @throws RaftError `ERR_UNKNOWN_POSITION`
    */
   async #checkReached(index: number): Promise<void> {
-    const { session, via } = this.#watcher;
-    if (index <= session.lastSeen) return;
+    const { session, via, restarts } = this.#watcher;
+    // On a host, what the session has seen may have been lost since.
+    if (restarts === undefined && index <= session.lastSeen) return;
     for (let turn = 0; !this.#isOver; turn++) {
       const peer = via[turn % via.length];
       if (peer === undefined) return;
@@ -181,6 +188,24 @@ class Watch {
         `this cluster has not reached entry ${index}, its latest is ${committed.index}: the index is of another cluster`,
       );
     }
+  }
+
+  /**
+   * Checks that the replica of a host still had this entry at each of its starts. Otherwise the watch would miss the changes
+   * that take the place of the lost ones.
+   * @param isAnswered whether the last query was answered. Only an answer tells of a start.
+   * @throws RaftError `ERR_UNKNOWN_POSITION`
+   */
+  async #checkKept(index: number, isAnswered: boolean): Promise<void> {
+    const { restarts } = this.#watcher;
+    if (restarts === undefined) return;
+    if (!isAnswered) await this.#ask({ op: "size" }, { timeoutMs: PEER_TIMEOUT_MS, consistency: "local" });
+    const kept = restarts.keptSince(this.#checkedAt);
+    this.#checkedAt = restarts.count;
+    if (kept >= index || this.#isOver) return;
+    // After this error the app begins anew from the client's position, which must be of the restored log.
+    if ((await this.#present()) === undefined) return;
+    throw unknown(`entry ${index} is lost: etcd was restored from a backup, and the log went back to entry ${kept}`);
   }
 
   /**
@@ -201,6 +226,7 @@ class Watch {
       const query = { op: "changes", after, told, key, prefix } as const;
       const wait = { timeoutMs: PEER_TIMEOUT_MS, via: [peer], minIndex: after + 1, consistency: "local" } as const;
       const found = await this.#ask<KeyValueChanges>(query, wait);
+      await this.#checkKept(told === 0 ? after : after + 1, typeof found === "object");
       if (typeof found === "object" && found.answer.firstIndex <= after + 1) return found;
       this.#turn++;
       if (typeof found === "object") lacking.set(peer, found.answer.firstIndex);

@@ -1,13 +1,20 @@
 import { inspect } from "node:util";
 import type { QueryOptions } from "../actors/client/call-options.ts";
+import type { Restarts } from "../actors/client/restarts.ts";
 import type { Session } from "../actors/client/session.ts";
-import { RaftError } from "../raft/errors.ts";
+import { RaftError, type RaftErrorCode } from "../raft/errors.ts";
+import { delay } from "../timers.ts";
 import type { EventPage, Query } from "./store/protocol.ts";
 import type { Classes } from "./values/classes.ts";
 import { deserialize } from "./values/copy.ts";
 
 /** How long one peer is asked, in milliseconds: it may have been cut off from the others. */
 const PATIENCE_MS = 1_000;
+/** The pause before a query is repeated. */
+const RETRY_MS = 20;
+
+/** The errors of a cluster that is away or busy. A reader waits for as long as they last. */
+const TRANSIENT: readonly RaftErrorCode[] = ["ERR_TIMEOUT", "ERR_NOT_LEADER", "ERR_PEER_DOWN", "ERR_OVERLOADED"];
 
 /** An event that a method has emitted or yielded. */
 export interface ObjectEvent<Event> {
@@ -29,11 +36,13 @@ export interface ObjectEventsOptions {
  *
  * A query for more waits at a peer until it has applied the next entry. It names the last event that was read, so it does not
  * matter which peer answers, or how often.
+ * @param restarts those of a host. After one, etcd may have been restored and have another event at the position.
  */
 export async function* readEvents<Event>(
   session: Pick<Session, "read">,
   classes: Classes,
   { after, signal }: ObjectEventsOptions,
+  restarts?: Restarts,
 ): AsyncGenerator<ObjectEvent<Event>, void, undefined> {
   if (after !== undefined && !(Number.isSafeInteger(after) && after >= 0)) {
     throw new RaftError(
@@ -46,34 +55,49 @@ export async function* readEvents<Event>(
     const { answer, index } = await session.read<EventPage>(query, { ...options, ...(signal && { signal }) });
     return { ...answer, index };
   };
+  const insist = async (position: number | undefined) => {
+    for (; ; await delay(RETRY_MS)) {
+      const page = await ask(position, {}).catch(unlessTransient);
+      if (page !== undefined) return page;
+    }
+  };
+  /** Undefined if the event is not kept. */
+  const textAt = async (position: number) => {
+    const page = await insist(position - 1);
+    return page.first === position ? page.events[0] : undefined;
+  };
   try {
-    let page = await ask(after, {});
+    let page = await insist(after);
     let position = after ?? page.last;
+    let checkedAt = restarts?.count;
+    let lastText = restarts !== undefined && position > 0 ? await textAt(position) : undefined;
     for (;;) {
-      if (position > page.last) {
-        const problem = `there is no event ${position}, the last is ${page.last}`;
-        const message = `after: ${problem}; this position belongs to another cluster, or a backup was restored`;
-        throw new RaftError("ERR_UNKNOWN_POSITION", message);
-      }
+      if (position > page.last) throw unknown(`there is no event ${position}, the last is ${page.last}`);
       if (page.events.length > 0 && page.first > position + 1) {
         const message = `the events after ${position} are no longer kept; the oldest one is ${page.first}`;
         throw new RaftError("ERR_COMPACTED", message, { firstIndex: page.first });
       }
       for (const event of page.events) yield { event: deserialize(event, classes) as Event, position: ++position };
+      lastText = page.events.at(-1) ?? lastText;
       const isMore = position < page.last;
       const { index } = page;
       const next = { consistency: "local", minIndex: isMore ? index : index + 1, timeoutMs: PATIENCE_MS } as const;
-      let answer = await ask(position, next).catch(unlessUnreachable);
-      // The reader waits as long as the cluster is away.
-      while (answer === undefined) answer = await ask(position, {}).catch(unlessUnreachable);
-      page = answer;
+      page = (await ask(position, next).catch(unlessTransient)) ?? (await insist(position));
+      if (checkedAt === restarts?.count || lastText === undefined) continue;
+      checkedAt = restarts?.count;
+      if (((await textAt(position)) ?? lastText) !== lastText) throw unknown(`event ${position} is now another one`);
     }
   } catch (error) {
     if (!signal?.aborted) throw error;
   }
 }
 
-function unlessUnreachable(error: unknown): undefined {
-  if (error instanceof RaftError && (error.code === "ERR_TIMEOUT" || error.code === "ERR_NOT_LEADER")) return undefined;
+function unknown(problem: string): RaftError {
+  const message = `after: ${problem}; this position belongs to another cluster, or a backup was restored`;
+  return new RaftError("ERR_UNKNOWN_POSITION", message);
+}
+
+function unlessTransient(error: unknown): undefined {
+  if (error instanceof RaftError && TRANSIENT.includes(error.code)) return undefined;
   throw error;
 }

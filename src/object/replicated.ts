@@ -38,7 +38,8 @@ export class ReplicatedObject<Class extends Replicable> {
   events<Event = EventOf<InstanceType<Class>>>(
     options: ObjectEventsOptions = {},
   ): AsyncGenerator<ObjectEvent<Event>, void, undefined> {
-    return readEvents(this.#served.session, this.#served.description.classes, options);
+    const { session, description } = this.#served;
+    return readEvents(session, description.classes, options, session.restarts);
   }
 
   /** Finishes the calls that were made before, and ends. Further calls of `stop` return the same promise. */

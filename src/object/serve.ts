@@ -6,7 +6,6 @@ import type { ParsedOptions } from "../actors/options.ts";
 import { RaftError } from "../raft/errors.ts";
 import { REAL_CLOCK } from "./executor/clock.ts";
 import { Executor } from "./executor/executor.ts";
-import { renewingChannel } from "./executor/renewing-channel.ts";
 import { StoreClient } from "./executor/store-client.ts";
 import { readClass } from "./object-class.ts";
 import type { Target } from "./remote.ts";
@@ -77,10 +76,10 @@ export async function serve<Of extends Engine>(
   const isAlone = ownsStore && (() => ownsStore(engine));
   const session = engine.session();
   const commandBytes = Math.min(MAX_COMMAND_BYTES, Math.max(MIN_COMMAND_BYTES, maxCommandBytes));
-  const channel = isAlone === undefined ? renewingChannel(() => engine.session()) : session;
-  const store = new StoreClient(channel, randomBytes(9).toString("base64url"), commandBytes);
+  const store = new StoreClient(session, randomBytes(9).toString("base64url"), commandBytes);
   const { classes } = description;
-  const executor = new Executor({ runner, store, clock: REAL_CLOCK, classes, maxPendingBytes, isAlone });
+  const trouble = () => session.trouble;
+  const executor = new Executor({ runner, store, clock: REAL_CLOCK, classes, maxPendingBytes, isAlone, trouble });
   await executor.open();
   const ended = endOf(engine).then(() =>
     executor.stop(new RaftError("ERR_STOPPED", "the object's cluster has stopped")),

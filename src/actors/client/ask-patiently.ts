@@ -1,5 +1,6 @@
 import { RaftError } from "../../raft/errors.ts";
 import { performance } from "../../timers.ts";
+import { restated } from "./call-errors.ts";
 
 /** A query fails after this many `ERR_PEER_DOWN`: it may be what the peers die of. */
 const MAX_DEATHS = 3;
@@ -17,7 +18,7 @@ export interface Patience {
 /**
  * Asks a query until it is answered or the time is over. A query or its answer may be lost, and asking twice does no harm.
  * @param ask makes one attempt, for so many milliseconds.
- * @throws RaftError the error of the last attempt, or one that further attempts cannot mend.
+ * @throws RaftError the error of the last attempt, which quotes the total time, or one that further attempts cannot mend.
  */
 export async function askPatiently<Answer>(
   ask: (timeoutMs: number) => Promise<Answer>,
@@ -33,6 +34,7 @@ export async function askPatiently<Answer>(
     } catch (error) {
       const isLate = error instanceof RaftError && (error.code === "ERR_TIMEOUT" || error.code === "ERR_NOT_LEADER");
       const isUnlucky = error instanceof RaftError && error.code === "ERR_PEER_DOWN" && ++deaths < MAX_DEATHS;
+      if (isLast && isLate) throw restated(error, timeoutMs);
       if (isLast || !(isLate || isUnlucky)) throw error;
     }
   }

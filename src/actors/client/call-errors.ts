@@ -1,6 +1,7 @@
 import type { Thrown } from "../../machine/apply.ts";
 import { RaftError, type RaftErrorCode, type RaftErrorInfo } from "../../raft/errors.ts";
 import type { Treatment } from "./lane.ts";
+import type { Trouble } from "./troubles.ts";
 import type { WaitingCall } from "./waiting-call.ts";
 import { withoutStack } from "./without-stack.ts";
 
@@ -11,12 +12,33 @@ export function callError(code: RaftErrorCode, message: string, info?: RaftError
   return withoutStack(() => new RaftError(code, message, info));
 }
 
+/** The error of a call whose time is over. It names the trouble, if there is one, and has it as its cause. */
+export function late(code: RaftErrorCode, what: string, timeoutMs: number, trouble: Trouble): RaftError {
+  const message = `${what} within ${timeoutMs} ms`;
+  if (trouble === undefined) return callError(code, message);
+  return callError(code, `${message}: ${trouble.message}`, { cause: trouble });
+}
+
+/** The part of a message in which {@link late} quotes the timeout. */
+const WITHIN = /^((?:no answer|no leader|not delivered)[^:]*? within )\S+ ms/;
+
+/** The error of a request that had a part of a call's time, with the timeout of that call. Other errors stay as they are. */
+export function restated(error: RaftError, timeoutMs: number): RaftError {
+  const message = error.message.replace(WITHIN, (_, start) => `${start}${timeoutMs} ms`);
+  if (message === error.message) return error;
+  const { code, outcome, cause } = error;
+  return callError(code, message, {
+    outcome,
+    ...(cause instanceof RaftError && { cause: restated(cause, timeoutMs) }),
+  });
+}
+
 /** The error of a call that had no answer in time: no leader was found, or the peer did not reply. */
-export function timedOut({ lane, isLost, options }: WaitingCall): RaftError {
+export function timedOut({ lane, isLost, options }: WaitingCall, trouble: Trouble): RaftError {
   const { timeoutMs } = options;
-  if (isLost) return callError("ERR_TIMEOUT", `no answer within ${timeoutMs} ms`);
-  if (lane === undefined) return callError("ERR_NOT_LEADER", `no leader was found within ${timeoutMs} ms`);
-  return callError("ERR_TIMEOUT", `no answer from ${lane.peer} within ${timeoutMs} ms`);
+  const code = isLost || lane !== undefined ? "ERR_TIMEOUT" : "ERR_NOT_LEADER";
+  if (isLost || trouble !== undefined) return late(code, "no answer", timeoutMs, trouble);
+  return late(code, lane === undefined ? "no leader was found" : `no answer from ${lane.peer}`, timeoutMs, undefined);
 }
 
 /** Makes the outcome unknown if an earlier attempt may still be applied: the error is of the last attempt only. */
@@ -69,7 +91,7 @@ export function expired(isDoubtful: boolean, message: string): RaftError {
 
 /** The reason behind an error of unknown outcome, or the error itself. */
 export function causeOf(error: RaftError): RaftError {
-  return error.cause instanceof RaftError ? error.cause : error;
+  return error.code === "ERR_UNKNOWN_OUTCOME" && error.cause instanceof RaftError ? error.cause : error;
 }
 
 /** The error of a command that was not delivered by its deadline. `error` is how its last attempt ended. */

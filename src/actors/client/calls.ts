@@ -8,6 +8,7 @@ import {
   type ProposeOptions,
 } from "./call-options.ts";
 import type { Proposer } from "./proposer.ts";
+import type { Restarts } from "./restarts.ts";
 import { Session } from "./session.ts";
 import type { SessionOptions } from "./session-options.ts";
 import { type CallResult, PLAIN } from "./waiting-call.ts";
@@ -18,6 +19,8 @@ export interface CallsOptions {
   readonly maxCommandBytes: number;
   /** The wait for an answer before a session sends a command again, in milliseconds. */
   readonly retryMs: number;
+  /** See `SessionHost.restarts`. */
+  readonly restarts?: Restarts;
   /** @throws RaftError `ERR_UNKNOWN_PEER` if there is no such peer. */
   readonly checkPeer: (id: PeerId) => void;
 }
@@ -59,11 +62,13 @@ export class Calls {
   }
 
   session(options: SessionOptions): Session {
-    const { proposer, maxCommandBytes, retryMs, checkPeer } = this.#options;
+    const { proposer, maxCommandBytes, retryMs, restarts, checkPeer } = this.#options;
     const invalid = invalidRoute(options);
     if (invalid !== undefined) throw invalid;
     for (const id of options.via ?? []) checkPeer(id);
     const query = (asked: unknown, callOptions: GivenQueryOptions) => this.query(asked, callOptions);
-    return new Session({ proposer, maxCommandBytes, retryMs, defaultTimeoutMs: PLAIN.timeoutMs, query }, options);
+    const trouble = () => proposer.trouble("propose");
+    const defaultTimeoutMs = PLAIN.timeoutMs;
+    return new Session({ proposer, maxCommandBytes, retryMs, defaultTimeoutMs, restarts, trouble, query }, options);
   }
 }

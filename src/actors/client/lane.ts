@@ -73,6 +73,8 @@ function isQuery({ options }: Call): boolean {
 export interface LaneOwner<Called extends Call> {
   /** The peer reports which peer it takes for the leader. */
   onLeader(lane: Lane<Called>, term: number, leader: PeerId | undefined): void;
+  /** The peer is about to settle its first calls. It had applied the entries up to `index` before them. */
+  onFirstAnswer?(index: number): void;
   /** A call has its result. For a query, `index` is the last entry that the answer reflects, and `term` is 0. */
   onSettled(call: Called, result: Applied, index: number, term: number): void;
   /** The first commands of a group have their results, those of the entries from `index` on. */
@@ -112,6 +114,7 @@ export class Lane<Called extends Call = Call> {
   readonly closed: Promise<void>;
   #resolveClosed = () => {};
   #isClosed = false;
+  #hasAnswered = false;
 
   /**
    * @param ring wakes the peer after a message was sent.
@@ -313,6 +316,8 @@ export class Lane<Called extends Call = Call> {
 
   /** Settles consecutive calls. @param step how much the index rises from one to the next. */
   #settleAll(firstId: number, results: readonly Applied[], index: number, step: number, term: number): void {
+    if (!this.#hasAnswered) this.#owner.onFirstAnswer?.(index - step);
+    this.#hasAnswered = true;
     for (let at = 0; at < results.length; ) {
       this.#clear(firstId + at);
       const call = this.#take(firstId + at);

@@ -14,6 +14,7 @@ import { type Call, callBytes, Lane, type LaneOwner } from "./lane.ts";
 import { type Leader, Leaders } from "./leaders.ts";
 import { CallMeter, type CallOutcome } from "./meter.ts";
 import { Numbered } from "./numbered.ts";
+import type { Trouble } from "./troubles.ts";
 import { type CallOptions, type CallResult, PLAIN, PlainCall, rejectSoon, type WaitingCall } from "./waiting-call.ts";
 
 /** A query fails after this many peers have died while they had it, since it may be the cause. */
@@ -30,6 +31,9 @@ export interface ProposerEvents {
   readonly onLeader: (peer: PeerId, term: number) => void;
   readonly onApplied: LaneOwner<Call>["onApplied"];
   readonly onTrace: LaneOwner<Call>["onTrace"];
+  readonly onFirstAnswer?: (index: number) => void;
+  /** Is asked for the reason when a call of this kind times out. */
+  readonly trouble?: (kind: CallOptions["kind"]) => Trouble;
 }
 
 /**
@@ -80,6 +84,11 @@ export class Proposer implements LaneOwner<WaitingCall> {
   /** The bytes of calls that wait for an answer, as `maxPendingBytes` counts them. */
   get waitingBytes(): number {
     return this.#pendingBytes + CALL_OVERHEAD_BYTES * this.#pendingCount;
+  }
+
+  /** Why calls of this kind get no answer at present. */
+  trouble(kind: CallOptions["kind"]): Trouble {
+    return this.#events.trouble?.(kind);
   }
 
   /** A thread of `peer` was started. `ring` wakes it after a message was posted. */
@@ -255,6 +264,10 @@ export class Proposer implements LaneOwner<WaitingCall> {
     if (leader !== undefined) this.reroute();
   }
 
+  onFirstAnswer(index: number): void {
+    this.#events.onFirstAnswer?.(index);
+  }
+
   onSettled(call: WaitingCall, result: Applied, index: number, term: number): void {
     const delayMs = this.#answerDelay(call);
     if (delayMs === 0) this.#settle(call, result, index, term);
@@ -424,6 +437,6 @@ export class Proposer implements LaneOwner<WaitingCall> {
     }
     this.#timerAt = Number.POSITIVE_INFINITY;
     if (earliest < Number.POSITIVE_INFINITY) this.#armTimer(nextLook(earliest, now));
-    for (const call of overdue) this.#giveUp(call, timedOut(call));
+    for (const call of overdue) this.#giveUp(call, timedOut(call, this.trouble(call.options.kind)));
   }
 }

@@ -17,6 +17,19 @@ export interface Opened {
   sentBefore: number;
   /** No attempt that is under way counts as lost before this time. */
   lostAt: number;
+  /** `Restarts.count` when it was opened. */
+  readonly restarts: number | undefined;
+  /** Whether the cluster is known to refuse all its further commands; see {@link showsBroken}. */
+  isBroken: boolean;
+}
+
+/**
+ * Whether the refusal of a command shows that the cluster's state lacks its session, or answered commands of it. Both are
+ * final: nobody opens that session again, or sends an answered command.
+ */
+export function showsBroken({ code, outcome }: RaftError, { wasFirst }: Command): boolean {
+  if (code === "ERR_SESSION_GAP") return wasFirst;
+  return code === "ERR_SESSION_EXPIRED" || (code === "ERR_SESSION_CONFLICT" && outcome !== "applied");
 }
 
 /** The first command of the window that is neither under way nor answered. */
@@ -51,6 +64,8 @@ export class Command {
   isUnderWay = false;
   /** The number of the last attempt, counted over all commands. */
   attempt = 0;
+  /** Whether all earlier commands were answered when the last attempt was sent. */
+  wasFirst = false;
   /** Whether an attempt without an answer may have been appended to a log. */
   isDoubtful = false;
   /** The wait for an answer before the command is sent again. */

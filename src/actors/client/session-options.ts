@@ -1,6 +1,8 @@
 import type { PeerId } from "../../raft/message.ts";
 import type { GivenQueryOptions } from "./call-options.ts";
 import type { Proposer } from "./proposer.ts";
+import type { Restarts } from "./restarts.ts";
+import type { Trouble } from "./troubles.ts";
 import type { CallResult } from "./waiting-call.ts";
 
 /** The options of a session; see `Session`. */
@@ -23,5 +25,9 @@ export interface SessionHost {
   /** The wait for an answer before a command is sent again, in milliseconds. It doubles each time. */
   readonly retryMs: number;
   readonly defaultTimeoutMs: number;
+  /** Those of a host's replica. Undefined under a supervisor, whose log never loses a committed entry. */
+  readonly restarts?: Restarts | undefined;
+  /** Why commands get no answer at present. */
+  readonly trouble?: () => Trouble;
   readonly query: (query: unknown, options: GivenQueryOptions) => Promise<CallResult>;
 }

@@ -28,7 +28,8 @@ export async function queryInSession(
   if (invalid !== undefined) throw invalid;
   const via = options.via ?? route;
   // A linearizable answer reflects it anyway. Without an index the query can share a message with those of other sessions.
-  const minIndex = consistency === "linearizable" ? least : Math.max(least, seen);
+  // So does any answer of a host's replica, except for entries that etcd has lost, for which the query would wait for ever.
+  const minIndex = consistency === "linearizable" || host.restarts !== undefined ? least : Math.max(least, seen);
   return askPatiently((ms) => host.query(query, { signal, client, timeoutMs: ms, consistency, via, minIndex }), {
     timeoutMs,
     retryMs: host.retryMs,

@@ -7,10 +7,11 @@ import { RaftError } from "../../raft/errors.ts";
 import { Fifo } from "../../raft/fifo.ts";
 import { clearTimeout, performance, queueMicrotask, setImmediate, setTimeout, wallNow } from "../../timers.ts";
 import { whenAborted } from "../shared/abort.ts";
-import { aborted, callError, causeOf, expired, overdue, verdict } from "./call-errors.ts";
+import { aborted, causeOf, expired, late, overdue, verdict } from "./call-errors.ts";
 import { invalidTimeout, type Proposed, type QueryOptions, type WaitOptions } from "./call-options.ts";
 import { nextLook } from "./deadlines.ts";
 import { Numbered } from "./numbered.ts";
+import type { Restarts } from "./restarts.ts";
 import {
   Attempt,
   type AttemptListener,
@@ -20,9 +21,11 @@ import {
   firstUnsent,
   type Opened,
   settle,
+  showsBroken,
 } from "./session-command.ts";
 import type { SessionHost, SessionOptions } from "./session-options.ts";
 import { queryInSession } from "./session-query.ts";
+import type { Trouble } from "./troubles.ts";
 import { type CallOptions, type CallResult, PLAIN, PlainCall, type Route, rejectSoon } from "./waiting-call.ts";
 
 const HOUR_MS = 3_600_000;
@@ -56,6 +59,9 @@ export let proposeFor: (
  *
  * Its queries, local ones included, reflect everything that its earlier commands and queries have shown.
  *
+ * On a host it continues after etcd was restored from a backup, with the older state. A command that was in doubt then may fail
+ * with `ERR_SESSION_EXPIRED` and the outcome `unknown`.
+ *
  * A session ends with its process. No other process can continue it: if that one used a sequence number for another command, it
  * would get the result of the first command.
  */
@@ -84,6 +90,8 @@ export class Session {
   /** When the session was last used, by the wall clock. The session expires by the leader's time stamps, which are of it, too. */
   #lastUsed = 0;
   #seen = 0;
+  /** `Restarts.count` of the answer that `#seen` is of. */
+  #seenAt: number | undefined;
   #isScheduled = false;
   #isTurnAwaited = false;
   #attempts = 0;
@@ -102,9 +110,19 @@ export class Session {
     this.#expireMs = expireMs;
   }
 
-  /** The latest log entry that this session's results and answers reflect. */
+  /** The latest log entry that this session's results and answers reflect. It goes back only after etcd was restored. */
   get lastSeen(): number {
     return this.#seen;
+  }
+
+  /** @internal See `SessionHost.restarts`. */
+  get restarts(): Restarts | undefined {
+    return this.#host.restarts;
+  }
+
+  /** @internal Why commands get no answer at present. */
+  get trouble(): Trouble {
+    return this.#host.trouble?.();
   }
 
   /**
@@ -136,8 +154,15 @@ export class Session {
     const { client, via } = this.#route;
     const asker = { client, via: via && [...via], seen: this.#seen };
     const { result, index } = await queryInSession(this.#host, query, options, asker);
-    this.#seen = Math.max(this.#seen, index);
+    this.#see(index);
     return { answer: result as Answer, index };
+  }
+
+  /** Notes the index of an answer. The first one of a restarted replica replaces those before. */
+  #see(index: number): void {
+    const restarts = this.#host.restarts?.count;
+    this.#seen = restarts === this.#seenAt ? Math.max(this.#seen, index) : index;
+    this.#seenAt = restarts;
   }
 
   /** Takes a command of the app, and refuses it if it is invalid or there is no room. What this throws rejects the promise. */
@@ -172,7 +197,7 @@ export class Session {
 
   /** Gives the command up when the signal is aborted. An attempt that is under way hears the signal itself. */
   #heed(command: Command, signal: AbortSignal): void {
-    command.onAbort = () => !command.isUnderWay && this.#giveUp(command, "ERR_ABORTED", "the call was aborted");
+    command.onAbort = () => !command.isUnderWay && this.#giveUp(command, aborted(signal));
     whenAborted(signal, command.onAbort);
   }
 
@@ -202,6 +227,7 @@ export class Session {
   #pump(): void {
     const now = performance.now();
     if (now >= this.#earliestDeadline) this.#dropOverdue(now);
+    if (this.#opened?.isBroken) this.#leave(this.#opened, now);
     const opened = this.#usable();
     if (opened === undefined) {
       if (this.#waiting.size > 0) this.#open();
@@ -211,7 +237,7 @@ export class Session {
         const next = this.#waiting.takeFirst();
         if (next === undefined) break;
         if (next.deadline > now) this.#number(opened, next);
-        else this.#giveUp(next, "ERR_TIMEOUT", `not delivered within ${next.options.timeoutMs} ms`);
+        else this.#timeOut(next);
       }
       if (this.#isWanted(opened)) this.#sendWindow(opened, now);
     }
@@ -242,8 +268,8 @@ export class Session {
    * Whether a caller waits for a command of the window, or for room in it. Then the commands that were given up are sent again, too,
    * as empty ones: the cluster refuses a sequence with a gap.
    */
-  #isWanted({ window }: Opened): boolean {
-    return this.#waiting.size > 0 || window.some(isOpen);
+  #isWanted({ window, isBroken }: Opened): boolean {
+    return !isBroken && (this.#waiting.size > 0 || window.some(isOpen));
   }
 
   /** The open session; undefined if there is none, or if it was idle for so long that the cluster may have dropped it. */
@@ -265,10 +291,20 @@ export class Session {
     const opened = ({ result, index }: CallResult) => {
       this.#isOpening = false;
       this.#openRetryMs = 0;
-      this.#seen = Math.max(this.#seen, index);
+      this.#see(index);
       const id = Number(result);
       const lostAt = Number.POSITIVE_INFINITY;
-      this.#opened = { id, owner, nextSequence: 1, window: new Fifo(), sentBefore: 1, lostAt };
+      const restarts = this.#host.restarts?.count;
+      this.#opened = {
+        id,
+        owner,
+        nextSequence: 1,
+        window: new Fifo(),
+        sentBefore: 1,
+        lostAt,
+        restarts,
+        isBroken: false,
+      };
       // Counted from now: if opening took long, the session would otherwise count as idle and be opened again for ever.
       this.#lastUsed = wallNow();
       this.#pump();
@@ -296,6 +332,7 @@ export class Session {
     const options = isSettled ? { ...this.#plainOptions, timeoutMs: retryMs * MAX_BACKOFF } : command.options;
     const startedAt = isSettled ? now : command.startedAt;
     command.attempt = ++this.#attempts;
+    command.wasFirst = sequence === acknowledged;
     command.retryAt = now + retryMs;
     opened.lostAt = Math.min(opened.lostAt, command.retryAt);
     this.#setUnderWay(command, true);
@@ -348,7 +385,7 @@ export class Session {
 
   readonly #attemptListener: AttemptListener = {
     answered: (opened, command, result) => {
-      this.#seen = Math.max(this.#seen, result.index);
+      this.#see(result.index);
       if (command.isAnswered) return;
       if (!command.isSettled) settle(command, result);
       this.#close(opened, command);
@@ -377,6 +414,11 @@ export class Session {
     if (command.isAnswered || attempt !== command.attempt) return;
     this.#setUnderWay(command, false);
     opened.sentBefore = Math.min(opened.sentBefore, command.sequence);
+    if (this.#opened === opened && opened.restarts !== this.#host.restarts?.count && showsBroken(error, command)) {
+      opened.isBroken = true;
+      this.#scheduleNextTurn();
+      return;
+    }
     switch (error.code) {
       case "ERR_MACHINE_THREW":
       case "ERR_SESSION_CONFLICT":
@@ -443,6 +485,23 @@ export class Session {
     this.#pump();
   }
 
+  /**
+   * Leaves a broken session, once no attempt is under way: only its end tells whether a command is in doubt. Those that are cannot
+   * be sent again, since the next session would not recognize them. The others go into it, in their order.
+   */
+  #leave(opened: Opened, now: number): void {
+    this.#takeForLost(opened, now);
+    if (opened.window.some(({ isUnderWay }) => isUnderWay)) return;
+    this.#opened = undefined;
+    const isSafe = (command: Command) => !command.isSettled && !command.isDoubtful;
+    const safe = [...opened.window].filter(isSafe);
+    opened.window.keep((command) => !isSafe(command));
+    for (const command of safe) command.attempt = command.retryAt = 0;
+    this.#waitAgain(safe);
+    const message = `session ${opened.id} has expired, or etcd was restored from a backup; the command may or may not have been applied`;
+    for (const command of [...opened.window]) this.#refused(opened, command, expired(true, message));
+  }
+
   /** Takes the sequence numbers from commands, and puts them before those that have none. */
   #waitAgain(unsent: readonly Command[]): void {
     const behind = this.#waiting.values();
@@ -455,12 +514,14 @@ export class Session {
   }
 
   /** Settles a command that is not under way with an error. If it has a sequence number, an empty command will use that. */
-  #giveUp(command: Command, code: "ERR_ABORTED" | "ERR_TIMEOUT", message: string): void {
-    const { signal } = command.options;
-    const cause = callError(code, message, signal?.aborted ? { cause: signal.reason } : {});
+  #giveUp(command: Command, cause: RaftError): void {
     fail(command, verdict(command.isDoubtful, cause));
     if (command.sequence === 0) this.#waiting.take(command.place);
     this.#dropData(command);
+  }
+
+  #timeOut(command: Command): void {
+    this.#giveUp(command, late("ERR_TIMEOUT", "not delivered", command.options.timeoutMs, this.trouble));
   }
 
   #takeWaiting(): Command[] {
@@ -480,14 +541,13 @@ export class Session {
       else if (!command.isUnderWay) overdue.push(command);
     }
     this.#earliestDeadline = nextLook(earliest, now);
-    for (const command of overdue)
-      this.#giveUp(command, "ERR_TIMEOUT", `not delivered within ${command.options.timeoutMs} ms`);
+    for (const command of overdue) this.#timeOut(command);
   }
 
   /** Sets the timer for the next command to be sent again, or to be given up. */
   #arm(now: number): void {
     const opened = this.#opened;
-    let next = this.#waiting.size > 0 ? this.#earliestDeadline : Number.POSITIVE_INFINITY;
+    let next = this.#waiting.size > 0 || opened?.isBroken ? this.#earliestDeadline : Number.POSITIVE_INFINITY;
     if (opened !== undefined && opened.window.length > 0) {
       next = Math.min(next, opened.lostAt);
       const unsent = this.#isWanted(opened) ? firstUnsent(opened) : undefined;

@@ -76,6 +76,12 @@ export class Restarter {
     else this.#startAgain(this.#policy.onExit(performance.now(), call, error));
   }
 
+  /** Call it instead of `onExit` if the exit is not the peer's fault. It does not count towards giving the peer up. */
+  onBlamelessExit(): void {
+    if (this.#policy !== undefined)
+      this.#startAgain({ action: "restart", delayMs: this.#policy.delayMs(performance.now()) });
+  }
+
   /** Call it when the thread could not be started. The event `restart` or `given-up` then has the error. */
   onFailedStart(error: RaftError): void {
     if (this.#policy === undefined) this.#options.giveUp(error);

@@ -1,8 +1,9 @@
-import { aborted, callError, verdict } from "../../actors/client/call-errors.ts";
+import { aborted, callError, late, restated, verdict } from "../../actors/client/call-errors.ts";
 import type { QueryOptions, WaitOptions } from "../../actors/client/call-options.ts";
+import type { Trouble } from "../../actors/client/troubles.ts";
 import { PLAIN } from "../../actors/client/waiting-call.ts";
 import { forgetAbort, whenAborted } from "../../actors/shared/abort.ts";
-import type { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../raft/errors.ts";
 import type { Invocation } from "../runner/runner.ts";
 import type { Clock } from "./clock.ts";
 
@@ -39,6 +40,7 @@ export interface Call extends Invocation {
 export class CallQueue {
   readonly #clock: Clock;
   readonly #maxBytes: number;
+  readonly #trouble: () => Trouble;
   #waiting: Call[] = [];
   /** The calls that were taken. Their changes may be committed. */
   #taken: readonly Call[] = [];
@@ -53,7 +55,8 @@ export class CallQueue {
   /** The number of the last call. */
   last = 0;
 
-  constructor(clock: Clock, maxBytes: number) {
+  constructor(clock: Clock, maxBytes: number, trouble: () => Trouble = () => undefined) {
+    this.#trouble = trouble;
     this.#clock = clock;
     this.#maxBytes = maxBytes;
   }
@@ -89,7 +92,7 @@ export class CallQueue {
     this.#unsettled++;
     this.#bytes += call.bytes + CALL_BYTES;
     this.#waiting.push(call);
-    this.#checkAt(call.madeAt + (call.options.timeoutMs ?? PLAIN.timeoutMs));
+    this.#checkAt(call.madeAt + timeoutOf(call));
   }
 
   /** Takes the first unsettled calls, up to the one with the number `last`. They stay taken until `putBack`. */
@@ -115,6 +118,11 @@ export class CallQueue {
 
   reject(call: Call, error: unknown): void {
     if (this.#settle(call)) call.reject(error);
+  }
+
+  /** Rejects a call with the error of a request to the cluster, which had a timeout of its own. */
+  fail(call: Call, error: unknown): void {
+    this.reject(call, error instanceof RaftError ? restated(error, timeoutOf(call)) : error);
   }
 
   /** Rejects the calls that wait. */
@@ -144,7 +152,7 @@ export class CallQueue {
   /** Rejects the waiting calls that are overdue with the error of a request that has failed. */
   expire(error: RaftError): void {
     const now = this.#clock.now() + CHECK_MS;
-    for (const call of this.#waiting) if (this.#deadlineOf(call) <= now) this.reject(call, error);
+    for (const call of this.#waiting) if (this.#deadlineOf(call) <= now) this.fail(call, error);
     this.#waiting = this.#waiting.filter(isOpen);
   }
 
@@ -190,13 +198,16 @@ export class CallQueue {
     for (const call of this.unsettled()) {
       const deadline = this.#deadlineOf(call);
       const due = Math.abs(deadline - this.#requestEndsAt) < SLACK_MS ? deadline + 2 * SLACK_MS : deadline;
-      const message = `no answer within ${call.options.timeoutMs ?? PLAIN.timeoutMs} ms`;
-      if (due <= now) this.#abandon(call, callError("ERR_TIMEOUT", message));
+      if (due <= now) this.#abandon(call, late("ERR_TIMEOUT", "no answer", timeoutOf(call), this.#trouble()));
       else next = Math.min(next, due);
     }
     this.#waiting = this.#waiting.filter(isOpen);
     if (!this.isEmpty) this.#checkAt(Math.max(next, now + CHECK_MS));
   }
+}
+
+function timeoutOf({ options }: Call): number {
+  return options.timeoutMs ?? PLAIN.timeoutMs;
 }
 
 function isOpen({ isSettled }: Call): boolean {

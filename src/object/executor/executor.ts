@@ -1,3 +1,4 @@
+import type { Trouble } from "../../actors/client/troubles.ts";
 import { PLAIN } from "../../actors/client/waiting-call.ts";
 import type { Consistency } from "../../actors/shared/protocol.ts";
 import { RaftError, type RaftErrorCode } from "../../raft/errors.ts";
@@ -45,6 +46,8 @@ export interface ExecutorOptions {
   readonly maxPendingBytes: number;
   /** Whether it is certain at this moment that no other executor can commit. Undefined if the object is shared. */
   readonly isAlone: (() => boolean) | undefined;
+  /** Why the cluster does not answer at present, for the errors of calls that time out. */
+  readonly trouble?: () => Trouble;
 }
 
 /**
@@ -87,7 +90,7 @@ export class Executor {
     this.#runner = options.runner;
     this.#store = options.store;
     this.#clock = options.clock;
-    this.#queue = new CallQueue(options.clock, options.maxPendingBytes);
+    this.#queue = new CallQueue(options.clock, options.maxPendingBytes, options.trouble);
     // The directory's last owner may have left a turn or staged parts.
     this.#isInDoubt = options.isAlone !== undefined;
   }
@@ -262,7 +265,7 @@ export class Executor {
     } catch (error) {
       const { code, outcome } = error as RaftError;
       if (code === "ERR_SESSION_EXPIRED" && outcome === "not-applied") return false;
-      for (const call of calls) if (!call.isRead) this.#queue.reject(call, error);
+      for (const call of calls) if (!call.isRead) this.#queue.fail(call, error);
       throw error;
     }
   }

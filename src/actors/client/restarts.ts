@@ -1,0 +1,23 @@
+/**
+ * The threads that a host's only replica has had, as far as they have answered. Each reads the whole log before it takes
+ * calls, so its answers reflect everything that was seen before, unless etcd was restored from a backup and has lost it.
+ */
+export class Restarts {
+  /** For each thread, the last entry that it had applied when it first answered. */
+  readonly #indexes: number[] = [];
+
+  /** Identifies the thread that answered last. It only grows. */
+  get count(): number {
+    return this.#indexes.length;
+  }
+
+  /** A new thread answers for the first time, with the log up to `index`. */
+  add(index: number): void {
+    this.#indexes.push(index);
+  }
+
+  /** The end of the shortest log of the threads after `count`: later entries of before are lost. Infinity if there are none. */
+  keptSince(count: number): number {
+    return this.#indexes.slice(count).reduce((least, index) => Math.min(least, index), Number.POSITIVE_INFINITY);
+  }
+}
