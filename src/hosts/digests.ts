@@ -10,8 +10,8 @@ const MAX_DEPTH = 64;
 /** Longer texts are hashed natively. */
 const MAX_SHORT_TEXT = 64;
 
-/** The digest of the results of a generation's commands up to an index. */
-export type Mark = readonly [generation: number, index: number, digest: number];
+/** The digests of a generation's batches up to an index: of their keys, which differ after a restore of etcd, and of their results. */
+export type Mark = readonly [keys: number, index: number, results: number];
 
 /**
  * A running digest of a replica's results, by which hosts find out that they carry out the log differently. It begins anew with each
@@ -19,24 +19,31 @@ export type Mark = readonly [generation: number, index: number, digest: number];
  */
 export class Digests {
   #generation = 0;
+  #keys = 0;
   #digest = 0;
-  /** The last mark of the generation before, and the latest. */
-  #marks: readonly Mark[] = [];
+  /** The last mark of the generation before. */
+  #earlier: Mark | undefined;
+  #latest: Mark | undefined;
   /** By index, in two halves, of which the older is dropped at once. */
   #recent = new Map<number, Mark>();
   #older = new Map<number, Mark>();
 
   /** What this host publishes. */
   get marks(): readonly Mark[] {
-    return this.#marks;
+    return [this.#earlier, this.#latest].filter((mark) => mark !== undefined);
   }
 
-  /** A batch of this generation follows. @returns whether it is the first. */
-  begin(generation: number): boolean {
-    if (generation === this.#generation) return false;
-    this.#generation = generation;
-    this.#digest = 0;
-    return true;
+  /** A batch follows. @returns whether it is the first of its generation. */
+  begin(generation: number, key: string): boolean {
+    const isFirst = generation !== this.#generation;
+    if (isFirst) {
+      this.#generation = generation;
+      this.#keys = 0;
+      this.#digest = 0;
+      this.#earlier = this.#latest;
+    }
+    this.#keys = crc32(key, this.#keys);
+    return isFirst;
   }
 
   /** Of an error only the name counts: messages and stacks differ between machines and versions of Node. */
@@ -46,17 +53,16 @@ export class Digests {
 
   /** The batch has ended with this index. */
   end(index: number): void {
-    const mark: Mark = [this.#generation, index, this.#digest];
-    const earlier = this.#marks.findLast(([generation]) => generation !== this.#generation);
-    this.#marks = earlier === undefined ? [mark] : [earlier, mark];
+    const mark: Mark = [this.#keys, index, this.#digest];
+    this.#latest = mark;
     if (this.#recent.size === MAX_KEPT / 2) [this.#older, this.#recent] = [this.#recent, new Map()];
     this.#recent.set(index, mark);
   }
 
   /** Whether this host has had other results than those of a mark. False if it cannot tell. */
-  contradicts([generation, index, digest]: Mark): boolean {
+  contradicts([keys, index, digest]: Mark): boolean {
     const own = this.#recent.get(index) ?? this.#older.get(index);
-    return own !== undefined && own[0] === generation && own[2] !== digest;
+    return own !== undefined && own[0] === keys && own[2] !== digest;
   }
 }
 

@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { OBJECT_VERSIONS } from "../machine/offers.ts";
 import { RaftError } from "../raft/errors.ts";
 import type { Clock } from "./clock.ts";
-import type { Insistent } from "./etcd.ts";
+import { type Insistent, is } from "./etcd.ts";
 import { type Code, decodeJson, encodeJson, type Guard, isSameCode, type Layout, type Manifest } from "./layout.ts";
 import { type KeyValue, type Outline, readOutline } from "./stored-log.ts";
 
@@ -52,7 +52,10 @@ export async function enter(entering: Entering): Promise<Entrance> {
     const found = outline.guard;
     if (found === undefined) {
       if (entering.cluster !== undefined) throw lost();
-      await create(entering);
+      await create(entering).catch(async (error) => {
+        // A full etcd can still be read, if the guard is there by now.
+        if (!is(error, "noSpace") || (await readOutline(entering)).guard === undefined) throw error;
+      });
       continue;
     }
     const guard = decodeJson<Guard>(found.key, found.value);

@@ -439,7 +439,7 @@ export class HostReplica {
     const { time, entries } = decodeBatch(kv.key, kv.value);
     const mine = this.#writer.seen(kv.key);
     const generation = layout.generationOf(kv.key);
-    const isFirst = this.#digests.begin(generation);
+    const isFirst = this.#digests.begin(generation, kv.key);
     let at = 0;
     for (const batch of parseBatches(entries)) {
       // Those that were moved here from a directory keep their terms and times.

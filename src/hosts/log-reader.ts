@@ -254,6 +254,7 @@ export class LogReader {
           ? []
           : await this.#readBehind(head, outline, generation, index > lastApplied);
         const puts = [...batches, guard, ...(manifest === undefined ? [] : [manifest])];
+        if (puts.some((kv) => this.#wasSkipped(kv))) throw restored();
         for (const kv of puts.sort((one, other) => one.mod_revision - other.mod_revision)) {
           if (kv.mod_revision > this.#revision && !this.#isOver) this.#takeNext(kv);
         }
@@ -264,6 +265,15 @@ export class LogReader {
         if (!(error instanceof Replaced)) throw error;
       }
     }
+  }
+
+  /** Whether a put is unknown although the log was read past it, so that it is of another history. */
+  #wasSkipped(kv: KeyValue): boolean {
+    const { guard, manifest } = this.#options.layout;
+    if (kv.mod_revision > this.#revision) return false;
+    if (kv.key === guard) return !isSame(this.#guard, kv);
+    if (kv.key === manifest) return !isSame(this.#manifest, kv);
+    return kv.mod_revision > this.#head.revision;
   }
 
   /** The batches behind a head, if that is of the outline's history. */

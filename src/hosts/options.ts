@@ -21,12 +21,13 @@ export interface EtcdOptions {
   /**
    * Whether to compact etcd's history, which otherwise grows with every command. The history belongs to all users of the
    * etcd cluster, so say true only if this state machine is its only user. Otherwise run etcd with
-   * `--auto-compaction-retention`. Default false.
+   * `--auto-compaction-retention`. With true, hosts also defragment an etcd that has reached its quota, and disarm its alarm.
+   * It needs the role root since etcd 3.5.28 and 3.6.9. Default false.
    */
   readonly compact?: boolean | undefined;
   /**
    * The value of etcd's `--quota-backend-bytes`. When nearly as much is used, commands fail with `ERR_STORAGE_FULL`,
-   * until there is room again. Default 2 GiB, which is etcd's.
+   * until there is room again. It should be 3 times the state and 64 MiB, or more. Default 2 GiB, which is etcd's.
    */
   readonly quotaBytes?: number | undefined;
 }

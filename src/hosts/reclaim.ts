@@ -22,7 +22,8 @@ export async function sweep({ requests: { etcd }, layout }: Place, writing?: num
   const { isClosing = true, isFilling = false } = guard === undefined ? {} : decodeJson<Guard>(guard.key, guard.value);
   // The state of a closing log is written under the guard that it has.
   const ended = lock === undefined && !isFilling ? (guard?.mod_revision ?? 0) + (isClosing ? 0 : 1) : 0;
-  const ranges = [layout.batches(0, last), layout.chunks(0, last), layout.chunks(last + 1, writing ?? ended)];
+  const givenUp = layout.chunks(last + 1, writing === guard?.mod_revision ? (writing ?? 0) : ended);
+  const ranges = [layout.batches(0, last), layout.chunks(0, last), givenUp];
   let revision = 0;
   for (const range of ranges.filter(({ key, range_end }) => key < range_end)) {
     revision = (await etcd.call("DeleteRange", range)).header?.revision ?? 0;
@@ -36,6 +37,17 @@ export async function compact({ requests }: Place, revision: number, physical: b
     await requests.etcd.call("Compact", { revision, physical }, COMPACT_MS);
   } catch (error) {
     if (!is(error, "compacted")) throw error;
+  }
+}
+
+/**
+ * Compacts the history between two revisions in equal steps. etcd copies each page from which it removes a revision, and can use the old
+ * page only after the commit. Obsolete revisions of the head and the lock lie beside every batch and chunk, so a single step would grow
+ * the file by all that it keeps.
+ */
+export async function compactInSteps(place: Place, from: number, to: number, steps: number): Promise<void> {
+  for (let left = Math.max(0, Math.min(steps, to - from) - 1); left >= 0; left--) {
+    await compact(place, to - Math.floor(((to - from) * left) / steps), true);
   }
 }
 

@@ -1,7 +1,7 @@
 import { RaftError } from "../raft/errors.ts";
 import type { Clock } from "./clock.ts";
 import { isRefusal } from "./etcd.ts";
-import { compact, compactionRefused, disarm, sweep } from "./reclaim.ts";
+import { compactInSteps, compactionRefused, disarm, sweep } from "./reclaim.ts";
 import { CHUNK_BYTES } from "./state-writer.ts";
 import type { Place } from "./stored-log.ts";
 
@@ -14,6 +14,8 @@ const HOLD_MS = 2_000;
 const DISARM_MS = 10_000;
 /** The part of the quota that is left free for other keys, for etcd's own overhead and for commands under way. */
 const RESERVE = 1 / 8;
+/** The part of the quota that one step of a compaction may copy. */
+const COMPACTION_STEP = 1 / 32;
 
 /** What the log has in etcd, in bytes. */
 export interface Sizes {
@@ -49,11 +51,15 @@ export class Room {
   readonly #options: RoomOptions;
   /** What etcd had at the last look beside the state, the log and a state in progress: history, other keys and overhead. */
   #others = 0;
+  /** Those of the last update. */
+  #sizes: Sizes = { generation: 0, state: 0, log: 0 };
   /** The bytes of the state in progress at the last look. */
   #written = 0;
   #looked = { at: Number.NEGATIVE_INFINITY, generation: -1, log: 0 };
   /** The generation of the last state for which the history was compacted. */
   #compacted = -1;
+  /** A revision before which a compaction has little to copy. */
+  #compactedTo = 0;
   #disarmedAt = Number.NEGATIVE_INFINITY;
   /** Whether etcd has raised its alarm NOSPACE, as far as this host knows. */
   #isAlarmed = false;
@@ -88,7 +94,13 @@ export class Room {
   /** The log or the state has changed. */
   update(): void {
     const { clock, quotaBytes, sizes } = this.#options;
-    const { generation, log } = sizes();
+    const [before, { generation, log }] = [this.#sizes, sizes()];
+    this.#sizes = sizes();
+    // What a state has replaced stays in the history.
+    if (generation !== before.generation) {
+      this.#others += before.state + Math.max(0, before.log - log);
+      this.#compactedTo = Math.max(this.#compactedTo, before.generation);
+    }
     const looked = this.#looked;
     this.#hold(this.#isTight);
     const isStale =
@@ -163,10 +175,10 @@ export class Room {
         ...layout.chunks(before.generation + 1),
         count_only: true,
       });
-      const { generation, state, log } = sizes();
+      const { generation, state } = sizes();
       this.#written = count * CHUNK_BYTES;
       if (generation !== before.generation) return;
-      this.#others = Math.max(0, (status?.dbSizeInUse || status?.dbSize || 0) - state - log - this.#written);
+      this.#others = Math.max(0, (status?.dbSizeInUse || status?.dbSize || 0) - state - before.log - this.#written);
       // Without a status, the next write tells whether the alarm is still on.
       const { errors = [], dbSize = 0 } = status ?? {};
       this.#isAlarmed = errors.some((text) => text.includes("NOSPACE")) || dbSize >= this.#options.quotaBytes;
@@ -186,7 +198,11 @@ export class Room {
     this.#compacted = generation;
     try {
       const revision = await sweep(this.#options);
-      if (compacts) await compact(this.#options, revision, true);
+      if (compacts) {
+        const steps = Math.ceil(this.#needed / (quotaBytes * COMPACTION_STEP));
+        await compactInSteps(this.#options, this.#compactedTo, revision, steps);
+        this.#compactedTo = revision;
+      }
       if (compacts && this.#isAlarmed && clock.now() - this.#disarmedAt >= DISARM_MS) {
         this.#disarmedAt = clock.now();
         await disarm(this.#options);

@@ -38,12 +38,15 @@ interface Frozen {
  *
  * The host that has the lock puts the guard anew, and with that begins a generation. All hosts see this at the same place
  * of the log, and the one with the lock freezes its state there. Each of its transactions requires the lock, so a host
- * that stood still until the lock had expired changes nothing.
+ * that stood still until the lock had expired changes nothing. Each also puts the lock again, and requires the put before. So none
+ * succeeds in an etcd that was restored from a backup without the earlier ones.
  */
 export class StateWriter {
   readonly #options: StateWriterOptions;
   /** The `create_revision` of this host's lock. */
   #lock: number | undefined;
+  /** The revision of its last put that was answered. */
+  #lockPut = 0;
   #onFrozen: ((frozen: Frozen | undefined) => void) | undefined;
 
   constructor(options: StateWriterOptions) {
@@ -60,7 +63,7 @@ export class StateWriter {
    * @returns false if another host has the lock, or has taken it meanwhile.
    */
   async write(guard: Guard, generation: number, before: number): Promise<boolean> {
-    if (!(await this.#takeLock())) return false;
+    if (!(await this.#takeLock(generation))) return false;
     try {
       const frozen = new Promise<Frozen | undefined>((resolve) => {
         this.#onFrozen = resolve;
@@ -89,7 +92,7 @@ export class StateWriter {
 
   /** Writes the state of a log that is closed, and so does not change. @returns false if another host has the lock. */
   async writeClosed(generation: number, isClosed: () => boolean, before: number): Promise<boolean> {
-    if (!(await this.#takeLock())) return false;
+    if (!(await this.#takeLock(generation))) return false;
     try {
       return isClosed() && (await this.#writeFrozen(this.#freeze(generation), before));
     } finally {
@@ -114,6 +117,8 @@ export class StateWriter {
 
   async #writeFrozen({ generation, state }: Frozen, before: number): Promise<boolean> {
     const { layout, clock, compacts, confirm, onProgress, warn } = this.#options;
+    // The guard was put with the lock, even if the answer was lost.
+    this.#lockPut = Math.max(this.#lockPut, generation);
     await sweep(this.#options, generation).catch(() => {});
     let chunk: { readonly number: number; readonly data: Uint8Array } | undefined;
     let manifest: Omit<Manifest, "format"> | undefined;
@@ -155,7 +160,8 @@ export class StateWriter {
     return true;
   }
 
-  async #takeLock(): Promise<boolean> {
+  /** @param generation the one that this host takes for the present. */
+  async #takeLock(generation: number): Promise<boolean> {
     const { requests, layout, host } = this.#options;
     const lease = this.#options.lease();
     if (this.#lock !== undefined || lease === undefined) return false;
@@ -165,7 +171,10 @@ export class StateWriter {
     const value = Buffer.from(host);
     try {
       const { succeeded, header, responses } = await requests.call("Txn", {
-        compare: [{ target: "CREATE", result: "EQUAL", key, create_revision: 0 }],
+        compare: [
+          { target: "CREATE", result: "EQUAL", key, create_revision: 0 },
+          { target: "MOD", result: "EQUAL", key: layout.guard, mod_revision: generation },
+        ],
         success: [{ request_put: { key, value, lease } }],
         failure: [{ request_range: { key } }],
       });
@@ -173,6 +182,7 @@ export class StateWriter {
       if (succeeded) this.#lock = header?.revision;
       // An earlier attempt may have succeeded, and its answer was lost.
       else this.#lock = held !== undefined && value.equals(held.value) ? held.create_revision : undefined;
+      this.#lockPut = this.#lock ?? 0;
     } catch (error) {
       this.#lock = undefined;
       // The lease has expired, and the host will have another one soon.
@@ -186,7 +196,7 @@ export class StateWriter {
     const key = this.#options.layout.lock;
     this.#onFrozen = undefined;
     try {
-      await this.#change([{ request_delete_range: { key } }]);
+      await this.#options.requests.call("Txn", { compare: this.#isMine, success: [{ request_delete_range: { key } }] });
     } catch (error) {
       if (!is(error, "noSpace")) throw error;
       // A full etcd 3.4 refuses all transactions. If the lock is another host's by now, that only gives up its state.
@@ -196,10 +206,27 @@ export class StateWriter {
     }
   }
 
-  /** Changes keys if this host still has the lock. */
-  #change(success: Fields<"RequestOp">[], compare: Fields<"Compare">[] = [], failure: Fields<"RequestOp">[] = []) {
+  get #isMine(): Fields<"Compare">[] {
+    const { layout, host } = this.#options;
+    return [
+      { target: "CREATE", result: "EQUAL", key: layout.lock, create_revision: this.#lock ?? -1 },
+      { target: "VALUE", result: "EQUAL", key: layout.lock, value: Buffer.from(host) },
+    ];
+  }
+
+  /** Changes keys if this host still has the lock, and etcd has its changes so far. */
+  async #change(
+    success: Fields<"RequestOp">[],
+    compare: Fields<"Compare">[] = [],
+    failure: Fields<"RequestOp">[] = [],
+  ) {
     const { requests, layout } = this.#options;
-    const isMine = { target: "CREATE", result: "EQUAL", key: layout.lock, create_revision: this.#lock ?? -1 } as const;
-    return requests.call("Txn", { compare: [isMine, ...compare], success, failure }, true);
+    const key = layout.lock;
+    const hasLastPut = { target: "MOD", result: "GREATER", key, mod_revision: this.#lockPut - 1 } as const;
+    const putAgain = { request_put: { key, ignore_value: true, ignore_lease: true } };
+    const request = { compare: [...this.#isMine, hasLastPut, ...compare], success: [...success, putAgain], failure };
+    const response = await requests.call("Txn", request, true);
+    if (response.succeeded) this.#lockPut = response.header?.revision ?? 0;
+    return response;
   }
 }

@@ -4,7 +4,7 @@ import type { Applied } from "../../src/machine/apply.ts";
 
 function digestsOf(...results: Applied[]): Digests {
   const digests = new Digests();
-  digests.begin(1);
+  digests.begin(1, "a batch");
   for (const result of results) digests.add(result);
   digests.end(results.length);
   return digests;

@@ -33,7 +33,7 @@ export async function hostsQuota({ megabytes, dist }: { megabytes: number; dist:
   const { Host }: typeof hosts = await import(dist ? "../../dist/hosts/host.js" : "../../src/hosts/host.ts");
   const blocks = Math.ceil((megabytes * 1e6) / BLOCK_BYTES);
   const stateBytes = blocks * BLOCK_BYTES;
-  const quotaBytes = Math.ceil((2.5 * stateBytes) / (7 / 8));
+  const quotaBytes = 3 * stateBytes + (64 << 20);
   // etcd keeps so many requests in memory.
   const etcd = await EtcdServers.start(1, [`--quota-backend-bytes=${quotaBytes}`, "--snapshot-count=500"]);
   try {
