@@ -15,7 +15,7 @@ import { type Entrance, enter, lost } from "./entrance.ts";
 import { type Etcd, Insistent, is, isRefusal, refusalOf } from "./etcd.ts";
 import { HeadReads } from "./head-reads.ts";
 import { type Code, decodeBatch, decodeJson, type Guard, isSameCode, type Layout, type Manifest } from "./layout.ts";
-import { LogReader } from "./log-reader.ts";
+import { LogReader, restored } from "./log-reader.ts";
 import { LogTime } from "./log-time.ts";
 import { type Commands, LogWriter } from "./log-writer.ts";
 import { Membership } from "./membership.ts";
@@ -318,6 +318,8 @@ export class HostReplica {
   }
 
   async #load({ outline, guard, generation: present, manifest }: Entrance): Promise<void> {
+    // An earlier attempt may have installed a state, and a replica cannot go back.
+    if ((manifest?.generation ?? 0) < this.#manifest.generation) throw restored();
     this.#guard = guard;
     this.#generation = present;
     const { layout, clock, replica, onState, onCluster } = this.#options;

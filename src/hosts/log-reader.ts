@@ -296,7 +296,8 @@ export class LogReader {
   }
 }
 
-function restored(): RaftError {
+/** The error after which a host loads everything anew, in a new replica. */
+export function restored(): RaftError {
   return new RaftError(
     "ERR_STORAGE_LOST",
     "etcd does not have what this host has read of the log: it was restored from a backup",

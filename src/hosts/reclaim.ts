@@ -4,8 +4,8 @@ import type { Place } from "./stored-log.ts";
 
 /* Gives back the room in etcd that the log does not need. All requests here work in an etcd that is full. They throw EtcdError. */
 
-/** How long a compaction may take, in milliseconds. */
-const COMPACT_MS = 120_000;
+/** How long the answer to a compaction is waited for, in milliseconds. etcd goes on with one that takes longer. */
+const COMPACT_MS = 15_000;
 
 /**
  * Deletes what the last state has replaced, and the parts of states that were given up.
