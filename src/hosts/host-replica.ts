@@ -16,20 +16,18 @@ import { type Etcd, Insistent, is, isRefusal, refusalOf } from "./etcd.ts";
 import { HeadReads } from "./head-reads.ts";
 import { type Code, decodeBatch, decodeJson, type Guard, isSameCode, type Layout, type Manifest } from "./layout.ts";
 import { LogReader, restored } from "./log-reader.ts";
+import { LogSizes } from "./log-sizes.ts";
 import { LogTime } from "./log-time.ts";
 import { type Commands, LogWriter } from "./log-writer.ts";
 import { Membership } from "./membership.ts";
 import { Presence, type Report } from "./presence.ts";
 import { Room } from "./room.ts";
+import { StateSchedule } from "./state-schedule.ts";
 import { StateWriter } from "./state-writer.ts";
 import { type KeyValue, Replaced, readChunks } from "./stored-log.ts";
 
 /** The number of the only client, the app's thread. */
 const APP = 1;
-/** What a batch costs etcd beside its value, about. So many small batches make a state due, too. */
-const BATCH_OVERHEAD_BYTES = 512;
-/** How long the other hosts leave the next state to the one whose batch made it due, in milliseconds. */
-const OTHERS_WAIT_MS = 5_000;
 /** How often a host looks whether another one has written the last state, in milliseconds. */
 const HAND_OVER_LOOK_MS = 200;
 /** The same while it stops. */
@@ -99,12 +97,10 @@ export class HostReplica {
   readonly #room: Room;
   readonly #presence: Presence;
   readonly #digests = new Digests();
+  readonly #sizes = new LogSizes();
+  readonly #schedule: StateSchedule;
   #guard: Guard | undefined;
   #generation = 0;
-  #manifest: Pick<Manifest, "generation" | "bytes"> = { generation: 0, bytes: 0 };
-  /** The bytes of the batches behind the last state, in all and by their generations. */
-  #logBytes = 0;
-  readonly #bytesByGeneration = new Map<number, number>();
   /** See {@link Report}. */
   #joined = 0;
   #knowsTime = false;
@@ -112,8 +108,6 @@ export class HostReplica {
   #isLeaving = false;
   /** The last entry whose result was published in a digest. */
   #published = 0;
-  /** When this host will try to write a state. Infinity if none is due, and -Infinity while it tries. */
-  #stateDueAt = Number.POSITIVE_INFINITY;
   /** Settles when the state for a host with newer code was written. */
   #handingOver: Promise<void> | undefined;
   #isTurnDue = false;
@@ -178,7 +172,7 @@ export class HostReplica {
       clock,
       quotaBytes: options.quotaBytes,
       compacts: options.compacts,
-      sizes: () => ({ generation: this.#manifest.generation, state: this.#manifest.bytes, log: this.#logBytes }),
+      sizes: () => ({ ...this.#sizes }),
       onHold: (isOn) => this.#writer.hold(isOn),
       onChange: (error) => {
         if (error !== undefined) this.#refuse(this.#writer.takeWaiting(), error);
@@ -186,9 +180,16 @@ export class HostReplica {
       },
       onTight: (hasRoomForState) => {
         this.#presence.publish();
-        if (hasRoomForState && this.#logBytes > 0) this.#writeStateAfter(0);
+        if (hasRoomForState && this.#sizes.log > 0) this.#schedule.writeAfter(0);
       },
       warn,
+    });
+    this.#schedule = new StateSchedule({
+      clock,
+      sizes: this.#sizes,
+      minLogBytes: options.minLogBytes,
+      maxLogBytes: () => this.#room.maxLogBytes,
+      write: () => this.#writeDueState(),
     });
     this.#states = new StateWriter({
       requests,
@@ -287,7 +288,7 @@ export class HostReplica {
       // A host with newer code waits for this state.
       await this.#handingOver;
       // A state that this host has begun is of use to all.
-      const isNeeded = this.#states.isWriting || (isLast && (this.#logBytes > 0 || this.#reader.revision < head));
+      const isNeeded = this.#states.isWriting || (isLast && (this.#sizes.log > 0 || this.#reader.revision < head));
       if (!isNeeded || this.#over.signal.aborted) return;
       if (!this.#states.isWriting && this.#reader.revision >= head) {
         if (!this.#room.hasRoomForState || (await this.#writeState())) return;
@@ -319,7 +320,7 @@ export class HostReplica {
 
   async #load({ outline, guard, generation: present, manifest }: Entrance): Promise<void> {
     // An earlier attempt may have installed a state, and a replica cannot go back.
-    if ((manifest?.generation ?? 0) < this.#manifest.generation) throw restored();
+    if ((manifest?.generation ?? 0) < this.#sizes.generation) throw restored();
     this.#guard = guard;
     this.#generation = present;
     const { layout, clock, replica, onState, onCluster } = this.#options;
@@ -333,7 +334,7 @@ export class HostReplica {
       }
       replica.restore(info, chunks);
       this.#time.seen(info.time, clock.now(), clock.wall());
-      this.#manifest = manifest;
+      this.#sizes.setState(manifest);
       onState({ index: info.index, bytes: info.bytes, installed: true });
     }
     this.#writer.guarded(present);
@@ -415,10 +416,10 @@ export class HostReplica {
   /** A host with newer code waits for the state at the end of the log: writes it, unless another host does. */
   async #handOver(generation: number): Promise<void> {
     const isClosed = () => this.#generation === generation;
-    while (this.#manifest.generation < generation) {
+    while (this.#sizes.generation < generation) {
       // The newer host has given up, and the log goes on.
       if (!isClosed()) return;
-      if (await this.#states.writeClosed(generation, isClosed, this.#manifest.generation)) break;
+      if (await this.#states.writeClosed(generation, isClosed, this.#sizes.generation)) break;
       await this.#options.clock.delay(HAND_OVER_LOOK_MS);
       this.#over.signal.throwIfAborted();
     }
@@ -426,12 +427,7 @@ export class HostReplica {
 
   #onManifest(kv: KeyValue): void {
     const manifest = decodeJson<Manifest>(kv.key, kv.value);
-    this.#manifest = manifest;
-    for (const [generation, bytes] of this.#bytesByGeneration) {
-      if (generation >= manifest.generation) continue;
-      this.#bytesByGeneration.delete(generation);
-      this.#logBytes -= bytes;
-    }
+    this.#sizes.setState(manifest);
     this.#room.update();
     this.#options.onState({ index: manifest.index, bytes: manifest.bytes, installed: false });
   }
@@ -451,16 +447,13 @@ export class HostReplica {
     }
     save();
     this.#digests.end(this.#options.replica.lastApplied);
-    const bytes = kv.value.length + BATCH_OVERHEAD_BYTES;
-    this.#logBytes += bytes;
-    this.#bytesByGeneration.set(generation, (this.#bytesByGeneration.get(generation) ?? 0) + bytes);
+    this.#sizes.addBatch(generation, kv.value.length);
     this.#headReads.reached(kv.mod_revision);
     if (!this.#isUp) return;
     // With the last digest of the generation before.
     if (isFirst) this.#presence.publish();
     this.#room.update();
-    const dueBytes = Math.min(Math.max(this.#options.minLogBytes, this.#manifest.bytes), this.#room.maxLogBytes);
-    if (this.#logBytes >= dueBytes) this.#writeStateAfter(mine === undefined ? OTHERS_WAIT_MS : 0);
+    this.#schedule.grown(mine !== undefined);
   }
 
   #apply(packed: Uint8Array, term: number, proposal: Proposal | undefined): void {
@@ -512,37 +505,20 @@ export class HostReplica {
     });
   }
 
-  /** Writes a state, unless another host does meanwhile. */
-  #writeStateAfter(waitMs: number): void {
-    const { clock } = this.#options;
-    const at = clock.now() + waitMs;
-    if (at >= this.#stateDueAt) return;
-    this.#stateDueAt = at;
-    const { generation } = this.#manifest;
-    void clock.delay(waitMs).then(async () => {
-      if (this.#stateDueAt !== at) return;
-      this.#stateDueAt = Number.NEGATIVE_INFINITY;
-      const isWanted =
-        !this.#over.signal.aborted &&
-        !this.#isLeaving &&
-        !this.#guard?.isClosing &&
-        this.#manifest.generation === generation;
-      try {
-        if (isWanted && this.#room.hasRoomForState) await this.#writeState();
-      } catch (error) {
-        if (is(error, "noSpace")) this.#room.alarmed();
-        // After a refusal the log goes on until the commands stop.
-        else if (!isRefusal(error)) this.#fail(error);
-      }
-      // The manifest arrives meanwhile, or the host with the lock gets on.
-      await clock.delay(HAND_OVER_LOOK_MS);
-      this.#stateDueAt = Number.POSITIVE_INFINITY;
-    });
+  async #writeDueState(): Promise<void> {
+    if (this.#over.signal.aborted || this.#isLeaving || this.#guard?.isClosing || !this.#room.hasRoomForState) return;
+    try {
+      await this.#writeState();
+    } catch (error) {
+      if (is(error, "noSpace")) this.#room.alarmed();
+      // After a refusal the log goes on until the commands stop.
+      else if (!isRefusal(error)) this.#fail(error);
+    }
   }
 
   async #writeState(): Promise<boolean> {
     const guard = this.#guard;
-    return guard !== undefined && this.#states.write(guard, this.#generation, this.#manifest.generation);
+    return guard !== undefined && this.#states.write(guard, this.#generation, this.#sizes.generation);
   }
 }
 

@@ -1,6 +1,7 @@
 import { RaftError } from "../raft/errors.ts";
 import type { Clock } from "./clock.ts";
 import { isRefusal } from "./etcd.ts";
+import type { Sizes } from "./log-sizes.ts";
 import { compactInSteps, compactionRefused, disarm, sweep } from "./reclaim.ts";
 import { CHUNK_BYTES } from "./state-writer.ts";
 import type { Place } from "./stored-log.ts";
@@ -16,15 +17,6 @@ const DISARM_MS = 10_000;
 const RESERVE = 1 / 8;
 /** The part of the quota that one step of a compaction may copy. */
 const COMPACTION_STEP = 1 / 32;
-
-/** What the log has in etcd, in bytes. */
-export interface Sizes {
-  /** The generation of the last state. */
-  readonly generation: number;
-  readonly state: number;
-  /** The batches behind that state. */
-  readonly log: number;
-}
 
 /** The surroundings of {@link Room}. */
 export interface RoomOptions extends Place {

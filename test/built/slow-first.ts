@@ -29,6 +29,7 @@ export const SLOW: readonly string[] = [
   "test/page/in-browser.test.ts",
   "test/object/upgrade.test.ts",
   "test/hosts/members.test.ts",
+  "test/hosts/quota.test.ts",
   "test/lab/key-value.test.ts",
   "test/testing/cluster.test.ts",
   "test/actors/stuck.test.ts",

@@ -337,7 +337,7 @@ describe("a host", () => {
   describe("in an etcd with a quota", () => {
     const value = "x".repeat(10_000);
 
-    it("goes on for ten states at the edge of the manual's rule", async () => {
+    it("goes on for ten states with room for two and a half, and the reserve", async () => {
       const quotaBytes = (2.5 * 200 * 10_030) / (7 / 8);
       etcd.quotaBytes = quotaBytes;
       const [host] = [

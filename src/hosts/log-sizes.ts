@@ -1,0 +1,37 @@
+import type { Manifest } from "./layout.ts";
+
+/** What a batch costs etcd beside its value, about. So many small batches make a state due, too. */
+const BATCH_OVERHEAD_BYTES = 512;
+
+/** What the log has in etcd, in bytes. */
+export interface Sizes {
+  /** The generation of the last state, or 0. */
+  readonly generation: number;
+  readonly state: number;
+  /** The batches behind that state. */
+  readonly log: number;
+}
+
+/** Counts the bytes of the last state, and of the batches that it does not replace. */
+export class LogSizes implements Sizes {
+  generation = 0;
+  state = 0;
+  log = 0;
+  readonly #byGeneration = new Map<number, number>();
+
+  addBatch(generation: number, valueBytes: number): void {
+    const bytes = valueBytes + BATCH_OVERHEAD_BYTES;
+    this.log += bytes;
+    this.#byGeneration.set(generation, (this.#byGeneration.get(generation) ?? 0) + bytes);
+  }
+
+  setState(manifest: Manifest): void {
+    this.generation = manifest.generation;
+    this.state = manifest.bytes;
+    for (const [generation, bytes] of this.#byGeneration) {
+      if (generation >= manifest.generation) continue;
+      this.#byGeneration.delete(generation);
+      this.log -= bytes;
+    }
+  }
+}
