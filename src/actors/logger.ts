@@ -68,7 +68,7 @@ function toLine(event: ClusterEvent): Line | undefined {
         ? { level: "info", message: `${event.peer} was crashed, as asked` }
         : { level: "warn", message: `${event.peer} died: ${event.error?.message ?? "the reason is unknown"}` };
     case "disk-full":
-      return { level: "error", message: `${event.peer} waits until its disk has room: ${event.error.message}` };
+      return { level: "error", message: `${event.peer} waits until its storage has room: ${event.error.message}` };
     case "restart":
       return event.error === undefined
         ? { level: "info", message: `${event.peer} starts again in ${event.delayMs} ms` }

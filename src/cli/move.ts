@@ -58,7 +58,10 @@ export async function move(args: string[]): Promise<number> {
     const { signal } = interrupt;
     if (values.back) {
       const { cluster, lastIndex } = await moveFromEtcd(etcd, directory, { signal });
-      process.stdout.write(`${directory} has cluster ${cluster} up to entry ${lastIndex}\n`);
+      process.stdout.write(
+        `${directory} has cluster ${cluster} up to entry ${lastIndex}\n` +
+          "start it first with the code that the hosts ran, since it replays their log\n",
+      );
     } else {
       const { cluster, lastIndex, bytes } = await moveToEtcd(directory, etcd, { signal });
       process.stdout.write(

@@ -78,13 +78,16 @@ export async function enter(entering: Entering): Promise<Entrance> {
       continue;
     }
     refuseOtherKind(guard.code, code);
-    refuseOlder(guard.code, guard.former, code);
-    if ((outline.head?.mod_revision ?? 0) <= (manifest?.generation ?? 0)) {
+    const isLogEmpty = (outline.head?.mod_revision ?? 0) <= (manifest?.generation ?? 0);
+    const { count: hosts } = await requests.call("Range", { ...layout.hosts, count_only: true });
+    // A deploy that has ended without a command or a state of its own can be rolled back.
+    const isUnused = isLogEmpty && hosts === 0 && manifest !== undefined && manifest.version < guard.code.version;
+    refuseOlder(isUnused ? manifest.version : guard.code.version, guard.former, code);
+    if (isLogEmpty) {
       const former = guard.code.hash === "" ? guard.former : [...guard.former, guard.code.hash];
       await put(entering, found, { ...guard, code, former, isClosing: false }, outline.head?.mod_revision ?? 0);
       continue;
     }
-    const { count: hosts } = await requests.call("Range", { ...layout.hosts, count_only: true });
     const { count: chunks } = await requests.call("Range", { ...layout.chunks(0), count_only: true });
     if (chunks !== progress.chunks) progress = { chunks, at: clock.now() };
     if (hosts === 0 || clock.now() - progress.at > HAND_OVER_MS) {
@@ -109,21 +112,24 @@ export function lost(): RaftError {
   );
 }
 
-/** The object store must not take over from a plain state machine, which could never come back. Old objects have a hash. */
+/** Objects and plain state machines never take over from each other. Old objects have a hash. */
 function refuseOtherKind(present: Code, code: Code): void {
-  if (code.version < OBJECT_VERSIONS || present.version >= OBJECT_VERSIONS || present.hash !== "") return;
-  throw new RaftError(
-    "ERR_INVALID_OPTION",
-    "etcd.prefix: it holds a state machine that is not a replicated object; give the object a prefix of its own",
-  );
+  const isObject = ({ version, hash }: Code) => version >= OBJECT_VERSIONS || hash !== "";
+  const problem =
+    present.version >= OBJECT_VERSIONS && !isObject(code)
+      ? "it holds a replicated object; open that with replicate(), or give the state machine a prefix of its own"
+      : code.version >= OBJECT_VERSIONS && !isObject(present)
+        ? "it holds a state machine that is not a replicated object; give the object a prefix of its own"
+        : undefined;
+  if (problem !== undefined) throw new RaftError("ERR_INVALID_OPTION", `etcd.prefix: ${problem}`);
 }
 
-function refuseOlder(present: Code, former: readonly string[], code: Code): void {
+function refuseOlder(version: number, former: readonly string[], code: Code): void {
   const wasReplaced = code.hash !== "" && former.includes(code.hash);
-  if (code.version >= present.version && !wasReplaced) return;
+  if (code.version >= version && !wasReplaced) return;
   throw new RaftError(
     "ERR_MACHINE_MODULE",
-    `a newer version of the state machine has taken over in etcd: version ${present.version}, and this is version ` +
+    `a newer version of the state machine has taken over in etcd: version ${version}, and this is version ` +
       `${code.version}. To go back to this code, raise its version`,
   );
 }

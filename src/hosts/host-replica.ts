@@ -231,7 +231,10 @@ export class HostReplica {
         await this.#load(entrance);
         break;
       } catch (error) {
-        if (!(error instanceof Replaced)) throw error;
+        if (error instanceof Replaced) continue;
+        // Without this host's key, the former code may come back at once.
+        await this.#membership.end();
+        throw error;
       }
     }
     await this.#greet();

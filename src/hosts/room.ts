@@ -28,7 +28,7 @@ export interface RoomOptions extends Place {
   readonly sizes: () => Sizes;
   /** Commands are to wait, or may go on. */
   readonly onHold: (isOn: boolean) => void;
-  /** Called with the error for further commands when etcd stays nearly full, and with undefined when it has room again. */
+  /** Called with the error for further commands when etcd stays nearly full or the reason changes, and with undefined when it has room again. */
   readonly onChange: (error: RaftError | undefined) => void;
   /** Called again and again while commands wait. etcd counts the pages that it has freed only after a write. */
   readonly onTight: (hasRoomForState: boolean) => void;
@@ -128,6 +128,7 @@ export class Room {
   }
 
   #setError(error: RaftError | undefined): void {
+    if (error?.message === this.#error?.message) return;
     this.#error = error;
     this.#options.onChange(error);
   }
@@ -144,7 +145,7 @@ export class Room {
       this.#hold(this.#isTight);
       if (!this.#isHeld) break;
       if (this.#written > written || this.#looked.generation !== generation) advancedAt = clock.now();
-      if (this.#error === undefined && clock.now() - advancedAt >= HOLD_MS) this.#setError(this.#full());
+      if (this.#error !== undefined || clock.now() - advancedAt >= HOLD_MS) this.#setError(this.#full());
       onTight(this.hasRoomForState);
       await clock.delay(this.#error === undefined ? TIGHT_LOOK_MS : LOOK_MS);
     }
@@ -215,9 +216,13 @@ export class Room {
     const raise = "raise its --quota-backend-bytes and etcd.quotaBytes";
     const why = this.#isAlarmed
       ? "etcd has reached its quota, and refuses all writes"
-      : `etcd has ${Math.round(this.#others + state + log)} bytes of the ${quotaBytes} that etcd.quotaBytes allows, and the rest is kept for the next state`;
+      : `etcd has ${mebibytes(this.#others + state + log)} MiB of the ${mebibytes(quotaBytes)} that etcd.quotaBytes allows, and the rest is kept for the next state`;
     const byHand = this.#isAlarmed ? "Run etcdctl compact, defrag and alarm disarm" : "Compact etcd's history";
     const advice = compacts && this.#obstacle === "" ? `Delete other keys, or ${raise}` : `${byHand}, or ${raise}`;
     return new RaftError("ERR_STORAGE_FULL", [why, this.#obstacle, advice].filter((part) => part !== "").join(". "));
   }
+}
+
+function mebibytes(bytes: number): number {
+  return Math.round(bytes / 2 ** 20);
 }

@@ -1,5 +1,7 @@
 import { beforeEach, describe, expect, it } from "vitest";
 import { Layout } from "../../src/hosts/layout.ts";
+import { KeyValueMap } from "../../src/machine/key-value.ts";
+import { OBJECT_VERSIONS } from "../../src/machine/offers.ts";
 import { seededRandom } from "../../src/raft/random.ts";
 import { ModelEtcd, NONE } from "./model-etcd.ts";
 import { type Outcome, PREFIX, SimHost, type SimHostOptions } from "./sim-host.ts";
@@ -59,6 +61,24 @@ describe("a host", () => {
     await append(newer, "c");
     expect(await text(newer)).toEqual({ result: "abc" });
     expect((await start()).failure).toMatchObject({ code: "ERR_MACHINE_MODULE", message: /newer version/ });
+  });
+
+  it("with the former code comes back after newer code could not load the state", async () => {
+    const old = await start();
+    await append(old, "a");
+    const machine = Object.assign(new KeyValueMap(), {
+      restore() {
+        throw new Error("a bad deploy");
+      },
+    });
+    expect((await start({ machine, code: { version: 10, hash: "" } })).failure).toBeDefined();
+    await time.pass(15_000);
+    expect(await text(await start())).toEqual({ result: "a" });
+  });
+
+  it("with a plain state machine is told that the prefix holds an object", async () => {
+    await start({ code: { version: OBJECT_VERSIONS + 2, hash: "" } });
+    expect((await start()).failure).toMatchObject({ code: "ERR_INVALID_OPTION" });
   });
 
   it("that stops while newer code waits for its last state writes that first", async () => {
@@ -364,6 +384,21 @@ describe("a host", () => {
       }
       expect(wanted).toMatch(/[a-h]/);
       expect(await text(host)).toEqual({ result: wanted });
+    });
+
+    it("changes its advice when etcd raises the alarm while commands are refused", async () => {
+      const host = await start({ quotaBytes: 1e6, compacts: false });
+      etcd.quotaBytes = 1e6;
+      etcd.bytes = 990_000;
+      await time.pass(3_000);
+      await append(host, "a");
+      await time.pass(5_000);
+      await append(host, "b");
+      expect(host.refusal).toContain("Compact etcd's history");
+      etcd.bytes = 1e6;
+      await time.pass(5_000);
+      await append(host, "c");
+      expect(host.refusal).toContain("defrag and alarm disarm");
     });
 
     it("starts while it is full, answers queries, and says what to do", async () => {
