@@ -563,7 +563,7 @@ const OBJECTS: readonly Mutant[] = [
     "else if ((await this.#commitCalls(batch, calls, began)) || true)",
   ]),
   mutant(EXECUTOR, "objects: calls run again after an unknown outcome", [
-    "      for (const call of calls) if (!call.isRead) this.#queue.reject(call, error);\n",
+    "      for (const call of calls) if (!call.isRead) this.#queue.fail(call, error);\n",
     "",
   ]),
   mutant(EXECUTOR, "objects: a sole owner ignores a commit of unknown outcome", [
