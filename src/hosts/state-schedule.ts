@@ -22,6 +22,8 @@ export class StateSchedule {
   readonly #options: StateScheduleOptions;
   /** Infinity if no attempt is due, and -Infinity during one. */
   #dueAt = Number.POSITIVE_INFINITY;
+  /** For each kind of batch that arrived during an attempt, whether it is this host's. They are judged afterwards. */
+  readonly #meanwhile = new Set<boolean>();
 
   constructor(options: StateScheduleOptions) {
     this.#options = options;
@@ -31,7 +33,8 @@ export class StateSchedule {
   grown(isMine: boolean): void {
     const { sizes, minLogBytes, maxLogBytes } = this.#options;
     const dueBytes = Math.min(Math.max(minLogBytes, sizes.state), maxLogBytes());
-    if (sizes.log >= dueBytes) this.writeAfter(isMine ? 0 : OTHERS_WAIT_MS);
+    if (this.#dueAt === Number.NEGATIVE_INFINITY) this.#meanwhile.add(isMine);
+    else if (sizes.log >= dueBytes) this.writeAfter(isMine ? 0 : OTHERS_WAIT_MS);
   }
 
   writeAfter(waitMs: number): void {
@@ -46,6 +49,8 @@ export class StateSchedule {
       if (sizes.generation === generation) await write();
       await clock.delay(REST_MS);
       this.#dueAt = Number.POSITIVE_INFINITY;
+      for (const isMine of this.#meanwhile) this.grown(isMine);
+      this.#meanwhile.clear();
     });
   }
 }

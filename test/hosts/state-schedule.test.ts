@@ -1,0 +1,27 @@
+import { expect, it } from "vitest";
+import { StateSchedule } from "../../src/hosts/state-schedule.ts";
+import { VirtualTime } from "./virtual-time.ts";
+
+it("writes a state that has become due during the attempt before, although no further batch comes", async () => {
+  const time = new VirtualTime();
+  const clock = time.clock();
+  const sizes = { generation: 0, state: 0, log: 100 };
+  const schedule = new StateSchedule({
+    clock,
+    sizes,
+    minLogBytes: 100,
+    maxLogBytes: () => 1_000,
+    async write() {
+      const { log } = sizes;
+      await clock.delay(50);
+      sizes.generation++;
+      sizes.log -= log;
+    },
+  });
+  schedule.grown(true);
+  await time.pass(10);
+  sizes.log += 100;
+  schedule.grown(true);
+  await time.pass(60_000);
+  expect(sizes).toMatchObject({ generation: 2, log: 0 });
+});
