@@ -45,6 +45,14 @@ test.each(STORED.filter(({ name }) => name === "objects-on-hosts"))(
     }),
 );
 
+type Answer = [method: string, revision: number, base64: string];
+
+/** These versions left out the field `authRevision` of AuthStatus. It is 1 for their states, and all else is the same. */
+function withAuthRevision([method, revision, base64]: Answer): Answer {
+  const added = Buffer.from(method === "AuthStatus" ? [3 << 3, 1] : []);
+  return [method, revision, Buffer.concat([Buffer.from(base64, "base64"), added]).toString("base64")];
+}
+
 test.each(STORED.filter(({ name }) => name === "etcd"))(
   "the state of etcd of version $version is complete, and goes on",
   ({ version, file }) =>
@@ -57,7 +65,8 @@ test.each(STORED.filter(({ name }) => name === "etcd"))(
         const [revision, response] = await supervisor.query<readonly [number, Uint8Array]>(query);
         answers.push([query[0], revision, Buffer.from(response).toString("base64")]);
       }
-      expect(answers).toEqual(JSON.parse(readFileSync(new URL(`etcd.${version}.json`, HERE), "utf8")));
+      const stored: Answer[] = JSON.parse(readFileSync(new URL(`etcd.${version}.json`, HERE), "utf8"));
+      expect(answers).toEqual(stored.map(withAuthRevision));
       const put = ETCD_COMMANDS.find(([name]) => name === "Put");
       const [before] = await supervisor.query<readonly [number]>(ETCD_QUERIES[0]);
       const { result } = await supervisor.propose<readonly [number]>(put);
