@@ -60,6 +60,8 @@ export class HeadReads {
       const { kvs } = await requests.call("Range", { key: layout.head, keys_only: true });
       const revision = kvs[0]?.mod_revision ?? 0;
       if (revision < known) return reader.restored();
+      // A later look holds for earlier queries too. It is lower only if a restore has lost what they wait for.
+      this.#waiting = this.#waiting.map((waiting) => ({ ...waiting, revision: Math.min(waiting.revision, revision) }));
       if (ids.length > 0) this.#waiting.push({ revision, ids });
       this.reached(reader.revision);
       reader.expect(revision);

@@ -108,8 +108,8 @@ async function run(seed: number): Promise<void> {
 
 describe("hosts that share a log in etcd", () => {
   const seeds = Number(process.env["SEEDS"] ?? 10);
-  // A state, a report or a manifest outlives a restore; the first start meets a full etcd; a compaction is not answered.
-  it.each([82, 83, 94, 143, 256, 273, 573])("recover in a rare case, seed %i", (seed) => run(seed));
+  // A query, a state, a report or a manifest outlives a restore; the first start meets a full etcd; a compaction is not answered.
+  it.each([59, 82, 83, 94, 143, 256, 273, 573])("recover in a rare case, seed %i", (seed) => run(seed));
   it.each(Array.from({ length: seeds }, (_, seed) => seed + Number(process.env["FROM"] ?? 0)))(
     "lose nothing and double nothing, seed %i",
     (seed) => run(seed),
