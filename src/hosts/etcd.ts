@@ -29,12 +29,12 @@ export interface Watcher {
   readonly onEnd: (error: EtcdError) => void;
 }
 
-/** How long a member may take to answer, in milliseconds. Then nobody knows whether it has carried out the request. */
+/** How long a member may take to answer, in milliseconds. Then nobody knows whether it has applied the request. */
 export const ANSWER_MS = 5_000;
 
 /**
- * The errors with which etcd ends a request for good. They are told by their texts: gRPC and proxies use the same status codes for
- * requests that may still be carried out, and etcd does for those that are worth repeating, such as "too many requests".
+ * The errors with which etcd ends a request for good. They are recognized by their texts: gRPC and proxies use the same status codes for
+ * requests that may still be applied, and etcd does for those that are worth repeating, such as "too many requests".
  *
  * All but `noSpace` come before any change. etcd applies the request that crosses its quota, and then answers `noSpace` (quotaApplierV3).
  */

@@ -25,7 +25,7 @@ export interface LogReaderOptions extends Place {
   readonly onHost: (kv: KeyValue) => void;
   /** Is shown the present guard before batches are read whose own guards were missed. It may throw. */
   readonly onGap: (guard: KeyValue) => void;
-  /** The index of the last command that was carried out. */
+  /** The index of the last command that was applied. */
   readonly lastApplied: () => number;
   /** The log cannot be followed any further: this host must load the state anew. */
   readonly onLost: (error: unknown) => void;

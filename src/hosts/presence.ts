@@ -54,7 +54,7 @@ export class Presence {
     return this.#isDue;
   }
 
-  /** Publishes the present report, after the one that is under way. */
+  /** Publishes the present report, after the one that is in flight. */
   publish(): void {
     this.#isDue = true;
     if (!this.#isPublishing) void this.#publishDue();

@@ -13,7 +13,7 @@ const TIGHT_LOOK_MS = 250;
 const HOLD_MS = 2_000;
 /** The least time between two defragmentations, in milliseconds. */
 const DISARM_MS = 10_000;
-/** The part of the quota that is left free for other keys, for etcd's own overhead and for commands under way. */
+/** The part of the quota that is left free for other keys, for etcd's own overhead and for commands in flight. */
 const RESERVE = 1 / 8;
 /** The part of the quota that one step of a compaction may copy. */
 const COMPACTION_STEP = 1 / 32;
