@@ -42,6 +42,29 @@ describe("a compaction", () => {
     await expect.poll(size, { timeout: 20_000 }).toBeLessThan(1_000);
   });
 
+  it("does not purge under a reader that begins at a lagging member", async () => {
+    const supervisor = await startCluster({ peers: 3, machine: etcdMachine, durability: "process" });
+    const leading = await supervisor.leader();
+    const purger = new Purger();
+    const [leader, lagging] = [leading, supervisor.peer(leading.id === "p1" ? "p2" : "p1")].map(
+      (peer) => new Member(supervisor, peer, limitsOf(), new Alarms(), purger),
+    ) as [Member, Member];
+    const status = (member: Member) => member.query("Status", new Uint8Array(), null);
+    for (let round = 0; round < 3; round++) await leader.propose("Put", encode("PutRequest", { key: "k" }), null);
+    await status(lagging);
+    await supervisor.faults.isolate(lagging.peer.id);
+    await leader.propose("Compact", encode("CompactionRequest", { revision: 4 }), null);
+    const purged = purger.purge(leader, 4);
+    const { present, compacted, release } = await lagging.holdHistory(new AbortController().signal);
+    expect(compacted).toBe(-1);
+    await supervisor.faults.heal();
+    await purged;
+    await status(lagging);
+    const part = encode("VersionsPartRequest", { revision: present, compacted });
+    expect(decode("VersionsPartResponse", await lagging.query("VersionsPart", part, null)).kvs).toHaveLength(3);
+    release();
+  });
+
   it("does not cancel a live watcher whose member gets the writes and the compaction at once", async () => {
     const etcd = await startEtcd({ peers: 3, durability: "process" });
     onTestFinished(() => etcd.stop());

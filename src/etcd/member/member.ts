@@ -90,6 +90,7 @@ export class Member {
     this.#caller = new Caller(this.#session);
     this.feed = new Feed(new History(this.#session, peer.id));
     this.holds.objections.add((compacted, waitedMs) => this.feed.needs(compacted, waitedMs));
+    purger.barriers.add((timeoutMs) => this.#barrier(timeoutMs));
   }
 
   /** Whether the peer leads, or knows the leader. */
@@ -287,6 +288,11 @@ export class Member {
     } finally {
       inFlight.count--;
     }
+  }
+
+  /** Resolves once the peer has applied all that is committed. It rejects at once if the peer is down. */
+  #barrier(timeoutMs: number): Promise<unknown> {
+    return this.peer.query(["Status", new Uint8Array(), null] satisfies EtcdQuery, { timeoutMs });
   }
 
   #ask(query: EtcdQuery | EtcdStep, consistency: Consistency, options?: PatientOptions): Promise<EtcdResult> {

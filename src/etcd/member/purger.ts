@@ -21,6 +21,8 @@ interface Waiter {
 /** Removes compacted versions from the stores, in steps with other requests in between. A cluster has one, so one purge runs at a time. */
 export class Purger {
   readonly holds = new Holds();
+  /** For each member, a function that resolves once it has applied all that is committed, or rejects after `timeoutMs`. */
+  readonly barriers = new Set<(timeoutMs: number) => Promise<unknown>>();
   /** The last compaction that is to be purged. */
   #target = 0;
   #isRunning = false;
@@ -55,8 +57,10 @@ export class Purger {
   }
 
   async #awaitReaders(revision: number): Promise<void> {
-    const isHeld = this.holds.against(revision);
     const began = performance.now();
+    // A member that has not applied the compaction still admits readers of earlier revisions.
+    await Promise.allSettled(Array.from(this.barriers, (barrier) => barrier(MAX_WAIT_MS)));
+    const isHeld = this.holds.against(revision);
     for (let ms: number = POLL_MS[0]; isHeld(performance.now() - began); ms = Math.min(2 * ms, POLL_MS[1])) {
       if (performance.now() - began > MAX_WAIT_MS) this.#resolve(Number.POSITIVE_INFINITY);
       await delay(ms);
