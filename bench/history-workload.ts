@@ -1,6 +1,6 @@
+import { seededRandom } from "../src/base/random.ts";
 import { KeyValueMap } from "../src/machine/key-value.ts";
 import type { KeyValueEntry } from "../src/machine/key-value-types.ts";
-import { seededRandom } from "../src/raft/random.ts";
 import type { Operation } from "../src/testing/history.ts";
 import type { KeyValueInput } from "../src/testing/linearizability/key-value.ts";
 

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { pathToFileURL } from "node:url";
-import { RaftError } from "./raft/errors.ts";
+import { RaftError } from "./base/errors.ts";
 import { VERSION } from "./version.ts";
 
 // Where flotilla's own files are, from which its threads and processes start. A bundler that makes flotilla part of an app's file

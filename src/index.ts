@@ -23,6 +23,7 @@ export type { LinkFault } from "./actors/shared/link-memory.ts";
 export type { AppliedEntry, ClusterEvent, Consistency, TracedMessage, TraceStep } from "./actors/shared/protocol.ts";
 export type { Trace } from "./actors/shared/settings.ts";
 export { type SessionOf, Supervisor, type SupervisorOf } from "./actors/supervisor.ts";
+export { type Outcome, RaftError, type RaftErrorCode, type RaftErrorInfo } from "./base/errors.ts";
 export { durableKeyValueMap } from "./machine/durable-key-value.ts";
 export { KeyValueMap, type KeyValueMapOptions } from "./machine/key-value.ts";
 export type {
@@ -59,7 +60,6 @@ export type { UpgradeOptions } from "./object/legacy/options.ts";
 export type { ReplicatedOnHosts } from "./object/on-hosts.ts";
 export { type ReplicateOnHostsOptions, type ReplicateOptions, replicate } from "./object/replicate.ts";
 export type { Replicated, ReplicatedObject } from "./object/replicated.ts";
-export { type Outcome, RaftError, type RaftErrorCode, type RaftErrorInfo } from "./raft/errors.ts";
 export type { MessageType, PeerId } from "./raft/message.ts";
 export type { Role } from "./raft/state.ts";
 export type { BackupHeader } from "./storage/backup/backup-format.ts";

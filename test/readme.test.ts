@@ -44,7 +44,7 @@ test("the table of errors has every code, and no other", async () => {
   const table = await read("docs/errors.md");
   const firstCells = table.split("\n").map((line) => line.split("|")[1] ?? "");
   const named = firstCells.flatMap((cell) => [...cell.matchAll(/`(ERR_\w+)`/g)].map(([, code]) => code));
-  const union = (await read("src/raft/errors.ts")).split("export type RaftErrorCode")[1]?.split("\n\n")[0] ?? "";
+  const union = (await read("src/base/errors.ts")).split("export type RaftErrorCode")[1]?.split("\n\n")[0] ?? "";
   const known = [...union.matchAll(/"(ERR_\w+)"/g)].map(([, code]) => code);
   expect(named.sort()).toEqual(known.sort());
 });

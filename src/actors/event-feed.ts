@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import { RaftError } from "../raft/errors.ts";
+import { RaftError } from "../base/errors.ts";
 import type { PeerId } from "../raft/message.ts";
 import { AsyncQueue } from "./client/async-queue.ts";
 import { EventMeter } from "./client/meter.ts";

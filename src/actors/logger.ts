@@ -1,4 +1,4 @@
-import type { RaftError } from "../raft/errors.ts";
+import type { RaftError } from "../base/errors.ts";
 import { queueMicrotask } from "../timers.ts";
 import type { ClusterEvent } from "./shared/protocol.ts";
 

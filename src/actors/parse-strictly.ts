@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
 import * as v from "valibot";
-import { RaftError } from "../raft/errors.ts";
+import { RaftError } from "../base/errors.ts";
 
 /** The names of the options, and of those inside an option, by the path of that. */
 export type KnownOptions = Readonly<Record<string, readonly string[]>>;

@@ -1,10 +1,10 @@
 import type { Writable } from "node:stream";
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
+import { RaftError } from "../base/errors.ts";
+import { hashSeed, seededRandom } from "../base/random.ts";
 import { checkHome } from "../home.ts";
 import type { AnswerOf, AnyStateMachine, CommandOf, QueryOf, ResultOf } from "../machine/state-machine.ts";
-import { RaftError } from "../raft/errors.ts";
 import type { PeerId } from "../raft/message.ts";
-import { hashSeed, seededRandom } from "../raft/random.ts";
 import type { BackupOptions, BackupResult } from "./backup/make-backup.ts";
 import type { Proposed, ProposeOptions, QueryOptions, WaitOptions } from "./client/call-options.ts";
 import { Calls } from "./client/calls.ts";

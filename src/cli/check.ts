@@ -1,6 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import { inspect } from "node:util";
-import { RaftError } from "../raft/errors.ts";
+import { RaftError } from "../base/errors.ts";
 import type { KeyValueOperation } from "../testing/history-file/operation.ts";
 import { readHistory } from "../testing/history-lines.ts";
 import { toJsonText } from "../testing/json-text.ts";

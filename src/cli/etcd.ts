@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
+import { RaftError } from "../base/errors.ts";
 import { type Address, addressOf } from "../etcd/addresses.ts";
 import { type KeptHistory, startEtcd } from "../etcd/index.ts";
 import { ETCD_VERSION } from "../etcd/services/cluster.ts";
 import { storedPeers } from "../etcd/stored-peers.ts";
-import { RaftError } from "../raft/errors.ts";
 import { failureLogger, report, untilNoneIsLeft } from "./etcd-failures.ts";
 import { flagsWithoutEffect, parseFlags } from "./etcd-flags.ts";
 import { listenForInterrupt } from "./interrupt.ts";

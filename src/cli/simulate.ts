@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { RaftError } from "../raft/errors.ts";
+import { RaftError } from "../base/errors.ts";
 import { drawFailure } from "../testing/simulator/failure-page.ts";
 import type { SimulationFailure } from "../testing/simulator/investigate.ts";
 import { type SimulateOptions, type SimulationReport, simulate } from "../testing/simulator/simulate.ts";

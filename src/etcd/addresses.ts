@@ -1,4 +1,4 @@
-import { RaftError } from "../raft/errors.ts";
+import { RaftError } from "../base/errors.ts";
 
 /** Where the first member listens. Each further member has the next port. */
 export interface Address {

@@ -1,4 +1,4 @@
-import { RaftError, type RaftErrorCode } from "../raft/errors.ts";
+import { RaftError, type RaftErrorCode } from "../base/errors.ts";
 
 /** The status codes of gRPC that are used here. */
 export const CODES = {

@@ -1,4 +1,4 @@
-import { RaftError } from "../raft/errors.ts";
+import { RaftError } from "../base/errors.ts";
 
 /** What the clients of an etcd may ask, and how often it reports to them. Where etcd has the limit, the default is etcd's. */
 export interface Limits {

@@ -3,7 +3,7 @@ import type { SupervisorOptions } from "../actors/options.ts";
 import { isUrl, KNOWN_OPTIONS, optionsSchema } from "../actors/options-schema.ts";
 import { invalidOption, parseStrictly } from "../actors/parse-strictly.ts";
 import { Supervisor } from "../actors/supervisor.ts";
-import { RaftError } from "../raft/errors.ts";
+import { RaftError } from "../base/errors.ts";
 import { Etcd } from "./etcd.ts";
 import { limitsOf } from "./limits.ts";
 import { type EtcdQuery, etcdMachine } from "./machine.ts";

@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
+import { RaftError } from "../base/errors.ts";
 import { OBJECT_VERSIONS } from "../machine/offers.ts";
-import { RaftError } from "../raft/errors.ts";
 import type { Clock } from "./clock.ts";
 import { type Insistent, is } from "./etcd.ts";
 import { type Code, decodeJson, encodeJson, type Guard, isSameCode, type Layout, type Manifest } from "./layout.ts";

@@ -1,6 +1,6 @@
+import { RaftError } from "../base/errors.ts";
 import { ERRORS, EtcdError } from "../etcd/errors.ts";
 import type { Fields, Message, MethodName, RequestOf, ResponseOf } from "../etcd/proto/messages.ts";
-import { RaftError } from "../raft/errors.ts";
 import type { Clock } from "./clock.ts";
 
 /** What a host needs of etcd. Behind it are the members of a cluster, or a model of one. */

@@ -13,8 +13,8 @@ import { logEvent, logText, logWarning } from "../actors/logger.ts";
 import { appMetrics, type Metric } from "../actors/metrics.ts";
 import { FaultTable } from "../actors/network/faults.ts";
 import { type ClusterEvent, type EventData, eventOf } from "../actors/shared/protocol.ts";
+import { RaftError } from "../base/errors.ts";
 import { checkHome } from "../home.ts";
-import { RaftError } from "../raft/errors.ts";
 import { type HostOptions, parseHostOptions } from "./options.ts";
 import { ReplicaRunner } from "./replica-runner.ts";
 

@@ -1,6 +1,6 @@
+import { getFloat64, getUint32, setFloat64, setUint32 } from "../base/bytes.ts";
+import { RaftError } from "../base/errors.ts";
 import type { FormerCluster } from "../machine/command-clock.ts";
-import { getFloat64, getUint32, setFloat64, setUint32 } from "../raft/bytes.ts";
-import { RaftError } from "../raft/errors.ts";
 
 /*
  * What a replicated state machine has in etcd. All keys begin with the prefix that the app has chosen:

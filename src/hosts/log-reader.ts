@@ -1,5 +1,5 @@
+import { RaftError } from "../base/errors.ts";
 import type { Message } from "../etcd/proto/messages.ts";
-import { RaftError } from "../raft/errors.ts";
 import type { Clock } from "./clock.ts";
 import { is } from "./etcd.ts";
 import { decodeJson, type Manifest } from "./layout.ts";

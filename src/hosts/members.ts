@@ -1,4 +1,5 @@
 import type * as Grpc from "@grpc/grpc-js";
+import { RaftError } from "../base/errors.ts";
 import { CODES, type Code, EtcdError } from "../etcd/errors.ts";
 import {
   type Fields,
@@ -9,7 +10,6 @@ import {
   type ResponseOf,
 } from "../etcd/proto/messages.ts";
 import { decode, encode } from "../etcd/proto/protobuf.ts";
-import { RaftError } from "../raft/errors.ts";
 import { wallNow } from "../timers.ts";
 import { ANSWER_MS, type Etcd, is, isRefusal, type Watcher } from "./etcd.ts";
 import type { EtcdSettings } from "./settings.ts";

@@ -1,9 +1,9 @@
 import { randomUUID } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { formerOf } from "../actors/backup/make-cluster.ts";
+import { RaftError } from "../base/errors.ts";
 import type { Fields } from "../etcd/proto/messages.ts";
 import { type Batch, EntryKind, packEntries, sliceBatch, stampBatch } from "../raft/entry.ts";
-import { RaftError } from "../raft/errors.ts";
 import type { OpenBackup } from "../storage/backup/read-backup.ts";
 import { occupied } from "./entrance.ts";
 import { decodeJson, encodeBatch, encodeJson, type Guard } from "./layout.ts";

@@ -1,5 +1,5 @@
+import { RaftError } from "../base/errors.ts";
 import { type Batch, parseBatches, stampBatch } from "../raft/entry.ts";
-import { RaftError } from "../raft/errors.ts";
 import { BackupEncoder, type BackupHeader, type BackupState, INITIAL_STATE } from "../storage/backup/backup-format.ts";
 import { delay, performance, wallNow } from "../timers.ts";
 import { VERSION } from "../version.ts";

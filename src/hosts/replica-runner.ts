@@ -7,7 +7,7 @@ import { watchCalls } from "../actors/supervision/watchdog.ts";
 import { appFlags } from "../actors/threads/app-flags.ts";
 import { Preloads } from "../actors/threads/preloads.ts";
 import { spawnThread } from "../actors/threads/thread.ts";
-import { RaftError } from "../raft/errors.ts";
+import { RaftError } from "../base/errors.ts";
 import { clearTimeout, setTimeout } from "../timers.ts";
 import type { HostData, HostNotice, HostSettings } from "./settings.ts";
 

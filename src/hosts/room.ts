@@ -1,4 +1,4 @@
-import { RaftError } from "../raft/errors.ts";
+import { RaftError } from "../base/errors.ts";
 import type { Clock } from "./clock.ts";
 import { isRefusal } from "./etcd.ts";
 import type { Sizes } from "./log-sizes.ts";

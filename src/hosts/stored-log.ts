@@ -1,5 +1,5 @@
+import { RaftError } from "../base/errors.ts";
 import type { Message } from "../etcd/proto/messages.ts";
-import { RaftError } from "../raft/errors.ts";
 import { type Insistent, is } from "./etcd.ts";
 import type { Layout, Manifest } from "./layout.ts";
 

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { inspect } from "node:util";
-import { RaftError } from "../raft/errors.ts";
+import { RaftError } from "../base/errors.ts";
 
 /**
  * How far a watch has come: it was told all changes up to log entry `after`, and the first `told` changes of entry

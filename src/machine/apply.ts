@@ -1,5 +1,5 @@
 import { inspect, types } from "node:util";
-import { type Outcome, RaftError, type RaftErrorCode } from "../raft/errors.ts";
+import { type Outcome, RaftError, type RaftErrorCode } from "../base/errors.ts";
 import { beginCommand, endCommand } from "./command-clock.ts";
 import type { ApplyContext, StateMachine } from "./state-machine.ts";
 

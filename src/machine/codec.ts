@@ -1,7 +1,7 @@
 import { types } from "node:util";
 import { Packr, RESET_BUFFER_MODE } from "msgpackr/pack";
+import { RaftError } from "../base/errors.ts";
 import { type ByteRange, ENTRY_HEADER_BYTES, wholeOf } from "../raft/entry.ts";
-import { RaftError } from "../raft/errors.ts";
 import type { Applied, Thrown } from "./apply.ts";
 import { Decoder } from "./decoder.ts";
 import { Encoder } from "./encoder.ts";

@@ -1,4 +1,4 @@
-import { hashSeed } from "../raft/random.ts";
+import { hashSeed } from "../base/random.ts";
 import type { ApplyContext } from "./state-machine.ts";
 
 // What commands see in the place of the clocks and of random numbers. It follows from the command's entry, so that it is the same on

@@ -1,6 +1,6 @@
-import { setFloat64 } from "../raft/bytes.ts";
+import { setFloat64 } from "../base/bytes.ts";
+import { unfilledBytes } from "../base/unfilled-bytes.ts";
 import type { ByteRange } from "../raft/entry.ts";
-import { unfilledBytes } from "../raft/unfilled-bytes.ts";
 import { isWellFormed } from "./well-formed.ts";
 
 /*

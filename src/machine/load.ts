@@ -1,7 +1,7 @@
 import { createRequire } from "node:module";
 import { isAbsolute } from "node:path";
 import { pathToFileURL } from "node:url";
-import { RaftError } from "../raft/errors.ts";
+import { RaftError } from "../base/errors.ts";
 import { construct, type FormerCluster, seedCommands, whileLoading } from "./command-clock.ts";
 import { KeyValueMap } from "./key-value.ts";
 import { replaceClocks } from "./replace-clocks.ts";

@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import { SortedKeys } from "../raft/sorted-keys.ts";
+import { SortedKeys } from "../base/sorted-keys.ts";
 import type { Cell, Cells, WritableCells } from "./cells.ts";
 import type { ChangeHistory } from "./change-history.ts";
 import type { CommandRun } from "./command-run.ts";

@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import { SortedKeys } from "../raft/sorted-keys.ts";
+import { SortedKeys } from "../base/sorted-keys.ts";
 import { decodeWithin, encode } from "./codec.ts";
 import type { StateRange, StateReader, StateWriter } from "./state-machine.ts";
 import { isWellFormed } from "./well-formed.ts";

@@ -1,4 +1,4 @@
-import { getUint32, setUint32 } from "../raft/bytes.ts";
+import { getUint32, setUint32 } from "../base/bytes.ts";
 
 /** Chunks have about this size. They are large enough to be few, and small enough to be made within a millisecond. */
 const CHUNK_BYTES = 64 << 10;

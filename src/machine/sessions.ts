@@ -1,6 +1,6 @@
+import type { Outcome, RaftErrorCode } from "../base/errors.ts";
+import { Fifo } from "../base/fifo.ts";
 import type { ByteRange } from "../raft/entry.ts";
-import type { Outcome, RaftErrorCode } from "../raft/errors.ts";
-import { Fifo } from "../raft/fifo.ts";
 import type { Applied } from "./apply.ts";
 import { decode, decodeResults, encodeResults, pack } from "./codec.ts";
 import { APPLY_RUN, type CommandRun, type RunTaker } from "./command-run.ts";

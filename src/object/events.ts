@@ -2,7 +2,7 @@ import { inspect } from "node:util";
 import type { QueryOptions } from "../actors/client/call-options.ts";
 import type { Restarts } from "../actors/client/restarts.ts";
 import type { Session } from "../actors/client/session.ts";
-import { RaftError, type RaftErrorCode } from "../raft/errors.ts";
+import { RaftError, type RaftErrorCode } from "../base/errors.ts";
 import { delay } from "../timers.ts";
 import type { EventPage, Query } from "./store/protocol.ts";
 import type { Classes } from "./values/classes.ts";

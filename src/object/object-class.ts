@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import { RaftError } from "../raft/errors.ts";
+import { RaftError } from "../base/errors.ts";
 import { privateFieldOf } from "./private-fields.ts";
 import { Classes } from "./values/classes.ts";
 import { isObject } from "./values/format.ts";

@@ -1,5 +1,5 @@
 import { invalidFreshness, invalidTimeout } from "../actors/client/call-options.ts";
-import { RaftError } from "../raft/errors.ts";
+import { RaftError } from "../base/errors.ts";
 import type { ObjectReadOptions } from "./executor/call-queue.ts";
 import type { Executor } from "./executor/executor.ts";
 import { isCopied } from "./runner/instance-runner.ts";

@@ -3,7 +3,7 @@ import type { Session } from "../actors/client/session.ts";
 import type { Engine } from "../actors/engine.ts";
 import { logWarning } from "../actors/logger.ts";
 import type { ParsedOptions } from "../actors/options.ts";
-import { RaftError } from "../raft/errors.ts";
+import { RaftError } from "../base/errors.ts";
 import { REAL_CLOCK } from "./executor/clock.ts";
 import { Executor } from "./executor/executor.ts";
 import { StoreClient } from "./executor/store-client.ts";

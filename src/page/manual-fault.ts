@@ -1,6 +1,6 @@
 import * as v from "valibot";
 import type { Supervisor } from "../actors/supervisor.ts";
-import { RaftError } from "../raft/errors.ts";
+import { RaftError } from "../base/errors.ts";
 
 const peer = v.string();
 const chance = v.optional(v.number());

@@ -1,5 +1,5 @@
+import { invariant } from "../base/errors.ts";
 import { EntryKind, packEntries, stampBatch } from "./entry.ts";
-import { invariant } from "./errors.ts";
 import type { PeerId, PreVote, PreVoteReply, RequestVote, RequestVoteReply } from "./message.ts";
 import { Progress } from "./progress.ts";
 import { isQuorum } from "./quorum.ts";

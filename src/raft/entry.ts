@@ -1,6 +1,6 @@
-import { getFloat64, getUint32, setFloat64, setUint32 } from "./bytes.ts";
-import { InvariantError, invariant } from "./errors.ts";
-import { unfilledBytes } from "./unfilled-bytes.ts";
+import { getFloat64, getUint32, setFloat64, setUint32 } from "../base/bytes.ts";
+import { InvariantError, invariant } from "../base/errors.ts";
+import { unfilledBytes } from "../base/unfilled-bytes.ts";
 
 /**
  * Consecutive log entries of one term, appended by one leader in one step. A batch has the same encoding in messages, in memory

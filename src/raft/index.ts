@@ -1,4 +1,7 @@
 /** `flotilla/raft`: the algorithm alone, for people who bring their own threads, disks and networks. */
+
+export { InvariantError, type Outcome, RaftError, type RaftErrorCode, type RaftErrorInfo } from "../base/errors.ts";
+export { hashSeed, type Random, seededRandom } from "../base/random.ts";
 export type { Effects, HardState, Outgoing, ReleasedRead, Save, SnapshotChunk } from "./effects.ts";
 export {
   type Batch,
@@ -11,12 +14,10 @@ export {
   parseBatches,
   parseConfiguration,
 } from "./entry.ts";
-export { InvariantError, type Outcome, RaftError, type RaftErrorCode, type RaftErrorInfo } from "./errors.ts";
 export type { Stored, StoreReader } from "./initial-state.ts";
 export type { LogReader, StoredLog, TermRun } from "./log.ts";
 export type * from "./message.ts";
 export { DEFAULT_LIMITS, type RaftOptions } from "./options.ts";
 export { type Appended, Raft } from "./raft.ts";
-export { hashSeed, type Random, seededRandom } from "./random.ts";
 export type { SnapshotInfo } from "./snapshot-info.ts";
 export type { ChunkReader, Role } from "./state.ts";

@@ -1,6 +1,6 @@
+import { Fifo } from "../base/fifo.ts";
 import type { HardState } from "./effects.ts";
 import type { Configuration } from "./entry.ts";
-import { Fifo } from "./fifo.ts";
 import type { Log, LogReader, StoredLog } from "./log.ts";
 import type { RaftOptions } from "./options.ts";
 import type { SnapshotInfo } from "./snapshot-info.ts";

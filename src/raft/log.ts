@@ -1,6 +1,6 @@
+import { invariant } from "../base/errors.ts";
 import type { Save } from "./effects.ts";
 import { type Batch, batchPosition, sliceBatch, stampPosition } from "./entry.ts";
-import { invariant } from "./errors.ts";
 import type { SnapshotInfo } from "./snapshot-info.ts";
 
 /** Consecutive entries of one term, from `firstIndex` to the entry before the next run, or to the end of the log. */

@@ -1,6 +1,6 @@
+import type { Random } from "../base/random.ts";
 import type { Batch } from "./entry.ts";
 import type { PeerId } from "./message.ts";
-import type { Random } from "./random.ts";
 
 /** All times are in milliseconds of the clock that the caller reads for `now`. */
 export interface RaftOptions {

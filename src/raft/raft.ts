@@ -1,3 +1,4 @@
+import { invariant } from "../base/errors.ts";
 import { advanceCommit } from "./commit.ts";
 import type { Effects, HardState, Save } from "./effects.ts";
 import {
@@ -13,7 +14,6 @@ import {
   onRequestVoteReply,
 } from "./election.ts";
 import { type Configuration, stampBatch } from "./entry.ts";
-import { invariant } from "./errors.ts";
 import { initialState, type Stored, type StoreReader } from "./initial-state.ts";
 import { Log } from "./log.ts";
 import { type Message, NO_ROUND, type PeerId } from "./message.ts";

@@ -1,4 +1,4 @@
-import { invariant } from "./errors.ts";
+import { invariant } from "../base/errors.ts";
 import type { PeerId, ReadIndex, ReadIndexReply } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { isQuorum } from "./quorum.ts";

@@ -1,6 +1,6 @@
+import { invariant } from "../base/errors.ts";
 import { advanceCommit } from "./commit.ts";
 import { type Batch, sliceBatch } from "./entry.ts";
-import { invariant } from "./errors.ts";
 import type { AppendEntries, AppendEntriesReply, PeerId } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { isQuorum } from "./quorum.ts";

@@ -1,6 +1,5 @@
+import { invariant } from "../base/errors.ts";
 import { advanceCommit } from "./commit.ts";
-
-import { invariant } from "./errors.ts";
 import type { InstallSnapshot, InstallSnapshotReply, PeerId } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { acknowledgeRound } from "./reads.ts";

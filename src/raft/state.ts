@@ -1,6 +1,6 @@
+import type { Fifo } from "../base/fifo.ts";
 import type { HardState, Outgoing, ReleasedRead, SnapshotChunk } from "./effects.ts";
 import type { Configuration } from "./entry.ts";
-import type { Fifo } from "./fifo.ts";
 import type { Log } from "./log.ts";
 import type { Message, PeerId } from "./message.ts";
 import type { RaftOptions } from "./options.ts";

@@ -1,4 +1,4 @@
-import { RaftError } from "../raft/errors.ts";
+import { RaftError } from "../base/errors.ts";
 import { performance } from "../timers.ts";
 import { inspectShort } from "./inspect-short.ts";
 

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Peer } from "../actors/peer-handle.ts";
 import type { PeerStatus } from "../actors/shared/board.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
-import { RaftError } from "../raft/errors.ts";
+import { RaftError } from "../base/errors.ts";
 import type { PeerId } from "../raft/message.ts";
 import { performance } from "../timers.ts";
 import { asApplied } from "./applied-log.ts";

@@ -1,9 +1,9 @@
 import type { LinkRule } from "../actors/network/faults.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
-import { RaftError } from "../raft/errors.ts";
+import { RaftError } from "../base/errors.ts";
+import { type Random, seededRandom } from "../base/random.ts";
 import type { PeerId } from "../raft/message.ts";
 import { majority } from "../raft/quorum.ts";
-import { type Random, seededRandom } from "../raft/random.ts";
 import { delay, performance } from "../timers.ts";
 
 /**

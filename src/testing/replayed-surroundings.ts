@@ -1,7 +1,7 @@
 import type { Asked, Digests } from "../actors/recording/record.ts";
+import type { Random } from "../base/random.ts";
 import { type Batch, parseBatch } from "../raft/entry.ts";
 import type { StoreReader } from "../raft/initial-state.ts";
-import type { Random } from "../raft/random.ts";
 
 const NOTHING: Asked = { drawn: [], read: [], chunks: [] };
 

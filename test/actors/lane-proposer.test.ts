@@ -6,10 +6,10 @@ import { CALL_OVERHEAD_BYTES, Proposer } from "../../src/actors/client/proposer.
 import { type CallOptions, PLAIN, type Route } from "../../src/actors/client/waiting-call.ts";
 import { FaultTable } from "../../src/actors/network/faults.ts";
 import type { Consistency, LaneReply, LaneRequest } from "../../src/actors/shared/protocol.ts";
+import { RaftError } from "../../src/base/errors.ts";
 import { decode, encodeResults, pack } from "../../src/machine/codec.ts";
 import { SESSION_HEADER_BYTES } from "../../src/machine/sessions.ts";
 import { forEachEntry, parseBatch, wholeOf } from "../../src/raft/entry.ts";
-import { RaftError } from "../../src/raft/errors.ts";
 import { performance } from "../../src/timers.ts";
 import { bufferBytes } from "../machine/fixtures/buffer-bytes.ts";
 import { raftError } from "./fixtures/cluster.ts";

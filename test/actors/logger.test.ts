@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from "vitest";
 import { type Logger, logEvent } from "../../src/actors/logger.ts";
 import type { ClusterEvent } from "../../src/actors/shared/protocol.ts";
-import { RaftError } from "../../src/raft/errors.ts";
+import { RaftError } from "../../src/base/errors.ts";
 import { allUp, Recorder, startCluster } from "./fixtures/cluster.ts";
 
 type Line = readonly [level: keyof Logger, message: string, fields: object | undefined];

@@ -3,7 +3,7 @@ import { pathToFileURL } from "node:url";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseOptions } from "../../src/actors/options.ts";
-import { RaftError } from "../../src/raft/errors.ts";
+import { RaftError } from "../../src/base/errors.ts";
 
 function refusalOf(options: unknown): string {
   try {

@@ -3,8 +3,8 @@ import type { Proposer } from "../../src/actors/client/proposer.ts";
 import { Session } from "../../src/actors/client/session.ts";
 import type { SessionHost } from "../../src/actors/client/session-options.ts";
 import type { CallResult, WaitingCall } from "../../src/actors/client/waiting-call.ts";
+import { RaftError } from "../../src/base/errors.ts";
 import { MAX_RESULTS, readSessionHeader } from "../../src/machine/sessions.ts";
-import { RaftError } from "../../src/raft/errors.ts";
 import { raftError } from "./fixtures/cluster.ts";
 
 // Makes flotilla use the global Date and setImmediate, so that tests can fake the one and count calls of the other.

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
+import { seededRandom } from "../../src/base/random.ts";
 import { after, type Version } from "../../src/etcd/store/key-history.ts";
 import { isWithin, KeyIndex } from "../../src/etcd/store/key-index.ts";
-import { seededRandom } from "../../src/raft/random.ts";
 
 const name = (number: number) => String(number).padStart(4, "0");
 

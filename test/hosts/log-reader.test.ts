@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
+import { seededRandom } from "../../src/base/random.ts";
 import { Insistent } from "../../src/hosts/etcd.ts";
 import { Layout } from "../../src/hosts/layout.ts";
 import { LogReader } from "../../src/hosts/log-reader.ts";
 import type { KeyValue } from "../../src/hosts/stored-log.ts";
-import { seededRandom } from "../../src/raft/random.ts";
 import { ModelEtcd } from "./model-etcd.ts";
 import { VirtualTime } from "./virtual-time.ts";
 

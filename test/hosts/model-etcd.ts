@@ -1,9 +1,9 @@
+import type { Random } from "../../src/base/random.ts";
 import { EtcdError, refusal } from "../../src/etcd/errors.ts";
 import type { EtcdCommand, EtcdQuery } from "../../src/etcd/machine.ts";
 import type { Fields, Message, MethodName, RequestOf, ResponseOf } from "../../src/etcd/proto/messages.ts";
 import { encode } from "../../src/etcd/proto/protobuf.ts";
 import type { Etcd, Watcher } from "../../src/hosts/etcd.ts";
-import type { Random } from "../../src/raft/random.ts";
 import { Peer } from "../etcd/peer.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 

@@ -1,10 +1,10 @@
 import { EventEmitter } from "node:events";
 import { afterEach, expect, it, vi } from "vitest";
 import { errorData } from "../../src/actors/shared/protocol.ts";
+import { RaftError } from "../../src/base/errors.ts";
 import { Host } from "../../src/hosts/host.ts";
 import type { HostOptions } from "../../src/hosts/options.ts";
 import type { HostNotice } from "../../src/hosts/settings.ts";
-import { RaftError } from "../../src/raft/errors.ts";
 import { raftError } from "../actors/fixtures/cluster.ts";
 
 /** Stands for the replica's thread. It answers no call. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { hashSeed, seededRandom } from "../../src/raft/random.ts";
+import { hashSeed, seededRandom } from "../../src/base/random.ts";
 import { ModelEtcd, NONE } from "./model-etcd.ts";
 import { SimHost } from "./sim-host.ts";
 import { VirtualTime } from "./virtual-time.ts";

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from "vitest";
+import { seededRandom } from "../../src/base/random.ts";
 import { Layout } from "../../src/hosts/layout.ts";
 import { KeyValueMap } from "../../src/machine/key-value.ts";
 import { OBJECT_VERSIONS } from "../../src/machine/offers.ts";
-import { seededRandom } from "../../src/raft/random.ts";
 import { ModelEtcd, NONE } from "./model-etcd.ts";
 import { type Outcome, PREFIX, SimHost, type SimHostOptions } from "./sim-host.ts";
 import { VirtualTime } from "./virtual-time.ts";

@@ -1,6 +1,7 @@
 import { runInNewContext } from "node:vm";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { RaftError } from "../../src/base/errors.ts";
 import type { Applied } from "../../src/machine/apply.ts";
 import {
   decode,
@@ -12,7 +13,6 @@ import {
   pack,
 } from "../../src/machine/codec.ts";
 import { NewVersion } from "../../src/machine/new-version.ts";
-import { RaftError } from "../../src/raft/errors.ts";
 
 const NO_LIMIT = Number.POSITIVE_INFINITY;
 

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { Session } from "../../src/actors/client/session.ts";
+import { RaftError } from "../../src/base/errors.ts";
 import { readEvents } from "../../src/object/events.ts";
 import { Classes } from "../../src/object/values/classes.ts";
-import { RaftError } from "../../src/raft/errors.ts";
 
 /** Reads from a session that gives these answers and errors, one for each query. */
 function readFrom(...replies: (RaftError | object)[]) {

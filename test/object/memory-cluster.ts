@@ -1,3 +1,4 @@
+import { RaftError } from "../../src/base/errors.ts";
 import { decode, pack } from "../../src/machine/codec.ts";
 import { Overlay } from "../../src/machine/overlay.ts";
 import { REAL_CLOCK } from "../../src/object/executor/clock.ts";
@@ -10,7 +11,6 @@ import { rowPrefix } from "../../src/object/store/keys.ts";
 import ObjectStore from "../../src/object/store/object-store.ts";
 import { type Command, type EventPage, type Query, SINGLETON } from "../../src/object/store/protocol.ts";
 import type { Methods, Replicable } from "../../src/object/types.ts";
-import { RaftError } from "../../src/raft/errors.ts";
 
 /** The object store with one replica in this thread, for tests of executors that need no peers. */
 export class MemoryCluster {

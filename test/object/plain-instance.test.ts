@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { RaftError } from "../../src/raft/errors.ts";
-import { seededRandom } from "../../src/raft/random.ts";
+import { RaftError } from "../../src/base/errors.ts";
+import { seededRandom } from "../../src/base/random.ts";
 import { MemoryCluster } from "./memory-cluster.ts";
 import { randomClass } from "./random-class.ts";
 

@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { type Random, seededRandom } from "../../src/raft/random.ts";
+import { type Random, seededRandom } from "../../src/base/random.ts";
 
 // Classes with random fields, and methods that change them at random. What a method does depends only on its seed and on
 // the state, so a plain instance that is given the same calls must stay equal.

@@ -1,7 +1,7 @@
+import { seededRandom } from "../../src/base/random.ts";
 import type { Outgoing } from "../../src/raft/effects.ts";
 import type { Message, PeerId } from "../../src/raft/message.ts";
 import type { RaftOptions } from "../../src/raft/options.ts";
-import { seededRandom } from "../../src/raft/random.ts";
 import { Disk } from "./disk.ts";
 import { type MakeRaft, Peer } from "./harness.ts";
 

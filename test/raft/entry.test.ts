@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { InvariantError } from "../../src/base/errors.ts";
 import {
   BATCH_HEADER_BYTES,
   type Batch,
@@ -17,7 +18,6 @@ import {
   stampBatch,
   stampPosition,
 } from "../../src/raft/entry.ts";
-import { InvariantError } from "../../src/raft/errors.ts";
 
 interface Entry {
   readonly index: number;

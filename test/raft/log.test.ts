@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { InvariantError } from "../../src/base/errors.ts";
 import { EMPTY_SAVE } from "../../src/raft/effects.ts";
 import { BATCH_HEADER_BYTES, type Batch, batchPosition } from "../../src/raft/entry.ts";
-import { InvariantError } from "../../src/raft/errors.ts";
 import { Log } from "../../src/raft/log.ts";
 import type { SnapshotInfo } from "../../src/raft/snapshot-info.ts";
 import { Disk } from "./disk.ts";

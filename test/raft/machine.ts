@@ -1,4 +1,4 @@
-import { hashSeed } from "../../src/raft/random.ts";
+import { hashSeed } from "../../src/base/random.ts";
 
 const REGISTERS = 4;
 

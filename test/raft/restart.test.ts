@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { InvariantError } from "../../src/raft/errors.ts";
+import { InvariantError } from "../../src/base/errors.ts";
 import { Disk } from "./disk.ts";
 import { batch, texts } from "./entries.ts";
 import { appendEntries, elect, Peer } from "./harness.ts";

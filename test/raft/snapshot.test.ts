@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
+import { InvariantError } from "../../src/base/errors.ts";
 import { EMPTY_SAVE } from "../../src/raft/effects.ts";
-import { InvariantError } from "../../src/raft/errors.ts";
 import type { RaftOptions } from "../../src/raft/options.ts";
 import { Disk } from "./disk.ts";
 import { batch, texts } from "./entries.ts";

@@ -1,5 +1,5 @@
 import { performance } from "node:perf_hooks";
-import { seededRandom } from "../../src/raft/random.ts";
+import { seededRandom } from "../../src/base/random.ts";
 import { distribution, isNoMore, type Resources, resources } from "./figures.ts";
 import { audit, Load, sleep, until } from "./load.ts";
 import { loadFlotilla, runAsScript, type SoakOptions } from "./script.ts";

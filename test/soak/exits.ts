@@ -2,7 +2,7 @@ import { mkdtempSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { seededRandom } from "../../src/raft/random.ts";
+import { seededRandom } from "../../src/base/random.ts";
 import { startApp } from "./apps/start.ts";
 import { distribution } from "./figures.ts";
 import { runAsScript, type SoakOptions } from "./script.ts";

@@ -1,7 +1,7 @@
 import { performance } from "node:perf_hooks";
 import type { ClusterEvent } from "../../src/actors/shared/protocol.ts";
+import { seededRandom } from "../../src/base/random.ts";
 import { quantile } from "../../src/cli/quantiles.ts";
-import { seededRandom } from "../../src/raft/random.ts";
 import { distribution } from "./figures.ts";
 import { Load, sleep, until } from "./load.ts";
 import { loadFlotilla, runAsScript, type SoakOptions } from "./script.ts";

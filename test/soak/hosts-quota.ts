@@ -1,5 +1,5 @@
+import type { RaftError } from "../../src/base/errors.ts";
 import type * as hosts from "../../src/hosts/host.ts";
-import type { RaftError } from "../../src/raft/errors.ts";
 import { EtcdServers } from "../hosts/etcd-servers.ts";
 import { sleep } from "./load.ts";
 import { type Figures, runWithMegabytes } from "./script.ts";

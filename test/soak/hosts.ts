@@ -1,5 +1,5 @@
+import { hashSeed, type Random, seededRandom } from "../../src/base/random.ts";
 import type * as flotilla from "../../src/index.ts";
-import { hashSeed, type Random, seededRandom } from "../../src/raft/random.ts";
 import type * as testing from "../../src/testing/index.ts";
 import { EtcdServers } from "../hosts/etcd-servers.ts";
 import { ChaosClients, type Perform } from "./chaos-clients.ts";

@@ -1,7 +1,7 @@
 import { cpSync, mkdirSync, mkdtempSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Random, seededRandom } from "../../src/raft/random.ts";
+import { type Random, seededRandom } from "../../src/base/random.ts";
 import { HERE } from "../fixtures/surroundings.ts";
 import { startApp } from "./apps/start.ts";
 import { Told } from "./apps/told.ts";

@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { seededRandom } from "../../src/raft/random.ts";
+import { seededRandom } from "../../src/base/random.ts";
 import { CONTAINER, host, type Surroundings } from "../fixtures/surroundings.ts";
 import { type App, startApp } from "./apps/start.ts";
 import { audit, type History, sleep } from "./load.ts";

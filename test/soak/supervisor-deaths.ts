@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
-import { seededRandom } from "../../src/raft/random.ts";
+import { seededRandom } from "../../src/base/random.ts";
 import { supervisorKiller } from "./apps/program.ts";
 import { distribution, isNoMore, type Resources, resources } from "./figures.ts";
 import { audit, type History, Load, sleep, until } from "./load.ts";

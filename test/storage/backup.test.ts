@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished } from "vitest";
+import { RaftError } from "../../src/base/errors.ts";
+import { seededRandom } from "../../src/base/random.ts";
 import { forEachEntry } from "../../src/raft/entry.ts";
-import { RaftError } from "../../src/raft/errors.ts";
-import { seededRandom } from "../../src/raft/random.ts";
 import { type OpenBackup, openBackup } from "../../src/storage/backup/read-backup.ts";
 import { restoreStore } from "../../src/storage/backup/restore-store.ts";
 import { backupOf } from "../../src/storage/backup/write-backup.ts";

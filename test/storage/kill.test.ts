@@ -1,6 +1,6 @@
 import type { Worker } from "node:worker_threads";
 import { expect, it } from "vitest";
-import { type Random, seededRandom } from "../../src/raft/random.ts";
+import { type Random, seededRandom } from "../../src/base/random.ts";
 import { GateState, takeGate } from "../../src/storage/gate.ts";
 import { LmdbStore, noGate } from "../../src/storage/index.ts";
 import type { KilledCompactorData } from "./fixtures/killed-compactor.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { RaftError } from "../../src/raft/errors.ts";
+import { RaftError } from "../../src/base/errors.ts";
 import { History } from "../../src/testing/history.ts";
 
 /** A clock that starts at 1000 and advances by 10 each time it is read. */

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import type { RecordedStep } from "../../src/actors/recording/record.ts";
 import { Supervisor } from "../../src/actors/supervisor.ts";
-import { RaftError } from "../../src/raft/errors.ts";
+import { RaftError } from "../../src/base/errors.ts";
 import { type Cluster, spawnCluster } from "../../src/testing/cluster.ts";
 import { readRecords } from "../../src/testing/read-records.ts";
 import { checkConformance, explainRejection } from "../../src/testing/reference/check.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { AsyncQueue } from "../../src/actors/client/async-queue.ts";
 import type { ClusterEvent } from "../../src/actors/shared/protocol.ts";
-import { RaftError } from "../../src/raft/errors.ts";
+import { RaftError } from "../../src/base/errors.ts";
 import { ClusterWatch } from "../../src/testing/watch.ts";
 
 /** Watches these events, which the test has made up. */

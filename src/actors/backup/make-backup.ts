@@ -4,7 +4,7 @@ import { open } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { majority } from "../../raft/quorum.ts";
 import type { BackupOrigin } from "../../storage/backup/write-backup.ts";

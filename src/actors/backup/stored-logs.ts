@@ -1,4 +1,4 @@
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { inspectStore, type StoreInspection } from "../../storage/inspection/inspect-store.ts";
 import type { PeerDirectory } from "../directory/directory.ts";

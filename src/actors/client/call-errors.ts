@@ -1,5 +1,5 @@
+import { RaftError, type RaftErrorCode, type RaftErrorInfo } from "../../base/errors.ts";
 import type { Thrown } from "../../machine/apply.ts";
-import { RaftError, type RaftErrorCode, type RaftErrorInfo } from "../../raft/errors.ts";
 import type { Treatment } from "./lane.ts";
 import type { Trouble } from "./troubles.ts";
 import type { WaitingCall } from "./waiting-call.ts";

@@ -1,5 +1,5 @@
+import type { Random } from "../../base/random.ts";
 import type { PeerId } from "../../raft/message.ts";
-import type { Random } from "../../raft/random.ts";
 import type { FaultTable } from "../network/faults.ts";
 
 /** What an injected fault does to a request or reply between a client and a peer. */

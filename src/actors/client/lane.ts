@@ -1,4 +1,5 @@
 import type { MessagePort } from "node:worker_threads";
+import type { RaftError } from "../../base/errors.ts";
 import type { Applied } from "../../machine/apply.ts";
 import { decodeResults } from "../../machine/codec.ts";
 import {
@@ -9,7 +10,6 @@ import {
   packRanges,
   rangeBytes,
 } from "../../raft/entry.ts";
-import type { RaftError } from "../../raft/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { clearImmediate, queueMicrotask, setImmediate } from "../../timers.ts";
 import { packQueries, QUERY_OVERHEAD_BYTES } from "../peer/queries.ts";

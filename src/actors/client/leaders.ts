@@ -1,4 +1,4 @@
-import type { RaftError } from "../../raft/errors.ts";
+import type { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { forgetAbort, whenAborted } from "../shared/abort.ts";
 import { aborted } from "./call-errors.ts";

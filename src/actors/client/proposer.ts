@@ -1,7 +1,7 @@
 import type { MessagePort } from "node:worker_threads";
+import type { RaftError } from "../../base/errors.ts";
 import type { Applied } from "../../machine/apply.ts";
 import { type ByteRange, rangeBytes } from "../../raft/entry.ts";
-import type { RaftError } from "../../raft/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { clearTimeout, performance, setImmediate, setTimeout } from "../../timers.ts";
 import { forgetAbort, whenAborted } from "../shared/abort.ts";

@@ -1,6 +1,6 @@
+import type { RaftError } from "../../base/errors.ts";
+import type { Fifo } from "../../base/fifo.ts";
 import type { ByteRange } from "../../raft/entry.ts";
-import type { RaftError } from "../../raft/errors.ts";
-import type { Fifo } from "../../raft/fifo.ts";
 import { performance, queueMicrotask } from "../../timers.ts";
 import { forgetAbort } from "../shared/abort.ts";
 import type { Proposed } from "./call-options.ts";

@@ -1,10 +1,10 @@
 import { randomInt } from "node:crypto";
 import { inspect } from "node:util";
+import { RaftError } from "../../base/errors.ts";
+import { Fifo } from "../../base/fifo.ts";
 import { encodeBehind } from "../../machine/codec.ts";
 import { MAX_RESULTS, packOpenSession, SESSION_HEADER_BYTES, writeSessionHeader } from "../../machine/sessions.ts";
 import { type ByteRange, rangeBytes, wholeOf } from "../../raft/entry.ts";
-import { RaftError } from "../../raft/errors.ts";
-import { Fifo } from "../../raft/fifo.ts";
 import { clearTimeout, performance, queueMicrotask, setImmediate, setTimeout, wallNow } from "../../timers.ts";
 import { whenAborted } from "../shared/abort.ts";
 import { aborted, causeOf, expired, late, overdue, verdict } from "./call-errors.ts";

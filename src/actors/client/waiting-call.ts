@@ -1,5 +1,5 @@
+import type { RaftError } from "../../base/errors.ts";
 import { type ByteRange, ENTRY_HEADER_BYTES } from "../../raft/entry.ts";
-import type { RaftError } from "../../raft/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { performance, queueMicrotask } from "../../timers.ts";
 import { CommandGroup } from "./command-group.ts";

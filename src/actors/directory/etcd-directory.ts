@@ -1,6 +1,6 @@
 import { existsSync, readdirSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 
 /**
  * Refuses a data directory of etcd itself, its folder `member`, and the folders `snap` and `wal` in that. A cluster there

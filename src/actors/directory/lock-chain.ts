@@ -1,6 +1,6 @@
 import { constants, copyFileSync, linkSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import { codeOf } from "../../storage/files/sync.ts";
 import { knock } from "../../storage/lock/door.ts";
 import {

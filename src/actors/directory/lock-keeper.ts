@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { closeSync, fdatasyncSync, fstatSync, openSync, writeSync } from "node:fs";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import { BEAT_FROM_END, beatNow, type Holder, isLocal, readHolder } from "../../storage/lock/holder.ts";
 import { clearInterval, setInterval } from "../../timers.ts";
 import { FRESH_MS } from "../shared/fence.ts";

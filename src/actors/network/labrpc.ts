@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
-import { RaftError } from "../../raft/errors.ts";
-import type { Random } from "../../raft/random.ts";
+import { RaftError } from "../../base/errors.ts";
+import type { Random } from "../../base/random.ts";
 
 /**
  * The network of the 6.5840 lab, with the lab's numbers. Every request is a call, and the caller is told that a call has failed: at

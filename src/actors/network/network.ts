@@ -1,6 +1,6 @@
-import { invariant } from "../../raft/errors.ts";
+import { invariant } from "../../base/errors.ts";
+import { hashSeed, type Random, seededRandom } from "../../base/random.ts";
 import type { MessageType, PeerId } from "../../raft/message.ts";
-import { hashSeed, type Random, seededRandom } from "../../raft/random.ts";
 import type { LinkTable } from "../shared/link-memory.ts";
 import { type FaultTable, type LinkRule, REORDER_MS } from "./faults.ts";
 import { type LabrpcProfile, labrpcFailureMs, labrpcPlan } from "./labrpc.ts";

@@ -1,9 +1,9 @@
-import { copyShared, getUint32, small } from "../../raft/bytes.ts";
+import { copyShared, getUint32, small } from "../../base/bytes.ts";
+import { InvariantError, invariant } from "../../base/errors.ts";
+import { unfilledBytes } from "../../base/unfilled-bytes.ts";
 import { parseBatches } from "../../raft/entry.ts";
-import { InvariantError, invariant } from "../../raft/errors.ts";
 import type { InstallSnapshot, Message, MessageType, PeerId } from "../../raft/message.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
-import { unfilledBytes } from "../../raft/unfilled-bytes.ts";
 
 /**
  * The messages that one peer sends another at a time. `bytes` has a frame for each message:

@@ -1,10 +1,10 @@
+import { RaftError } from "../../base/errors.ts";
 import { decodeWithin, pack, packBriefly } from "../../machine/codec.ts";
 import { BORROWS_BYTES, IMPORT_SNAPSHOT, type SnapshotImport, type StateRecord } from "../../machine/offers.ts";
 import { BEHIND_ALL_KEYS, Overlay, type StateTable } from "../../machine/overlay.ts";
 import { joinRows, RowFinder, type RowPlace } from "../../machine/rows.ts";
 import type { SessionChange, Sessions } from "../../machine/sessions.ts";
 import type { ApplyContext, DurableStateMachine, StateReader } from "../../machine/state-machine.ts";
-import { RaftError } from "../../raft/errors.ts";
 import { inReadScope } from "../../storage/read-scope.ts";
 import type { AppliedState, GradualTable, MachineChange } from "../../storage/store.ts";
 import type { FrozenTable, KeyedRecord } from "../../storage/tables/records.ts";

@@ -1,4 +1,4 @@
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { MachineCalls } from "../shared/machine-calls.ts";

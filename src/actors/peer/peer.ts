@@ -1,9 +1,9 @@
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
+import { hashSeed, seededRandom } from "../../base/random.ts";
 import { encodeReply } from "../../machine/codec.ts";
 import { watchProgress } from "../../machine/command-clock.ts";
 import { loadMachine, mayNeedPreloads } from "../../machine/load.ts";
 import { DEFAULT_LIMITS } from "../../raft/options.ts";
-import { hashSeed, seededRandom } from "../../raft/random.ts";
 import { heldGate } from "../../storage/gate.ts";
 import { LmdbStore } from "../../storage/lmdb.ts";
 import { setImmediate, wallNow } from "../../timers.ts";

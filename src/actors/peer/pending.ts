@@ -1,4 +1,4 @@
-import { Fifo } from "../../raft/fifo.ts";
+import { Fifo } from "../../base/fifo.ts";
 import type { Appended } from "../../raft/raft.ts";
 import type { ErrorData, LaneReply } from "../shared/protocol.ts";
 

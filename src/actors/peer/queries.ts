@@ -1,5 +1,5 @@
+import { Fifo } from "../../base/fifo.ts";
 import { type ByteRange, EntryKind, EntryReader, packRanges, parseBatch, wholeOf } from "../../raft/entry.ts";
-import { Fifo } from "../../raft/fifo.ts";
 
 /** About how many bytes of memory a waiting query takes beside its own. */
 export const QUERY_OVERHEAD_BYTES = 256;

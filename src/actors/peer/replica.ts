@@ -1,4 +1,5 @@
 import { types } from "node:util";
+import { RaftError } from "../../base/errors.ts";
 import { type Applied, answerQuery, applyCommand, applyEncoded, prepareQuery } from "../../machine/apply.ts";
 import { decode, decodeWithin } from "../../machine/codec.ts";
 import { watchSteps } from "../../machine/command-clock.ts";
@@ -17,7 +18,6 @@ import { joinContent, splitContent } from "../../machine/snapshot-content.ts";
 import type { ApplyContext, StateMachine } from "../../machine/state-machine.ts";
 import type { SnapshotChunk } from "../../raft/effects.ts";
 import { EntryKind, type EntryReader } from "../../raft/entry.ts";
-import { RaftError } from "../../raft/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import type { AppliedState, MachineChange, StoredState } from "../../storage/store.ts";

@@ -1,10 +1,10 @@
+import type { RaftError } from "../../base/errors.ts";
 import type { Applied } from "../../machine/apply.ts";
 import { encodeReply } from "../../machine/codec.ts";
 import { isDurable } from "../../machine/load.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import { type Effects, EMPTY_SAVE, type Save } from "../../raft/effects.ts";
 import { BATCH_HEADER_BYTES, type Batch, ENTRY_HEADER_BYTES } from "../../raft/entry.ts";
-import type { RaftError } from "../../raft/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { RaftOptions } from "../../raft/options.ts";
 import type { Raft } from "../../raft/raft.ts";

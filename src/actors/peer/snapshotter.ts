@@ -1,6 +1,6 @@
 import { types } from "node:util";
+import { RaftError } from "../../base/errors.ts";
 import type { StateMachine } from "../../machine/state-machine.ts";
-import { RaftError } from "../../raft/errors.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 
 /** The default size of a chunk in bytes. A disk writes far more within a heartbeat, and a record's overhead is small beside it. */

@@ -2,7 +2,7 @@ import { closeSync, mkdirSync, openSync, readFileSync, writeSync } from "node:fs
 import { dirname, join } from "node:path";
 import { Packr } from "msgpackr/pack";
 import { Unpackr } from "msgpackr/unpack";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import type { RaftRecord, RecordedStep, RecordSink, RecordStart } from "./record.ts";
 
 /** The size at which a record ends. Its last frame says that the rest is missing. */

@@ -1,6 +1,6 @@
+import type { Random } from "../../base/random.ts";
 import type { Stored, StoreReader } from "../../raft/initial-state.ts";
 import type { RaftOptions } from "../../raft/options.ts";
-import type { Random } from "../../raft/random.ts";
 import type { Asked, Digests } from "./record.ts";
 
 /**

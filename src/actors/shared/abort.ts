@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 
 /** The functions to call when a signal is aborted, in the order in which they were added. */
 const acts = new WeakMap<AbortSignal, Set<() => void>>();

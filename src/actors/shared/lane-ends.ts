@@ -1,5 +1,5 @@
 import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
-import { small } from "../../raft/bytes.ts";
+import { small } from "../../base/bytes.ts";
 import type { Consistency, LaneReply, LaneRequest } from "./protocol.ts";
 import { SHORTCUT_BYTES, ShortcutReader, ShortcutWriter } from "./shortcut.ts";
 

@@ -1,7 +1,7 @@
 import type { MessagePort } from "node:worker_threads";
+import { type Outcome, RaftError, type RaftErrorCode } from "../../base/errors.ts";
 import type { FormerCluster } from "../../machine/command-clock.ts";
 import type { Configuration } from "../../raft/entry.ts";
-import { type Outcome, RaftError, type RaftErrorCode } from "../../raft/errors.ts";
 import type { AppendEntries, InstallSnapshot, Message, PeerId } from "../../raft/message.ts";
 import type { Role } from "../../raft/state.ts";
 import type { StoreIdentity } from "../../storage/store.ts";

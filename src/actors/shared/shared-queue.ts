@@ -1,5 +1,5 @@
-import { copyShared } from "../../raft/bytes.ts";
-import { unfilledBytes } from "../../raft/unfilled-bytes.ts";
+import { copyShared } from "../../base/bytes.ts";
+import { unfilledBytes } from "../../base/unfilled-bytes.ts";
 
 /*
  * A queue of messages in shared memory, from one thread to one other. The memory begins with two words, each in a cache line of its

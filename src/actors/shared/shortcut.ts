@@ -1,4 +1,4 @@
-import { copyShared } from "../../raft/bytes.ts";
+import { copyShared } from "../../base/bytes.ts";
 import { QueueReader, QueueWriter, queueBytes } from "./shared-queue.ts";
 
 /*

@@ -1,6 +1,6 @@
 import type { MessagePort, Worker } from "node:worker_threads";
 import { type Endpoint, expose, type Remote, wrap } from "comlink";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import { errorData, fromErrorData, type Settled } from "../shared/protocol.ts";
 
 /** Functions that another thread can call by their names. Arguments and results must be plain data. */

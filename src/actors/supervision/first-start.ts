@@ -1,4 +1,4 @@
-import type { RaftError } from "../../raft/errors.ts";
+import type { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { majority } from "../../raft/quorum.ts";
 import { type ErrorData, type EventData, fromErrorData } from "../shared/protocol.ts";

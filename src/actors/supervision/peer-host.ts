@@ -1,5 +1,5 @@
 import type { MessagePort } from "node:worker_threads";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { isLasting } from "../../storage/files/lasting.ts";
 import { takeGate } from "../../storage/gate.ts";

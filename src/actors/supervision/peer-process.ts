@@ -1,5 +1,5 @@
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import type { Packet } from "../network/wire.ts";
 import { createLaneMemory } from "../shared/lane-ends.ts";
 import type { PeerData, PeerNotice } from "../shared/protocol.ts";

@@ -1,4 +1,4 @@
-import type { RaftError } from "../../raft/errors.ts";
+import type { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { clearTimeout, performance, setTimeout } from "../../timers.ts";
 import type { CurrentCall } from "../shared/machine-calls.ts";

@@ -1,5 +1,5 @@
 import { workerData } from "node:worker_threads";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import { markBorn } from "../directory/directory.ts";

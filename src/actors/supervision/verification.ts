@@ -1,4 +1,4 @@
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { readStore } from "../../storage/inspection/read-store.ts";
 import type { Durability } from "../../storage/store.ts";

@@ -1,4 +1,4 @@
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import { appFlags } from "./app-flags.ts";
 
 /**

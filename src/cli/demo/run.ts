@@ -1,6 +1,6 @@
 import { performance } from "node:perf_hooks";
 import { Supervisor } from "../../actors/supervisor.ts";
-import { hashSeed, seededRandom } from "../../raft/random.ts";
+import { hashSeed, seededRandom } from "../../base/random.ts";
 import { Figures } from "./figures.ts";
 import { describe, problemIn } from "./news.ts";
 import { play, type Step } from "./script.ts";

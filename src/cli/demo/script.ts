@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Peer } from "../../actors/peer-handle.ts";
 import type { Supervisor } from "../../actors/supervisor.ts";
-import type { Random } from "../../raft/random.ts";
+import type { Random } from "../../base/random.ts";
 
 /** What a step of the script works with. */
 export interface Stage {

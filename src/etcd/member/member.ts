@@ -4,7 +4,7 @@ import type { Session } from "../../actors/client/session.ts";
 import type { Peer } from "../../actors/peer-handle.ts";
 import type { Consistency } from "../../actors/shared/protocol.ts";
 import type { Supervisor } from "../../actors/supervisor.ts";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { performance } from "../../timers.ts";
 import { refusal, refusalOf } from "../errors.ts";

@@ -2,7 +2,7 @@ import { fillDirectory } from "../../actors/backup/make-cluster.ts";
 import { findIdentity } from "../../actors/directory/directory.ts";
 import type { SupervisorOptions } from "../../actors/options.ts";
 import { Supervisor } from "../../actors/supervisor.ts";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import { withSource } from "./source.ts";
 
 /** The module of the state machine, wherever the flotilla that made a backup was installed. */

@@ -3,7 +3,7 @@ import type { QueryOptions, WaitOptions } from "../../actors/client/call-options
 import type { Trouble } from "../../actors/client/troubles.ts";
 import { PLAIN } from "../../actors/client/waiting-call.ts";
 import { forgetAbort, whenAborted } from "../../actors/shared/abort.ts";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import type { Invocation } from "../runner/runner.ts";
 import type { Clock } from "./clock.ts";
 

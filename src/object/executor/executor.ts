@@ -1,7 +1,7 @@
 import type { Trouble } from "../../actors/client/troubles.ts";
 import { PLAIN } from "../../actors/client/waiting-call.ts";
 import type { Consistency } from "../../actors/shared/protocol.ts";
-import { RaftError, type RaftErrorCode } from "../../raft/errors.ts";
+import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
 import { type Batch, type Outcome, type Runner, RunnerLost } from "../runner/runner.ts";
 import type { Changes } from "../store/protocol.ts";
 import type { Classes } from "../values/classes.ts";

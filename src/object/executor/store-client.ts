@@ -1,7 +1,7 @@
 import { callError, causeOf } from "../../actors/client/call-errors.ts";
 import type { Proposed, QueryOptions } from "../../actors/client/call-options.ts";
+import type { RaftError } from "../../base/errors.ts";
 import { pack } from "../../machine/codec.ts";
-import type { RaftError } from "../../raft/errors.ts";
 import type { Batch } from "../runner/runner.ts";
 import {
   ABSENT,

@@ -1,4 +1,4 @@
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 
 // Why data of format 1 is not opened. Errors from other threads keep only their codes and messages, so these are
 // distinguished by their text.

@@ -1,9 +1,9 @@
+import { RaftError } from "../../base/errors.ts";
 import { NO_FORMER_HOST } from "../../hosts/entrance.ts";
 import { Host } from "../../hosts/host.ts";
 import { type Code, decodeJson, type Guard } from "../../hosts/layout.ts";
 import { at } from "../../hosts/move.ts";
 import type { EtcdOptions, HostOptions } from "../../hosts/options.ts";
-import { RaftError } from "../../raft/errors.ts";
 import { delay, performance } from "../../timers.ts";
 import { ABSENT, type Changes, type Command, type Query, RELEASE, SINGLETON } from "../store/protocol.ts";
 import { IMPORTED } from "./import-snapshot.ts";

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
+import { RaftError } from "../../base/errors.ts";
 import { importDefaultClass } from "../../machine/load.ts";
-import { RaftError } from "../../raft/errors.ts";
 import { readClass } from "../object-class.ts";
 import { Classes } from "../values/classes.ts";
 import type { Description } from "./runner.ts";

@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import type { Method, ObjectClass } from "../object-class.ts";
 import { perThread } from "../per-thread.ts";
 import { ObjectState } from "../state/object-state.ts";

@@ -1,4 +1,4 @@
-import type { RaftError } from "../../raft/errors.ts";
+import type { RaftError } from "../../base/errors.ts";
 import type { Lines } from "../store/protocol.ts";
 import type { Classes } from "../values/classes.ts";
 

@@ -4,7 +4,7 @@ import { watchCalls } from "../../actors/supervision/watchdog.ts";
 import { appFlags } from "../../actors/threads/app-flags.ts";
 import { Preloads } from "../../actors/threads/preloads.ts";
 import { spawnThread } from "../../actors/threads/thread.ts";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import type { Lines } from "../store/protocol.ts";
 import { isObject } from "../values/format.ts";
 import { type Batch, type Invocation, type Outcome, type Runner, RunnerLost } from "./runner.ts";

@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import { isObject } from "../values/format.ts";
 
 // What a method throws in its own thread travels to the app's as data. `structuredClone` would drop an error's name and

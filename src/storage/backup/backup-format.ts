@@ -1,6 +1,6 @@
 import { crc32 } from "node:zlib";
-import { getUint32, setUint32 } from "../../raft/bytes.ts";
-import { RaftError } from "../../raft/errors.ts";
+import { getUint32, setUint32 } from "../../base/bytes.ts";
+import { RaftError } from "../../base/errors.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import { corrupt } from "../tables/codec.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
+import { type Random, seededRandom } from "../../base/random.ts";
 import type { Save } from "../../raft/effects.ts";
-import { type Random, seededRandom } from "../../raft/random.ts";
 import {
   begin,
   type CaseBody,

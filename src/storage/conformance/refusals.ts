@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
+import { InvariantError } from "../../base/errors.ts";
 import { EMPTY_SAVE } from "../../raft/effects.ts";
-import { InvariantError } from "../../raft/errors.ts";
 import { CHUNKS, takeSnapshot, withLog } from "./snapshot-steps.ts";
 import { type CaseBody, crashAndCheck, dataOf, type Subject } from "./subject.ts";
 

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
 import { EMPTY_SAVE, type Save, type SnapshotChunk } from "../../raft/effects.ts";
 import {
   type Batch,
@@ -11,7 +12,6 @@ import {
   stampBatch,
   stampPosition,
 } from "../../raft/entry.ts";
-import { RaftError, type RaftErrorCode } from "../../raft/errors.ts";
 import type { TermRun } from "../../raft/log.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import type { AppliedState, Store, StoreOptions } from "../store.ts";

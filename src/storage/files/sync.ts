@@ -1,6 +1,6 @@
 import { closeSync, fsyncSync, openSync } from "node:fs";
 import { dirname } from "node:path";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import type { Durability } from "../store.ts";
 
 /** Whether Node.js lets this process flush files. With `--permission` it does not, whatever files may be written. */

@@ -2,7 +2,7 @@ import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import { copyFiles, filesOf } from "../backup/copy-store.ts";
 import { dataFile, lockFile } from "../lmdb/lmdb-file.ts";
 import { type ReadingOptions, type ReadingTask, readStore } from "./read-store.ts";

@@ -1,5 +1,5 @@
+import { RaftError } from "../../base/errors.ts";
 import { type Batch, batchPosition, forEachEntry } from "../../raft/entry.ts";
-import { RaftError } from "../../raft/errors.ts";
 import { decodeRecord, unsealBatch, unsealChunk, unsealMachineRecord } from "../tables/codec.ts";
 import { type LogPointer, type MachinePointer, type Meta, readMeta, type SnapshotPointer } from "../tables/layout.ts";
 import { termAt } from "../tables/log-records.ts";

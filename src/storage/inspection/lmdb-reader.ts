@@ -1,5 +1,5 @@
 import type { Database, RootDatabase } from "lmdb";
-import { InvariantError, RaftError } from "../../raft/errors.ts";
+import { InvariantError, RaftError } from "../../base/errors.ts";
 import { OverlaidRecords } from "../journal/overlaid.ts";
 import { type Place, Places } from "../journal/places.ts";
 import { journalPointer, readPending } from "../journal/recovery.ts";

@@ -1,6 +1,6 @@
 import { type ChildProcess, fork } from "node:child_process";
 import type { Readable } from "node:stream";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import type { BackupOrigin } from "../backup/write-backup.ts";
 import type { Durability } from "../store.ts";
 import { readingProgram } from "./reading-program.ts";

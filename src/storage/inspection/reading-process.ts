@@ -1,5 +1,5 @@
 import { statSync } from "node:fs";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import { nextTurn as pause, performance } from "../../timers.ts";
 import { type BackupOrigin, backupOf } from "../backup/write-backup.ts";
 import { isFull } from "../files/room.ts";

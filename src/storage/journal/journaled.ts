@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { invariant } from "../../raft/errors.ts";
+import { invariant } from "../../base/errors.ts";
 import { checkFlushes } from "../files/sync.ts";
 import type { Gate } from "../gate.ts";
 import { type EnvironmentOptions, openEnvironment, type TableRecords } from "../lmdb/lmdb-records.ts";

@@ -1,4 +1,4 @@
-import { SortedKeys } from "../../raft/sorted-keys.ts";
+import { SortedKeys } from "../../base/sorted-keys.ts";
 
 /** A change of one key in the table `machine`. An undefined value removes the key. */
 export interface KeyChange {

@@ -1,4 +1,4 @@
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import { corrupt, decodeRecord } from "../tables/codec.ts";
 import type { JournalPointer } from "../tables/layout.ts";
 import type { ReadableRecords, RecordWrite } from "../tables/records.ts";

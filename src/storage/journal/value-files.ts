@@ -11,7 +11,7 @@ import {
   writevSync,
 } from "node:fs";
 import { join } from "node:path";
-import { invariant } from "../../raft/errors.ts";
+import { invariant } from "../../base/errors.ts";
 import { syncFolder } from "../files/sync.ts";
 import type { Gate } from "../gate.ts";
 import { corrupt } from "../tables/codec.ts";

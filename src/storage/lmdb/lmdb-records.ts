@@ -1,5 +1,5 @@
 import type { RootDatabase } from "lmdb";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import { noRoomError } from "../files/room.ts";
 import type { Gate } from "../gate.ts";
 import type { Place, PlaceWrite } from "../journal/places.ts";

@@ -1,7 +1,7 @@
 import { crc32 } from "node:zlib";
-import { getUint32, setUint32 } from "../../raft/bytes.ts";
+import { getUint32, setUint32 } from "../../base/bytes.ts";
+import { InvariantError, type Outcome, RaftError } from "../../base/errors.ts";
 import { type Batch, parseBatch } from "../../raft/entry.ts";
-import { InvariantError, type Outcome, RaftError } from "../../raft/errors.ts";
 import { isFull } from "../files/room.ts";
 import type { LongTable, Table } from "./records.ts";
 

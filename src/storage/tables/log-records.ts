@@ -1,5 +1,5 @@
+import { invariant } from "../../base/errors.ts";
 import { type Batch, batchPosition, sliceBatch } from "../../raft/entry.ts";
-import { invariant } from "../../raft/errors.ts";
 import type { StoredLog } from "../../raft/log.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import { corrupt, sealBatch, unsealBatch } from "./codec.ts";

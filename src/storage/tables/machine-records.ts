@@ -1,4 +1,4 @@
-import { invariant } from "../../raft/errors.ts";
+import { invariant } from "../../base/errors.ts";
 import type { AppliedState, MachineChange } from "../store.ts";
 import { CHECKSUM_BYTES, corrupt, sealMachineRecord, unsealMachineRecord } from "./codec.ts";
 import { type MachinePointer, metaWrite, type Side } from "./layout.ts";

@@ -1,5 +1,5 @@
+import { RaftError } from "../../base/errors.ts";
 import { type Batch, batchPosition, bootstrapBatch, type Configuration } from "../../raft/entry.ts";
-import { RaftError } from "../../raft/errors.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import type { StoredState, StoreIdentity, StoreOptions } from "../store.ts";
 import { corrupt } from "./codec.ts";

@@ -1,6 +1,6 @@
+import { invariant, RaftError } from "../../base/errors.ts";
 import type { Save, SnapshotChunk } from "../../raft/effects.ts";
 import type { Batch } from "../../raft/entry.ts";
-import { invariant, RaftError } from "../../raft/errors.ts";
 import type { AppliedState, GradualTable, MachineChange, PeerStore, Replacement, StoredState } from "../store.ts";
 import { CHECKSUM_BYTES, storageError } from "./codec.ts";
 import { metaWrite } from "./layout.ts";

@@ -1,5 +1,5 @@
+import { invariant } from "../../base/errors.ts";
 import type { SnapshotChunk } from "../../raft/effects.ts";
-import { invariant } from "../../raft/errors.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import { corrupt, sealChunk, unsealChunk } from "./codec.ts";
 import { metaWrite, type SnapshotPointer } from "./layout.ts";

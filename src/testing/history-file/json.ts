@@ -1,4 +1,4 @@
-import type { RaftError } from "../../raft/errors.ts";
+import type { RaftError } from "../../base/errors.ts";
 import { inspectShort } from "../inspect-short.ts";
 import { invalidAt, MAX_DEPTH, type Scanner } from "./scanner.ts";
 

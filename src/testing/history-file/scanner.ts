@@ -1,4 +1,4 @@
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 
 /**
  * How deep the fields of an item may be nested: as deep as the values of the key-value map. Deeper ones could exhaust

@@ -1,7 +1,7 @@
 import { constants, isUtf8 } from "node:buffer";
 import { getHeapStatistics } from "node:v8";
 import { gunzipSync } from "node:zlib";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import { invalidAt } from "./scanner.ts";
 
 /** A quarter of the memory of this process, since checking a history takes up to four times the memory of its text. */

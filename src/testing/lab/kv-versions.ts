@@ -1,4 +1,4 @@
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import { type KvCaller, KvClients } from "./kv-clients.ts";
 import type { KvTest } from "./kv-generic.ts";
 import { ELECTION_MS, expect, type Lab } from "./lab.ts";

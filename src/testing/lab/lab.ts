@@ -1,5 +1,5 @@
+import type { Random } from "../../base/random.ts";
 import type { PeerId } from "../../raft/message.ts";
-import type { Random } from "../../raft/random.ts";
 import { delay, performance } from "../../timers.ts";
 import type { Cluster } from "../cluster.ts";
 import { LabError } from "../lab-error.ts";

@@ -1,5 +1,5 @@
 import { setMaxListeners } from "node:events";
-import { hashSeed, seededRandom } from "../../raft/random.ts";
+import { hashSeed, seededRandom } from "../../base/random.ts";
 import { clearTimeout, performance, setTimeout } from "../../timers.ts";
 import { type Cluster, spawnCluster } from "../cluster.ts";
 import { LabError } from "../lab-error.ts";

@@ -1,5 +1,5 @@
 import { availableParallelism } from "node:os";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import { nextTurn } from "../../timers.ts";
 import type { Operation } from "../history.ts";
 import { inspectShort } from "../inspect-short.ts";

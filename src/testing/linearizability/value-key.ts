@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { RaftError } from "../../raft/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 
 /**
  * A text that two values share exactly if `isDeepStrictEqual` says that they are equal. Values may be plain data,

@@ -1,4 +1,4 @@
-import { hashSeed, seededRandom } from "../../raft/random.ts";
+import { hashSeed, seededRandom } from "../../base/random.ts";
 
 /** Draws values from one random sequence. Uses only functions whose results are the same in all versions of Node.js. */
 export class Draw {

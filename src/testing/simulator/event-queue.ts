@@ -1,4 +1,4 @@
-import type { Random } from "../../raft/random.ts";
+import type { Random } from "../../base/random.ts";
 
 interface Event {
   readonly at: number;

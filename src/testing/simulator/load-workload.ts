@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
+import { RaftError } from "../../base/errors.ts";
 import type { MachineSpec } from "../../machine/load.ts";
-import { RaftError } from "../../raft/errors.ts";
 import { type AnyObjectWorkload, isObjectWorkload } from "./object-workload.ts";
 import type { Workload } from "./workload.ts";
 

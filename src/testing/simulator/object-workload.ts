@@ -1,5 +1,5 @@
+import type { Random } from "../../base/random.ts";
 import type { MethodName } from "../../object/types.ts";
-import type { Random } from "../../raft/random.ts";
 import type { Model } from "../linearizability/model.ts";
 
 /**

@@ -3,7 +3,7 @@ import { Shell } from "../../actors/peer/shell.ts";
 import { timingOf } from "../../actors/peer/timing.ts";
 import type { RaftFactory } from "../../actors/recording/traced-raft.ts";
 import type { LaneReply, LaneRequest } from "../../actors/shared/protocol.ts";
-import { hashSeed, seededRandom } from "../../raft/random.ts";
+import { hashSeed, seededRandom } from "../../base/random.ts";
 import type { Role } from "../../raft/state.ts";
 import type { PeerStore } from "../../storage/store.ts";
 import type { Ambush } from "./ambush.ts";

@@ -1,8 +1,8 @@
 import type { Packet } from "../../actors/network/wire.ts";
 import type { RaftFactory } from "../../actors/recording/traced-raft.ts";
 import type { LaneReply } from "../../actors/shared/protocol.ts";
+import { InvariantError, RaftError } from "../../base/errors.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
-import { InvariantError, RaftError } from "../../raft/errors.ts";
 import type { Role } from "../../raft/state.ts";
 import { MemoryDisk, MemoryStore } from "../../storage/memory.ts";
 import type { Ambush } from "./ambush.ts";

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from "vitest";
 import { askPatiently } from "../../../src/actors/client/ask-patiently.ts";
-import { RaftError } from "../../../src/raft/errors.ts";
+import { RaftError } from "../../../src/base/errors.ts";
 import { raftError } from "../fixtures/cluster.ts";
 
 // Makes flotilla use the fake clock of these tests.

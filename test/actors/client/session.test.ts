@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { Supervisor } from "../../../src/actors/supervisor.ts";
-import { RaftError } from "../../../src/raft/errors.ts";
+import { RaftError } from "../../../src/base/errors.ts";
 import { allFollow, allUp, PATIENT, raftError, startCluster } from "../fixtures/cluster.ts";
 
 const append = (value: string) => ({ op: "append", key: "k", value });

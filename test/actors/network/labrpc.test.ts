@@ -5,7 +5,7 @@ import {
   labrpcFailureMs,
   labrpcPlan,
 } from "../../../src/actors/network/labrpc.ts";
-import { seededRandom } from "../../../src/raft/random.ts";
+import { seededRandom } from "../../../src/base/random.ts";
 
 const DRAWS = 60_000;
 

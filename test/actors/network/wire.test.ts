@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { decodeFrames, encodeFrames, forEachFrame, isRequest } from "../../../src/actors/network/wire.ts";
+import { InvariantError } from "../../../src/base/errors.ts";
 import { type Batch, EntryKind, packEntries, stampBatch } from "../../../src/raft/entry.ts";
-import { InvariantError } from "../../../src/raft/errors.ts";
 import type { AppendEntries, Message, MessageType } from "../../../src/raft/message.ts";
 
 const number = fc.integer({ min: -1, max: Number.MAX_SAFE_INTEGER });

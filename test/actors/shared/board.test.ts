@@ -3,7 +3,7 @@ import { Worker } from "node:worker_threads";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { Board, createBoard, type PeerFields, type PeerState } from "../../../src/actors/shared/board.ts";
-import { InvariantError } from "../../../src/raft/errors.ts";
+import { InvariantError } from "../../../src/base/errors.ts";
 
 const PEERS = ["a", "b", "c"];
 

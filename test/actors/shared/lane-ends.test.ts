@@ -3,7 +3,7 @@ import { MessageChannel, receiveMessageOnPort } from "node:worker_threads";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { AppEnd, createLaneMemory, PeerEnd } from "../../../src/actors/shared/lane-ends.ts";
 import type { LaneReply, LaneRequest } from "../../../src/actors/shared/protocol.ts";
-import { seededRandom } from "../../../src/raft/random.ts";
+import { seededRandom } from "../../../src/base/random.ts";
 
 function setUp() {
   const { port1: appPort, port2: peerPort } = new MessageChannel();

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { errorData, fromErrorData } from "../../../src/actors/shared/protocol.ts";
-import { RaftError } from "../../../src/raft/errors.ts";
+import { RaftError } from "../../../src/base/errors.ts";
 
 const refused = Object.assign(new TypeError("EACCES: permission denied, open '/a/journal'"), { code: "EACCES" });
 

@@ -1,7 +1,7 @@
 import { Worker } from "node:worker_threads";
 import { expect, it, onTestFinished } from "vitest";
 import { QueueReader, QueueWriter, queueBytes } from "../../../src/actors/shared/shared-queue.ts";
-import { seededRandom } from "../../../src/raft/random.ts";
+import { seededRandom } from "../../../src/base/random.ts";
 
 function ends(ringBytes: number) {
   const memory = new SharedArrayBuffer(8 + queueBytes(ringBytes));

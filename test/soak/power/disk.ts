@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import type { Random } from "../../../src/raft/random.ts";
+import type { Random } from "../../../src/base/random.ts";
 import { type Fate, Pages } from "./pages.ts";
 import type { DiskEvent } from "./recording.ts";
 

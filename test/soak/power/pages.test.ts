@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { seededRandom } from "../../../src/raft/random.ts";
+import { seededRandom } from "../../../src/base/random.ts";
 import { type Fate, Pages } from "./pages.ts";
 
 const random = seededRandom(1);

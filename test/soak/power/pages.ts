@@ -1,4 +1,4 @@
-import type { Random } from "../../../src/raft/random.ts";
+import type { Random } from "../../../src/base/random.ts";
 
 /** The system caches and sends pages. A disk writes at least a whole sector. */
 const PAGE_BYTES = 4_096;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
+import { RaftError } from "../../../src/base/errors.ts";
 import { KeyValueMap } from "../../../src/machine/key-value.ts";
-import { RaftError } from "../../../src/raft/errors.ts";
 import { investigate } from "../../../src/testing/simulator/investigate.ts";
 import { drawPlan } from "../../../src/testing/simulator/plan.ts";
 import { runPlan } from "../../../src/testing/simulator/run.ts";

@@ -1,6 +1,6 @@
 import type { Replica } from "../../../actors/peer/replica.ts";
+import { RaftError } from "../../../base/errors.ts";
 import { EntryReader } from "../../../raft/entry.ts";
-import { RaftError } from "../../../raft/errors.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { majority } from "../../../raft/quorum.ts";
 import { Killed } from "../crash-points.ts";

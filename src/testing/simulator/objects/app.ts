@@ -1,4 +1,5 @@
 import { inspect } from "node:util";
+import { RaftError, type RaftErrorCode } from "../../../base/errors.ts";
 import type { ObjectReadOptions } from "../../../object/executor/call-queue.ts";
 import type { Clock } from "../../../object/executor/clock.ts";
 import { Executor } from "../../../object/executor/executor.ts";
@@ -9,7 +10,6 @@ import { RELEASE } from "../../../object/store/protocol.ts";
 import type { Classes } from "../../../object/values/classes.ts";
 import { deserialize, serialize } from "../../../object/values/copy.ts";
 import { isObject } from "../../../object/values/format.ts";
-import { RaftError, type RaftErrorCode } from "../../../raft/errors.ts";
 import type { Completion } from "../../history.ts";
 import { Violation } from "../checks/violation.ts";
 import type { AnyCall, ObjectOutput } from "../object-workload.ts";

@@ -2,13 +2,13 @@ import { callError, expired, verdict } from "../../../actors/client/call-errors.
 import type { QueryOptions } from "../../../actors/client/call-options.ts";
 import { packQueries } from "../../../actors/peer/queries.ts";
 import type { LaneReply, LaneRequest } from "../../../actors/shared/protocol.ts";
+import type { RaftError } from "../../../base/errors.ts";
 import type { Applied } from "../../../machine/apply.ts";
 import { decodeResults, pack } from "../../../machine/codec.ts";
 import { packOpenSession, packSessionCommand } from "../../../machine/sessions.ts";
 import type { Channel } from "../../../object/executor/store-client.ts";
 import type { Command, Query } from "../../../object/store/protocol.ts";
 import { EntryKind, packEntries, wholeOf } from "../../../raft/entry.ts";
-import type { RaftError } from "../../../raft/errors.ts";
 import { Violation } from "../checks/violation.ts";
 import { LANE_MS } from "../world.ts";
 import type { Scheduler } from "./scheduler.ts";

@@ -1,8 +1,8 @@
+import { RaftError } from "../../../base/errors.ts";
 import { construct } from "../../../machine/command-clock.ts";
 import { importClass, type MachineSpec } from "../../../machine/load.ts";
 import { type ObjectClass, readClass } from "../../../object/object-class.ts";
 import { InstanceRunner } from "../../../object/runner/instance-runner.ts";
-import { RaftError } from "../../../raft/errors.ts";
 import type { AnyObjectWorkload } from "../object-workload.ts";
 import { MAX_APPS } from "./plan.ts";
 

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { SortedKeys } from "../../src/raft/sorted-keys.ts";
+import { SortedKeys } from "../../src/base/sorted-keys.ts";
 
 test("keys are in the same order as in a sorted array, from any key on, whatever is added and removed", () => {
   const step = fc.record({ key: fc.integer({ min: 0, max: 3_000 }), isGone: fc.boolean() });

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { Fifo } from "../../src/raft/fifo.ts";
+import { Fifo } from "../../src/base/fifo.ts";
 
 describe("a queue", () => {
   it("behaves like an array, whatever is added and removed", () => {
