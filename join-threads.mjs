@@ -7,7 +7,7 @@ const MODULES = [
   "actors/supervision/supervisor-thread",
   "actors/peer/peer",
   "etcd/machine",
-  "machine/durable-key-value",
+  "kv/map/durable-key-value",
   "object/store/object-store",
 ];
 

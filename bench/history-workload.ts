@@ -1,6 +1,6 @@
 import { seededRandom } from "../src/base/random.ts";
-import { KeyValueMap } from "../src/machine/key-value.ts";
-import type { KeyValueEntry } from "../src/machine/key-value-types.ts";
+import { KeyValueMap } from "../src/kv/map/key-value.ts";
+import type { KeyValueEntry } from "../src/kv/map/key-value-types.ts";
 import type { Operation } from "../src/testing/history.ts";
 import type { KeyValueInput } from "../src/testing/linearizability/key-value.ts";
 

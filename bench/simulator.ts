@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import { KeyValueMap } from "../src/machine/key-value.ts";
+import { KeyValueMap } from "../src/kv/map/key-value.ts";
 import { DEFAULT_LIMITS } from "../src/raft/options.ts";
 import { drawPlan, type Plan } from "../src/testing/simulator/plan.ts";
 import { runPlan } from "../src/testing/simulator/run.ts";

@@ -24,8 +24,8 @@ export type { AppliedEntry, ClusterEvent, Consistency, TracedMessage, TraceStep 
 export type { Trace } from "./actors/shared/settings.ts";
 export { type SessionOf, Supervisor, type SupervisorOf } from "./actors/supervisor.ts";
 export { type Outcome, RaftError, type RaftErrorCode, type RaftErrorInfo } from "./base/errors.ts";
-export { durableKeyValueMap } from "./machine/durable-key-value.ts";
-export { KeyValueMap, type KeyValueMapOptions } from "./machine/key-value.ts";
+export { durableKeyValueMap } from "./kv/map/durable-key-value.ts";
+export { KeyValueMap, type KeyValueMapOptions } from "./kv/map/key-value.ts";
 export type {
   CompareAndSwapResult,
   KeyValueAnswer,
@@ -42,7 +42,7 @@ export type {
   SetResult,
   TransactionResult,
   VersionCheck,
-} from "./machine/key-value-types.ts";
+} from "./kv/map/key-value-types.ts";
 export type {
   ApplyContext,
   DurableStateMachine,

@@ -6,7 +6,6 @@ export {
   type KvReadOptions,
   type KvTransaction,
 } from "./kv/client.ts";
-export type { KvChange, KvWatchOptions } from "./kv/watch.ts";
 export type {
   CompareAndSwapResult,
   KeyValueEntry,
@@ -15,4 +14,5 @@ export type {
   SetResult,
   TransactionResult,
   VersionCheck,
-} from "./machine/key-value-types.ts";
+} from "./kv/map/key-value-types.ts";
+export type { KvChange, KvWatchOptions } from "./kv/watch.ts";

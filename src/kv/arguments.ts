@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
 import { RaftError } from "../base/errors.ts";
-import { type KeyValueWrite, MAX_KEY_BYTES, type VersionCheck } from "../machine/key-value-types.ts";
+import { type KeyValueWrite, MAX_KEY_BYTES, type VersionCheck } from "./map/key-value-types.ts";
 
 // Checks the arguments of a client's methods before anything is sent, since JavaScript code has no types to check them.
 

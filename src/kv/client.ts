@@ -2,6 +2,8 @@ import type { Proposed } from "../actors/client/call-options.ts";
 import type { Session } from "../actors/client/session.ts";
 import type { Engine } from "../actors/engine.ts";
 import type { Consistency } from "../actors/shared/protocol.ts";
+import type { PeerId } from "../raft/message.ts";
+import { checkChecks, checkKey, checkText, checkValue, checkVersion, checkWrites } from "./arguments.ts";
 import type {
   CompareAndSwapResult,
   KeyValueCommand,
@@ -13,9 +15,7 @@ import type {
   SetResult,
   TransactionResult,
   VersionCheck,
-} from "../machine/key-value-types.ts";
-import type { PeerId } from "../raft/message.ts";
-import { checkChecks, checkKey, checkText, checkValue, checkVersion, checkWrites } from "./arguments.ts";
+} from "./map/key-value-types.ts";
 import { Positions } from "./position.ts";
 import { StoppedWatches } from "./stopped-watches.ts";
 import { type KvChange, type KvWatchOptions, type Watcher, watchChanges } from "./watch.ts";

@@ -4,9 +4,9 @@ import type { Restarts } from "../actors/client/restarts.ts";
 import type { Session } from "../actors/client/session.ts";
 import { forgetAbort, whenAborted } from "../actors/shared/abort.ts";
 import { RaftError, type RaftErrorCode } from "../base/errors.ts";
-import type { KeyValueChange, KeyValueChanges, KeyValueQuery } from "../machine/key-value-types.ts";
 import type { PeerId } from "../raft/message.ts";
 import { delay } from "../timers.ts";
+import type { KeyValueChange, KeyValueChanges, KeyValueQuery } from "./map/key-value-types.ts";
 import { type Place, type Positions, placeWithin } from "./position.ts";
 import type { StoppedWatches } from "./stopped-watches.ts";
 

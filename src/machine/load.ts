@@ -2,8 +2,8 @@ import { createRequire } from "node:module";
 import { isAbsolute } from "node:path";
 import { pathToFileURL } from "node:url";
 import { RaftError } from "../base/errors.ts";
+import { KeyValueMap } from "../kv/map/key-value.ts";
 import { construct, type FormerCluster, seedCommands, whileLoading } from "./command-clock.ts";
-import { KeyValueMap } from "./key-value.ts";
 import { replaceClocks } from "./replace-clocks.ts";
 import type { AnyStateMachine, DurableStateMachine, StateMachine, StateMachineClass } from "./state-machine.ts";
 

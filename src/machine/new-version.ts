@@ -1,4 +1,4 @@
-import type { SetResult } from "./key-value-types.ts";
+import type { SetResult } from "../kv/map/key-value-types.ts";
 
 /** The outcome of a `set` that has succeeded. Peers keep and send the version alone, and its result is made when it is read. */
 export class NewVersion {

@@ -21,7 +21,7 @@ import { backup, restore } from "../../src/actors/backups.ts";
 import { findIdentity } from "../../src/actors/directory/directory.ts";
 import type { Supervisor } from "../../src/actors/supervisor.ts";
 import { KvClient } from "../../src/kv/client.ts";
-import { durableKeyValueMap } from "../../src/machine/durable-key-value.ts";
+import { durableKeyValueMap } from "../../src/kv/map/durable-key-value.ts";
 import { command } from "../built/command.ts";
 import { backups } from "../soak/backups.ts";
 import { until } from "../soak/load.ts";

@@ -70,7 +70,7 @@ export const SLOW: readonly string[] = [
   "test/actors/durable-map.test.ts",
   "test/storage/inspect.test.ts",
   "test/storage/lmdb.test.ts",
-  "test/machine/key-value.test.ts",
+  "test/kv/map/key-value.test.ts",
   "test/cli/demo.test.ts",
   "test/cli/main.test.ts",
   "test/cli/bench/load-thread.test.ts",

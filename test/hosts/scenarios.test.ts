@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from "vitest";
 import { seededRandom } from "../../src/base/random.ts";
 import { Layout } from "../../src/hosts/layout.ts";
-import { KeyValueMap } from "../../src/machine/key-value.ts";
+import { KeyValueMap } from "../../src/kv/map/key-value.ts";
 import { OBJECT_VERSIONS } from "../../src/machine/offers.ts";
 import { ModelEtcd, NONE } from "./model-etcd.ts";
 import { type Outcome, PREFIX, SimHost, type SimHostOptions } from "./sim-host.ts";

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
 import { startEtcd } from "../../src/etcd/index.ts";
 import { Host } from "../../src/hosts/index.ts";
-import { durableKeyValueMap } from "../../src/machine/durable-key-value.ts";
+import { durableKeyValueMap } from "../../src/kv/map/durable-key-value.ts";
 import { PATIENT } from "../actors/fixtures/cluster.ts";
 
 it.each([

@@ -2,11 +2,11 @@ import { getEventListeners } from "node:events";
 import { describe, expect, it } from "vitest";
 import type { QueryOptions } from "../../src/actors/client/call-options.ts";
 import { RaftError, type RaftErrorCode } from "../../src/base/errors.ts";
+import { ChangeHistory } from "../../src/kv/map/change-history.ts";
+import type { KeyValueChanges } from "../../src/kv/map/key-value-types.ts";
 import { Positions } from "../../src/kv/position.ts";
 import { StoppedWatches } from "../../src/kv/stopped-watches.ts";
 import { type KvChange, type KvWatchOptions, type Watcher, watchChanges } from "../../src/kv/watch.ts";
-import { ChangeHistory } from "../../src/machine/change-history.ts";
-import type { KeyValueChanges } from "../../src/machine/key-value-types.ts";
 import { nextTurn } from "../../src/timers.ts";
 import { raftError } from "../actors/fixtures/cluster.ts";
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { KeyValueMap } from "../../src/machine/key-value.ts";
+import { KeyValueMap } from "../../src/kv/map/key-value.ts";
 import { loadMachine } from "../../src/machine/load.ts";
 import type { StateMachine } from "../../src/machine/state-machine.ts";
 

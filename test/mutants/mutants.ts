@@ -274,27 +274,27 @@ const SNAPSHOTS: readonly Mutant[] = [
     "Array.from(records, (record) => {",
     "Array.from([...records].slice(0, 0), (record) => {",
   ]),
-  mutant("machine/key-value.ts", "the state is merged with the snapshot's", [
+  mutant("kv/map/key-value.ts", "the state is merged with the snapshot's", [
     "    this.#cells = cells;\n",
     "    for (const cell of this.#cells.all()) if (cells.get(cell.key) === undefined) cells.set(cell.key, cell);\n    this.#cells = cells;\n",
   ]),
-  mutant("machine/key-value.ts", "a snapshot contains later writes", [
+  mutant("kv/map/key-value.ts", "a snapshot contains later writes", [
     "return chunks(this.#cells.all(), this.#cells.size, this.#index);",
     "const cells = this.#cells;\n    return { [Symbol.iterator]: () => chunks(cells.all(), cells.size, this.#index)[Symbol.iterator]() };",
   ]),
-  mutant("machine/memory-cells.ts", "a removed key reappears if its value was stored as bytes", [
+  mutant("kv/map/memory-cells.ts", "a removed key reappears if its value was stored as bytes", [
     "      this.#place(found, REMOVED, 0);\n",
     "",
   ]),
-  mutant("machine/memory-cells.ts", "a snapshot lacks keys that were removed later", [
+  mutant("kv/map/memory-cells.ts", "a snapshot lacks keys that were removed later", [
     "const chunkOf = this.#chunkOf.slice(0, this.#numbers);",
     "const chunkOf = this.#chunkOf.subarray(0, this.#numbers);",
   ]),
-  mutant("machine/memory-cells.ts", "a snapshot contains values that were put as bytes later", [
+  mutant("kv/map/memory-cells.ts", "a snapshot contains values that were put as bytes later", [
     "const starts = this.#starts.slice(0, this.#numbers);",
     "const starts = this.#starts.subarray(0, this.#numbers);",
   ]),
-  mutant("machine/memory-cells.ts", "an older decoded value hides a newer one that was put as bytes", [
+  mutant("kv/map/memory-cells.ts", "an older decoded value hides a newer one that was put as bytes", [
     "else if (chunk !== CELL) this.#cells",
     "else if (chunk === REMOVED) this.#cells",
   ]),
@@ -302,7 +302,7 @@ const SNAPSHOTS: readonly Mutant[] = [
     "  setUint32(batch.bytes, 0, 0);\n",
     "",
   ]),
-  mutant("machine/key-value.ts", "a put as bytes reports that a new key existed already", [
+  mutant("kv/map/key-value.ts", "a put as bytes reports that a new key existed already", [
     "return version > 1 ? REPLACED : ADDED;",
     "return version > 0 ? REPLACED : ADDED;",
   ]),

@@ -1,6 +1,6 @@
 import { Session } from "node:inspector/promises";
 import { parseArgs } from "node:util";
-import { KeyValueMap } from "../../src/machine/key-value.ts";
+import { KeyValueMap } from "../../src/kv/map/key-value.ts";
 import { CRASH_POINTS, type CrashPoint, ROLES, rolesAt } from "../../src/testing/simulator/crash-points.ts";
 import { drawPlan } from "../../src/testing/simulator/plan.ts";
 import { runPlan } from "../../src/testing/simulator/run.ts";

@@ -13,7 +13,7 @@ export function joined(path: string): URL | undefined {
 }
 
 /** The state machines of flotilla that have such a file. */
-const MACHINES = ["etcd/machine", "machine/durable-key-value", "object/store/object-store"];
+const MACHINES = ["etcd/machine", "kv/map/durable-key-value", "object/store/object-store"];
 
 /**
  * The joined file for the thread of a peer, and the thread's data with the joined file of the state machine.

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { durableKeyValueMap } from "../../machine/durable-key-value.ts";
+import { durableKeyValueMap } from "../../kv/map/durable-key-value.ts";
 import type { Durability } from "../../storage/store.ts";
 import { type Bench, type BenchContext, type MachineKind, repeat, SIZES, TIMES, type Times } from "./bench.ts";
 import { startCluster } from "./cluster.ts";

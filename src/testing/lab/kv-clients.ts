@@ -1,5 +1,5 @@
 import { KvClient } from "../../kv/client.ts";
-import type { KeyValueEntry, SetResult } from "../../machine/key-value-types.ts";
+import type { KeyValueEntry, SetResult } from "../../kv/map/key-value-types.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { History } from "../history.ts";
 import { LabError } from "../lab-error.ts";

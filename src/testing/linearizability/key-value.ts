@@ -1,5 +1,5 @@
 import { RaftError } from "../../base/errors.ts";
-import type { KeyValueWrite } from "../../machine/key-value-types.ts";
+import type { KeyValueWrite } from "../../kv/map/key-value-types.ts";
 import { inspectShort } from "../inspect-short.ts";
 import { type Model, type ModelOperation, type NarrowModel, type OrUnknown, UNKNOWN } from "./model.ts";
 import { valueKey } from "./value-key.ts";

@@ -1,4 +1,4 @@
-import DurableKeyValueMap from "../../machine/durable-key-value.ts";
+import DurableKeyValueMap from "../../kv/map/durable-key-value.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import type { Operation } from "../history.ts";
 import { type KeyValueInput, keyValueModel } from "../linearizability/key-value.ts";

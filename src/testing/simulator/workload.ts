@@ -1,5 +1,5 @@
 import type { Random } from "../../base/random.ts";
-import type { KeyValueCommand, KeyValueQuery } from "../../machine/key-value-types.ts";
+import type { KeyValueCommand, KeyValueQuery } from "../../kv/map/key-value-types.ts";
 import type { KeyValueInput } from "../linearizability/key-value.ts";
 import type { Draw } from "./draw.ts";
 import type { Plan } from "./plan.ts";

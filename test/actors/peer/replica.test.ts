@@ -1,8 +1,8 @@
 import { describe, expect, test, vi } from "vitest";
 import { Replica } from "../../../src/actors/peer/replica.ts";
 import { seededRandom } from "../../../src/base/random.ts";
+import { KeyValueMap } from "../../../src/kv/map/key-value.ts";
 import { decodeResults, encodeReply, pack } from "../../../src/machine/codec.ts";
-import { KeyValueMap } from "../../../src/machine/key-value.ts";
 import { takesRuns } from "../../../src/machine/offers.ts";
 import { joinRows } from "../../../src/machine/rows.ts";
 import { MAX_RESULTS, packOpenSession, packSessionCommand } from "../../../src/machine/sessions.ts";

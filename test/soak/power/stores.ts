@@ -1,6 +1,6 @@
 import { markBorn, openDirectory, type PeerDirectory } from "../../../src/actors/directory/directory.ts";
 import { Replica } from "../../../src/actors/peer/replica.ts";
-import { KeyValueMap } from "../../../src/machine/key-value.ts";
+import { KeyValueMap } from "../../../src/kv/map/key-value.ts";
 import { EntryReader } from "../../../src/raft/entry.ts";
 import { majority } from "../../../src/raft/quorum.ts";
 import { LmdbStore, noGate } from "../../../src/storage/index.ts";

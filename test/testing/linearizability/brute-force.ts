@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { KeyValueMap } from "../../../src/machine/key-value.ts";
+import { KeyValueMap } from "../../../src/kv/map/key-value.ts";
 import type { Operation } from "../../../src/testing/history.ts";
 import type { KeyValueInput } from "../../../src/testing/linearizability/key-value.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../src/base/random.ts";
-import { KeyValueMap } from "../../../src/machine/key-value.ts";
+import { KeyValueMap } from "../../../src/kv/map/key-value.ts";
 import type { Operation } from "../../../src/testing/history.ts";
 import { checkLinearizable } from "../../../src/testing/linearizability/check.ts";
 import type { KeyValueInput } from "../../../src/testing/linearizability/key-value.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { KeyValueMap } from "../../../src/machine/key-value.ts";
+import { KeyValueMap } from "../../../src/kv/map/key-value.ts";
 import type { Role } from "../../../src/raft/state.ts";
 import { Ambush } from "../../../src/testing/simulator/ambush.ts";
 import { CRASH_POINTS, type CrashPoint, rolesAt } from "../../../src/testing/simulator/crash-points.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { KeyValueMap } from "../../../src/machine/key-value.ts";
+import { KeyValueMap } from "../../../src/kv/map/key-value.ts";
 import { drawPlan } from "../../../src/testing/simulator/plan.ts";
 import { runPlan } from "../../../src/testing/simulator/run.ts";
 import { Trace } from "../../../src/testing/simulator/trace.ts";

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { KeyValueMap } from "../../../src/machine/key-value.ts";
-import type { KeyValueQuery } from "../../../src/machine/key-value-types.ts";
+import { KeyValueMap } from "../../../src/kv/map/key-value.ts";
+import type { KeyValueQuery } from "../../../src/kv/map/key-value-types.ts";
 import { MomentWatcher } from "../../../src/testing/simulator/failure-page.ts";
 import { drawPlan } from "../../../src/testing/simulator/plan.ts";
 import { runPlan } from "../../../src/testing/simulator/run.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { RaftError } from "../../../src/base/errors.ts";
-import { KeyValueMap } from "../../../src/machine/key-value.ts";
+import { KeyValueMap } from "../../../src/kv/map/key-value.ts";
 import { investigate } from "../../../src/testing/simulator/investigate.ts";
 import { drawPlan } from "../../../src/testing/simulator/plan.ts";
 import { runPlan } from "../../../src/testing/simulator/run.ts";
@@ -118,7 +118,7 @@ describe("simulate", { timeout: 300_000 }, () => {
   });
 
   it("refuses a machine without a workload", async () => {
-    const machine = new URL("../../../src/machine/key-value.ts", import.meta.url);
+    const machine = new URL("../../../src/kv/map/key-value.ts", import.meta.url);
     expect(await errorOf({ machine, threads: 0 })).toMatchObject({ code: "ERR_MACHINE_MODULE" });
   });
 

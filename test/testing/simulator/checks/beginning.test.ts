@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { KeyValueMap } from "../../../../src/machine/key-value.ts";
+import { KeyValueMap } from "../../../../src/kv/map/key-value.ts";
 import type { PlannedFault } from "../../../../src/testing/simulator/faults.ts";
 import { drawPlan } from "../../../../src/testing/simulator/plan.ts";
 import { runPlan } from "../../../../src/testing/simulator/run.ts";

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { Replica } from "../../../../src/actors/peer/replica.ts";
-import { KeyValueMap } from "../../../../src/machine/key-value.ts";
+import { KeyValueMap } from "../../../../src/kv/map/key-value.ts";
 import type { AppendEntriesReply, PreVote } from "../../../../src/raft/message.ts";
 import { Commits } from "../../../../src/testing/simulator/checks/commits.ts";
 import { Promises } from "../../../../src/testing/simulator/checks/promises.ts";

@@ -1,16 +1,16 @@
 import { inspect } from "node:util";
-import { SortedKeys } from "../base/sorted-keys.ts";
+import { SortedKeys } from "../../base/sorted-keys.ts";
+import type { CommandRun } from "../../machine/command-run.ts";
+import { isAscii } from "../../machine/msgpack.ts";
+import type { RowPlace } from "../../machine/rows.ts";
+import type { Source } from "../../machine/source.ts";
 import type { Cell, Cells, WritableCells } from "./cells.ts";
 import type { ChangeHistory } from "./change-history.ts";
-import type { CommandRun } from "./command-run.ts";
 import type { EncodedPut } from "./encoded-put.ts";
 import { hashOf } from "./key-hash.ts";
 import { checkRow, hashOfRow, hasKey, hasKeyText, keyAt, keyOf, rowAt, versionAt, versionOf } from "./key-value-row.ts";
-import { isAscii } from "./msgpack.ts";
 import { appendRow, copyTogether, firstWithoutRoom, NOT_COPIED, shiftOf, versionFor } from "./put-rows.ts";
 import { type Chunk, RowArena } from "./row-arena.ts";
-import type { RowPlace } from "./rows.ts";
-import type { Source } from "./source.ts";
 
 /** Instead of the number of a chunk: the entry is an object in `#cells`. */
 const CELL = -1;

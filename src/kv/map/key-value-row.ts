@@ -1,9 +1,9 @@
 import { inspect } from "node:util";
+import { decodeWithin, packBriefly } from "../../machine/codec.ts";
+import { endOfPlain, textHead, textLength, uintAt } from "../../machine/msgpack.ts";
 import type { Cell } from "./cells.ts";
-import { decodeWithin, packBriefly } from "./codec.ts";
 import { hashOf, hashOfText } from "./key-hash.ts";
 import type { KeyValueEntry } from "./key-value-types.ts";
-import { endOfPlain, textHead, textLength, uintAt } from "./msgpack.ts";
 import type { Chunk } from "./row-arena.ts";
 
 /*

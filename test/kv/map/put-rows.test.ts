@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { pack } from "../../src/machine/codec.ts";
-import { emptyPut, readPut } from "../../src/machine/encoded-put.ts";
-import { versionFor } from "../../src/machine/put-rows.ts";
-import { Chunk } from "../../src/machine/row-arena.ts";
-import { joinRows } from "../../src/machine/rows.ts";
-import { Source } from "../../src/machine/source.ts";
+import { emptyPut, readPut } from "../../../src/kv/map/encoded-put.ts";
+import { versionFor } from "../../../src/kv/map/put-rows.ts";
+import { Chunk } from "../../../src/kv/map/row-arena.ts";
+import { pack } from "../../../src/machine/codec.ts";
+import { joinRows } from "../../../src/machine/rows.ts";
+import { Source } from "../../../src/machine/source.ts";
 
 // A map compares different keys only if their hashes are equal, which its own tests hardly ever meet.
 test.each([1, 2, 3, 4, 5, 8, 31, 32, 254])("a row with a key of %i bytes has a version only for that key", (length) => {

@@ -1,8 +1,8 @@
+import { uintBytes, uintIn, writeUintBefore } from "../../machine/msgpack.ts";
+import type { Source } from "../../machine/source.ts";
 import type { EncodedPut } from "./encoded-put.ts";
 import { ROW } from "./key-value-row.ts";
-import { uintBytes, uintIn, writeUintBefore } from "./msgpack.ts";
 import type { Chunk } from "./row-arena.ts";
-import type { Source } from "./source.ts";
 
 /*
  * Makes rows of encoded puts. To copy a value by itself takes a view and a call into V8, however short it is. So puts with long values are copied

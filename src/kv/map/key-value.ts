@@ -1,6 +1,10 @@
-import type { Applied } from "./apply.ts";
+import type { Applied } from "../../machine/apply.ts";
+import { APPLY_RUN, type CommandRun } from "../../machine/command-run.ts";
+import { NewVersion } from "../../machine/new-version.ts";
+import { RowFinder } from "../../machine/rows.ts";
+import { Source } from "../../machine/source.ts";
+import type { ApplyContext, Restoration, StateMachine } from "../../machine/state-machine.ts";
 import { ChangeHistory } from "./change-history.ts";
-import { APPLY_RUN, type CommandRun } from "./command-run.ts";
 import { type EncodedPut, emptyPut, readPut, readPuts } from "./encoded-put.ts";
 import { answer, carryOut, chunks, needsOrder, readHead, SNAPSHOT_FORMAT } from "./key-value-rules.ts";
 import type {
@@ -11,10 +15,6 @@ import type {
   KeyValueWrite,
 } from "./key-value-types.ts";
 import { MemoryCells } from "./memory-cells.ts";
-import { NewVersion } from "./new-version.ts";
-import { RowFinder } from "./rows.ts";
-import { Source } from "./source.ts";
-import type { ApplyContext, Restoration, StateMachine } from "./state-machine.ts";
 
 /** The outcomes of a put. */
 const ADDED = { result: false, threw: undefined } as const;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { decode, pack } from "../../src/machine/codec.ts";
-import { emptyPut, readPut } from "../../src/machine/encoded-put.ts";
-import { Source } from "../../src/machine/source.ts";
+import { emptyPut, readPut } from "../../../src/kv/map/encoded-put.ts";
+import { decode, pack } from "../../../src/machine/codec.ts";
+import { Source } from "../../../src/machine/source.ts";
 
 function putIn(bytes: Uint8Array, start: number, end: number) {
   const [source, found] = [new Source(), emptyPut()];

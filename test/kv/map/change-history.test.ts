@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { ChangeHistory } from "../../src/machine/change-history.ts";
-import { packRow } from "../../src/machine/key-value-row.ts";
-import { Chunk } from "../../src/machine/row-arena.ts";
-import { joinRows } from "../../src/machine/rows.ts";
-import { bufferBytes } from "./fixtures/buffer-bytes.ts";
+import { ChangeHistory } from "../../../src/kv/map/change-history.ts";
+import { packRow } from "../../../src/kv/map/key-value-row.ts";
+import { Chunk } from "../../../src/kv/map/row-arena.ts";
+import { joinRows } from "../../../src/machine/rows.ts";
+import { bufferBytes } from "../../machine/fixtures/buffer-bytes.ts";
 
 const MIB = 1 << 20;
 const all = () => true;

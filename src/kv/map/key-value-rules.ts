@@ -1,8 +1,9 @@
 import { createHash } from "node:crypto";
 import { inspect, isDeepStrictEqual } from "node:util";
+import { decodeWithin, packBriefly } from "../../machine/codec.ts";
+import { joinRows, type RowPlace } from "../../machine/rows.ts";
 import type { Cell, Cells, WritableCells } from "./cells.ts";
 import { type ChangeHistory, sizeOf } from "./change-history.ts";
-import { decodeWithin, packBriefly } from "./codec.ts";
 import { packRow } from "./key-value-row.ts";
 import {
   type KeyValueAnswer,
@@ -18,7 +19,6 @@ import {
   MAX_STRING_LENGTH,
   type TransactionResult,
 } from "./key-value-types.ts";
-import { joinRows, type RowPlace } from "./rows.ts";
 
 /*
  * The commands and queries of the key-value map, for maps in memory and durable ones. Invalid commands and queries

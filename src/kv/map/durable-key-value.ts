@@ -1,16 +1,16 @@
-import { ownModule } from "../home.ts";
+import { ownModule } from "../../home.ts";
+import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../../machine/state-machine.ts";
 import type { Cell, Cells, WritableCells } from "./cells.ts";
 import { ChangeHistory } from "./change-history.ts";
 import type { KeyValueMapOptions } from "./key-value.ts";
 import { answer, carryOut } from "./key-value-rules.ts";
 import type { KeyValueAnswer, KeyValueCommand, KeyValueQuery, KeyValueResult } from "./key-value-types.ts";
-import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "./state-machine.ts";
 
 /**
  * A value for the option `machine`: the key-value map with its entries in the peers' stores, not in their memory. It
  * has the same commands, queries and results as the default {@link KeyValueMap}, and `KvClient` works with both.
  */
-export const durableKeyValueMap: URL = ownModule("machine/durable-key-value");
+export const durableKeyValueMap: URL = ownModule("kv/map/durable-key-value");
 
 /** Begins the keys of the entries in the durable state. Each has the entry's value and version. */
 const ENTRY = "e";

@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import { packBriefly } from "./codec.ts";
+import { packBriefly } from "../../machine/codec.ts";
 import { rowAt } from "./key-value-row.ts";
 import type { KeyValueChange, KeyValueChanges } from "./key-value-types.ts";
 import { Chunk } from "./row-arena.ts";

@@ -1,11 +1,11 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { decode, pack } from "../../src/machine/codec.ts";
-import { KeyValueMap, type KeyValueMapOptions } from "../../src/machine/key-value.ts";
-import type { KeyValueCommand, KeyValuePage, KeyValueWrite } from "../../src/machine/key-value-types.ts";
-import { joinRows } from "../../src/machine/rows.ts";
-import { durableMap, type MapUnderTest } from "./fixtures/durable-map.ts";
-import { peersMap } from "./fixtures/peers-map.ts";
+import { KeyValueMap, type KeyValueMapOptions } from "../../../src/kv/map/key-value.ts";
+import type { KeyValueCommand, KeyValuePage, KeyValueWrite } from "../../../src/kv/map/key-value-types.ts";
+import { decode, pack } from "../../../src/machine/codec.ts";
+import { joinRows } from "../../../src/machine/rows.ts";
+import { durableMap, type MapUnderTest } from "../../machine/fixtures/durable-map.ts";
+import { peersMap } from "../../machine/fixtures/peers-map.ts";
 
 const keys = fc.constantFrom("a", "b", "c", "ab", "é", "__proto__", "a key of more than thirty-one bytes");
 const values = fc.oneof(

@@ -1,14 +1,14 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { pack } from "../../src/machine/codec.ts";
-import { emptyPut, readPut } from "../../src/machine/encoded-put.ts";
-import { KeyValueMap } from "../../src/machine/key-value.ts";
-import { packRow as rowOf } from "../../src/machine/key-value-row.ts";
-import type { KeyValueChanges, KeyValueEntry } from "../../src/machine/key-value-types.ts";
-import { MemoryCells } from "../../src/machine/memory-cells.ts";
-import { preparesQueries } from "../../src/machine/offers.ts";
-import { joinRows, RowFinder } from "../../src/machine/rows.ts";
-import { Source } from "../../src/machine/source.ts";
+import { emptyPut, readPut } from "../../../src/kv/map/encoded-put.ts";
+import { KeyValueMap } from "../../../src/kv/map/key-value.ts";
+import { packRow as rowOf } from "../../../src/kv/map/key-value-row.ts";
+import type { KeyValueChanges, KeyValueEntry } from "../../../src/kv/map/key-value-types.ts";
+import { MemoryCells } from "../../../src/kv/map/memory-cells.ts";
+import { pack } from "../../../src/machine/codec.ts";
+import { preparesQueries } from "../../../src/machine/offers.ts";
+import { joinRows, RowFinder } from "../../../src/machine/rows.ts";
+import { Source } from "../../../src/machine/source.ts";
 
 /** Short and long keys, with and without characters beyond ASCII. Some are prefixes of others. */
 const keys = fc.oneof(

@@ -1,7 +1,7 @@
-import type { CommandRun } from "./command-run.ts";
+import type { CommandRun } from "../../machine/command-run.ts";
+import { endOfPlain } from "../../machine/msgpack.ts";
+import type { Source } from "../../machine/source.ts";
 import { hashOfText } from "./key-hash.ts";
-import { endOfPlain } from "./msgpack.ts";
-import type { Source } from "./source.ts";
 
 /** Where the key and the value of a put lie in the bytes of its encoded command. */
 export interface EncodedPut {
