@@ -1,6 +1,6 @@
 import type { PeerId } from "../raft/message.ts";
-import type { LinkRule } from "./network/faults.ts";
-import type { LabrpcProfile } from "./network/labrpc.ts";
+import type { LinkRule } from "./transport/faults.ts";
+import type { LabrpcProfile } from "./transport/labrpc.ts";
 
 /**
  * Injects faults into the network between the peers, and between clients and peers. Each promise resolves when the

@@ -1,6 +1,6 @@
 import type { MessageType, PeerId } from "../raft/message.ts";
-import { TYPE_CODES } from "./network/wire.ts";
-import type { LinkFault, LinkTable } from "./shared/link-memory.ts";
+import type { LinkFault, LinkTable } from "./transport/link-memory.ts";
+import { TYPE_CODES } from "./transport/wire.ts";
 
 /** One direction between two peers: what went over it since the cluster was started, and what disturbs it now. */
 export interface LinkStatus {

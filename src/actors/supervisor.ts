@@ -21,15 +21,11 @@ import type { Faults } from "./fault-control.ts";
 import { type LinkStatus, linkStatuses } from "./link-status.ts";
 import { logEnd, logEvent } from "./logger.ts";
 import { collectMetrics, type Metric } from "./metrics.ts";
-import { FaultTable } from "./network/faults.ts";
-import type { Counters } from "./network/network.ts";
 import { type ParsedOptions, parseOptions, type SupervisorOptions, settingsOf } from "./options.ts";
 import { type Internals, Peer } from "./peer-handle.ts";
-import { ring } from "./shared/bell.ts";
 import { Board, createBoard } from "./shared/board.ts";
 import { createFence, Fence } from "./shared/fence.ts";
 import { createGates, guardExit } from "./shared/gates.ts";
-import { createLinks, LinkTable } from "./shared/link-memory.ts";
 import { createMachineCalls, MachineCalls } from "./shared/machine-calls.ts";
 import {
   type ClusterEvent,
@@ -43,6 +39,10 @@ import { Control } from "./supervision/control.ts";
 import type { SupervisorApi } from "./supervision/supervisor-thread.ts";
 import { appFlags } from "./threads/app-flags.ts";
 import { spawnThread } from "./threads/thread.ts";
+import { FaultTable } from "./transport/faults.ts";
+import { createLinks, LinkTable } from "./transport/link-memory.ts";
+import type { Counters } from "./transport/network.ts";
+import { ring } from "./transport/wakeup.ts";
 
 /** Whether a supervisor is running, and no other one can have its directory at this moment. */
 export let ownsDirectory: (supervisor: Supervisor) => boolean;

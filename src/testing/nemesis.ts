@@ -1,5 +1,5 @@
-import type { LinkRule } from "../actors/network/faults.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
+import type { LinkRule } from "../actors/transport/faults.ts";
 import { RaftError } from "../base/errors.ts";
 import { type Random, seededRandom } from "../base/random.ts";
 import type { PeerId } from "../raft/message.ts";

@@ -1,6 +1,6 @@
 import type { Random } from "../../base/random.ts";
 import type { PeerId } from "../../raft/message.ts";
-import type { FaultTable } from "../network/faults.ts";
+import type { FaultTable } from "../transport/faults.ts";
 
 /** What an injected fault does to a request or reply between a client and a peer. */
 export type Fate = "blocked" | "lost" | { readonly delayMs: number };

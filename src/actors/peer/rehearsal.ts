@@ -4,7 +4,7 @@ import { EntryKind, packEntries } from "../../raft/entry.ts";
 import type { AppendEntries, Message } from "../../raft/message.ts";
 import { DEFAULT_LIMITS } from "../../raft/options.ts";
 import { MemoryDisk, MemoryStore } from "../../storage/memory.ts";
-import { type Bundle, decodeFrames, packetOf } from "../network/wire.ts";
+import { type Bundle, decodeFrames, packetOf } from "../transport/wire.ts";
 import { Shell } from "./shell.ts";
 
 const VOTERS = ["a", "b", "c"];

@@ -5,8 +5,8 @@ import type { Configuration } from "../../raft/entry.ts";
 import type { AppendEntries, InstallSnapshot, Message, PeerId } from "../../raft/message.ts";
 import type { Role } from "../../raft/state.ts";
 import type { StoreIdentity } from "../../storage/store.ts";
+import type { LinkMemory } from "../transport/link-memory.ts";
 import type { HeldLock } from "./held-lock.ts";
-import type { LinkMemory } from "./link-memory.ts";
 import type { Settings } from "./settings.ts";
 
 // Every message between the threads of a cluster. Those that peers send each other travel as packets: see wire.ts.

@@ -1,5 +1,5 @@
 import { copyShared } from "../../base/bytes.ts";
-import { QueueReader, QueueWriter, queueBytes } from "./shared-queue.ts";
+import { QueueReader, QueueWriter, queueBytes } from "../transport/ring-buffer.ts";
 
 /*
  * A shortcut beside a MessagePort, in one direction: a queue in shared memory for messages that consist of some numbers and some bytes.

@@ -1,9 +1,9 @@
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
 import { RaftError } from "../../base/errors.ts";
-import type { Packet } from "../network/wire.ts";
 import { createLaneMemory } from "../shared/lane-ends.ts";
 import type { PeerData, PeerNotice } from "../shared/protocol.ts";
 import { spawnThread } from "../threads/thread.ts";
+import type { Packet } from "../transport/wire.ts";
 
 /** A started thread of a peer, and what its `PeerHost` knows about it. */
 export interface PeerProcess {

@@ -1,8 +1,8 @@
-import { arrived, type Delivery, type Packet, packetOf } from "../../actors/network/wire.ts";
 import { Shell } from "../../actors/peer/shell.ts";
 import { timingOf } from "../../actors/peer/timing.ts";
 import type { RaftFactory } from "../../actors/recording/traced-raft.ts";
 import type { LaneReply, LaneRequest } from "../../actors/shared/protocol.ts";
+import { arrived, type Delivery, type Packet, packetOf } from "../../actors/transport/wire.ts";
 import { hashSeed, seededRandom } from "../../base/random.ts";
 import type { Role } from "../../raft/state.ts";
 import type { PeerStore } from "../../storage/store.ts";

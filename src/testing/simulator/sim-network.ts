@@ -1,5 +1,5 @@
 import { crc32 } from "node:zlib";
-import { type Delivery, forEachFrame, type Packet, packetWith } from "../../actors/network/wire.ts";
+import { type Delivery, forEachFrame, type Packet, packetWith } from "../../actors/transport/wire.ts";
 import type { MessageType } from "../../raft/message.ts";
 import type { Draw } from "./draw.ts";
 import type { EventQueue } from "./event-queue.ts";

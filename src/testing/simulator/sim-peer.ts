@@ -1,6 +1,6 @@
-import type { Packet } from "../../actors/network/wire.ts";
 import type { RaftFactory } from "../../actors/recording/traced-raft.ts";
 import type { LaneReply } from "../../actors/shared/protocol.ts";
+import type { Packet } from "../../actors/transport/wire.ts";
 import { InvariantError, RaftError } from "../../base/errors.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import type { Role } from "../../raft/state.ts";

@@ -1,7 +1,7 @@
 import { crc32 } from "node:zlib";
-import type { Delivery, Packet } from "../../actors/network/wire.ts";
 import { createRaft as createTraced, type RaftFactory } from "../../actors/recording/traced-raft.ts";
 import type { LaneReply, LaneRequest, TraceStep } from "../../actors/shared/protocol.ts";
+import type { Delivery, Packet } from "../../actors/transport/wire.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { majority } from "../../raft/quorum.ts";

@@ -1,6 +1,5 @@
 import { MessageChannel, type Worker } from "node:worker_threads";
 import { expect, it, onTestFinished, vi } from "vitest";
-import type { Network } from "../../../src/actors/network/network.ts";
 import { Board, createBoard } from "../../../src/actors/shared/board.ts";
 import { createGates } from "../../../src/actors/shared/gates.ts";
 import { createMachineCalls, MachineCalls } from "../../../src/actors/shared/machine-calls.ts";
@@ -8,6 +7,7 @@ import type { EventData } from "../../../src/actors/shared/protocol.ts";
 import { PeerHost, type PeerHostOptions } from "../../../src/actors/supervision/peer-host.ts";
 import type { PeerProcess } from "../../../src/actors/supervision/peer-process.ts";
 import { Preloads } from "../../../src/actors/threads/preloads.ts";
+import type { Network } from "../../../src/actors/transport/network.ts";
 import { raftError } from "../fixtures/cluster.ts";
 
 /** Whether the gate of the peer can be taken. If not, its thread hangs in native code. */

@@ -1,7 +1,7 @@
-import type { Packet } from "../../../src/actors/network/wire.ts";
 import { packQueries } from "../../../src/actors/peer/queries.ts";
 import { TracedRaft } from "../../../src/actors/recording/traced-raft.ts";
 import type { LaneReply, TraceStep } from "../../../src/actors/shared/protocol.ts";
+import type { Packet } from "../../../src/actors/transport/wire.ts";
 import { KeyValueMap } from "../../../src/kv/map/key-value.ts";
 import { decodeResults, pack } from "../../../src/machine/codec.ts";
 import type { StateMachine } from "../../../src/machine/state-machine.ts";

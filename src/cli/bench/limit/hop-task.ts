@@ -1,7 +1,7 @@
 import { performance } from "node:perf_hooks";
-import { Mailbox, mailOf } from "../../../actors/peer/mailbox.ts";
-import { ring, rings, sleep } from "../../../actors/shared/bell.ts";
 import type { Port } from "../../../actors/threads/task.ts";
+import { Mailbox, mailOf } from "../../../actors/transport/mailbox.ts";
+import { ring, rings, sleep } from "../../../actors/transport/wakeup.ts";
 import { Latencies } from "../latencies.ts";
 
 /** One of two threads that send a message back and forth. */

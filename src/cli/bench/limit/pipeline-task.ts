@@ -1,5 +1,5 @@
-import { Mailbox, mailOf } from "../../../actors/peer/mailbox.ts";
-import { ring, rings, sleep } from "../../../actors/shared/bell.ts";
+import { Mailbox, mailOf } from "../../../actors/transport/mailbox.ts";
+import { ring, rings, sleep } from "../../../actors/transport/wakeup.ts";
 import { type Batch, parseBatches, stampBatch } from "../../../raft/entry.ts";
 import { noGate } from "../../../storage/gate.ts";
 import { openJournaled } from "../../../storage/journal/journaled.ts";

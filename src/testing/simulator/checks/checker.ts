@@ -1,7 +1,7 @@
-import { decodeFrame, forEachFrame, type Packet } from "../../../actors/network/wire.ts";
 import { DurableState } from "../../../actors/peer/durable-state.ts";
 import { Replica } from "../../../actors/peer/replica.ts";
 import type { LaneReply, LaneRequest } from "../../../actors/shared/protocol.ts";
+import { decodeFrame, forEachFrame, type Packet } from "../../../actors/transport/wire.ts";
 import { isDurable } from "../../../machine/load.ts";
 import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 import type { Save } from "../../../raft/effects.ts";

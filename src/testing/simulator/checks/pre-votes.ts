@@ -1,4 +1,4 @@
-import { decodeFrame, forEachFrame, type Packet } from "../../../actors/network/wire.ts";
+import { decodeFrame, forEachFrame, type Packet } from "../../../actors/transport/wire.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { majority } from "../../../raft/quorum.ts";
 import { nameOf, type Subject } from "./subject.ts";

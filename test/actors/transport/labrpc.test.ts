@@ -4,7 +4,7 @@ import {
   type LabrpcProfile,
   labrpcFailureMs,
   labrpcPlan,
-} from "../../../src/actors/network/labrpc.ts";
+} from "../../../src/actors/transport/labrpc.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 
 const DRAWS = 60_000;

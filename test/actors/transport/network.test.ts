@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { FaultTable } from "../../../src/actors/network/faults.ts";
-import { Network } from "../../../src/actors/network/network.ts";
-import { type Delivery, decodeFrames, encodeFrames, type Packet } from "../../../src/actors/network/wire.ts";
+import { FaultTable } from "../../../src/actors/transport/faults.ts";
+import { Network } from "../../../src/actors/transport/network.ts";
+import { type Delivery, decodeFrames, encodeFrames, type Packet } from "../../../src/actors/transport/wire.ts";
 import type { Message } from "../../../src/raft/message.ts";
 
 const PEERS = ["a", "b", "c"];

@@ -1,6 +1,6 @@
 import { Worker } from "node:worker_threads";
 import { expect, it, onTestFinished } from "vitest";
-import { QueueReader, QueueWriter, queueBytes } from "../../../src/actors/shared/shared-queue.ts";
+import { QueueReader, QueueWriter, queueBytes } from "../../../src/actors/transport/ring-buffer.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 
 function ends(ringBytes: number) {
@@ -66,7 +66,7 @@ it("goes on after its writer or its reader was replaced", () => {
 it("brings everything whole from one thread to another", async () => {
   const ringBytes = 1 << 12;
   const memory = new SharedArrayBuffer(queueBytes(ringBytes));
-  const module = new URL("../../../src/actors/shared/shared-queue.ts", import.meta.url).href;
+  const module = new URL("../../../src/actors/transport/ring-buffer.ts", import.meta.url).href;
   const program = `
     const { workerData: memory } = require("node:worker_threads");
     (async () => {

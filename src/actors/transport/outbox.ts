@@ -1,7 +1,7 @@
 import type { Outgoing } from "../../raft/effects.ts";
 import type { Message, PeerId } from "../../raft/message.ts";
-import type { Bundle } from "../network/wire.ts";
 import type { Links } from "./links.ts";
+import type { Bundle } from "./wire.ts";
 
 /** The options of an outbox. */
 export interface OutboxOptions {

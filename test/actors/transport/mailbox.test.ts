@@ -1,6 +1,6 @@
 import { MessageChannel } from "node:worker_threads";
 import { expect, it, onTestFinished } from "vitest";
-import { Mailbox, mailOf } from "../../../src/actors/peer/mailbox.ts";
+import { Mailbox, mailOf } from "../../../src/actors/transport/mailbox.ts";
 
 /** A mailbox of two ports that keeps what it hands over, and their other ends. */
 function setUp() {

@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { FaultTable } from "../../../src/actors/network/faults.ts";
-import { Network } from "../../../src/actors/network/network.ts";
-import { type Bundle, decodeFrames, packetOf } from "../../../src/actors/network/wire.ts";
-import { DirectLinks } from "../../../src/actors/peer/direct-links.ts";
-import { createLinks, LinkTable } from "../../../src/actors/shared/link-memory.ts";
+import { DirectLinks } from "../../../src/actors/transport/direct-links.ts";
+import { FaultTable } from "../../../src/actors/transport/faults.ts";
+import { createLinks, LinkTable } from "../../../src/actors/transport/link-memory.ts";
+import { Network } from "../../../src/actors/transport/network.ts";
+import { type Bundle, decodeFrames, packetOf } from "../../../src/actors/transport/wire.ts";
 import { EntryKind, packEntries, stampBatch } from "../../../src/raft/entry.ts";
 import type { Message } from "../../../src/raft/message.ts";
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { FaultTable, type LinkRule } from "../../../src/actors/network/faults.ts";
+import { FaultTable, type LinkRule } from "../../../src/actors/transport/faults.ts";
 import { RaftError, type RaftErrorCode } from "../../../src/base/errors.ts";
 
 const PEERS = ["a", "b", "c", "d", "e"];

@@ -1,5 +1,5 @@
 import type { MessagePort } from "node:worker_threads";
-import { type Bundle, packetOf } from "../network/wire.ts";
+import { type Bundle, packetOf } from "./wire.ts";
 
 /**
  * A way for a peer's messages to the other peers. It may lose, delay, repeat and reorder packets: the algorithm allows for that

@@ -1,9 +1,9 @@
 import { invariant } from "../../base/errors.ts";
 import { hashSeed, type Random, seededRandom } from "../../base/random.ts";
 import type { MessageType, PeerId } from "../../raft/message.ts";
-import type { LinkTable } from "../shared/link-memory.ts";
 import { type FaultTable, type LinkRule, REORDER_MS } from "./faults.ts";
 import { type LabrpcProfile, labrpcFailureMs, labrpcPlan } from "./labrpc.ts";
+import type { LinkTable } from "./link-memory.ts";
 import { type Delivery, forEachFrame, isRequest, type Packet, TYPE_CODES, TYPES } from "./wire.ts";
 
 /**

@@ -1,6 +1,6 @@
 import { Worker } from "node:worker_threads";
 import { expect, it, onTestFinished } from "vitest";
-import { ring, rings, sleep } from "../../../src/actors/shared/bell.ts";
+import { ring, rings, sleep } from "../../../src/actors/transport/wakeup.ts";
 
 const newBells = () => new Int32Array(new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT));
 

@@ -1,11 +1,11 @@
 import type { PeerId } from "../../raft/message.ts";
 import { isQuorum } from "../../raft/quorum.ts";
-import { type Bundle, type Delivery, framesBytes, TYPE_CODES, writeFrames } from "../network/wire.ts";
-import { ring } from "../shared/bell.ts";
-import { type LinkMemory, LinkTable } from "../shared/link-memory.ts";
-import { QueueReader, QueueWriter } from "../shared/shared-queue.ts";
-import { Doze, type DozeTimes } from "./doze.ts";
+import { Doze, type DozeTimes } from "../peer/doze.ts";
+import { type LinkMemory, LinkTable } from "./link-memory.ts";
 import type { Links } from "./links.ts";
+import { QueueReader, QueueWriter } from "./ring-buffer.ts";
+import { ring } from "./wakeup.ts";
+import { type Bundle, type Delivery, framesBytes, TYPE_CODES, writeFrames } from "./wire.ts";
 
 /** The fields of a packet that travel in front of its bytes. */
 class Header {

@@ -1,5 +1,5 @@
 import type { PeerId } from "../../raft/message.ts";
-import { queueBytes } from "./shared-queue.ts";
+import { queueBytes } from "./ring-buffer.ts";
 
 /*
  * The shared memory of direct links, on which peers send each other packets without a stop in the supervisor's thread. A packet that
