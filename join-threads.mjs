@@ -1,5 +1,5 @@
 // Joins each module that a thread starts with, and all that it imports, into one file: the thread is ready in half the time.
-// src/actors/threads/joined.ts finds the files.
+// src/actors/threads/bundled.ts finds the files.
 import { resolve } from "node:path";
 import { build } from "esbuild";
 

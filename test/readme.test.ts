@@ -25,23 +25,23 @@ test.each(["ts", "js"])("the README shows examples/quickstart.%s as it is, which
   expect(codeBlocks(await read("README.md"), kind)).toEqual(examples);
 });
 
-test("docs/testing.md shows examples/leader-lost.ts, which another test runs", async () => {
-  expect(codeBlocks(await read("docs/testing.md"))).toContain(await read("examples/leader-lost.ts"));
+test("docs/guides/testing.md shows examples/leader-lost.ts, which another test runs", async () => {
+  expect(codeBlocks(await read("docs/guides/testing.md"))).toContain(await read("examples/leader-lost.ts"));
 });
 
-test("docs/operations.md shows examples/backup.ts, which another test runs", async () => {
-  expect(codeBlocks(await read("docs/operations.md"))).toContain(await read("examples/backup.ts"));
+test("docs/guides/operations.md shows examples/backup.ts, which another test runs", async () => {
+  expect(codeBlocks(await read("docs/guides/operations.md"))).toContain(await read("examples/backup.ts"));
 });
 
 test("the table of options has every option, and no other", async () => {
-  const table = (await read("docs/options.md")).split("\n## ")[0] ?? "";
+  const table = (await read("docs/reference/options.md")).split("\n## ")[0] ?? "";
   const named = [...table.matchAll(/^\| `(\w+)` +\|/gm)].map(([, name]) => name);
   const { KNOWN_OPTIONS } = await import("../src/actors/options-schema.ts");
   expect(named.sort()).toEqual([...(KNOWN_OPTIONS[""] ?? [])].sort());
 });
 
 test("the table of errors has every code, and no other", async () => {
-  const table = await read("docs/errors.md");
+  const table = await read("docs/reference/errors.md");
   const firstCells = table.split("\n").map((line) => line.split("|")[1] ?? "");
   const named = firstCells.flatMap((cell) => [...cell.matchAll(/`(ERR_\w+)`/g)].map(([, code]) => code));
   const union = (await read("src/base/errors.ts")).split("export type RaftErrorCode")[1]?.split("\n\n")[0] ?? "";
@@ -65,9 +65,9 @@ test.each([
   expect(codeBlocks(await read(`docs/${page}`))).toEqual(shown);
 });
 
-test("docs/simulating.md shows two examples, which other tests run", async () => {
+test("docs/guides/simulating.md shows two examples, which other tests run", async () => {
   const examples = [await read("examples/tickets-machine.ts"), await read("examples/simulate.ts")];
-  expect(codeBlocks(await read("docs/simulating.md"))).toEqual(examples);
+  expect(codeBlocks(await read("docs/guides/simulating.md"))).toEqual(examples);
 });
 
 test.each(PAGES)("all files that %s links to or names exist", async (page) => {
@@ -86,8 +86,8 @@ test("all metrics that the pages name exist", async () => {
   }
 });
 
-test("docs/benchmarks.md names every benchmark, and no other", async () => {
-  const named = [...(await read("docs/benchmarks.md")).matchAll(/^\| `(\w+)` +\|/gm)].map(([, name]) => name);
+test("docs/reference/benchmarks.md names every benchmark, and no other", async () => {
+  const named = [...(await read("docs/reference/benchmarks.md")).matchAll(/^\| `(\w+)` +\|/gm)].map(([, name]) => name);
   const { BENCHES } = await import("../src/cli/bench/benches.ts");
   expect(named).toEqual(BENCHES.map(({ name }) => name));
 });

@@ -6,7 +6,7 @@ import type { ClusterEvent } from "./shared/protocol.ts";
  * Takes log lines; see the option `logger`. The message is complete by itself. `fields` has the same facts as data,
  * with errors as objects.
  *
- * `console` is a logger, and so are those of winston and log4js. Pino takes the fields first; docs/operations.md shows
+ * `console` is a logger, and so are those of winston and log4js. Pino takes the fields first; docs/guides/operations.md shows
  * how to use it.
  */
 export interface Logger {

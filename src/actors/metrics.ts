@@ -1,7 +1,7 @@
 import type { PeerId } from "../raft/message.ts";
 import type { Role } from "../raft/state.ts";
 import { type CallMeter, DURATION_BOUNDS, type Durations, type EventMeter, type PeerTally } from "./client/meter.ts";
-import type { PeerState, PeerStatus } from "./shared/board.ts";
+import type { PeerState, PeerStatus } from "./shared/status-table.ts";
 import type { Counters } from "./transport/network.ts";
 
 /** What all kinds of metrics have. Names and labels are valid in Prometheus and in OpenTelemetry. */

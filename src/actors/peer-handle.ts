@@ -1,6 +1,6 @@
 import type { PeerId } from "../raft/message.ts";
 import type { Proposed, ProposeOptions, QueryOptions } from "./client/call-options.ts";
-import type { PeerStatus } from "./shared/board.ts";
+import type { PeerStatus } from "./shared/status-table.ts";
 
 /** One peer of the cluster. The object stays the same when the peer's thread is started again. */
 export class Peer {

@@ -23,7 +23,6 @@ import { logEnd, logEvent } from "./logger.ts";
 import { collectMetrics, type Metric } from "./metrics.ts";
 import { type ParsedOptions, parseOptions, type SupervisorOptions, settingsOf } from "./options.ts";
 import { type Internals, Peer } from "./peer-handle.ts";
-import { Board, createBoard } from "./shared/board.ts";
 import { createFence, Fence } from "./shared/fence.ts";
 import { createGates, guardExit } from "./shared/gates.ts";
 import { createMachineCalls, MachineCalls } from "./shared/machine-calls.ts";
@@ -35,6 +34,7 @@ import {
   type SharedWords,
   type SupervisorData,
 } from "./shared/protocol.ts";
+import { Board, createBoard } from "./shared/status-table.ts";
 import { Control } from "./supervision/control.ts";
 import type { SupervisorApi } from "./supervision/supervisor-thread.ts";
 import { appFlags } from "./threads/app-flags.ts";

@@ -18,7 +18,7 @@ The file has a JSON object for each call, one on each line or all in an array. "
   {"client":1,"op":"put","key":"k","value":"v","call":100,"return":250,"outcome":"ok"}
 The ops are put, get, append, delete, cas and set.
 It also reads Jepsen's files history.edn, history.txt and log, if they are about registers: read, write and cas,
-with independent keys or without. Any file may be compressed with gzip. docs/checking.md describes the formats.
+with independent keys or without. Any file may be compressed with gzip. docs/guides/checking.md describes the formats.
 
 The first line of the output is one word: ok, illegal or undecided.
 

@@ -1,6 +1,6 @@
 import type { LinkStatus } from "../actors/link-status.ts";
-import type { PeerStatus } from "../actors/shared/board.ts";
 import type { ClusterEvent, TraceStep } from "../actors/shared/protocol.ts";
+import type { PeerStatus } from "../actors/shared/status-table.ts";
 import type { PeerId } from "../raft/message.ts";
 
 // What the server of the page tells the browser. All of it is plain JSON.

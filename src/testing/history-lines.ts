@@ -35,7 +35,7 @@ type Fields = Readonly<Partial<Record<CallField, unknown>>>;
  * them begin with are left out.
  *
  * It also reads Jepsen's histories of one register or of independent ones: as EDN, as JSON, or as `jepsen.util` logs
- * them. See "Files that are read" in docs/checking.md.
+ * them. See "Files that are read" in docs/guides/checking.md.
  *
  * @param input a text, or the bytes of a file: UTF-8 or UTF-16, compressed by gzip or not.
  * @throws RaftError `ERR_INVALID_HISTORY`, naming the line, if the text cannot be read or is cut off, a field is

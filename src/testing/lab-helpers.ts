@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Peer } from "../actors/peer-handle.ts";
-import type { PeerStatus } from "../actors/shared/board.ts";
+import type { PeerStatus } from "../actors/shared/status-table.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
 import { RaftError } from "../base/errors.ts";
 import type { PeerId } from "../raft/message.ts";

@@ -6,7 +6,7 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
  * the end. Those of the lab wait most of the time, and have strict time limits, so they are not next to each other.
  */
 export const SLOW: readonly string[] = [
-  "test/promises/stored.test.ts",
+  "test/compatibility/stored.test.ts",
   "test/package/package.test.ts",
   "test/lab/snapshots.test.ts",
   "test/actors/supervision/verification.test.ts",
@@ -59,8 +59,8 @@ export const SLOW: readonly string[] = [
   "test/actors/crash-loop.test.ts",
   "test/hosts/crash.test.ts",
   "test/fake-timers.test.ts",
-  "test/promises/programs.test.ts",
-  "test/promises/commands.test.ts",
+  "test/compatibility/programs.test.ts",
+  "test/compatibility/commands.test.ts",
   "test/package/from-git.test.ts",
   "test/package/bundle.test.ts",
   "test/actors/backup/rebuild.test.ts",

@@ -258,7 +258,7 @@ const SNAPSHOTS: readonly Mutant[] = [
     "state.log.compactTo(Math.max(0, keepFrom));",
     "state.log.compactTo(Math.min(state.log.lastIndex, info.index + 3));",
   ]),
-  mutant("actors/peer/shell.ts", "the state machine is not replaced by an installed snapshot", [
+  mutant("actors/peer/driver.ts", "the state machine is not replaced by an installed snapshot", [
     "if (restore !== undefined) this.#restore(restore);",
     "if (restore !== undefined) this.#snapshots.end();",
   ]),
@@ -356,11 +356,11 @@ const APPLYING: readonly Mutant[] = [
     ],
     ["session.lastSequence++;", "session.lastSequence = sequence;"],
   ),
-  mutant("actors/peer/shell.ts", "replies are sent before the save", [
+  mutant("actors/peer/driver.ts", "replies are sent before the save", [
     "if (effects.before.length > 0) this.#sendEarly(effects.before);",
     "this.#sendEarly([...effects.before, ...effects.after]);",
   ]),
-  mutant("actors/peer/shell.ts", "a failed write is ignored", [
+  mutant("actors/peer/driver.ts", "a failed write is ignored", [
     "    this.#save(save);\n",
     "        try {\n          this.#save(save);\n        } catch (error) {\n          if (!(error instanceof Error && error.name === 'RaftError')) throw error;\n        }\n",
   ]),
@@ -391,7 +391,7 @@ const APPLYING: readonly Mutant[] = [
     'message, outcome: "unknown" };',
     'message, outcome: "not-applied" };',
   ]),
-  mutant("actors/peer/shell.ts", "clients whose commands are within a snapshot get no answer", [
+  mutant("actors/peer/driver.ts", "clients whose commands are within a snapshot get no answer", [
     "    this.#pending.coveredBySnapshot(snapshot, this.#replies.ready);\n",
     "",
   ]),
@@ -407,11 +407,11 @@ const APPLYING: readonly Mutant[] = [
     "    this.#evicted.push(batch);",
     "    this.#evicted.push(batch);\n    if (batch.lastIndex % 2 === 0) this.release(batch.lastIndex);",
   ]),
-  mutant("actors/peer/shell.ts", "chunks of a snapshot are freed before they are saved", [
+  mutant("actors/peer/driver.ts", "chunks of a snapshot are freed before they are saved", [
     "this.#unused.passed(delivery.bytes);",
     "this.#options.release?.(delivery.bytes.buffer);",
   ]),
-  mutant("actors/peer/shell.ts", "chunks of a snapshot are freed before they are sent", [
+  mutant("actors/peer/driver.ts", "chunks of a snapshot are freed before they are sent", [
     "    this.#outbox.send(this.#chunkRequests.keep(before));\n",
     '      for (const { message } of before)\n        if (message.type === "InstallSnapshot") this.#options.release?.(message.data.buffer as ArrayBuffer);\n      this.#outbox.send(this.#chunkRequests.keep(before));\n',
   ]),
@@ -450,7 +450,7 @@ const READS: readonly Mutant[] = [
     "refuseAppend(state, from, { ...message, round: NO_ROUND }, message.prevLogIndex, -1)",
     "refuseAppend(state, from, message, message.prevLogIndex, -1)",
   ]),
-  mutant("actors/peer/shell.ts", "a read is answered before its index is applied", [
+  mutant("actors/peer/driver.ts", "a read is answered before its index is applied", [
     "this.#queries.release(id, index);",
     "this.#queries.release(id, Math.min(0, index));",
   ]),

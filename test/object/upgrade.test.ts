@@ -14,8 +14,8 @@ import { replayMachine } from "../../src/object/legacy/options.ts";
 import { send } from "../../src/object/legacy/sent.ts";
 import { ABSENT, type Changes, SINGLETON } from "../../src/object/store/protocol.ts";
 import { PATIENT } from "../actors/fixtures/cluster.ts";
-import { checkLedger, expectLedger, unpackAside } from "../promises/open-states.ts";
-import { ARGUMENT, LEDGER, type Ledger, OBJECT_PREFIXES, SPINNER, type Spinner } from "../promises/states.ts";
+import { checkLedger, expectLedger, unpackAside } from "../compatibility/open-states.ts";
+import { ARGUMENT, LEDGER, type Ledger, OBJECT_PREFIXES, SPINNER, type Spinner } from "../compatibility/states.ts";
 
 // Data of format 1 comes from the archives that 1e97b49 has written, or is written here by the old machine.
 

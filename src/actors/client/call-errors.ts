@@ -1,6 +1,6 @@
 import { RaftError, type RaftErrorCode, type RaftErrorInfo } from "../../base/errors.ts";
 import type { Thrown } from "../../machine/apply.ts";
-import type { Treatment } from "./lane.ts";
+import type { Treatment } from "./channel.ts";
 import type { Trouble } from "./troubles.ts";
 import type { WaitingCall } from "./waiting-call.ts";
 import { withoutStack } from "./without-stack.ts";

@@ -2,7 +2,7 @@ import type { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { forgetAbort, whenAborted } from "../shared/abort.ts";
 import { aborted } from "./call-errors.ts";
-import type { Lane } from "./lane.ts";
+import type { Lane } from "./channel.ts";
 
 /** A leader, and the lane to it. */
 export interface Leader<Route> {

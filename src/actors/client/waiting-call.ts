@@ -2,8 +2,8 @@ import type { RaftError } from "../../base/errors.ts";
 import { type ByteRange, ENTRY_HEADER_BYTES } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { performance, queueMicrotask } from "../../timers.ts";
+import type { Call, Lane, Treatment } from "./channel.ts";
 import { CommandGroup } from "./command-group.ts";
-import type { Call, Lane, Treatment } from "./lane.ts";
 
 /** The commands of a group are made within this many milliseconds. They share the deadline of the last. */
 const MAX_GROUP_MS = 1;

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { rmSync } from "node:fs";
-import { type Door, openDoor } from "../../storage/lock/door.ts";
 import { heldHere, readHolder } from "../../storage/lock/holder.ts";
+import { type Door, openDoor } from "../../storage/lock/liveness-socket.ts";
 import type { HeldLock } from "../shared/held-lock.ts";
 import { becomeHolder, doorName, lockFile } from "./lock-chain.ts";
 import { LockKeeper } from "./lock-keeper.ts";

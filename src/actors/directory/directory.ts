@@ -7,7 +7,7 @@ import { inspect } from "node:util";
 import * as v from "valibot";
 import { RaftError } from "../../base/errors.ts";
 import type { FormerCluster } from "../../machine/command-clock.ts";
-import { isFull } from "../../storage/files/room.ts";
+import { isFull } from "../../storage/files/free-space.ts";
 import { canFlush, checkFlushes, codeOf } from "../../storage/files/sync.ts";
 import { flushDataFile } from "../../storage/lmdb/flush.ts";
 import { hasDataFile, renewLockFile } from "../../storage/lmdb/lmdb-file.ts";

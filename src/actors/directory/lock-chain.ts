@@ -2,7 +2,6 @@ import { constants, copyFileSync, linkSync, readdirSync, renameSync, rmSync, sta
 import { join } from "node:path";
 import { RaftError } from "../../base/errors.ts";
 import { codeOf } from "../../storage/files/sync.ts";
-import { knock } from "../../storage/lock/door.ts";
 import {
   describeHolder,
   type Holder,
@@ -13,6 +12,7 @@ import {
   readHolder,
   readIfThere,
 } from "../../storage/lock/holder.ts";
+import { knock } from "../../storage/lock/liveness-socket.ts";
 import { delay } from "../../timers.ts";
 import { type Moment, momentNow } from "../shared/moment.ts";
 import { monotonicNow } from "../shared/monotonic.ts";

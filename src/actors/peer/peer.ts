@@ -9,23 +9,23 @@ import { LmdbStore } from "../../storage/lmdb.ts";
 import { setImmediate, wallNow } from "../../timers.ts";
 import { RecordFile, recordPath } from "../recording/record-file.ts";
 import { RecordedRaft } from "../recording/recorded-raft.ts";
-import { Board } from "../shared/board.ts";
+import { PeerEnd } from "../shared/channel-ends.ts";
 import { Fence } from "../shared/fence.ts";
-import { PeerEnd } from "../shared/lane-ends.ts";
 import { MachineCalls } from "../shared/machine-calls.ts";
 import { monotonicNow } from "../shared/monotonic.ts";
 import { fallAsleep, freezeIfAsked, isFrozen } from "../shared/pause.ts";
 import { errorData, type LaneRequest, type PeerData, type PeerNotice, type PeerOrder } from "../shared/protocol.ts";
+import { Board } from "../shared/status-table.ts";
 import { endWhenFailed } from "../threads/end-when-failed.ts";
 import { DirectLinks } from "../transport/direct-links.ts";
 import { SupervisedLinks } from "../transport/links.ts";
 import { Mailbox, mailOf } from "../transport/mailbox.ts";
 import { rings, sleep } from "../transport/wakeup.ts";
 import type { Delivery } from "../transport/wire.ts";
+import { Shell } from "./driver.ts";
 import { fencedStore } from "./fenced-store.ts";
 import { freeBuffer } from "./free-buffer.ts";
 import { rehearse } from "./rehearsal.ts";
-import { Shell } from "./shell.ts";
 import { dozeTimesOf, timingOf } from "./timing.ts";
 
 // The thread of a peer: opens the store, loads the state machine, and then runs the shell in a loop.

@@ -5,7 +5,7 @@ import type { AppendEntries, Message } from "../../raft/message.ts";
 import { DEFAULT_LIMITS } from "../../raft/options.ts";
 import { MemoryDisk, MemoryStore } from "../../storage/memory.ts";
 import { type Bundle, decodeFrames, packetOf } from "../transport/wire.ts";
-import { Shell } from "./shell.ts";
+import { Shell } from "./driver.ts";
 
 const VOTERS = ["a", "b", "c"];
 const MACHINE: StateMachine = { apply: () => true, query: () => true, snapshot: () => new Uint8Array(), restore() {} };

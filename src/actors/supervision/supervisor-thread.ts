@@ -5,11 +5,11 @@ import { clearTimeout, setTimeout } from "../../timers.ts";
 import { markBorn } from "../directory/directory.ts";
 import { LockKeeper } from "../directory/lock-keeper.ts";
 import { removeAbandoned } from "../directory/temporary-folders.ts";
-import { Board } from "../shared/board.ts";
 import { Fence } from "../shared/fence.ts";
 import { closeGates, guardExit } from "../shared/gates.ts";
 import { MachineCalls } from "../shared/machine-calls.ts";
 import { type EventData, errorData, type News, type SupervisorData } from "../shared/protocol.ts";
+import { Board } from "../shared/status-table.ts";
 import { withTimeout } from "../shared/with-timeout.ts";
 import { Preloads } from "../threads/preloads.ts";
 import { FaultTable, type LinkRule } from "../transport/faults.ts";
@@ -18,7 +18,7 @@ import { LinkTable } from "../transport/link-memory.ts";
 import { type Counters, Network } from "../transport/network.ts";
 import { type ControlApi, serve } from "./control.ts";
 import { FirstStart } from "./first-start.ts";
-import { PeerHost } from "./peer-host.ts";
+import { PeerHost } from "./peer-lifecycle.ts";
 import { Verification } from "./verification.ts";
 
 // The supervisor's thread. It is a thread of its own, so that an app which blocks its thread for seconds causes no

@@ -1,7 +1,7 @@
 import { Worker, type WorkerOptions } from "node:worker_threads";
 import { ownModule } from "../../home.ts";
 import { appFlags, onlyWith } from "./app-flags.ts";
-import { joined, joinedPeer } from "./joined.ts";
+import { joined, joinedPeer } from "./bundled.ts";
 import { asModule, loaderForThreads } from "./loader.ts";
 
 /**

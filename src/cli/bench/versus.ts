@@ -29,7 +29,7 @@ const NOTE =
 /** Measures other Raft implementations with the same closed loop as flotilla. */
 export const versus: Bench = {
   name: "versus",
-  summary: "the same closed loop for other Raft implementations that are installed; see docs/comparison.md",
+  summary: "the same closed loop for other Raft implementations that are installed; see docs/reference/comparison.md",
   options: {
     rivals: {
       default: OTHERS,

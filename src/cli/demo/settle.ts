@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { PeerStatus } from "../../actors/shared/board.ts";
+import type { PeerStatus } from "../../actors/shared/status-table.ts";
 import type { Supervisor } from "../../actors/supervisor.ts";
 import { type History, keysOf } from "./history.ts";
 import type { FinalPeer } from "./verdict.ts";

@@ -1,4 +1,4 @@
-import type { PeerStatus } from "../../actors/shared/board.ts";
+import type { PeerStatus } from "../../actors/shared/status-table.ts";
 
 /** The cluster and its clients at one moment. */
 export interface Snapshot {

@@ -1,4 +1,4 @@
-import type { PeerStatus } from "../../actors/shared/board.ts";
+import type { PeerStatus } from "../../actors/shared/status-table.ts";
 import { colourOf, type Snapshot, table } from "./table.ts";
 
 /** Where a view writes: standard output, or a substitute in a test. */

@@ -1,5 +1,5 @@
-import type { PeerStatus } from "../../actors/shared/board.ts";
 import type { ClusterEvent } from "../../actors/shared/protocol.ts";
+import type { PeerStatus } from "../../actors/shared/status-table.ts";
 import type { Supervisor } from "../../actors/supervisor.ts";
 import type { Port } from "../transport/port.ts";
 import type { Member } from "./member.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { replaceSynced } from "../../actors/directory/durable-files.ts";
 import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { isFull } from "../../storage/files/room.ts";
+import { isFull } from "../../storage/files/free-space.ts";
 
 /**
  * No peer can have this name. It is not hidden, so that it is removed and copied with the stores, and file watchers do not

@@ -11,7 +11,7 @@ import { NEEDS_REPLAY, SEE_MANUAL } from "./refusals.ts";
 
 /**
  * How to replay the calls that a flotilla of object format 1 has left in a log, as after a kill or in the backup of a running app. Other
- * data is opened without these options; see docs/upgrading.md.
+ * data is opened without these options; see docs/guides/upgrading.md.
  */
 export interface UpgradeOptions {
   /** The module of the class that made the calls. Default: the module that `replicate` is given. */

@@ -9,7 +9,7 @@ export const NEEDS_REPLAY = "the log has calls of an earlier flotilla";
 /** The old machine has met a command of format 2. */
 export const IS_UPGRADED = "the object is upgraded already";
 
-export const SEE_MANUAL = "See docs/upgrading.md in the package";
+export const SEE_MANUAL = "See docs/guides/upgrading.md in the package";
 
 /** Whether the error has this text. A host or a peer that has ended repeats the message of the cause. */
 export function says(error: unknown, text: string): boolean {

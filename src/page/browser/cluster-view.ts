@@ -1,5 +1,5 @@
-import type { PeerStatus } from "../../actors/shared/board.ts";
 import type { TraceStep } from "../../actors/shared/protocol.ts";
+import type { PeerStatus } from "../../actors/shared/status-table.ts";
 import type { Moment, PlainEvent } from "../frame.ts";
 
 /** The status of a peer that has not started yet. */

@@ -1,5 +1,5 @@
-import type { PeerStatus } from "../../actors/shared/board.ts";
 import type { TracedMessage, TraceStep } from "../../actors/shared/protocol.ts";
+import type { PeerStatus } from "../../actors/shared/status-table.ts";
 import type { Moment, PlainEvent } from "../frame.ts";
 
 /** What a moment is in words, and why it came to be. */

@@ -1,4 +1,4 @@
-import type { PeerStatus } from "../../actors/shared/board.ts";
+import type { PeerStatus } from "../../actors/shared/status-table.ts";
 import { codeOf } from "../fault-code.ts";
 import type { ManualFault } from "../manual-fault.ts";
 import { byId, html, set, write } from "./dom.ts";

@@ -1,4 +1,4 @@
-import type { PeerStatus } from "../../actors/shared/board.ts";
+import type { PeerStatus } from "../../actors/shared/status-table.ts";
 import type { Frame, LinkFrame, Moment } from "../frame.ts";
 import { after, blankPeer } from "./cluster-view.ts";
 import { type Explanation, explain } from "./explain.ts";

@@ -1,4 +1,4 @@
-import type { PeerStatus } from "../../actors/shared/board.ts";
+import type { PeerStatus } from "../../actors/shared/status-table.ts";
 import type { Flow, LinkFrame } from "../frame.ts";
 import type { ManualFault } from "../manual-fault.ts";
 import { set, short, svg, write } from "./dom.ts";

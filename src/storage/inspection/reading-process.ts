@@ -2,7 +2,7 @@ import { statSync } from "node:fs";
 import { RaftError } from "../../base/errors.ts";
 import { nextTurn as pause, performance } from "../../timers.ts";
 import { type BackupOrigin, backupOf } from "../backup/write-backup.ts";
-import { isFull } from "../files/room.ts";
+import { isFull } from "../files/free-space.ts";
 import { noGate } from "../gate.ts";
 import { dataFile, hasDataFile, prepareFolder } from "../lmdb/lmdb-file.ts";
 import { brokenFile, openEnvironment } from "../lmdb/lmdb-records.ts";

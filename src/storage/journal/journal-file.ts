@@ -1,6 +1,6 @@
 import { closeSync, fdatasyncSync, openSync, readFileSync, statSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { writeZeros } from "../files/room.ts";
+import { writeZeros } from "../files/free-space.ts";
 import { syncFile, syncFolder } from "../files/sync.ts";
 
 /** The size of a journal file. A store with a journal keeps its content in memory too. */

@@ -1,6 +1,6 @@
 import { accessSync, closeSync, constants, mkdirSync, openSync, readSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { checkRoom, writeZeros } from "../files/room.ts";
+import { checkRoom, writeZeros } from "../files/free-space.ts";
 import { corrupt } from "../tables/codec.ts";
 import { LMDB_MAGIC } from "./page-format.ts";
 

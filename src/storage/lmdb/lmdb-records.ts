@@ -1,6 +1,6 @@
 import type { RootDatabase } from "lmdb";
 import { RaftError } from "../../base/errors.ts";
-import { noRoomError } from "../files/room.ts";
+import { noRoomError } from "../files/free-space.ts";
 import type { Gate } from "../gate.ts";
 import type { Place, PlaceWrite } from "../journal/places.ts";
 import { deferToScope } from "../read-scope.ts";

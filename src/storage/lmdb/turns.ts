@@ -3,7 +3,7 @@ import { closeSync, existsSync, openSync, readSync, writeSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { RaftError } from "../../base/errors.ts";
 import { delay, wallNow } from "../../timers.ts";
-import { writeZeros } from "../files/room.ts";
+import { writeZeros } from "../files/free-space.ts";
 
 /*
  * Opening an LMDB environment can damage it while another process commits. `mdb_env_open2` reads the number of the last

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { threadId } from "node:worker_threads";
 import { RaftError } from "../../base/errors.ts";
 import { wallNow } from "../../timers.ts";
-import { knock } from "./door.ts";
+import { knock } from "./liveness-socket.ts";
 
 /**
  * The holder of a directory, as the lock file describes it: the thread to which the directory belongs. Version 4c49051

@@ -2,7 +2,7 @@ import { crc32 } from "node:zlib";
 import { getUint32, setUint32 } from "../../base/bytes.ts";
 import { InvariantError, type Outcome, RaftError } from "../../base/errors.ts";
 import { type Batch, parseBatch } from "../../raft/entry.ts";
-import { isFull } from "../files/room.ts";
+import { isFull } from "../files/free-space.ts";
 import type { LongTable, Table } from "./records.ts";
 
 /*

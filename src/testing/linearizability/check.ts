@@ -87,7 +87,7 @@ const TURN_MS = 10;
  * outcome may have taken effect at any moment after its call, or never. A failed operation never did.
  *
  * The search is that of Wing & Gong with Lowe's memoisation, one partition at a time. It can take exponential time, so
- * set a limit if anything waits for the verdict. "Undecided" in docs/checking.md says what makes a history easier to
+ * set a limit if anything waits for the verdict. "Undecided" in docs/guides/checking.md says what makes a history easier to
  * decide.
  *
  * @throws RaftError `ERR_INVALID_HISTORY` if an operation makes no sense, `ERR_INVALID_OPTION` for a bad option; and

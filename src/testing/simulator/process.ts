@@ -1,4 +1,4 @@
-import { Shell } from "../../actors/peer/shell.ts";
+import { Shell } from "../../actors/peer/driver.ts";
 import { timingOf } from "../../actors/peer/timing.ts";
 import type { RaftFactory } from "../../actors/recording/traced-raft.ts";
 import type { LaneReply, LaneRequest } from "../../actors/shared/protocol.ts";

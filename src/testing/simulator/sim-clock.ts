@@ -1,4 +1,4 @@
-import type { Clock } from "../../actors/peer/shell.ts";
+import type { Clock } from "../../actors/peer/driver.ts";
 
 /** The wall-clock time at which every run begins: 2026-01-01. */
 export const BEGIN_MS = 1_767_225_600_000;

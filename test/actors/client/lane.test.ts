@@ -1,6 +1,6 @@
 import { MessageChannel } from "node:worker_threads";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { type Call, Lane, type LaneOwner, type Treatment } from "../../../src/actors/client/lane.ts";
+import { type Call, Lane, type LaneOwner, type Treatment } from "../../../src/actors/client/channel.ts";
 import type { LaneReply, LaneRequest } from "../../../src/actors/shared/protocol.ts";
 import { encodeResults, pack } from "../../../src/machine/codec.ts";
 import { stampBatch, wholeOf } from "../../../src/raft/entry.ts";

@@ -1,0 +1,85 @@
+import { MessageChannel, type Worker } from "node:worker_threads";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { createGates } from "../../../src/actors/shared/gates.ts";
+import { createMachineCalls, MachineCalls } from "../../../src/actors/shared/machine-calls.ts";
+import type { EventData } from "../../../src/actors/shared/protocol.ts";
+import { Board, createBoard } from "../../../src/actors/shared/status-table.ts";
+import { PeerHost, type PeerHostOptions } from "../../../src/actors/supervision/peer-lifecycle.ts";
+import type { PeerProcess } from "../../../src/actors/supervision/peer-thread.ts";
+import { Preloads } from "../../../src/actors/threads/preloads.ts";
+import type { Network } from "../../../src/actors/transport/network.ts";
+import { raftError } from "../fixtures/cluster.ts";
+
+/** Whether the gate of the peer can be taken. If not, its thread hangs in native code. */
+let gate: (took: boolean) => void = () => {};
+
+vi.mock("../../../src/storage/gate.ts", async (original) => ({
+  ...(await original<typeof import("../../../src/storage/gate.ts")>()),
+  takeGate: () =>
+    new Promise<boolean>((resolve) => {
+      gate = resolve;
+    }),
+}));
+
+/** The error with which the system refuses a new thread; undefined if it does not. */
+let noThread: Error | undefined;
+
+vi.mock("../../../src/actors/supervision/peer-thread.ts", () => ({
+  startProcess(): PeerProcess {
+    if (noThread !== undefined) throw noThread;
+    const { port1, port2 } = new MessageChannel();
+    onTestFinished(() => port2.close());
+    let onWedged = () => {};
+    const wedged = new Promise<void>((resolve) => {
+      onWedged = resolve;
+    });
+    return {
+      ...{ worker: { postMessage() {} } as unknown as Worker, gate: 0, rpc: port1, up: Promise.resolve() },
+      ...{ exited: new Promise(() => {}), wedged, onWedged, settleUp() {}, incarnation: 1, isUp: false },
+      ...{ ending: undefined, needsPreloads: false, isGone: false, error: undefined, onStopped() {}, onSnapshot: [] },
+    };
+  },
+}));
+
+function host(tell: (event: EventData) => void, restart: PeerHostOptions["restart"] = false): PeerHost {
+  const words = () => new Int32Array(new SharedArrayBuffer(4));
+  return new PeerHost({
+    ...{ id: "p1", position: 0, restart, verify: undefined, stuckMs: 0, born() {}, lane() {}, tell },
+    ...{ gates: new Int32Array(createGates()), pauses: words(), bells: words() },
+    board: new Board(createBoard(["p1"]), ["p1"]),
+    calls: new MachineCalls(createMachineCalls(1), 0),
+    network: {} as Network,
+    preloads: new Preloads([]),
+    data: () => ({}) as ReturnType<PeerHostOptions["data"]>,
+  });
+}
+
+it("a start that waits for the old thread fails if that hangs in native code", async () => {
+  const events: EventData[] = [];
+  const peer = host((event) => void events.push(event));
+  await peer.start();
+  const crash = raftError(peer.crash());
+  const start = raftError(peer.start());
+  gate(false);
+  expect(await crash).toMatchObject({ code: "ERR_WEDGED" });
+  expect(await start).toMatchObject({ code: "ERR_WEDGED" });
+  expect(events).toEqual([{ type: "wedged", peer: "p1" }]);
+  // Later starts fail without waiting.
+  expect(await raftError(peer.start())).toMatchObject({ code: "ERR_WEDGED" });
+});
+
+it.each([
+  ["given up when nothing is started again", false, "given-up"],
+  ["tried again as the policy says", { intensity: 1, periodMs: 1_000, backoffMs: [60_000, 60_000] }, "restart"],
+] as const)("a peer for which the system has no thread is %s, and it is said why", async (_what, restart, type) => {
+  noThread = new Error("ERR_WORKER_INIT_FAILED: EAGAIN");
+  onTestFinished(() => {
+    noThread = undefined;
+  });
+  const events: EventData[] = [];
+  const peer = host((event) => void events.push(event), restart);
+  expect(await raftError(peer.start())).toMatchObject({ code: "ERR_STOPPED", cause: noThread });
+  const error = expect.objectContaining({ message: expect.stringContaining("EAGAIN") });
+  expect(events).toEqual([expect.objectContaining({ type, peer: "p1", error })]);
+  await peer.stop();
+});

@@ -1,0 +1,149 @@
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync } from "node:fs";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { brotliCompressSync, constants } from "node:zlib";
+import type * as etcd from "../../src/etcd/index.ts";
+import type * as hosts from "../../src/hosts/index.ts";
+import type * as flotilla from "../../src/index.ts";
+import {
+  ARGUMENT,
+  ETCD_COMMANDS,
+  ETCD_QUERIES,
+  fillLedger,
+  HOSTS_COMMANDS,
+  HOSTS_PREFIX,
+  KEYS_OF_BYTES,
+  LEDGER,
+  type Ledger,
+  OBJECT_PREFIXES,
+} from "./states.ts";
+
+// Makes a version of flotilla write the directories that `states.test.ts` reads; see README.md.
+//
+//   npx tsx test/compatibility/make-states.ts <checkout in which that version is built>
+
+const [given] = process.argv.slice(2);
+if (given === undefined) throw new Error("expected the path of a checkout in which flotilla is built");
+const checkout = resolve(given);
+const version = execFileSync("git", ["rev-parse", "--short=7", "HEAD"], { cwd: checkout, encoding: "utf8" }).trim();
+const load = (module: string) => import(pathToFileURL(join(checkout, "dist", module)).href);
+const { replicate, Supervisor }: typeof flotilla = await load("index.js");
+
+await make("ledger-snapshot", async (directory) => {
+  const ledger = await replicate<typeof Ledger>(LEDGER, { directory, argument: ARGUMENT });
+  await fillLedger(ledger.object);
+  await ledger.stop();
+});
+
+// The snapshots have the first calls, and the log has the others.
+await make("ledger-log", async (directory) => {
+  const options = { directory, argument: ARGUMENT, snapshotEvery: 0 };
+  const { object, supervisor } = await replicate<typeof Ledger>(LEDGER, options);
+  await object.tell(await object.draw());
+  await Promise.all(supervisor.peers.map((peer) => peer.snapshot()));
+  await fillLedger(object);
+  const drawn = await Promise.all([object.draw(), object.draw()]);
+  await Promise.all(drawn.map((draw) => object.tell(draw)));
+  await supervisor.stop();
+});
+
+await make("ledger-stopped", (directory) => writeAndStop({ directory }));
+
+await make("ledger-killed", (directory) => writeAndKill("ledger", { directory }));
+
+await make("spinner-killed", (directory) => writeAndKill("spinner", { directory }));
+
+await make("backup-of-ledger", async (folder) => {
+  const directory = join(folder, "running");
+  await writeAndKill("ledger", { directory }, join(folder, "backup"));
+  await rm(directory, { recursive: true });
+});
+
+if (existsSync(join(checkout, "dist/etcd"))) {
+  const { etcdMachine }: typeof etcd = await load("etcd/index.js");
+  await make("etcd", async (directory) => {
+    const supervisor = await Supervisor.start({ directory, machine: etcdMachine });
+    // The first ones alone, and the others in one entry.
+    for (const command of ETCD_COMMANDS.slice(0, 6)) await supervisor.propose(command);
+    await supervisor.propose(ETCD_COMMANDS.slice(6));
+    // A snapshot brings what they have made into the stores. Those of 3ffd07a have them only in the log.
+    await Promise.all(supervisor.peers.map((peer) => peer.snapshot()));
+    const answers: unknown[] = [];
+    for (const query of ETCD_QUERIES) {
+      const [revision, response] = await supervisor.query<readonly [number, Uint8Array]>(query);
+      answers.push([query[0], revision, Buffer.from(response).toString("base64")]);
+    }
+    await supervisor.stop();
+    await writeFile(pathOf("etcd", "json"), `${JSON.stringify(answers)}\n`);
+  });
+}
+
+if (existsSync(join(checkout, "dist/hosts"))) {
+  const { startEtcd }: typeof etcd = await load("etcd/index.js");
+  const { Host }: typeof hosts = await load("hosts/index.js");
+  await make("hosts", async (directory) => {
+    const server = await startEtcd({ peers: 1, directory });
+    const options = { etcd: { hosts: server.hosts, prefix: HOSTS_PREFIX } };
+    const first = await Host.start(options);
+    for (const command of HOSTS_COMMANDS.slice(0, 2)) await first.session().propose(command);
+    // The last host writes the state. What comes then is in the log, since the next host cannot.
+    await first.stop();
+    const second = await Host.start(options);
+    for (const command of HOSTS_COMMANDS.slice(2)) await second.propose(command);
+    await server.stop();
+    await second.stop();
+  });
+
+  await make("objects-on-hosts", async (directory) => {
+    const server = await startEtcd({ peers: 1, directory });
+    const at = (prefix: string) => ({ name: "host", etcd: { hosts: server.hosts, prefix } });
+    await writeAndStop(at(OBJECT_PREFIXES.stopped));
+    await writeAndKill("ledger", at(OBJECT_PREFIXES.killed));
+    await writeAndKill("spinner", at(OBJECT_PREFIXES.hanging));
+    // Until the leases of the killed hosts have expired.
+    await delay(12_000);
+    await server.stop();
+  });
+}
+
+async function writeAndStop(options: object): Promise<void> {
+  const ledger = await replicate<typeof Ledger>(LEDGER, { ...options, argument: ARGUMENT });
+  await fillLedger(ledger.object);
+  for (const key of KEYS_OF_BYTES) await ledger.object.strike(key);
+  await ledger.stop();
+}
+
+/** Runs `object-writer.ts`. */
+async function writeAndKill(name: string, options: object, ...more: string[]): Promise<void> {
+  const writer = fileURLToPath(new URL("object-writer.ts", import.meta.url));
+  const given = [...process.execArgv, writer, checkout, name, JSON.stringify(options), ...more];
+  const [, signal] = await once(spawn(process.execPath, given, { stdio: "inherit" }), "exit");
+  if (signal !== "SIGKILL") throw new Error(`the ${name} was not written`);
+}
+
+function pathOf(name: string, ending: string): string {
+  return fileURLToPath(new URL(`${name}.${version}.${ending}`, import.meta.url));
+}
+
+/** Makes an archive of a directory, unless it exists: old files are never replaced, since they could not be made again. */
+async function make(name: string, work: (directory: string) => Promise<void>): Promise<void> {
+  const path = pathOf(name, "tar.br");
+  if (existsSync(path)) return;
+  const directory = await mkdtemp(join(tmpdir(), "flotilla-promises-"));
+  try {
+    await work(directory);
+    // The lock of a killed process names its machine, and another machine would wait for it to expire.
+    await rm(join(directory, "lock"), { force: true });
+    const tar = execFileSync("tar", ["-C", directory, "-c", "--owner=0", "--group=0", "--numeric-owner", "."], {
+      maxBuffer: Number.POSITIVE_INFINITY,
+    });
+    await writeFile(path, brotliCompressSync(tar, { params: { [constants.BROTLI_PARAM_LGWIN]: 24 } }));
+  } finally {
+    await rm(directory, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,61 @@
+import { execFileSync } from "node:child_process";
+import { mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { brotliDecompressSync } from "node:zlib";
+
+const HERE = fileURLToPath(new URL(".", import.meta.url));
+
+/** The commits of the versions with which flotilla must stay compatible. */
+export const VERSIONS = readdirSync(HERE).filter((name) => /^[0-9a-f]{7}$/.test(name));
+
+/** The folder with the files of a version. */
+export function folderOf(version: string): string {
+  return join(HERE, version);
+}
+
+/** Unpacks an archive that `make.ts` has made. Creates `folder` if it is missing. */
+export function unpack(version: string, name: string, folder: string): void {
+  mkdirSync(folder, { recursive: true });
+  unpackFile(join(folderOf(version), `${name}.tar.br`), folder);
+}
+
+/** Unpacks an archive into a folder that exists. */
+export function unpackFile(archive: string | URL, folder: string): void {
+  const tar = brotliDecompressSync(readFileSync(archive));
+  execFileSync("tar", ["-x", "-C", folder], { input: tar });
+}
+
+/** The promises that users rely on, and what a developer must do who needs to change something. */
+const PROMISES = {
+  stored:
+    "a directory that it has stored opens with all of its content. Give a changed format a higher number, and read or convert " +
+    "the old format, with a test",
+  backup:
+    "a backup that it has made can be restored. Give a changed format a higher number, and still read the old format; " +
+    "docs/reference/backup-format.md has what users were told",
+  recorded:
+    "its recordings can be read. If the algorithm must behave differently from now on, `replay` may throw a ReplayError: then " +
+    "expect that error here",
+  programs:
+    "programs that were written for it run. Keep the behaviour of everything that they call, and add an option or a new name for " +
+    "new behaviour",
+  commands: "its commands and options exist and do the same. Keep the old option beside the new one",
+  types:
+    "programs that were written for its types can be compiled. Keep the old name or option beside the new one, and make new " +
+    "members optional",
+} as const;
+
+/** Runs a test of a promise. If it fails, the error begins with the broken promise and what to do. */
+export async function keep(
+  promise: keyof typeof PROMISES,
+  version: string,
+  work: () => Promise<void> | void,
+): Promise<void> {
+  try {
+    await work();
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    throw new Error(`A promise to users of ${version} is broken: ${PROMISES[promise]}.\n${reason}`, { cause });
+  }
+}
