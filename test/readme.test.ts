@@ -10,7 +10,9 @@ function read(path: string): Promise<string> {
 /** The README and all pages of the manual. */
 const PAGES = [
   "README.md",
-  ...(await readdir(new URL("docs/", ROOT))).filter((name) => name.endsWith(".md")).map((name) => `docs/${name}`),
+  ...(await readdir(new URL("docs/", ROOT), { recursive: true }))
+    .filter((name) => name.endsWith(".md"))
+    .map((name) => `docs/${name}`),
 ];
 
 /** The code of all blocks in TypeScript, or in another language. */
@@ -50,16 +52,16 @@ test("the table of errors has every code, and no other", async () => {
 });
 
 test.each([
-  ["etcd.md", ["etcd.ts"]],
-  ["hosts.md", ["hosts.ts"]],
-  ["lab.md", ["lab-rejoin.ts"]],
-  ["page.md", ["live-page.ts"]],
-  ["architecture.md", ["one-command.ts"]],
-  ["state-machines.md", ["counter-machine.ts", "inventory-machine.ts", "ledger-machine.ts"]],
-  ["objects.md", ["quickstart.ts", "rate-limiter.ts", "job-queue.ts"]],
-  ["checking.md", ["check-history.ts"]],
-  ["recording.md", ["recording.ts"]],
-  ["key-value.md", ["key-value.ts"]],
+  ["guides/etcd.md", ["etcd.ts"]],
+  ["guides/hosts.md", ["hosts.ts"]],
+  ["internals/lab.md", ["lab-rejoin.ts"]],
+  ["guides/page.md", ["live-page.ts"]],
+  ["internals/architecture.md", ["one-command.ts"]],
+  ["guides/state-machines.md", ["counter-machine.ts", "inventory-machine.ts", "ledger-machine.ts"]],
+  ["guides/objects.md", ["quickstart.ts", "rate-limiter.ts", "job-queue.ts"]],
+  ["guides/checking.md", ["check-history.ts"]],
+  ["guides/recording.md", ["recording.ts"]],
+  ["guides/key-value.md", ["key-value.ts"]],
 ])("docs/%s shows the examples %j, which other tests run", async (page, examples) => {
   const shown = await Promise.all(examples.map((example) => read(`examples/${example}`)));
   expect(codeBlocks(await read(`docs/${page}`))).toEqual(shown);

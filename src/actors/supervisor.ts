@@ -34,7 +34,7 @@ import {
   type SharedWords,
   type SupervisorData,
 } from "./shared/protocol.ts";
-import { Board, createBoard } from "./shared/status-table.ts";
+import { createStatusTable, StatusTable } from "./shared/status-table.ts";
 import { Control } from "./supervision/control.ts";
 import type { SupervisorApi } from "./supervision/supervisor-thread.ts";
 import { appFlags } from "./threads/app-flags.ts";
@@ -42,7 +42,7 @@ import { spawnThread } from "./threads/thread.ts";
 import { FaultTable } from "./transport/faults.ts";
 import { createLinks, LinkTable } from "./transport/link-memory.ts";
 import type { Counters } from "./transport/network.ts";
-import { ring } from "./transport/wakeup.ts";
+import { wake } from "./transport/wakeup.ts";
 
 /** Whether a supervisor is running, and no other one can have its directory at this moment. */
 export let ownsDirectory: (supervisor: Supervisor) => boolean;
@@ -68,10 +68,10 @@ export class Supervisor implements Engine {
   readonly #control: Control<SupervisorApi>;
   readonly #news: MessagePort;
   readonly #machineCalls: readonly MachineCalls[];
-  readonly #board: Board;
+  readonly #statusTable: StatusTable;
   readonly #fence: Fence;
   readonly #links: LinkTable;
-  readonly #bells: Int32Array;
+  readonly #wakeups: Int32Array;
   readonly #proposer: Proposer;
   readonly #calls: Calls;
   readonly #events: EventFeed;
@@ -125,19 +125,19 @@ export class Supervisor implements Engine {
     const ids = directory.peers.map(({ id }) => id);
     const shared: SharedWords = {
       gates: createGates(),
-      board: createBoard(ids),
+      statusTable: createStatusTable(ids),
       calls: createMachineCalls(ids.length),
       pauses: new SharedArrayBuffer(ids.length * Int32Array.BYTES_PER_ELEMENT),
-      bells: new SharedArrayBuffer(ids.length * Int32Array.BYTES_PER_ELEMENT),
+      wakeups: new SharedArrayBuffer(ids.length * Int32Array.BYTES_PER_ELEMENT),
       fence: createFence(),
       links: createLinks(ids.length),
       watchers: new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT),
     };
     this.#machineCalls = ids.map((_, position) => new MachineCalls(shared.calls, position));
-    this.#board = new Board(shared.board, ids);
+    this.#statusTable = new StatusTable(shared.statusTable, ids);
     this.#fence = new Fence(shared.fence);
     this.#links = new LinkTable(shared.links, ids);
-    this.#bells = new Int32Array(shared.bells);
+    this.#wakeups = new Int32Array(shared.wakeups);
     const watchers = new Int32Array(shared.watchers);
     this.#events = new EventFeed(ids, (count) => Atomics.store(watchers, 0, count));
     const clientFaults = new FaultTable(ids);
@@ -196,10 +196,10 @@ export class Supervisor implements Engine {
     const internals: Internals = {
       propose: (command, callOptions, to) => this.#propose(command, callOptions, to),
       query: async (query, callOptions, to) => (await this.#calls.query(query, callOptions, to)).result,
-      status: (id) => this.#board.status(id),
+      status: (id) => this.#statusTable.status(id),
       control: async (name, id) => {
         // The promise resolves only when no call waits for the ended thread any more.
-        const ended = name === "crash" || name === "stopPeer" ? this.#proposer.laneEnd(id) : undefined;
+        const ended = name === "crash" || name === "stopPeer" ? this.#proposer.channelEnd(id) : undefined;
         await this.#control.call(name, id);
         await ended;
       },
@@ -309,7 +309,7 @@ export class Supervisor implements Engine {
   async metrics(): Promise<readonly Metric[]> {
     return collectMetrics({
       network: await this.counters(),
-      statuses: this.peers.map(({ id }) => this.#board.status(id)),
+      statuses: this.peers.map(({ id }) => this.#statusTable.status(id)),
       calls: this.#proposer.calls,
       events: this.#events.meter,
       waitingCalls: this.#proposer.waitingCalls,
@@ -356,14 +356,14 @@ export class Supervisor implements Engine {
 
   #onNews(news: News): void {
     switch (news.kind) {
-      case "lane": {
+      case "channel": {
         const position = this.#directory.peers.findIndex(({ id }) => id === news.peer);
-        this.#proposer.addLane(news.peer, news.port, () => ring(this.#bells, position), news.memory);
+        this.#proposer.addChannel(news.peer, news.port, () => wake(this.#wakeups, position), news.memory);
         break;
       }
       case "event":
         // A reader of the event finds that the calls of the ended thread have ended too.
-        if (news.event.type === "crash" || news.event.type === "down") this.#proposer.endLane(news.event.peer);
+        if (news.event.type === "crash" || news.event.type === "down") this.#proposer.endChannel(news.event.peer);
         this.#publish(eventOf(news.event));
         break;
       case "lost": {
@@ -403,8 +403,8 @@ export class Supervisor implements Engine {
   /** Marks the running peers as down. They ended with the supervisor's thread, if that died without stopping them. */
   #markDown(): void {
     for (const { id } of this.peers) {
-      const { state } = this.#board.status(id);
-      if (state === "up" || state === "paused") this.#board.setState(id, "down");
+      const { state } = this.#statusTable.status(id);
+      if (state === "up" || state === "paused") this.#statusTable.setState(id, "down");
     }
   }
 

@@ -2,7 +2,7 @@ import { Answerer } from "../actors/peer/answerer.ts";
 import { Queries, type QueryBatch } from "../actors/peer/queries.ts";
 import { describeApplied, type Replica } from "../actors/peer/replica.ts";
 import { Replies } from "../actors/peer/replies.ts";
-import { type AppliedEntry, errorData, type LaneReply, type LaneRequest } from "../actors/shared/protocol.ts";
+import { type AppliedEntry, type ChannelReply, type ChannelRequest, errorData } from "../actors/shared/protocol.ts";
 import { RaftError } from "../base/errors.ts";
 import { encodeResults } from "../machine/codec.ts";
 import type { FormerCluster } from "../machine/command-clock.ts";
@@ -55,7 +55,7 @@ export interface HostReplicaOptions {
   readonly minLogBytes: number;
   /** Whether the app wants to know what is applied. */
   readonly trace: boolean;
-  readonly reply: (replies: readonly LaneReply[]) => void;
+  readonly reply: (replies: readonly ChannelReply[]) => void;
   /** The replica cannot go on. */
   readonly onFailed: (error: unknown) => void;
   /** The host knows the id of the replicated state machine. No command was carried out yet. */
@@ -74,7 +74,7 @@ export interface HostReplicaOptions {
 interface Proposal extends Commands {
   readonly firstId: number;
   readonly count: number;
-  readonly tellAppended: boolean;
+  readonly notifyAppended: boolean;
 }
 
 /**
@@ -246,7 +246,7 @@ export class HostReplica {
   }
 
   /** Takes a request of the app. `begin` must have resolved before. */
-  request(request: LaneRequest): void {
+  request(request: ChannelRequest): void {
     switch (request.kind) {
       case "propose":
         if (this.#guard?.isClosing) this.#refuse([request], replaced());
@@ -474,8 +474,8 @@ export class HostReplica {
     for (const [at, result] of results.entries()) if (wereAsked[at]) this.#digests.add(result);
     if (trace) this.#replies.addForAll({ kind: "applied", incarnation: 1, entries: applied });
     if (proposal === undefined) return;
-    const { firstId, count, tellAppended } = proposal;
-    if (tellAppended) this.#replies.add(APP, { kind: "appended", firstId, count, index, term });
+    const { firstId, count, notifyAppended } = proposal;
+    if (notifyAppended) this.#replies.add(APP, { kind: "appended", firstId, count, index, term });
     this.#replies.add(APP, { kind: "results", firstId, count, index, term, results: encodeResults(results) });
   }
 

@@ -85,7 +85,7 @@ export class Host implements Engine {
       settings,
       restart,
       stuckMs,
-      lane: (port) => this.#proposer.addLane(name, port, () => {}),
+      channel: (port) => this.#proposer.addChannel(name, port, () => {}),
       tell: (event) => this.#onEvent(event),
       trouble: (error) => this.#onTrouble(error),
       warn: (message) => (logger === undefined ? process.emitWarning(message) : logText(logger, "warn", message)),
@@ -158,7 +158,7 @@ export class Host implements Engine {
     const event = eventOf(data);
     if (event.type === "up") this.#replicaTrouble = undefined;
     if (event.type === "crash" || event.type === "disk-full") this.#replicaTrouble = event.error;
-    if (event.type === "crash" || event.type === "down") this.#proposer.endLane(event.peer);
+    if (event.type === "crash" || event.type === "down") this.#proposer.endChannel(event.peer);
     this.#publish(event);
     if (event.type !== "given-up") return;
     const reason = new RaftError("ERR_STOPPED", `the host has ended: ${event.error.message}`, { cause: event.error });

@@ -54,7 +54,7 @@ export class LogWriter<Given extends Commands> {
   #waiting: Given[] = [];
   /** The batches that this host has not seen in the log, by their keys. */
   readonly #unseen = new Map<string, Put<Given>>();
-  #underWay: Put<Given> | undefined;
+  #inFlight: Put<Given> | undefined;
   #number = 0;
   #isHeld = false;
   #isOver = false;
@@ -79,7 +79,7 @@ export class LogWriter<Given extends Commands> {
     const put = this.#unseen.get(key);
     if (put === undefined) return undefined;
     this.#unseen.delete(key);
-    if (put === this.#underWay) this.#end(put);
+    if (put === this.#inFlight) this.#end(put);
     return put.commands;
   }
 
@@ -91,7 +91,7 @@ export class LogWriter<Given extends Commands> {
     this.#generation = generation;
     const lost = [...this.#unseen.values()].flatMap(({ commands }) => commands);
     this.#unseen.clear();
-    this.#underWay = undefined;
+    this.#inFlight = undefined;
     this.#waiting = [...lost, ...this.#waiting];
     this.#next();
   }
@@ -109,15 +109,15 @@ export class LogWriter<Given extends Commands> {
   }
 
   #end(put: Put<Given>): void {
-    if (this.#underWay !== put) return;
-    this.#underWay = undefined;
+    if (this.#inFlight !== put) return;
+    this.#inFlight = undefined;
     this.#next();
   }
 
   #next(): void {
     const generation = this.#generation;
     const isWanted = this.#waiting.length > 0 && !this.#isHeld;
-    if (this.#isOver || this.#underWay !== undefined || generation === undefined || !isWanted) return;
+    if (this.#isOver || this.#inFlight !== undefined || generation === undefined || !isWanted) return;
     let bytes = 0;
     const end = this.#waiting.findIndex(({ packed }, at) => {
       bytes += packed.length;
@@ -130,7 +130,7 @@ export class LogWriter<Given extends Commands> {
       commands.map(({ packed }) => packed),
     );
     const put = { key: layout.batch(generation, host, ++this.#number, value.length), commands };
-    this.#underWay = put;
+    this.#inFlight = put;
     this.#unseen.set(put.key, put);
     void this.#write(put, generation, value);
   }
@@ -149,9 +149,9 @@ export class LogWriter<Given extends Commands> {
       ],
       failure: [{ request_range: { key: put.key, keys_only: true } }],
     };
-    const isOver = () => this.#isOver || this.#underWay !== put;
+    const isOver = () => this.#isOver || this.#inFlight !== put;
     /** Whether an attempt may still arrive, so that no refusal is the last word. */
-    let isDoubtful = false;
+    let isIndeterminate = false;
     for (let waitMs: number = RETRY_MS[0]; !isOver(); waitMs = Math.min(2 * waitMs, RETRY_MS[1])) {
       try {
         const { succeeded, header, responses } = await etcd.call("Txn", request);
@@ -165,9 +165,9 @@ export class LogWriter<Given extends Commands> {
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
         if (is(error, "noSpace")) onNoSpace();
-        isDoubtful ||= !isRefusal(error);
+        isIndeterminate ||= !isRefusal(error);
         // The watch brings a batch that is in the log in spite of the error.
-        const isLost = !isDoubtful && (!is(error, "noSpace") || (await this.#isAbsent(put, generation)));
+        const isLost = !isIndeterminate && (!is(error, "noSpace") || (await this.#isAbsent(put, generation)));
         if (isOver()) return;
         if (isLost) {
           this.#unseen.delete(put.key);

@@ -9,13 +9,13 @@ import { Preloads } from "../actors/threads/preloads.ts";
 import { spawnThread } from "../actors/threads/thread.ts";
 import { RaftError } from "../base/errors.ts";
 import { clearTimeout, setTimeout } from "../timers.ts";
-import type { HostData, HostNotice, HostSettings } from "./settings.ts";
+import type { HostData, HostSettings, ReplicaEvent } from "./settings.ts";
 
 /** How long a host that stops may make no progress with the last state, in milliseconds. Then its thread is killed. */
 const STOP_MS = 60_000;
 
 /** Errors that the next start would meet again. */
-const HOPELESS: ReadonlySet<string> = new Set([
+const FATAL: ReadonlySet<string> = new Set([
   "ERR_INVALID_OPTION",
   "ERR_MACHINE_MODULE",
   "ERR_MACHINE_THREW",
@@ -31,7 +31,7 @@ export interface ReplicaRunnerOptions {
   readonly restart: RestartSettings | false;
   readonly stuckMs: number;
   /** Called with the app's end of a new thread's lane. */
-  readonly lane: (port: MessagePort) => void;
+  readonly channel: (port: MessagePort) => void;
   readonly tell: (event: EventData) => void;
   /** Is told why requests to etcd fail; undefined while they succeed. */
   readonly trouble: (error: RaftError | undefined) => void;
@@ -101,7 +101,7 @@ export class ReplicaRunner {
   }
 
   #launch(): void {
-    const { name, settings, lane, stuckMs } = this.#options;
+    const { name, settings, channel, stuckMs } = this.#options;
     const { port1, port2 } = new MessageChannel();
     const data: HostData = {
       settings,
@@ -109,7 +109,7 @@ export class ReplicaRunner {
       cluster: this.#cluster,
       calls: this.#calls,
       leftOut: this.#preloads.leftOut,
-      lane: port2,
+      channel: port2,
     };
     let worker: Worker;
     try {
@@ -135,7 +135,7 @@ export class ReplicaRunner {
     this.#started = started;
     this.#incarnation++;
     const unwatch = watchCalls(this.#current, stuckMs, (call) => this.#onStuck(started, call));
-    worker.on("message", (notice: HostNotice) => this.#onNotice(started, notice));
+    worker.on("message", (notice: ReplicaEvent) => this.#onNotice(started, notice));
     worker.on("error", (error: unknown) => {
       const message = error instanceof Error ? error.message : String(error);
       started.error ??= new RaftError("ERR_STOPPED", `${name} ended: ${message}`, { cause: error });
@@ -145,10 +145,10 @@ export class ReplicaRunner {
       this.#onExit(started, code);
       onExited();
     });
-    lane(port1);
+    channel(port1);
   }
 
-  #onNotice(started: Started, notice: HostNotice): void {
+  #onNotice(started: Started, notice: ReplicaEvent): void {
     const { name: peer, tell, trouble, warn } = this.#options;
     switch (notice.kind) {
       case "up":
@@ -222,9 +222,9 @@ export class ReplicaRunner {
       error: errorData(error, "ERR_STOPPED"),
     });
     // At the first start the app waits, and should hear what is wrong.
-    const isHopeless = HOPELESS.has(error.code) || this.#cluster === undefined;
+    const isFatal = FATAL.has(error.code) || this.#cluster === undefined;
     const isLast = this.#options.restart === false;
-    if (isLast || (isHopeless && (!isUp || error.code === "ERR_MACHINE_MODULE"))) this.#giveUp(error);
+    if (isLast || (isFatal && (!isUp || error.code === "ERR_MACHINE_MODULE"))) this.#giveUp(error);
     else if (isUp && RELOADS.has(error.code)) this.#restarter.onBlamelessExit();
     else this.#restarter.onExit(error, call);
   }
@@ -243,7 +243,7 @@ function askToStop({ worker, exited }: Started): Promise<void> {
       worker.off("message", onNotice);
       resolve();
     };
-    const onNotice = ({ kind }: HostNotice) => {
+    const onNotice = ({ kind }: ReplicaEvent) => {
       if (kind === "progress") timer.refresh();
       else if (kind === "stopped") end();
     };

@@ -4,7 +4,7 @@ import { DurableState } from "../actors/peer/durable-state.ts";
 import { Replica } from "../actors/peer/replica.ts";
 import { MachineCalls } from "../actors/shared/machine-calls.ts";
 import { monotonicNow } from "../actors/shared/monotonic.ts";
-import { errorData, type LaneRequest } from "../actors/shared/protocol.ts";
+import { type ChannelRequest, errorData } from "../actors/shared/protocol.ts";
 import { endWhenFailed } from "../actors/threads/end-when-failed.ts";
 import { RaftError } from "../base/errors.ts";
 import { seedCommands, watchProgress } from "../machine/command-clock.ts";
@@ -17,7 +17,7 @@ import { isRefusal, refusalOf } from "./etcd.ts";
 import { HostReplica } from "./host-replica.ts";
 import { Layout } from "./layout.ts";
 import { Members } from "./members.ts";
-import type { EtcdSettings, HostData, HostNotice } from "./settings.ts";
+import type { EtcdSettings, HostData, ReplicaEvent } from "./settings.ts";
 
 // The thread of a host's replica: loads the state machine, connects to etcd, and then serves the app's calls.
 
@@ -31,10 +31,10 @@ const LOOK_MS = 200;
 const CLOCK: Clock = { now: monotonicNow, wall: wallNow, delay: (ms) => (ms <= 0 ? nextTurn() : delay(ms)) };
 
 async function main(
-  { settings, name, cluster, calls: memory, leftOut, lane }: HostData,
+  { settings, name, cluster, calls: memory, leftOut, channel }: HostData,
   app: MessagePort,
 ): Promise<void> {
-  const tell = (notice: HostNotice) => app.postMessage(notice);
+  const tell = (notice: ReplicaEvent) => app.postMessage(notice);
   const calls = new MachineCalls(memory, 0);
   watchProgress(() => calls.progress());
   calls.enter("load", 0);
@@ -72,7 +72,7 @@ async function main(
     minLogBytes: MIN_LOG_BYTES,
     trace: settings.trace,
     onCluster: seedCommands,
-    reply: (replies) => lane.postMessage(replies),
+    reply: (replies) => channel.postMessage(replies),
     onFull: (error) => tell({ kind: "full", error: error && errorData(error, "ERR_STORAGE_FULL") }),
     onProgress: () => tell({ kind: "progress" }),
     onWarning: (message) => tell({ kind: "warning", message }),
@@ -86,7 +86,7 @@ async function main(
     });
   });
   await host.begin();
-  lane.on("message", (request: LaneRequest) => host.request(request));
+  channel.on("message", (request: ChannelRequest) => host.request(request));
   tell({ kind: "up", cluster: host.cluster });
 }
 
@@ -114,7 +114,7 @@ function fail(app: MessagePort, error: unknown): void {
   app.postMessage({
     kind: "failed",
     error: errorData(isRefusal(error) ? refusalOf(error) : error, "ERR_STORAGE_FAILED"),
-  } satisfies HostNotice);
+  } satisfies ReplicaEvent);
   setImmediate(() => {
     throw error;
   });

@@ -44,11 +44,11 @@ export interface HostData {
   /** The flags with preloads of the app that this thread was started without. */
   readonly leftOut: readonly string[];
   /** The port for the app's calls. */
-  readonly lane: MessagePort;
+  readonly channel: MessagePort;
 }
 
 /** A message from the replica's thread to the app's. */
-export type HostNotice =
+export type ReplicaEvent =
   /** The replica has applied what was in the log when it began, and takes calls. */
   | { readonly kind: "up"; readonly cluster: string }
   | { readonly kind: "needs-preloads" }

@@ -91,7 +91,7 @@ interface EntryPlace {
 }
 
 /** Applies the encoded command that lies from `start` to `end` of `bytes`. */
-type CarryOut<Place extends EntryPlace> = (bytes: Uint8Array, start: number, end: number, at: Place) => Applied;
+type Execute<Place extends EntryPlace> = (bytes: Uint8Array, start: number, end: number, at: Place) => Applied;
 
 interface Session {
   readonly owner: number;
@@ -181,10 +181,10 @@ export class Sessions {
   }
 
   /**
-   * Applies a log entry. `carryOut` is called only for the next command of a session. A command that was applied before
+   * Applies a log entry. `execute` is called only for the next command of a session. A command that was applied before
    * gets the result that it had then.
    */
-  apply<Place extends EntryPlace>(data: ByteRange, at: Place, carryOut: CarryOut<Place>): Applied {
+  apply<Place extends EntryPlace>(data: ByteRange, at: Place, execute: Execute<Place>): Applied {
     const { session: id, sequence, acknowledged, owner } = readSessionHeader(data);
     if (id === 0) return this.#open(owner, acknowledged, at);
     const session = id === this.#latestId ? this.#latest : this.#sessions.get(id);
@@ -195,7 +195,7 @@ export class Sessions {
     acknowledge(session, acknowledged);
     if (sequence !== session.lastSequence + 1 || results.length >= MAX_RESULTS) return outOfTurn(id, session, sequence);
     const command = data.start + SESSION_HEADER_BYTES;
-    const applied = command === data.end ? SKIPPED : carryOut(data.bytes, command, data.end, at);
+    const applied = command === data.end ? SKIPPED : execute(data.bytes, command, data.end, at);
     session.lastSequence++;
     results.push(keptOf(applied));
     return applied;

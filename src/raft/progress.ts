@@ -68,7 +68,7 @@ export class Progress {
   }
 
   /** Whether another message with entries may be sent. */
-  hasRoom(maxMessages: number, maxBytes: number): boolean {
+  hasCapacity(maxMessages: number, maxBytes: number): boolean {
     if (this.state !== "replicate") return !this.probing;
     return this.#inflight.length < maxMessages && this.#inflightBytes < maxBytes;
   }
@@ -137,9 +137,9 @@ export class Progress {
   lacksChunk(transfer: Transfer, nextChunk: number): void {
     // A repeated reply to a chunk that was sent twice: what it asks for has been sent already.
     if (nextChunk === transfer.nextChunk) return;
-    const isUnderWay = nextChunk > transfer.nextChunk && nextChunk < transfer.runEnd;
+    const isInFlight = nextChunk > transfer.nextChunk && nextChunk < transfer.runEnd;
     transfer.nextChunk = nextChunk;
-    if (!isUnderWay) this.probing = false;
+    if (!isInFlight) this.probing = false;
   }
 
   /** A heartbeat is due: probes without a reply may be repeated. A silent follower gets the heartbeat and nothing else. */

@@ -128,11 +128,11 @@ function sendEntries(state: State, progress: Progress): boolean {
     invariant(state.snapshot !== undefined, () => `entry ${progress.nextIndex - 1} is gone, and there is no snapshot`);
     progress.sendSnapshot(state.snapshot);
   }
-  if (progress.state === "snapshot") return progress.hasRoom(1, 1) && sendChunks(state, progress);
+  if (progress.state === "snapshot") return progress.hasCapacity(1, 1) && sendChunks(state, progress);
   let any = false;
   while (progress.nextIndex <= log.lastIndex) {
     const part = log.isCached(progress.nextIndex) ? 1 : STORED_PART;
-    if (!progress.hasRoom(options.maxInflightMessages, part * options.maxInflightBytes)) break;
+    if (!progress.hasCapacity(options.maxInflightMessages, part * options.maxInflightBytes)) break;
     const batches = log.readOn(progress.nextIndex, log.lastIndex, part * options.maxMessageBytes);
     const last = batches.at(-1);
     invariant(last !== undefined, () => `entry ${progress.nextIndex} cannot be read`);

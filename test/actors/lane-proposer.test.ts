@@ -4,7 +4,7 @@ import { Calls } from "../../src/actors/client/calls.ts";
 import { ClientNetwork } from "../../src/actors/client/client-network.ts";
 import { CALL_OVERHEAD_BYTES, Proposer } from "../../src/actors/client/proposer.ts";
 import { type CallOptions, PLAIN, type Route } from "../../src/actors/client/waiting-call.ts";
-import type { Consistency, LaneReply, LaneRequest } from "../../src/actors/shared/protocol.ts";
+import type { ChannelReply, ChannelRequest, Consistency } from "../../src/actors/shared/protocol.ts";
 import { FaultTable } from "../../src/actors/transport/faults.ts";
 import { RaftError } from "../../src/base/errors.ts";
 import { decode, encodeResults, pack } from "../../src/machine/codec.ts";
@@ -16,15 +16,15 @@ import { raftError } from "./fixtures/cluster.ts";
 
 /** A fake peer: it records the proposer's requests, and answers as the test tells it to. */
 class FakePeer {
-  readonly requests: LaneRequest[] = [];
+  readonly requests: ChannelRequest[] = [];
   readonly #port: MessagePort;
 
   constructor(port: MessagePort) {
     this.#port = port;
-    port.on("message", (request: LaneRequest) => this.requests.push(request));
+    port.on("message", (request: ChannelRequest) => this.requests.push(request));
   }
 
-  reply(...replies: LaneReply[]): void {
+  reply(...replies: ChannelReply[]): void {
     this.#port.postMessage(replies);
   }
 
@@ -81,7 +81,7 @@ function setUp({ maxPendingBytes = 1_000_000 } = {}) {
   onTestFinished(() => proposer.end(new RaftError("ERR_STOPPED", "the test is over")));
   const start = (id: string) => {
     const { port1, port2 } = new MessageChannel();
-    proposer.addLane(id, port1, () => {});
+    proposer.addChannel(id, port1, () => {});
     const peer = new FakePeer(port2);
     onTestFinished(() => peer.dies());
     return peer;

@@ -23,14 +23,14 @@ try {
 writeFileSync(join(folder, "history.jsonl"), formatHistory(history));
 
 async function work(client: string): Promise<void> {
-  const carryOut = (input: testing.KeyValueInput) =>
+  const execute = (input: testing.KeyValueInput) =>
     history.record(client, input, async () => (await supervisor.propose(input)).result).catch(() => {});
   for (let turn = 0; turn < 20; turn++) {
-    await carryOut({ op: "append", key: "text", value: `${client} ${turn}, ` });
-    await carryOut({ op: "get", key: "text" });
-    await carryOut({ op: "put", key: client, value: turn });
-    await carryOut({ op: "cas", key: client, expected: turn, value: -turn });
-    await carryOut({ op: "set", key: "version", value: client, version: turn });
-    await carryOut({ op: "delete", key: client });
+    await execute({ op: "append", key: "text", value: `${client} ${turn}, ` });
+    await execute({ op: "get", key: "text" });
+    await execute({ op: "put", key: client, value: turn });
+    await execute({ op: "cas", key: client, expected: turn, value: -turn });
+    await execute({ op: "set", key: "version", value: client, version: turn });
+    await execute({ op: "delete", key: client });
   }
 }

@@ -182,7 +182,7 @@ export class ModelEtcd {
       if (this.#random() < late) {
         this.#time.after(this.#random() * 30_000, () => {
           try {
-            if (restores === this.#restores) this.#carryOut(name, request);
+            if (restores === this.#restores) this.#execute(name, request);
           } catch {
             // Nobody waits for the refusal.
           }
@@ -194,7 +194,7 @@ export class ModelEtcd {
         let settle: () => void;
         let bytes = 0;
         try {
-          const response = this.#carryOut(name, request);
+          const response = this.#execute(name, request);
           if (name === "Range")
             for (const { value } of (response as Message<"RangeResponse">).kvs) bytes += value.length;
           settle = () => resolve(response);
@@ -206,7 +206,7 @@ export class ModelEtcd {
     });
   }
 
-  #carryOut<Name extends MethodName>(name: Name, request: Fields<RequestOf<Name>>): Message<ResponseOf<Name>> {
+  #execute<Name extends MethodName>(name: Name, request: Fields<RequestOf<Name>>): Message<ResponseOf<Name>> {
     this.#expire();
     const respond = (response: object) =>
       ({ header: { revision: this.revision }, ...response }) as unknown as Message<ResponseOf<Name>>;
@@ -292,10 +292,10 @@ export class ModelEtcd {
 
   /** Brings a watch what it has not told yet, after a while. */
   #bring(watch: ModelWatch): void {
-    if (watch.isUnderWay) return;
-    watch.isUnderWay = true;
+    if (watch.isInFlight) return;
+    watch.isInFlight = true;
     this.#later(watch.member, () => {
-      watch.isUnderWay = false;
+      watch.isInFlight = false;
       if (!this.#watches.has(watch)) return;
       if (this.#random() < this.troubles.breakWatch) {
         this.#end(watch);
@@ -345,7 +345,7 @@ class ModelWatch {
   /** The first revision that it has not told. */
   next: number;
   /** Whether the member is about to tell it more. */
-  isUnderWay = false;
+  isInFlight = false;
 
   constructor(member: number, request: Fields<"WatchCreateRequest">, watcher: Watcher) {
     this.member = member;

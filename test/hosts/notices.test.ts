@@ -4,7 +4,7 @@ import { errorData } from "../../src/actors/shared/protocol.ts";
 import { RaftError } from "../../src/base/errors.ts";
 import { Host } from "../../src/hosts/host.ts";
 import type { HostOptions } from "../../src/hosts/options.ts";
-import type { HostNotice } from "../../src/hosts/settings.ts";
+import type { ReplicaEvent } from "../../src/hosts/settings.ts";
 import { raftError } from "../actors/fixtures/cluster.ts";
 
 /** Stands for the replica's thread. It answers no call. */
@@ -12,7 +12,7 @@ class Thread extends EventEmitter {
   readonly postMessage = vi.fn(() => this.tell({ kind: "stopped" }));
   readonly terminate = vi.fn(async () => this.emit("exit", 1));
 
-  tell(notice: HostNotice): void {
+  tell(notice: ReplicaEvent): void {
     this.emit("message", notice);
   }
 }

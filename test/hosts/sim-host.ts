@@ -1,6 +1,6 @@
 import { packQueries } from "../../src/actors/peer/queries.ts";
 import { Replica } from "../../src/actors/peer/replica.ts";
-import type { LaneReply } from "../../src/actors/shared/protocol.ts";
+import type { ChannelReply } from "../../src/actors/shared/protocol.ts";
 import { HostReplica } from "../../src/hosts/host-replica.ts";
 import { type Code, Layout } from "../../src/hosts/layout.ts";
 import { KeyValueMap } from "../../src/kv/map/key-value.ts";
@@ -112,7 +112,7 @@ export class SimHost {
   propose(command: unknown): Promise<Outcome> {
     const packed = packRanges(EntryKind.command, [encodeRange(command, "command", 4 << 20)]);
     return this.#ask((firstId) =>
-      this.replica.request({ kind: "propose", firstId, count: 1, packed, tellAppended: false }),
+      this.replica.request({ kind: "propose", firstId, count: 1, packed, notifyAppended: false }),
     );
   }
 
@@ -131,7 +131,7 @@ export class SimHost {
     });
   }
 
-  #onReplies(replies: readonly LaneReply[]): void {
+  #onReplies(replies: readonly ChannelReply[]): void {
     for (const reply of replies) {
       if (reply.kind === "results" || reply.kind === "answers") {
         const results = decodeResults(reply.kind === "results" ? reply.results : reply.answers);

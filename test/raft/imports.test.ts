@@ -1,12 +1,13 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 
-const folder = new URL("../../src/raft/", import.meta.url);
-const files = readdirSync(folder).map((name) => ({
-  name,
-  // What stands in comments is not code.
-  code: readFileSync(new URL(name, folder), "utf8").replace(/\/\*[\s\S]*?\*\/|^\s*\/\/.*$/gm, ""),
-}));
+const files = ["raft", "base"].flatMap((folder) => {
+  const url = new URL(`../../src/${folder}/`, import.meta.url);
+  return readdirSync(url).map((name) => ({
+    name: `${folder}/${name}`,
+    code: readFileSync(new URL(name, url), "utf8").replace(/\/\*[\s\S]*?\*\/|^\s*\/\/.*$/gm, ""),
+  }));
+});
 
 /** All the ways by which a function could depend on anything but its arguments. */
 const IMPURE = [
@@ -41,12 +42,12 @@ const IMPURE = [
 
 describe("the algorithm is a function of its inputs", () => {
   it("has the files this test is about", () => {
-    expect(files.map((file) => file.name)).toContain("raft.ts");
+    expect(files.map((file) => file.name)).toContain("raft/raft.ts");
   });
 
-  it.each(files)("$name imports only from its own folder", ({ code }) => {
+  it.each(files)("$name imports only from its own folder and from base", ({ code }) => {
     const specifiers = [...code.matchAll(/(?:\bfrom|\bimport)\s*["']([^"']+)["']/g)].map((match) => match[1]);
-    expect(specifiers.filter((specifier) => !/^\.\/[a-z-]+\.ts$/.test(specifier ?? ""))).toEqual([]);
+    expect(specifiers.filter((specifier) => !/^(\.|\.\.\/base)\/[a-z-]+\.ts$/.test(specifier ?? ""))).toEqual([]);
     expect(code.match(/\bfrom\s*["']/g)?.length ?? 0).toBe(specifiers.length);
   });
 

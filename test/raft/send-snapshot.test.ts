@@ -233,10 +233,10 @@ describe("Figure 13, the leader: chunks", () => {
     const { peer, chunk } = sending();
     const sent = peer.receive("c", taken(chunk, { nextChunk: 0, installed: true }));
     expect(append(sent, "c")).toMatchObject({ prevLogIndex: 5, batches: [{ firstIndex: 6 }] });
-    const { peer: other, chunk: underWay } = sending();
+    const { peer: other, chunk: inFlight } = sending();
     const heartbeat = { ...append(roundForRead(other), "c"), batches: [] };
     expect(other.receive("c", success(heartbeat))).toEqual([]);
-    expect(installs(other.receive("c", taken(underWay)), "c")).toEqual([]);
+    expect(installs(other.receive("c", taken(inFlight)), "c")).toEqual([]);
     expect(append(other.propose("x"), "c")).toMatchObject({ prevLogIndex: 6, batches: [{ firstIndex: 7 }] });
   });
 });

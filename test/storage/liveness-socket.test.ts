@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, inject, it, onTestFinished } from "vitest";
-import { type Door, knock, openDoor } from "../../src/storage/lock/liveness-socket.ts";
+import { type LivenessSocket, openLivenessSocket, probe } from "../../src/storage/lock/liveness-socket.ts";
 import { temporaryFolder } from "./fixtures/stores.ts";
 
 function folder(): string {
@@ -12,19 +12,19 @@ function folder(): string {
   return path;
 }
 
-function open(path: string): Door {
-  const door = openDoor(path, "door");
+function open(path: string): LivenessSocket {
+  const door = openLivenessSocket(path, "door");
   if (door === undefined) throw new Error(`no door could be opened in ${path}`);
   return door;
 }
 
 it("is open until it is closed, and leaves no files", async () => {
   const path = folder();
-  expect(await knock(path, "door")).toBe("missing");
+  expect(await probe(path, "door")).toBe("missing");
   const door = open(path);
-  expect(await knock(path, "door")).toBe("open");
+  expect(await probe(path, "door")).toBe("open");
   door.close();
-  expect(await knock(path, "door")).toBe("missing");
+  expect(await probe(path, "door")).toBe("missing");
   expect(readdirSync(path)).toEqual([]);
 });
 
@@ -32,18 +32,18 @@ it.runIf(process.platform === "linux")("may have a path that is too long for the
   const path = join(folder(), "a".repeat(200), "ö".repeat(100));
   mkdirSync(path, { recursive: true });
   const door = open(path);
-  expect(await knock(path, "door")).toBe("open");
+  expect(await probe(path, "door")).toBe("open");
   door.close();
 });
 
 it("cannot be opened in a missing folder", () => {
-  expect(openDoor(join(folder(), "missing"), "door")).toBeUndefined();
+  expect(openLivenessSocket(join(folder(), "missing"), "door")).toBeUndefined();
 });
 
 it("is closed if there is another file in its place, as in some copies", async () => {
   const path = folder();
   writeFileSync(join(path, "door"), "");
-  expect(await knock(path, "door")).toBe("closed");
+  expect(await probe(path, "door")).toBe("closed");
 });
 
 it("is closed after the death of the node:cluster worker that opened it, although the primary process lives", async () => {
@@ -68,9 +68,9 @@ it("is closed after the death of the node:cluster worker that opened it, althoug
     await once(primary, "close");
   });
   const [pid] = (await once(primary.stdout, "data")) as [Buffer];
-  expect(await knock(path, "door")).toBe("open");
+  expect(await probe(path, "door")).toBe("open");
   process.kill(Number(pid), "SIGKILL");
-  while ((await knock(path, "door")) === "open");
-  expect(await knock(path, "door")).toBe("closed");
+  while ((await probe(path, "door")) === "open");
+  expect(await probe(path, "door")).toBe("closed");
   rmSync(program);
 });

@@ -6,7 +6,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { turnsFile, WriterTurns, whileNobodyCommits } from "../../src/storage/lmdb/turns.ts";
 import { holderHere } from "../../src/storage/lock/holder.ts";
-import { openDoor } from "../../src/storage/lock/liveness-socket.ts";
+import { openLivenessSocket } from "../../src/storage/lock/liveness-socket.ts";
 import { temporaryFolder } from "./fixtures/stores.ts";
 import { startThread } from "./fixtures/thread.ts";
 import type { TurnTakerData } from "./fixtures/turn-taker.ts";
@@ -82,7 +82,7 @@ describe("if another container owns the directory, where process ids have anothe
 
   it("opening the store waits for the owner's commit", async () => {
     const { directory, path } = held();
-    const door = openDoor(directory, "door");
+    const door = openLivenessSocket(directory, "door");
     let isOpen = false;
     const opened = whileNobodyCommits(path, () => {
       isOpen = true;

@@ -18,15 +18,15 @@ const put = (value: number) => ({ op: "put", key: `k${value % 7}`, value: "x".re
 /** Proposes commands until each is applied, some of them twice. @returns the index of the last. */
 async function work(cluster: Cluster, count: number): Promise<number> {
   const deadline = performance.now() + PATIENT.timeoutMs;
-  const carryOut = async (value: number): Promise<number> => {
+  const execute = async (value: number): Promise<number> => {
     try {
       return (await cluster.propose(put(value), PATIENT)).index;
     } catch (error) {
       if (!(error instanceof RaftError) || performance.now() > deadline) throw error;
-      return carryOut(value);
+      return execute(value);
     }
   };
-  return Math.max(...(await Promise.all(Array.from({ length: count }, (_, at) => carryOut(at)))));
+  return Math.max(...(await Promise.all(Array.from({ length: count }, (_, at) => execute(at)))));
 }
 
 /** Sends commands and all kinds of reads, and ignores those that fail because of the faults. */

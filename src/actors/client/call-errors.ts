@@ -34,16 +34,21 @@ export function restated(error: RaftError, timeoutMs: number): RaftError {
 }
 
 /** The error of a call that had no answer in time: no leader was found, or the peer did not reply. */
-export function timedOut({ lane, isLost, options }: WaitingCall, trouble: Trouble): RaftError {
+export function timedOut({ channel, isLost, options }: WaitingCall, trouble: Trouble): RaftError {
   const { timeoutMs } = options;
-  const code = isLost || lane !== undefined ? "ERR_TIMEOUT" : "ERR_NOT_LEADER";
+  const code = isLost || channel !== undefined ? "ERR_TIMEOUT" : "ERR_NOT_LEADER";
   if (isLost || trouble !== undefined) return late(code, "no answer", timeoutMs, trouble);
-  return late(code, lane === undefined ? "no leader was found" : `no answer from ${lane.peer}`, timeoutMs, undefined);
+  return late(
+    code,
+    channel === undefined ? "no leader was found" : `no answer from ${channel.peer}`,
+    timeoutMs,
+    undefined,
+  );
 }
 
 /** Makes the outcome unknown if an earlier attempt may still be applied: the error is of the last attempt only. */
-export function doubted(isDoubtful: boolean, error: RaftError): RaftError {
-  if (!isDoubtful || error.outcome !== "not-applied") return error;
+export function doubted(isIndeterminate: boolean, error: RaftError): RaftError {
+  if (!isIndeterminate || error.outcome !== "not-applied") return error;
   const { code, message, cause, leader } = error;
   return callError(code, message, { outcome: "unknown", leader, ...(cause === undefined ? {} : { cause }) });
 }
@@ -78,15 +83,15 @@ export function machineThrew(kind: Treatment["kind"], threw: Thrown): RaftError 
 // ---- commands of a session, which are sent several times
 
 /** The error of a command that was given up because of `cause`. */
-export function verdict(isDoubtful: boolean, cause: RaftError): RaftError {
-  if (!isDoubtful) return cause;
+export function verdict(isIndeterminate: boolean, cause: RaftError): RaftError {
+  if (!isIndeterminate) return cause;
   const message = `${cause.message}; the command was handed over and may or may not be applied, but not twice`;
   return callError("ERR_UNKNOWN_OUTCOME", message, { outcome: "unknown", cause });
 }
 
 /** The error of a command whose session has expired. */
-export function expired(isDoubtful: boolean, message: string): RaftError {
-  return callError("ERR_SESSION_EXPIRED", message, { outcome: isDoubtful ? "unknown" : "not-applied" });
+export function expired(isIndeterminate: boolean, message: string): RaftError {
+  return callError("ERR_SESSION_EXPIRED", message, { outcome: isIndeterminate ? "unknown" : "not-applied" });
 }
 
 /** The reason behind an error of unknown outcome, or the error itself. */

@@ -16,10 +16,10 @@ import { packQueries, QUERY_OVERHEAD_BYTES } from "../peer/queries.ts";
 import { AppEnd } from "../shared/channel-ends.ts";
 import {
   type AppliedEntry,
+  type ChannelReply,
   type Consistency,
   type ErrorData,
   fromErrorData,
-  type LaneReply,
   type TraceStep,
 } from "../shared/protocol.ts";
 import { Numbered } from "./numbered.ts";
@@ -70,9 +70,9 @@ function isQuery({ options }: Call): boolean {
 }
 
 /** Owns the lanes, and is told what the peers reply. */
-export interface LaneOwner<Called extends Call> {
+export interface ChannelOwner<Called extends Call> {
   /** The peer reports which peer it takes for the leader. */
-  onLeader(lane: Lane<Called>, term: number, leader: PeerId | undefined): void;
+  onLeader(channel: Channel<Called>, term: number, leader: PeerId | undefined): void;
   /** The peer is about to settle its first calls. It had applied the entries up to `index` before them. */
   onFirstAnswer?(index: number): void;
   /** A call has its result. For a query, `index` is the last entry that the answer reflects, and `term` is 0. */
@@ -84,17 +84,17 @@ export interface LaneOwner<Called extends Call> {
   onApplied(peer: PeerId, incarnation: number, entries: readonly AppliedEntry[]): void;
   onTrace(peer: PeerId, incarnation: number, steps: readonly TraceStep[]): void;
   /** The peer's thread has ended. `unsent` calls never reached it. The outcome of `sent` calls is unknown. */
-  onClosed(lane: Lane<Called>, unsent: readonly Called[], sent: readonly Called[]): void;
+  onClosed(channel: Channel<Called>, unsent: readonly Called[], sent: readonly Called[]): void;
 }
 
 /**
  * The connection from the app's thread to one life of a peer's thread. Calls of one turn of the event loop are sent together, and
  * the peer's replies of one turn arrive as one message.
  */
-export class Lane<Called extends Call = Call> {
+export class Channel<Called extends Call = Call> {
   readonly peer: PeerId;
   readonly #end: AppEnd;
-  readonly #owner: LaneOwner<Called>;
+  readonly #owner: ChannelOwner<Called>;
   readonly #ring: () => void;
   /** Calls to send at the end of this turn, or sooner. */
   #unsent: Called[] = [];
@@ -118,9 +118,15 @@ export class Lane<Called extends Call = Call> {
 
   /**
    * @param ring wakes the peer after a message was sent.
-   * @param memory that of its shortcuts, if it has any; see lane-ends.ts.
+   * @param memory that of its shortcuts, if it has any; see channel-ends.ts.
    */
-  constructor(peer: PeerId, port: MessagePort, ring: () => void, owner: LaneOwner<Called>, memory?: SharedArrayBuffer) {
+  constructor(
+    peer: PeerId,
+    port: MessagePort,
+    ring: () => void,
+    owner: ChannelOwner<Called>,
+    memory?: SharedArrayBuffer,
+  ) {
     this.peer = peer;
     this.#ring = ring;
     this.#owner = owner;
@@ -215,7 +221,7 @@ export class Lane<Called extends Call = Call> {
   /** Posts one message of commands with equal options, from `at` on. @returns the position of the next command to post. */
   #postCommands(calls: readonly Called[], at: number, { options }: Call): number {
     const { inSession } = options;
-    const tellAppended = options.onAppended !== undefined;
+    const notifyAppended = options.onAppended !== undefined;
     const firstId = this.#sent.next;
     const data: ByteRange[] = [];
     let bytes = BATCH_HEADER_BYTES;
@@ -228,7 +234,7 @@ export class Lane<Called extends Call = Call> {
       data.push(call.data);
     }
     const packed = packRanges(inSession ? EntryKind.sessionCommand : EntryKind.command, data);
-    this.#end.send({ kind: "propose", firstId, count: this.#sent.next - firstId, packed, tellAppended });
+    this.#end.send({ kind: "propose", firstId, count: this.#sent.next - firstId, packed, notifyAppended });
     return at;
   }
 
@@ -238,8 +244,8 @@ export class Lane<Called extends Call = Call> {
     const firstId = this.#sent.next;
     const queries: ByteRange[] = [];
     let bytes = 0;
-    const hasRoom = () => queries.length < MAX_QUERIES_PER_MESSAGE && bytes < MAX_QUERY_BYTES_PER_MESSAGE;
-    for (; at < calls.length && hasRoom(); at++) {
+    const hasCapacity = () => queries.length < MAX_QUERIES_PER_MESSAGE && bytes < MAX_QUERY_BYTES_PER_MESSAGE;
+    for (; at < calls.length && hasCapacity(); at++) {
       const call = calls[at];
       if (call === undefined || !isLike(call.options, options)) break;
       call.id = this.#sent.add(call);
@@ -276,7 +282,7 @@ export class Lane<Called extends Call = Call> {
     this.#resolveClosed();
   }
 
-  #onReply(reply: LaneReply): void {
+  #onReply(reply: ChannelReply): void {
     switch (reply.kind) {
       case "leader":
         this.#owner.onLeader(this, reply.term, reply.leader);
@@ -284,7 +290,7 @@ export class Lane<Called extends Call = Call> {
       case "appended":
         for (let i = 0; i < reply.count; i++) {
           const call = this.#sent.get(reply.firstId + i);
-          if (call !== undefined) tellAppended(call, reply.index + i, reply.term);
+          if (call !== undefined) notifyAppended(call, reply.index + i, reply.term);
         }
         break;
       case "results":
@@ -370,7 +376,7 @@ function isLike(one: Treatment, other: Treatment): boolean {
 }
 
 /** Calls `onAppended`. If it throws, the error becomes an uncaught one, and the replies after this one are still handled. */
-function tellAppended({ options: { onAppended } }: Call, index: number, term: number): void {
+function notifyAppended({ options: { onAppended } }: Call, index: number, term: number): void {
   try {
     onAppended?.({ index, term });
   } catch (error) {

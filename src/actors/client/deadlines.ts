@@ -7,7 +7,7 @@ const REST = 8;
  * When to check all deadlines again: at the earliest deadline, or later if the check that began at `since` took long. Each of a
  * hundred thousand calls may have a deadline of its own, and the checks must not take up the thread.
  */
-export function nextLook(earliest: number, since: number): number {
+export function nextCheck(earliest: number, since: number): number {
   const now = performance.now();
   return Math.max(earliest, now + REST * (now - since));
 }

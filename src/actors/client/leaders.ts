@@ -2,13 +2,13 @@ import type { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { forgetAbort, whenAborted } from "../shared/abort.ts";
 import { aborted } from "./call-errors.ts";
-import type { Lane } from "./channel.ts";
+import type { Channel } from "./channel.ts";
 
 /** A leader, and the lane to it. */
 export interface Leader<Route> {
   readonly peer: PeerId;
   readonly term: number;
-  readonly lane: Route;
+  readonly channel: Route;
 }
 
 interface Waiter {
@@ -17,7 +17,7 @@ interface Waiter {
 }
 
 /** Finds the leader from what the peers report, and keeps those who wait for one. */
-export class Leaders<Route extends Pick<Lane, "peer">> {
+export class Leaders<Route extends Pick<Channel, "peer">> {
   /** The leader that the peer of each lane reports. */
   readonly #views = new Map<Route, { readonly term: number; readonly leader: PeerId | undefined }>();
   readonly #waiters = new Set<Waiter>();
@@ -32,19 +32,19 @@ export class Leaders<Route extends Pick<Lane, "peer">> {
   }
 
   /** Whether the peer of a lane knows a leader, or is the leader. */
-  hasLeader(lane: Route): boolean {
-    return this.#views.get(lane)?.leader !== undefined;
+  hasLeader(channel: Route): boolean {
+    return this.#views.get(channel)?.leader !== undefined;
   }
 
   /** The peer of a lane reports its leader. @returns the leader, if it has changed. */
-  onView(lane: Route, term: number, leader: PeerId | undefined): Leader<Route> | undefined {
-    this.#views.set(lane, { term, leader });
+  onView(channel: Route, term: number, leader: PeerId | undefined): Leader<Route> | undefined {
+    this.#views.set(channel, { term, leader });
     return this.#find();
   }
 
   /** The lane is closed. @returns the leader, if it has changed. */
-  onClosed(lane: Route): Leader<Route> | undefined {
-    this.#views.delete(lane);
+  onClosed(channel: Route): Leader<Route> | undefined {
+    this.#views.delete(channel);
     return this.#find();
   }
 
@@ -82,15 +82,15 @@ export class Leaders<Route extends Pick<Lane, "peer">> {
 
   #find(): Leader<Route> | undefined {
     let found: Leader<Route> | undefined;
-    for (const [lane, { term, leader }] of this.#views) {
+    for (const [channel, { term, leader }] of this.#views) {
       // A leader of an earlier term has not yet heard that it was deposed.
-      if (leader !== lane.peer || term < this.#latestTerm) continue;
-      found = { peer: lane.peer, term, lane };
+      if (leader !== channel.peer || term < this.#latestTerm) continue;
+      found = { peer: channel.peer, term, channel };
       this.#latestTerm = term;
     }
     const before = this.#current;
     this.#current = found;
-    if (found === undefined || (before?.lane === found.lane && before.term === found.term)) return undefined;
+    if (found === undefined || (before?.channel === found.channel && before.term === found.term)) return undefined;
     for (const { resolve } of this.#waiters) resolve(found.peer);
     this.#waiters.clear();
     return found;

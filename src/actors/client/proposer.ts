@@ -8,9 +8,9 @@ import { forgetAbort, whenAborted } from "../shared/abort.ts";
 import type { AppliedEntry, TraceStep } from "../shared/protocol.ts";
 import { aborted, callError, doubted, machineThrew, timedOut, unknownOutcome } from "./call-errors.ts";
 import { invalidTimeout } from "./call-options.ts";
-import { type Call, callBytes, Lane, type LaneOwner } from "./channel.ts";
+import { type Call, Channel, type ChannelOwner, callBytes } from "./channel.ts";
 import type { ClientNetwork } from "./client-network.ts";
-import { nextLook } from "./deadlines.ts";
+import { nextCheck } from "./deadlines.ts";
 import { type Leader, Leaders } from "./leaders.ts";
 import { CallMeter, type CallOutcome } from "./meter.ts";
 import { Numbered } from "./numbered.ts";
@@ -29,8 +29,8 @@ const MAX_TIMER_MS = 2 ** 31 - 1;
 /** What a proposer reports to its owner. */
 export interface ProposerEvents {
   readonly onLeader: (peer: PeerId, term: number) => void;
-  readonly onApplied: LaneOwner<Call>["onApplied"];
-  readonly onTrace: LaneOwner<Call>["onTrace"];
+  readonly onApplied: ChannelOwner<Call>["onApplied"];
+  readonly onTrace: ChannelOwner<Call>["onTrace"];
   readonly onFirstAnswer?: (index: number) => void;
   /** Is asked for the reason when a call of this kind times out. */
   readonly trouble?: (kind: CallOptions["kind"]) => Trouble;
@@ -45,11 +45,11 @@ export interface ProposerEvents {
  *
  * The methods that every call passes have no closures for rare cases: V8 allocates their variables even when the case does not occur.
  */
-export class Proposer implements LaneOwner<WaitingCall> {
+export class Proposer implements ChannelOwner<WaitingCall> {
   /** Counts all calls that were submitted. */
   readonly calls = new CallMeter();
-  readonly #lanes = new Map<PeerId, Lane<WaitingCall>>();
-  readonly #leaders = new Leaders<Lane<WaitingCall>>();
+  readonly #channels = new Map<PeerId, Channel<WaitingCall>>();
+  readonly #leaders = new Leaders<Channel<WaitingCall>>();
   readonly #waiting = new Numbered<WaitingCall>();
   /** The waiting calls that were not sent, because no suitable peer was known. */
   readonly #unrouted = new Set<WaitingCall>();
@@ -92,18 +92,18 @@ export class Proposer implements LaneOwner<WaitingCall> {
   }
 
   /** A thread of `peer` was started. `ring` wakes it after a message was posted. */
-  addLane(peer: PeerId, port: MessagePort, ring: () => void, memory?: SharedArrayBuffer): void {
-    this.#lanes.set(peer, new Lane(peer, port, ring, this, memory));
+  addChannel(peer: PeerId, port: MessagePort, ring: () => void, memory?: SharedArrayBuffer): void {
+    this.#channels.set(peer, new Channel(peer, port, ring, this, memory));
   }
 
   /** The thread of `peer` has ended. */
-  endLane(peer: PeerId): void {
-    this.#lanes.get(peer)?.end();
+  endChannel(peer: PeerId): void {
+    this.#channels.get(peer)?.end();
   }
 
   /** Resolves when the current thread of `peer` has ended and its calls were settled or sent elsewhere. */
-  async laneEnd(peer: PeerId): Promise<void> {
-    await this.#lanes.get(peer)?.closed;
+  async channelEnd(peer: PeerId): Promise<void> {
+    await this.#channels.get(peer)?.closed;
   }
 
   /** Submits a call. The promise settles at its deadline at the latest, or at that of the group that it joins. */
@@ -128,16 +128,17 @@ export class Proposer implements LaneOwner<WaitingCall> {
    * @returns false if it needs a call of its own.
    */
   join(call: WaitingCall, data: ByteRange, time: number): boolean {
-    const { lane, options, isDoubtful } = call;
+    const { channel, options, isIndeterminate } = call;
     // The faults of a named client strike each command by itself.
-    if (lane === undefined || isDoubtful || options.route.client !== undefined) return false;
-    if (lane !== this.#leaders.current?.lane || !lane.isLatest(call) || !call.isFollowedBy(data, time)) return false;
+    if (channel === undefined || isIndeterminate || options.route.client !== undefined) return false;
+    if (channel !== this.#leaders.current?.channel || !channel.isLatest(call) || !call.isFollowedBy(data, time))
+      return false;
     const bytes = rangeBytes(data);
-    if (Math.max(this.waitingBytes, lane.abandonedBytes) + bytes > this.#maxPendingBytes) return false;
+    if (Math.max(this.waitingBytes, channel.abandonedBytes) + bytes > this.#maxPendingBytes) return false;
     call.join(data, time);
     this.#pendingCount++;
     this.#pendingBytes += bytes;
-    lane.count(1);
+    channel.count(1);
     return true;
   }
 
@@ -185,7 +186,7 @@ export class Proposer implements LaneOwner<WaitingCall> {
   #tell(call: WaitingCall, nth: number, { result, threw }: Applied, index: number, term: number): void {
     this.#count(call, nth, threw === undefined ? "ok" : "threw");
     if (threw === undefined) call.resolve({ index, term, result }, nth);
-    else call.reject(doubted(call.isDoubtful, machineThrew(call.options.kind, threw)), nth);
+    else call.reject(doubted(call.isIndeterminate, machineThrew(call.options.kind, threw)), nth);
   }
 
   #fail(call: WaitingCall, error: RaftError): void {
@@ -193,7 +194,7 @@ export class Proposer implements LaneOwner<WaitingCall> {
     const first = this.#done(call, count);
     for (let nth = first; nth < first + count; nth++) {
       this.#count(call, nth, error.outcome === "unknown" ? "unknown" : "not-applied");
-      call.reject(doubted(call.isDoubtful, error), nth);
+      call.reject(doubted(call.isIndeterminate, error), nth);
     }
   }
 
@@ -254,12 +255,12 @@ export class Proposer implements LaneOwner<WaitingCall> {
     clearTimeout(this.#timer);
     for (const call of this.#waiting.values()) this.#giveUp(call, error);
     this.#leaders.end(error);
-    for (const lane of this.#lanes.values()) lane.close();
-    this.#lanes.clear();
+    for (const channel of this.#channels.values()) channel.close();
+    this.#channels.clear();
   }
 
-  onLeader(lane: Lane<WaitingCall>, term: number, leader: PeerId | undefined): void {
-    this.#follow(this.#leaders.onView(lane, term, leader));
+  onLeader(channel: Channel<WaitingCall>, term: number, leader: PeerId | undefined): void {
+    this.#follow(this.#leaders.onView(channel, term, leader));
     // Queries that cannot reach the leader may go through a follower, now that it knows the leader.
     if (leader !== undefined) this.reroute();
   }
@@ -295,16 +296,16 @@ export class Proposer implements LaneOwner<WaitingCall> {
     this.#events.onTrace(peer, incarnation, steps);
   }
 
-  onClosed(lane: Lane<WaitingCall>, unsent: readonly WaitingCall[], sent: readonly WaitingCall[]): void {
-    if (this.#lanes.get(lane.peer) === lane) this.#lanes.delete(lane.peer);
-    for (const call of [...unsent, ...sent]) call.lane = undefined;
-    this.#follow(this.#leaders.onClosed(lane));
+  onClosed(channel: Channel<WaitingCall>, unsent: readonly WaitingCall[], sent: readonly WaitingCall[]): void {
+    if (this.#channels.get(channel.peer) === channel) this.#channels.delete(channel.peer);
+    for (const call of [...unsent, ...sent]) call.channel = undefined;
+    this.#follow(this.#leaders.onClosed(channel));
     for (const call of unsent) this.#route(call);
     for (const call of sent) {
-      const cause = callError("ERR_PEER_DOWN", `${lane.peer} ended before it answered`, { outcome: "unknown" });
+      const cause = callError("ERR_PEER_DOWN", `${channel.peer} ended before it answered`, { outcome: "unknown" });
       if (call.options.inSession) this.#handOn(call);
       else if (call.options.kind === "propose")
-        this.#fail(call, unknownOutcome(`${lane.peer} ended before it answered`, cause));
+        this.#fail(call, unknownOutcome(`${channel.peer} ended before it answered`, cause));
       else if (++call.deaths >= MAX_DEATHS) this.#fail(call, cause);
       else this.#route(call);
     }
@@ -312,37 +313,37 @@ export class Proposer implements LaneOwner<WaitingCall> {
 
   /** Sends a command of a session again, while the outcome of the last attempt is unknown. */
   #handOn(call: WaitingCall): void {
-    call.isDoubtful = true;
-    call.lane = undefined;
+    call.isIndeterminate = true;
+    call.channel = undefined;
     this.#route(call);
   }
 
   #route(call: WaitingCall): void {
-    const lane = this.#laneFor(call);
-    const fate = lane === undefined ? "blocked" : this.#network.fate(call.options.route.client, lane.peer);
+    const channel = this.#channelFor(call);
+    const fate = channel === undefined ? "blocked" : this.#network.fate(call.options.route.client, channel.peer);
     if (this.#ended !== undefined) this.#fail(call, this.#ended);
-    else if (lane === undefined && call.options.route.to !== undefined) {
+    else if (channel === undefined && call.options.route.to !== undefined) {
       this.#fail(call, callError("ERR_PEER_DOWN", `${call.options.route.to} is not running`));
-    } else if (lane === undefined || (fate === "blocked" && call.options.route.to === undefined)) {
-      call.lane = undefined;
+    } else if (channel === undefined || (fate === "blocked" && call.options.route.to === undefined)) {
+      call.channel = undefined;
       this.#unrouted.add(call);
     } else if (typeof fate === "string") {
       call.isLost = true;
     } else if (fate.delayMs > 0) {
-      setTimeout(this.#handOver.bind(this, call, lane), fate.delayMs);
-    } else this.#handOver(call, lane);
+      setTimeout(this.#handOver.bind(this, call, channel), fate.delayMs);
+    } else this.#handOver(call, channel);
   }
 
-  #handOver(call: WaitingCall, lane: Lane<WaitingCall>): void {
+  #handOver(call: WaitingCall, channel: Channel<WaitingCall>): void {
     // After a delay, the call may be settled, or the peer's thread may have ended.
     if (!this.#isWaiting(call)) return;
-    if (this.#lanes.get(lane.peer) !== lane) this.#route(call);
-    else if (lane.abandonedBytes + callBytes(call) > this.#maxPendingBytes) {
-      const message = `${lane.peer} has not answered ${lane.abandonedBytes} bytes of calls that were given up`;
+    if (this.#channels.get(channel.peer) !== channel) this.#route(call);
+    else if (channel.abandonedBytes + callBytes(call) > this.#maxPendingBytes) {
+      const message = `${channel.peer} has not answered ${channel.abandonedBytes} bytes of calls that were given up`;
       this.#fail(call, callError("ERR_OVERLOADED", message));
     } else {
-      call.lane = lane;
-      lane.add(call);
+      call.channel = channel;
+      channel.add(call);
     }
   }
 
@@ -350,7 +351,7 @@ export class Proposer implements LaneOwner<WaitingCall> {
   #answerDelay(call: WaitingCall): number | undefined {
     // The call was sent to two peers, and the other one has answered.
     if (!this.#isWaiting(call)) return undefined;
-    const peer = call.lane?.peer;
+    const peer = call.channel?.peer;
     const fate = peer === undefined ? { delayMs: 0 } : this.#network.fate(call.options.route.client, peer);
     if (typeof fate !== "string") return fate.delayMs;
     call.isLost = true;
@@ -366,22 +367,22 @@ export class Proposer implements LaneOwner<WaitingCall> {
   }
 
   #refused(call: WaitingCall, error: RaftError): void {
-    call.lane = undefined;
+    call.channel = undefined;
     if (call.options.route.to === undefined && error.code === "ERR_NOT_LEADER") this.#route(call);
     else if (call.options.inSession && error.code === "ERR_SUPERSEDED") this.#route(call);
     else this.#fail(call, error);
   }
 
-  #laneFor(call: WaitingCall): Lane<WaitingCall> | undefined {
+  #channelFor(call: WaitingCall): Channel<WaitingCall> | undefined {
     const { route, kind } = call.options;
-    if (route.to !== undefined) return this.#lanes.get(route.to);
+    if (route.to !== undefined) return this.#channels.get(route.to);
     const { current } = this.#leaders;
-    if (current !== undefined && this.#reaches(call, current.peer)) return current.lane;
+    if (current !== undefined && this.#reaches(call, current.peer)) return current.channel;
     if (kind === "propose") return undefined;
     // For queries any peer will do: it answers from its own state, or asks the leader that it knows.
-    for (const [peer, lane] of this.#lanes) {
-      const knowsEnough = kind === "local" || this.#leaders.hasLeader(lane);
-      if (knowsEnough && this.#reaches(call, peer)) return lane;
+    for (const [peer, channel] of this.#channels) {
+      const knowsEnough = kind === "local" || this.#leaders.hasLeader(channel);
+      if (knowsEnough && this.#reaches(call, peer)) return channel;
     }
     return undefined;
   }
@@ -392,18 +393,18 @@ export class Proposer implements LaneOwner<WaitingCall> {
   }
 
   /** Sends the waiting calls to a new leader, if there is one. */
-  #follow(leader: Leader<Lane<WaitingCall>> | undefined): void {
+  #follow(leader: Leader<Channel<WaitingCall>> | undefined): void {
     if (leader === undefined) return;
     const { peer, term } = leader;
     this.#events.onLeader(peer, term);
     this.reroute();
     for (const call of this.#waiting.values()) {
-      const { lane } = call;
+      const { channel } = call;
       const { route, kind, inSession } = call.options;
-      if (lane === undefined || lane === leader.lane || !this.#reaches(call, peer)) continue;
+      if (channel === undefined || channel === leader.channel || !this.#reaches(call, peer)) continue;
       const isQuery = kind !== "propose" && route.to === undefined;
       if (!inSession && !isQuery) continue;
-      const isWithPeer = lane.forget(call);
+      const isWithPeer = channel.forget(call);
       if (inSession && isWithPeer) this.#handOn(call);
       else this.#route(call);
     }
@@ -411,8 +412,8 @@ export class Proposer implements LaneOwner<WaitingCall> {
 
   /** Settles a call whose deadline has passed or whose signal was aborted. */
   #giveUp(call: WaitingCall, cause: RaftError): void {
-    const isWithPeer = call.lane?.forget(call) ?? false;
-    const handedOver = call.isLost || call.isAnswered || call.isDoubtful || isWithPeer;
+    const isWithPeer = call.channel?.forget(call) ?? false;
+    const handedOver = call.isLost || call.isAnswered || call.isIndeterminate || isWithPeer;
     if (handedOver && call.options.kind === "propose") this.#fail(call, unknownOutcome(cause.message, cause));
     else this.#fail(call, cause);
   }
@@ -436,7 +437,7 @@ export class Proposer implements LaneOwner<WaitingCall> {
       else overdue.push(call);
     }
     this.#timerAt = Number.POSITIVE_INFINITY;
-    if (earliest < Number.POSITIVE_INFINITY) this.#armTimer(nextLook(earliest, now));
+    if (earliest < Number.POSITIVE_INFINITY) this.#armTimer(nextCheck(earliest, now));
     for (const call of overdue) this.#giveUp(call, timedOut(call, this.trouble(call.options.kind)));
   }
 }

@@ -38,7 +38,7 @@ export function firstUnsent(opened: Opened): Command | undefined {
   const first = window.first?.sequence ?? nextSequence;
   for (opened.sentBefore = Math.max(opened.sentBefore, first); opened.sentBefore < nextSequence; opened.sentBefore++) {
     const command = window.at(opened.sentBefore - first);
-    if (command?.isAnswered === false && !command.isUnderWay) return command;
+    if (command?.isAnswered === false && !command.isInFlight) return command;
   }
   return undefined;
 }
@@ -61,13 +61,13 @@ export class Command {
   /** Whether the cluster has answered. */
   isAnswered = false;
   /** Whether an attempt was sent and has not ended. */
-  isUnderWay = false;
+  isInFlight = false;
   /** The number of the last attempt, counted over all commands. */
   attempt = 0;
   /** Whether all earlier commands were answered when the last attempt was sent. */
   wasFirst = false;
   /** Whether an attempt without an answer may have been appended to a log. */
-  isDoubtful = false;
+  isIndeterminate = false;
   /** The wait for an answer before the command is sent again. */
   retryMs: number;
   backoffMs: number = BACKOFF_MS[0];

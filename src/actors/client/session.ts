@@ -9,7 +9,7 @@ import { clearTimeout, performance, queueMicrotask, setImmediate, setTimeout, wa
 import { whenAborted } from "../shared/abort.ts";
 import { aborted, causeOf, expired, late, overdue, verdict } from "./call-errors.ts";
 import { invalidTimeout, type Proposed, type QueryOptions, type WaitOptions } from "./call-options.ts";
-import { nextLook } from "./deadlines.ts";
+import { nextCheck } from "./deadlines.ts";
 import { Numbered } from "./numbered.ts";
 import type { Restarts } from "./restarts.ts";
 import {
@@ -190,14 +190,14 @@ export class Session {
     this.#earliestDeadline = Math.min(this.#earliestDeadline, command.deadline);
     this.#heldBytes += rangeBytes(data);
     const opened = this.#waiting.size === 0 ? this.#usable() : undefined;
-    if (opened !== undefined && this.#hasRoom(opened)) this.#number(opened, command);
+    if (opened !== undefined && this.#hasCapacity(opened)) this.#number(opened, command);
     else command.place = this.#waiting.add(command);
     this.#schedule();
   }
 
   /** Gives the command up when the signal is aborted. An attempt that is under way hears the signal itself. */
   #heed(command: Command, signal: AbortSignal): void {
-    command.onAbort = () => !command.isUnderWay && this.#giveUp(command, aborted(signal));
+    command.onAbort = () => !command.isInFlight && this.#giveUp(command, aborted(signal));
     whenAborted(signal, command.onAbort);
   }
 
@@ -233,7 +233,7 @@ export class Session {
       if (this.#waiting.size > 0) this.#open();
     } else {
       this.#takeForLost(opened, now);
-      while (this.#waiting.size > 0 && this.#hasRoom(opened)) {
+      while (this.#waiting.size > 0 && this.#hasCapacity(opened)) {
         const next = this.#waiting.takeFirst();
         if (next === undefined) break;
         if (next.deadline > now) this.#number(opened, next);
@@ -244,7 +244,7 @@ export class Session {
     this.#arm(now);
   }
 
-  #hasRoom({ window }: Opened): boolean {
+  #hasCapacity({ window }: Opened): boolean {
     return window.length < MAX_RESULTS && this.#windowBytes < WINDOW_BYTES;
   }
 
@@ -335,7 +335,7 @@ export class Session {
     command.wasFirst = sequence === acknowledged;
     command.retryAt = now + retryMs;
     opened.lostAt = Math.min(opened.lostAt, command.retryAt);
-    this.#setUnderWay(command, true);
+    this.#setInFlight(command, true);
     const { proposer } = this.#host;
     if (latest?.options === options && proposer.join(latest, data, startedAt)) {
       latest.commands.push(command);
@@ -351,7 +351,7 @@ export class Session {
     if (now < opened.lostAt) return;
     opened.lostAt = Number.POSITIVE_INFINITY;
     for (const command of opened.window) {
-      if (!command.isUnderWay) continue;
+      if (!command.isInFlight) continue;
       if (command.retryAt > now) {
         opened.lostAt = Math.min(opened.lostAt, command.retryAt);
         continue;
@@ -363,16 +363,16 @@ export class Session {
 
   /** Stops waiting for the attempt that is under way. Its outcome is unknown. */
   #callBack(opened: Opened, command: Command): void {
-    this.#setUnderWay(command, false);
+    this.#setInFlight(command, false);
     opened.sentBefore = Math.min(opened.sentBefore, command.sequence);
-    command.isDoubtful = true;
+    command.isIndeterminate = true;
     if (!command.isSettled) this.#earliestDeadline = Math.min(this.#earliestDeadline, command.deadline);
   }
 
-  #setUnderWay(command: Command, isUnderWay: boolean): void {
-    if (command.isUnderWay === isUnderWay) return;
-    command.isUnderWay = isUnderWay;
-    this.#heldBytes += isUnderWay ? -rangeBytes(command.data) : rangeBytes(command.data);
+  #setInFlight(command: Command, isInFlight: boolean): void {
+    if (command.isInFlight === isInFlight) return;
+    command.isInFlight = isInFlight;
+    this.#heldBytes += isInFlight ? -rangeBytes(command.data) : rangeBytes(command.data);
   }
 
   /** Frees the data of a command that is not under way. If it must be sent again, it goes as an empty command. */
@@ -402,7 +402,7 @@ export class Session {
 
   /** The cluster has answered the command. */
   #close({ window }: Opened, command: Command): void {
-    this.#setUnderWay(command, false);
+    this.#setInFlight(command, false);
     this.#dropData(command);
     command.isAnswered = true;
     while (window.first?.isAnswered) window.shift();
@@ -410,9 +410,9 @@ export class Session {
   }
 
   #failed(opened: Opened, command: Command, attempt: number, error: RaftError): void {
-    command.isDoubtful ||= error.outcome === "unknown";
+    command.isIndeterminate ||= error.outcome === "unknown";
     if (command.isAnswered || attempt !== command.attempt) return;
-    this.#setUnderWay(command, false);
+    this.#setInFlight(command, false);
     opened.sentBefore = Math.min(opened.sentBefore, command.sequence);
     if (this.#opened === opened && opened.restarts !== this.#host.restarts?.count && showsBroken(error, command)) {
       opened.isBroken = true;
@@ -429,7 +429,7 @@ export class Session {
         this.#expired(opened, command, error);
         return;
       case "ERR_STOPPED":
-        this.#refused(opened, command, verdict(command.isDoubtful, error));
+        this.#refused(opened, command, verdict(command.isIndeterminate, error));
         return;
       default:
     }
@@ -437,12 +437,16 @@ export class Session {
     if (!command.isSettled && (isOverdue || command.options.signal?.aborted)) {
       fail(
         command,
-        verdict(command.isDoubtful, isOverdue ? overdue(command.options.timeoutMs, error) : causeOf(error)),
+        verdict(command.isIndeterminate, isOverdue ? overdue(command.options.timeoutMs, error) : causeOf(error)),
       );
       this.#dropData(command);
     }
     if (this.#opened !== opened) {
-      this.#refused(opened, command, expired(command.isDoubtful, `the session expired meanwhile: ${error.message}`));
+      this.#refused(
+        opened,
+        command,
+        expired(command.isIndeterminate, `the session expired meanwhile: ${error.message}`),
+      );
       return;
     }
     // The attempt was lost, and not refused.
@@ -461,7 +465,7 @@ export class Session {
   #fillGap(opened: Opened, { sequence, attempt }: Command): void {
     for (const earlier of opened.window) {
       if (earlier.sequence >= sequence) return;
-      if (!earlier.isUnderWay || earlier.attempt > attempt) continue;
+      if (!earlier.isInFlight || earlier.attempt > attempt) continue;
       this.#callBack(opened, earlier);
     }
   }
@@ -479,8 +483,8 @@ export class Session {
       this.#waitAgain(unsent);
     }
     for (const other of [...opened.window]) {
-      if (other === command || !other.isUnderWay)
-        this.#refused(opened, other, expired(other.isDoubtful, error.message));
+      if (other === command || !other.isInFlight)
+        this.#refused(opened, other, expired(other.isIndeterminate, error.message));
     }
     this.#pump();
   }
@@ -491,9 +495,9 @@ export class Session {
    */
   #leave(opened: Opened, now: number): void {
     this.#takeForLost(opened, now);
-    if (opened.window.some(({ isUnderWay }) => isUnderWay)) return;
+    if (opened.window.some(({ isInFlight }) => isInFlight)) return;
     this.#opened = undefined;
-    const isSafe = (command: Command) => !command.isSettled && !command.isDoubtful;
+    const isSafe = (command: Command) => !command.isSettled && !command.isIndeterminate;
     const safe = [...opened.window].filter(isSafe);
     opened.window.keep((command) => !isSafe(command));
     for (const command of safe) command.attempt = command.retryAt = 0;
@@ -515,7 +519,7 @@ export class Session {
 
   /** Settles a command that is not under way with an error. If it has a sequence number, an empty command will use that. */
   #giveUp(command: Command, cause: RaftError): void {
-    fail(command, verdict(command.isDoubtful, cause));
+    fail(command, verdict(command.isIndeterminate, cause));
     if (command.sequence === 0) this.#waiting.take(command.place);
     this.#dropData(command);
   }
@@ -538,9 +542,9 @@ export class Session {
     for (const command of [...(this.#opened?.window ?? []), ...this.#waiting.values()]) {
       if (command.isSettled) continue;
       if (command.deadline > now) earliest = Math.min(earliest, command.deadline);
-      else if (!command.isUnderWay) overdue.push(command);
+      else if (!command.isInFlight) overdue.push(command);
     }
-    this.#earliestDeadline = nextLook(earliest, now);
+    this.#earliestDeadline = nextCheck(earliest, now);
     for (const command of overdue) this.#timeOut(command);
   }
 

@@ -2,7 +2,7 @@ import type { RaftError } from "../../base/errors.ts";
 import { type ByteRange, ENTRY_HEADER_BYTES } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { performance, queueMicrotask } from "../../timers.ts";
-import type { Call, Lane, Treatment } from "./channel.ts";
+import type { Call, Channel, Treatment } from "./channel.ts";
 import { CommandGroup } from "./command-group.ts";
 
 /** The commands of a group are made within this many milliseconds. They share the deadline of the last. */
@@ -60,13 +60,13 @@ export abstract class WaitingCall implements Call {
   /** The number of peers that died before they answered this call. */
   deaths = 0;
   /** The lane that it was given to. */
-  lane: Lane<WaitingCall> | undefined = undefined;
+  channel: Channel<WaitingCall> | undefined = undefined;
   /** Whether an injected fault dropped the call or its reply. The client cannot tell which. */
   isLost = false;
   /** Whether the peer has replied, and an injected fault delays the reply. */
   isAnswered = false;
   /** Whether an earlier attempt may have been appended to a log. */
-  isDoubtful = false;
+  isIndeterminate = false;
 
   constructor(data: ByteRange, options: CallOptions, startedAt: number) {
     this.data = data;

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { rmSync } from "node:fs";
 import { heldHere, readHolder } from "../../storage/lock/holder.ts";
-import { type Door, openDoor } from "../../storage/lock/liveness-socket.ts";
+import { type LivenessSocket, openLivenessSocket } from "../../storage/lock/liveness-socket.ts";
 import type { HeldLock } from "../shared/held-lock.ts";
 import { becomeHolder, doorName, lockFile } from "./lock-chain.ts";
 import { LockKeeper } from "./lock-keeper.ts";
@@ -40,7 +40,7 @@ export async function lockDirectory(
   { isTemporary }: { readonly isTemporary?: boolean } = {},
 ): Promise<DirectoryLock> {
   const owner = randomUUID();
-  let door: Door | undefined;
+  let door: LivenessSocket | undefined;
   const leave = () => {
     door?.close();
     heldHere().delete(owner);
@@ -52,7 +52,7 @@ export async function lockDirectory(
     const taken = await becomeHolder(directory, () => {
       // The lock must not become visible before this thread can be recognized as alive.
       heldHere().add(owner);
-      door ??= openDoor(directory, doorName(owner));
+      door ??= openLivenessSocket(directory, doorName(owner));
       return names();
     });
     lock = { directory, names: names(), at: taken.at };

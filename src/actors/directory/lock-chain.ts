@@ -12,7 +12,7 @@ import {
   readHolder,
   readIfThere,
 } from "../../storage/lock/holder.ts";
-import { knock } from "../../storage/lock/liveness-socket.ts";
+import { probe } from "../../storage/lock/liveness-socket.ts";
 import { delay } from "../../timers.ts";
 import { type Moment, momentNow } from "../shared/moment.ts";
 import { monotonicNow } from "../shared/monotonic.ts";
@@ -264,7 +264,7 @@ function tryLink(file: string, name: string): boolean {
 async function removeContenders(directory: string, { door }: Holder): Promise<void> {
   for (const name of readdirSync(directory)) {
     if (!name.startsWith(PREFIX) || name === door) continue;
-    if (name.startsWith(DOOR_PREFIX) && (await knock(directory, name)) === "open") continue;
+    if (name.startsWith(DOOR_PREFIX) && (await probe(directory, name)) === "open") continue;
     rmSync(join(directory, name), { force: true });
   }
 }

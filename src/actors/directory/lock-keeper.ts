@@ -20,7 +20,7 @@ export interface KeeperOptions {
 /**
  * Renews the lock of a directory for its holder.
  *
- * Other threads of the same machine see by the holder's door that it is alive (see door.ts). Other machines do not, and
+ * Other threads of the same machine see by the holder's door that it is alive (see liveness-socket.ts). Other machines do not, and
  * on a file system without sockets there is no door. So the keeper also writes a beat, a time stamp, into the lock. On
  * a local disk it does so only while another thread waits to take over. Where other machines can reach the files it
  * always does, since it would notice a waiting thread too late.

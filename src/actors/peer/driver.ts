@@ -15,7 +15,14 @@ import { StepReporter } from "../recording/step-reporter.ts";
 import { createRaft as createPlainRaft, type RaftFactory } from "../recording/traced-raft.ts";
 import { type Driven, WatchedRaft } from "../recording/watched-raft.ts";
 import type { MachineCalls } from "../shared/machine-calls.ts";
-import type { AppliedEntry, Consistency, ErrorData, LaneReply, LaneRequest, TraceStep } from "../shared/protocol.ts";
+import type {
+  AppliedEntry,
+  ChannelReply,
+  ChannelRequest,
+  Consistency,
+  ErrorData,
+  TraceStep,
+} from "../shared/protocol.ts";
 import type { Trace } from "../shared/settings.ts";
 import type { Links } from "../transport/links.ts";
 import { Outbox } from "../transport/outbox.ts";
@@ -49,7 +56,7 @@ export interface Clock {
 }
 
 /** The surroundings of a shell: threads and ports, or a simulator. */
-export interface ShellOptions {
+export interface DriverOptions {
   readonly raft: RaftOptions;
   readonly store: PeerStore;
   readonly machine: AnyStateMachine;
@@ -64,7 +71,7 @@ export interface ShellOptions {
   /** Frees a buffer in which entries or chunks arrived. Default: the garbage collector does. */
   readonly release?: ReleaseBuffer;
   /** Sends replies to a client. */
-  readonly reply: (client: number, replies: readonly LaneReply[]) => void;
+  readonly reply: (client: number, replies: readonly ChannelReply[]) => void;
   /** Notes the beginning and end of each call of the state machine, so that a call that never returns can be named. */
   readonly calls: Pick<MachineCalls, "enter" | "leave">;
   /** Publishes the peer's state. Called before clients are told of what has changed. */
@@ -90,8 +97,8 @@ export interface ShellOptions {
  * A turn makes one write and one packet for each other peer, however many messages there were. Threads and the simulator run the
  * same shell.
  */
-export class Shell {
-  readonly #options: ShellOptions;
+export class Driver {
+  readonly #options: DriverOptions;
   readonly #raft: Raft;
   readonly #now = () => this.#options.clock.now();
   /** The algorithm, or what reports its steps and calls it while somebody watches. */
@@ -116,7 +123,7 @@ export class Shell {
   /** Steps of the algorithm that clients were not told yet. Empty unless the option `trace` is true, or somebody watches. */
   #steps: TraceStep[] = [];
 
-  constructor(options: ShellOptions) {
+  constructor(options: DriverOptions) {
     this.#options = options;
     const { store, raft, clock, trace, machine, calls, createRaft = createPlainRaft } = options;
     this.#replies = new Replies(options.reply);
@@ -268,7 +275,7 @@ export class Shell {
   }
 
   /** Handles a message from a client. */
-  request(client: number, request: LaneRequest): void {
+  request(client: number, request: ChannelRequest): void {
     switch (request.kind) {
       case "propose":
         this.#propose(client, request);
@@ -380,7 +387,7 @@ export class Shell {
     if (this.#flushes.isDue(bytes, now)) this.#save(EMPTY_SAVE);
   }
 
-  #propose(client: number, { firstId, count, packed, tellAppended }: LaneRequest & { kind: "propose" }): void {
+  #propose(client: number, { firstId, count, packed, notifyAppended }: ChannelRequest & { kind: "propose" }): void {
     const bytes = packed.byteLength - BATCH_HEADER_BYTES - count * ENTRY_HEADER_BYTES;
     if (this.#raft.role === "leader" && this.#isFull(this.#pending.bytes, bytes)) {
       this.#overloaded(client, firstId, count, this.#pending.bytes);
@@ -392,7 +399,7 @@ export class Shell {
       return;
     }
     this.#pending.add(client, firstId, appended, bytes);
-    if (tellAppended) {
+    if (notifyAppended) {
       const { firstIndex: index, term } = appended;
       this.#replies.addAfterSave(client, { kind: "appended", firstId, count, index, term });
     }
@@ -461,7 +468,7 @@ export class Shell {
     this.#pending.coveredBySnapshot(snapshot, this.#replies.ready);
   }
 
-  #leaderNews(): LaneReply {
+  #leaderNews(): ChannelReply {
     return { kind: "leader", term: this.#raft.currentTerm, leader: this.#raft.leader };
   }
 

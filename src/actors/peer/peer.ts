@@ -14,15 +14,15 @@ import { Fence } from "../shared/fence.ts";
 import { MachineCalls } from "../shared/machine-calls.ts";
 import { monotonicNow } from "../shared/monotonic.ts";
 import { fallAsleep, freezeIfAsked, isFrozen } from "../shared/pause.ts";
-import { errorData, type LaneRequest, type PeerData, type PeerNotice, type PeerOrder } from "../shared/protocol.ts";
-import { Board } from "../shared/status-table.ts";
+import { type ChannelRequest, errorData, type PeerControl, type PeerData, type PeerEvent } from "../shared/protocol.ts";
+import { StatusTable } from "../shared/status-table.ts";
 import { endWhenFailed } from "../threads/end-when-failed.ts";
 import { DirectLinks } from "../transport/direct-links.ts";
 import { SupervisedLinks } from "../transport/links.ts";
-import { Mailbox, mailOf } from "../transport/mailbox.ts";
-import { rings, sleep } from "../transport/wakeup.ts";
+import { Mailbox, messagesOf } from "../transport/mailbox.ts";
+import { sleep, wakeupCount } from "../transport/wakeup.ts";
 import type { Delivery } from "../transport/wire.ts";
-import { Shell } from "./driver.ts";
+import { Driver } from "./driver.ts";
 import { fencedStore } from "./fenced-store.ts";
 import { freeBuffer } from "./free-buffer.ts";
 import { rehearse } from "./rehearsal.ts";
@@ -45,7 +45,7 @@ const REHEARSE_APART_MS = 50;
 const APP = 1;
 
 async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
-  const report = (message: PeerNotice) => supervisor.postMessage(message);
+  const report = (message: PeerEvent) => supervisor.postMessage(message);
   const orders = listen(supervisor);
   const { id, peers, path, identity, configuration, born, settings, shared } = data;
   const { durability, snapshotEvery, maxPendingBytes, cacheBytes, seed, trace } = settings;
@@ -76,22 +76,22 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   report({ kind: "opened", incarnation: store.state.incarnation });
   await orders.speak;
 
-  const board = new Board(shared.board, peers);
+  const statusTable = new StatusTable(shared.statusTable, peers);
   const pauses = new Int32Array(shared.pauses);
-  const bells = new Int32Array(shared.bells);
+  const wakeups = new Int32Array(shared.wakeups);
   const watchers = new Int32Array(shared.watchers);
   const links = new DirectLinks({
     memory: shared.links,
     peers,
     id,
     incarnation: store.state.incarnation,
-    bells,
+    wakeups,
     doze: dozeTimesOf(settings),
     now: monotonicNow,
     otherwise: new SupervisedLinks(data.rpc),
   });
-  const lane = new PeerEnd(data.lane, data.laneMemory);
-  const shell = new Shell({
+  const channel = new PeerEnd(data.channel, data.channelMemory);
+  const driver = new Driver({
     raft: {
       ...DEFAULT_LIMITS,
       ...timingOf(settings),
@@ -110,7 +110,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     release: freeBuffer,
     reply: (_client, replies) => {
       pass();
-      lane.send(replies);
+      channel.send(replies);
     },
     calls,
     snapshotEvery,
@@ -125,28 +125,28 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   });
 
   const mailbox = new Mailbox([
-    { next: mailOf(supervisor), receive: (order) => orders.take(order as PeerOrder) },
+    { next: messagesOf(supervisor), receive: (order) => orders.take(order as PeerControl) },
     // The news of a leader's death come before the question for a vote by a peer that has heard them already.
     {
-      next: mailOf(data.rpc),
-      receive: (message) => shell.deliver(message as Delivery),
+      next: messagesOf(data.rpc),
+      receive: (message) => driver.deliver(message as Delivery),
       weigh: (message) => bytesOf(message as Delivery),
     },
     {
       next: () => links.receive(),
-      receive: (message) => shell.deliver(message as Delivery),
+      receive: (message) => driver.deliver(message as Delivery),
       weigh: (message) => bytesOf(message as Delivery),
     },
     {
-      next: () => lane.receive(),
-      receive: (message) => shell.request(APP, message as LaneRequest),
-      weigh: (message) => bytesOf(message as LaneRequest),
+      next: () => channel.receive(),
+      receive: (message) => driver.request(APP, message as ChannelRequest),
+      weigh: (message) => bytesOf(message as ChannelRequest),
     },
   ]);
   let isStopped = false;
   let rehearseAt = monotonicNow() + REHEARSE_AFTER_MS + position * REHEARSE_APART_MS;
 
-  const watch = () => shell.watch(Atomics.load(watchers, 0) > 0);
+  const watch = () => driver.watch(Atomics.load(watchers, 0) > 0);
 
   /** Runs the peer until it is stopped. */
   function live(): void {
@@ -160,20 +160,20 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     const called = calls.count;
     for (;;) {
       freezeIfAsked(pauses, position);
-      const heard = rings(bells, position);
+      const heard = wakeupCount(wakeups, position);
       watch();
       // Messages come before timers. After a pause, a heartbeat may be waiting that shows that the leader is alive.
       const isEmpty = mailbox.drain();
       if (isStopped) return;
-      shell.turn();
+      driver.turn();
       const now = monotonicNow();
-      const wakeAt = Math.min(shell.wakeAt, links.wakeDozing(now));
+      const wakeAt = Math.min(driver.wakeAt, links.wakeDozing(now));
       if (now >= began + (calls.count === called ? IDLE_EVENT_LOOP_EVERY_MS : EVENT_LOOP_EVERY_MS)) return;
-      if (links.setAwaited(shell.isAwaited) || !isEmpty || shell.isBusy) continue;
+      if (links.setAwaited(driver.isAwaited) || !isEmpty || driver.isBusy) continue;
       if (now >= rehearseAt) {
         rehearseAt = Number.POSITIVE_INFINITY;
-        if (shell.raft.role === "follower") rehearse();
-      } else fallAsleep(pauses, position, () => sleep(bells, position, heard, wakeAt - now));
+        if (driver.raft.role === "follower") rehearse();
+      } else fallAsleep(pauses, position, () => sleep(wakeups, position, heard, wakeAt - now));
     }
   }
 
@@ -188,11 +188,11 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   }
 
   function publish(): void {
-    const { role, currentTerm, votedFor, leader, commitIndex, log } = shell.raft;
+    const { role, currentTerm, votedFor, leader, commitIndex, log } = driver.raft;
     const { firstIndex, lastIndex, bytes: logBytes } = log;
-    const { lastApplied } = shell;
+    const { lastApplied } = driver;
     const { incarnation } = store.state;
-    board.publish(id, {
+    statusTable.publish(id, {
       role,
       currentTerm,
       votedFor,
@@ -201,20 +201,20 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
       lastApplied,
       firstIndex,
       lastIndex,
-      snapshotIndex: shell.raft.snapshot?.index ?? 0,
+      snapshotIndex: driver.raft.snapshot?.index ?? 0,
       logBytes,
       incarnation,
     });
   }
 
   orders.onSnapshot = () => {
-    if (!shell.wantSnapshot()) report({ kind: "snapshot-kept", index: shell.raft.snapshot?.index ?? 0 });
+    if (!driver.wantSnapshot()) report({ kind: "snapshot-kept", index: driver.raft.snapshot?.index ?? 0 });
   };
   orders.onStop = () => {
     isStopped = true;
     record?.close();
     try {
-      shell.saveState();
+      driver.saveState();
     } catch {
       // The next start makes these changes again, from the log.
     }
@@ -223,16 +223,16 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
       () => report({ kind: "stopped" }),
     );
   };
-  shell.addClient(APP);
+  driver.addClient(APP);
   watch();
   // The first call takes 2 ms, since it is compiled. Otherwise the first client after an election would wait for that.
   encodeReply([{ result: true, threw: undefined }]);
-  orTell(() => shell.turn());
+  orTell(() => driver.turn());
   report({ kind: "up" });
   live();
 }
 
-function bytesOf(message: Delivery | LaneRequest): number {
+function bytesOf(message: Delivery | ChannelRequest): number {
   if ("bytes" in message) return message.bytes.byteLength;
   return "packed" in message ? message.packed.byteLength : 0;
 }
@@ -253,7 +253,7 @@ function listen(supervisor: MessagePort) {
     }),
     onSnapshot: () => {},
     onStop: () => {},
-    take(order: PeerOrder): void {
+    take(order: PeerControl): void {
       switch (order.kind) {
         case "speak":
           speak();
@@ -277,7 +277,7 @@ if (parentPort !== null) {
   endWhenFailed();
   const supervisor = parentPort;
   main(workerData as PeerData, supervisor).catch((error: unknown) => {
-    supervisor.postMessage({ kind: "failed", error: errorData(error, "ERR_STORAGE_FAILED") } satisfies PeerNotice);
+    supervisor.postMessage({ kind: "failed", error: errorData(error, "ERR_STORAGE_FAILED") } satisfies PeerEvent);
     // Ends the thread.
     throw error;
   });

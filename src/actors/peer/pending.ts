@@ -1,6 +1,6 @@
 import { Fifo } from "../../base/fifo.ts";
 import type { Appended } from "../../raft/raft.ts";
-import type { ErrorData, LaneReply } from "../shared/protocol.ts";
+import type { ChannelReply, ErrorData } from "../shared/protocol.ts";
 
 /** Commands of one client that were appended together. */
 interface Waiting<Result> {
@@ -19,7 +19,7 @@ interface Waiting<Result> {
 /** A reply and the client that it is for. */
 export interface Answer {
   readonly client: number;
-  readonly reply: LaneReply;
+  readonly reply: ChannelReply;
 }
 
 /**

@@ -5,7 +5,7 @@ import type { AppendEntries, Message } from "../../raft/message.ts";
 import { DEFAULT_LIMITS } from "../../raft/options.ts";
 import { MemoryDisk, MemoryStore } from "../../storage/memory.ts";
 import { type Bundle, decodeFrames, packetOf } from "../transport/wire.ts";
-import { Shell } from "./driver.ts";
+import { Driver } from "./driver.ts";
 
 const VOTERS = ["a", "b", "c"];
 const MACHINE: StateMachine = { apply: () => true, query: () => true, snapshot: () => new Uint8Array(), restore() {} };
@@ -23,7 +23,7 @@ export function rehearse(machine = MACHINE): void {
   const send = (bundles: readonly Bundle[]) => {
     for (const bundle of bundles) if (bundle.to === "b") sent.push(...decodeFrames(packetOf(bundle).bytes));
   };
-  const shell = new Shell({
+  const driver = new Driver({
     raft: {
       ...{ ...DEFAULT_LIMITS, id: "a", random: () => 0, heartbeatMs: 50, electionMs: [150, 300] },
       ...{ leaseMs: 150, commitNewsMs: 5, snapshotTail: 0, snapshotTailMax: 0 },
@@ -33,11 +33,11 @@ export function rehearse(machine = MACHINE): void {
     calls: { enter() {}, leave() {} },
     ...{ reply() {}, publish() {}, onSnapshot() {}, onSnapshotFailed() {} },
   });
-  shell.addClient(1);
+  driver.addClient(1);
   const receive = (message: Message) => {
     const bundle = { from: "b", to: "a", fromIncarnation: 1, toIncarnation: 1, isQuiet: false, messages: [message] };
-    shell.deliver(packetOf(bundle));
-    shell.turn();
+    driver.deliver(packetOf(bundle));
+    driver.turn();
   };
   const acknowledge = () => {
     const last = sent.findLast((message): message is AppendEntries => message.type === "AppendEntries");
@@ -48,16 +48,16 @@ export function rehearse(machine = MACHINE): void {
     const outcome = { success: true, matchIndex, conflictIndex: 0, conflictTerm: -1 };
     receive({ type: "AppendEntriesReply", term, round, prevLogIndex, ...outcome });
   };
-  shell.turn();
+  driver.turn();
   now = 1_000;
-  shell.turn();
+  driver.turn();
   receive({ type: "PreVoteReply", term: 0, proposedTerm: 1, voteGranted: true });
   receive({ type: "RequestVoteReply", term: 1, voteGranted: true });
   acknowledge();
   for (let firstId = 1; firstId <= 3; firstId++) {
     const packed = packEntries(EntryKind.command, [pack(firstId)]);
-    shell.request(1, { kind: "propose", firstId, count: 1, packed, tellAppended: false });
-    shell.turn();
+    driver.request(1, { kind: "propose", firstId, count: 1, packed, notifyAppended: false });
+    driver.turn();
     acknowledge();
   }
 }

@@ -347,9 +347,9 @@ export class Replica {
   #applyEntry(entries: EntryReader, at: ApplyContext): Applied {
     switch (entries.kind) {
       case EntryKind.command:
-        return this.#carryOut(entries.bytes, entries.start, entries.end, at);
+        return this.#execute(entries.bytes, entries.start, entries.end, at);
       case EntryKind.sessionCommand:
-        return this.#sessions.apply(entries, at, this.#carryOut);
+        return this.#sessions.apply(entries, at, this.#execute);
       default:
         return NOTHING;
     }
@@ -362,7 +362,7 @@ export class Replica {
   };
 
   /** Gives a command to the state machine. It is a property and not a method because the sessions take it as a callback. */
-  readonly #carryOut = (bytes: Uint8Array, start: number, end: number, at: ApplyContext): Applied => {
+  readonly #execute = (bytes: Uint8Array, start: number, end: number, at: ApplyContext): Applied => {
     this.#wasAsked = true;
     if (this.#encoded !== undefined) {
       this.#calls.enter("apply", at.index);

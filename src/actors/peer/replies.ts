@@ -1,14 +1,14 @@
-import type { LaneReply } from "../shared/protocol.ts";
+import type { ChannelReply } from "../shared/protocol.ts";
 import type { Answer } from "./pending.ts";
 
 /** Gathers the replies to clients, and sends each client one message with all of them. */
 export class Replies {
-  readonly #send: (client: number, replies: readonly LaneReply[]) => void;
+  readonly #send: (client: number, replies: readonly ChannelReply[]) => void;
   readonly #clients = new Set<number>();
   #ready: Answer[] = [];
   #afterSave: Answer[] = [];
 
-  constructor(send: (client: number, replies: readonly LaneReply[]) => void) {
+  constructor(send: (client: number, replies: readonly ChannelReply[]) => void) {
     this.#send = send;
   }
 
@@ -22,16 +22,16 @@ export class Replies {
     return this.#ready;
   }
 
-  add(client: number, reply: LaneReply): void {
+  add(client: number, reply: ChannelReply): void {
     this.#ready.push({ client, reply });
   }
 
   /** Adds a reply that must not be sent before the entries of this turn are durable; see `saved`. */
-  addAfterSave(client: number, reply: LaneReply): void {
+  addAfterSave(client: number, reply: ChannelReply): void {
     this.#afterSave.push({ client, reply });
   }
 
-  addForAll(reply: LaneReply): void {
+  addForAll(reply: ChannelReply): void {
     for (const client of this.#clients) this.#ready.push({ client, reply });
   }
 
@@ -45,7 +45,7 @@ export class Replies {
   /** Sends the gathered replies. */
   tell(): void {
     if (this.#ready.length === 0) return;
-    const byClient = new Map<number, LaneReply[]>();
+    const byClient = new Map<number, ChannelReply[]>();
     for (const { client, reply } of this.#ready) {
       const queue = byClient.get(client);
       if (queue === undefined) byClient.set(client, [reply]);

@@ -1,13 +1,13 @@
 import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import { small } from "../../base/bytes.ts";
-import type { Consistency, LaneReply, LaneRequest } from "./protocol.ts";
+import type { ChannelReply, ChannelRequest, Consistency } from "./protocol.ts";
 import { SHORTCUT_BYTES, ShortcutReader, ShortcutWriter } from "./shortcut.ts";
 
 /*
  * The two ends of a lane. A lane is a MessagePort with a shortcut in each direction (shortcut.ts), which these messages take:
  *
  *     message   numbers                                             bytes
- *     propose   PROPOSE, firstId, count, tellAppended               packed
+ *     propose   PROPOSE, firstId, count, notifyAppended               packed
  *     query     QUERY,   firstId, count, consistency, minIndex      packed
  *     results   RESULTS, firstId, count, index,       term          results
  *     answers   ANSWERS, firstId, 0,     index                      answers
@@ -23,26 +23,26 @@ const REQUESTS_AT = 0;
 const REPLIES_AT = SHORTCUT_BYTES;
 
 /** Creates the shared memory of a lane. */
-export function createLaneMemory(): SharedArrayBuffer {
+export function createChannelMemory(): SharedArrayBuffer {
   return new SharedArrayBuffer(2 * SHORTCUT_BYTES);
 }
 
 /** What a peer posts: replies, or null to wake the app for those in the shortcut. */
-type Posted = readonly LaneReply[] | null;
+type Posted = readonly ChannelReply[] | null;
 
 /** The app's end of a lane. */
 export class AppEnd {
   readonly #port: MessagePort;
   readonly #requests: ShortcutWriter | undefined;
   readonly #replies: ShortcutReader | undefined;
-  readonly #onReply: (reply: LaneReply) => void;
+  readonly #onReply: (reply: ChannelReply) => void;
   #isClosed = false;
 
   /**
    * @param memory undefined if the other end is a bare port, as that of a host is.
    * @param onReply gets the peer's replies, in order.
    */
-  constructor(port: MessagePort, memory: SharedArrayBuffer | undefined, onReply: (reply: LaneReply) => void) {
+  constructor(port: MessagePort, memory: SharedArrayBuffer | undefined, onReply: (reply: ChannelReply) => void) {
     this.#port = port;
     this.#requests = memory && new ShortcutWriter(memory, REQUESTS_AT);
     this.#replies = memory && new ShortcutReader(memory, REPLIES_AT);
@@ -54,7 +54,7 @@ export class AppEnd {
   }
 
   /** Sends a request. The caller must not use its bytes afterwards. */
-  send(request: LaneRequest): void {
+  send(request: ChannelRequest): void {
     if (request.kind !== "cancel" && this.#write(request)) return;
     this.#requests?.willPost();
     this.#port.postMessage(request, request.kind === "cancel" ? [] : [request.packed.buffer as ArrayBuffer]);
@@ -76,14 +76,14 @@ export class AppEnd {
     this.#port.close();
   }
 
-  #write(request: Exclude<LaneRequest, { kind: "cancel" }>): boolean {
+  #write(request: Exclude<ChannelRequest, { kind: "cancel" }>): boolean {
     if (this.#requests === undefined) return false;
     const { numbers } = this.#requests;
     numbers[1] = request.firstId;
     numbers[2] = request.count;
     if (request.kind === "propose") {
       numbers[0] = PROPOSE;
-      numbers[3] = request.tellAppended ? 1 : 0;
+      numbers[3] = request.notifyAppended ? 1 : 0;
     } else {
       numbers[0] = QUERY;
       numbers[3] = CONSISTENCIES.indexOf(request.consistency);
@@ -132,20 +132,20 @@ export class PeerEnd {
   }
 
   /** Takes out the next request. @returns undefined if there is none. */
-  receive(): LaneRequest | undefined {
+  receive(): ChannelRequest | undefined {
     const requests = this.#requests;
     const { isPosted, numbers } = requests;
     const packed = requests.read();
     if (packed === undefined) return isPosted ? this.#takePosted() : undefined;
     const firstId = small(numbers[1] as number);
     const count = small(numbers[2] as number);
-    if (numbers[0] === PROPOSE) return { kind: "propose", firstId, count, packed, tellAppended: numbers[3] === 1 };
+    if (numbers[0] === PROPOSE) return { kind: "propose", firstId, count, packed, notifyAppended: numbers[3] === 1 };
     const consistency = CONSISTENCIES[numbers[3] as number] as Consistency;
     return { kind: "query", firstId, count, packed, consistency, minIndex: small(numbers[4] as number) };
   }
 
   /** Sends the replies of a turn. Results stay in one message with the events that belong to them. */
-  send(replies: readonly LaneReply[]): void {
+  send(replies: readonly ChannelReply[]): void {
     let written = 0;
     if (replies.every(isShort))
       while (written < replies.length && this.#write(replies[written] as ShortReply)) written++;
@@ -156,7 +156,7 @@ export class PeerEnd {
     }
   }
 
-  #takePosted(): LaneRequest | undefined {
+  #takePosted(): ChannelRequest | undefined {
     const mail = receiveMessageOnPort(this.#port);
     if (mail !== undefined) this.#requests.tookPosted();
     return mail?.message;
@@ -178,8 +178,8 @@ export class PeerEnd {
 }
 
 /** A reply that may take the shortcut. */
-type ShortReply = Extract<LaneReply, { kind: "results" | "answers" }>;
+type ShortReply = Extract<ChannelReply, { kind: "results" | "answers" }>;
 
-function isShort(reply: LaneReply): reply is ShortReply {
+function isShort(reply: ChannelReply): reply is ShortReply {
   return reply.kind === "results" || reply.kind === "answers";
 }

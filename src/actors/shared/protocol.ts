@@ -64,7 +64,7 @@ function foreign({ name, message, code }: ForeignErrorData): Error {
 /** How fresh the answer to a query must be; see `QueryOptions.consistency`. */
 export type Consistency = "linearizable" | "lease" | "local";
 
-export type LaneRequest =
+export type ChannelRequest =
   | {
       readonly kind: "propose";
       /** The id of the first command. The others have the following ids. Ids are unique within a lane. */
@@ -73,7 +73,7 @@ export type LaneRequest =
       /** Packed entries with commands, with or without a session. The leader writes index, term and time into them. */
       readonly packed: Uint8Array;
       /** Whether the peer replies when it has appended the commands, too. */
-      readonly tellAppended: boolean;
+      readonly notifyAppended: boolean;
     }
   | {
       readonly kind: "query";
@@ -89,7 +89,7 @@ export type LaneRequest =
   /** The app has given up these queries. The peer refuses those that it has not answered yet. */
   | { readonly kind: "cancel"; readonly ids: readonly number[] };
 
-export type LaneReply =
+export type ChannelReply =
   | {
       readonly kind: "appended";
       readonly firstId: number;
@@ -206,23 +206,23 @@ export interface PeerData {
   /** The port to the network between the peers. */
   readonly rpc: MessagePort;
   /** The port to the app's thread. */
-  readonly lane: MessagePort;
-  /** See lane-ends.ts. */
-  readonly laneMemory: SharedArrayBuffer;
+  readonly channel: MessagePort;
+  /** See channel-ends.ts. */
+  readonly channelMemory: SharedArrayBuffer;
 }
 
 /** The memory that all threads of a supervisor share. */
 export interface SharedWords {
   /** See gates.ts. */
   readonly gates: SharedArrayBuffer;
-  /** See board.ts. */
-  readonly board: SharedArrayBuffer;
+  /** See status-table.ts. */
+  readonly statusTable: SharedArrayBuffer;
   /** See machine-calls.ts. */
   readonly calls: SharedArrayBuffer;
   /** One Int32 for each peer; see pause.ts. */
   readonly pauses: SharedArrayBuffer;
-  /** One Int32 for each peer; see bell.ts. */
-  readonly bells: SharedArrayBuffer;
+  /** One Int32 for each peer; see wakeup.ts. */
+  readonly wakeups: SharedArrayBuffer;
   /** See fence.ts. */
   readonly fence: SharedArrayBuffer;
   /** See direct-links.ts. */
@@ -232,7 +232,7 @@ export interface SharedWords {
 }
 
 /** A message from a peer's thread to the supervisor's. */
-export type PeerNotice =
+export type PeerEvent =
   /** The store is open. The peer sends nothing to other peers until it gets the order `speak`. */
   | { readonly kind: "opened"; readonly incarnation: number }
   | { readonly kind: "up" }
@@ -247,7 +247,7 @@ export type PeerNotice =
   | { readonly kind: "stopped" };
 
 /** A message from the supervisor's thread to a peer's. */
-export type PeerOrder =
+export type PeerControl =
   | { readonly kind: "speak" }
   /** Answered by `snapshot`, `snapshot-kept` or `snapshot-failed`. */
   | { readonly kind: "snapshot" }
@@ -391,7 +391,7 @@ export function eventOf(event: EventData): ClusterEvent {
 /** A message from the supervisor's thread to the app's. */
 export type News =
   /** A peer's thread was started. `port` and `memory` are the app's end of its lane. */
-  | { readonly kind: "lane"; readonly peer: PeerId; readonly port: MessagePort; readonly memory: SharedArrayBuffer }
+  | { readonly kind: "channel"; readonly peer: PeerId; readonly port: MessagePort; readonly memory: SharedArrayBuffer }
   | { readonly kind: "event"; readonly event: EventData }
   /** Another process has taken the directory, so the cluster has ended. */
   | { readonly kind: "lost"; readonly error: ErrorData };

@@ -1,5 +1,5 @@
 import { copyShared } from "../../base/bytes.ts";
-import { QueueReader, QueueWriter, queueBytes } from "../transport/ring-buffer.ts";
+import { queueBytes, RingReader, RingWriter } from "../transport/ring-buffer.ts";
 
 /*
  * A shortcut beside a MessagePort, in one direction: a queue in shared memory for messages that consist of some numbers and some bytes.
@@ -9,7 +9,7 @@ import { QueueReader, QueueWriter, queueBytes } from "../transport/ring-buffer.t
  * So a receiver that reads the queue first gets all messages in order.
  *
  *      0 i32 posted   how many messages are in the port
- *     64     the queue; see shared-queue.ts
+ *     64     the queue; see ring-buffer.ts
  */
 
 const POSTED = 0;
@@ -26,11 +26,11 @@ export class ShortcutWriter {
   /** The numbers of the next message. */
   readonly numbers = new Float64Array(NUMBERS);
   readonly #words: Int32Array;
-  readonly #queue: QueueWriter;
+  readonly #queue: RingWriter;
 
   constructor(memory: SharedArrayBuffer, at: number) {
     this.#words = new Int32Array(memory, at, 1);
-    this.#queue = new QueueWriter(memory, at + QUEUE_AT, RING_BYTES, new Uint8Array(this.numbers.buffer));
+    this.#queue = new RingWriter(memory, at + QUEUE_AT, RING_BYTES, new Uint8Array(this.numbers.buffer));
   }
 
   /** Sends `numbers` and these bytes. @returns false if the message must go through the port. */
@@ -54,11 +54,11 @@ export class ShortcutReader {
   /** The numbers of the message that was read last. */
   readonly numbers = new Float64Array(NUMBERS);
   readonly #words: Int32Array;
-  readonly #queue: QueueReader;
+  readonly #queue: RingReader;
 
   constructor(memory: SharedArrayBuffer, at: number) {
     this.#words = new Int32Array(memory, at, 1);
-    this.#queue = new QueueReader(memory, at + QUEUE_AT, RING_BYTES, new Uint8Array(this.numbers.buffer));
+    this.#queue = new RingReader(memory, at + QUEUE_AT, RING_BYTES, new Uint8Array(this.numbers.buffer));
   }
 
   /** Whether the port has a message, or is about to get one. Ask before `read`: nothing is added to the queue from then on. */

@@ -69,7 +69,7 @@ const SLOTS_AT = 1;
 const BLOCK_FLOATS = Math.ceil((SLOTS_AT + 2 * FIELDS.length) / 8) * 8;
 
 /** The memory of a new board. All peers are down and have not reported anything. */
-export function createBoard(peers: readonly PeerId[]): SharedArrayBuffer {
+export function createStatusTable(peers: readonly PeerId[]): SharedArrayBuffer {
   return new SharedArrayBuffer(peers.length * BLOCK_FLOATS * 8);
 }
 
@@ -81,7 +81,7 @@ export function createBoard(peers: readonly PeerId[]): SharedArrayBuffer {
  * while it writes leaves the last report intact. A reader never waits. It reads again only if two reports were written
  * meanwhile. All words are read and written with Atomics, since other accesses may be reordered.
  */
-export class Board {
+export class StatusTable {
   readonly #peers: readonly PeerId[];
   readonly #positions: ReadonlyMap<PeerId, number>;
   readonly #words: Int32Array;

@@ -1,7 +1,7 @@
 import type { MessagePort } from "node:worker_threads";
 import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { isLasting } from "../../storage/files/permanent-errors.ts";
+import { isPermanent } from "../../storage/files/permanent-errors.ts";
 import { takeGate } from "../../storage/gate.ts";
 import { performance, setTimeout } from "../../timers.ts";
 import { nextGate, retireGate } from "../shared/gates.ts";
@@ -12,18 +12,18 @@ import {
   type EventData,
   errorData,
   fromErrorData,
+  type PeerControl,
   type PeerData,
-  type PeerNotice,
-  type PeerOrder,
+  type PeerEvent,
 } from "../shared/protocol.ts";
 import type { RestartSettings } from "../shared/settings.ts";
-import type { Board } from "../shared/status-table.ts";
+import type { StatusTable } from "../shared/status-table.ts";
 import { withTimeout } from "../shared/with-timeout.ts";
 import type { Preloads } from "../threads/preloads.ts";
 import type { Network } from "../transport/network.ts";
-import { ring } from "../transport/wakeup.ts";
+import { wake } from "../transport/wakeup.ts";
 import { arrived, type Delivery } from "../transport/wire.ts";
-import { type PeerProcess, startProcess } from "./peer-thread.ts";
+import { type PeerThread, startProcess } from "./peer-thread.ts";
 import { Restarter } from "./restarter.ts";
 import { VerifyOnce } from "./verify-once.ts";
 import { watchCalls } from "./watchdog.ts";
@@ -35,7 +35,7 @@ const STOP_TIMEOUT_MS = 5_000;
 const FREEZE_TIMEOUT_MS = 10_000;
 
 /** Errors at the start that would be the same at the next start. */
-const HOPELESS: ReadonlySet<string> = new Set([
+const FATAL: ReadonlySet<string> = new Set([
   "ERR_STORAGE_LOST",
   "ERR_STORAGE_CORRUPT",
   "ERR_INVALID_OPTION",
@@ -43,8 +43,8 @@ const HOPELESS: ReadonlySet<string> = new Set([
   "ERR_MACHINE_THREW",
 ] satisfies RaftError["code"][]);
 
-/** The options of a {@link PeerHost}. */
-export interface PeerHostOptions {
+/** The options of a {@link PeerLifecycle}. */
+export interface PeerLifecycleOptions {
   readonly id: PeerId;
   /** The peer's position in the list of peers. */
   readonly position: number;
@@ -55,12 +55,12 @@ export interface PeerHostOptions {
    */
   readonly verify: ((signal: AbortSignal) => Promise<void>) | undefined;
   /** The data for a new thread, except for what the host adds. */
-  readonly data: () => Omit<PeerData, "gate" | "coldStart" | "leftOut" | "rpc" | "lane" | "laneMemory">;
+  readonly data: () => Omit<PeerData, "gate" | "coldStart" | "leftOut" | "rpc" | "channel" | "channelMemory">;
   readonly preloads: Preloads;
   readonly gates: Int32Array;
   readonly pauses: Int32Array;
-  readonly bells: Int32Array;
-  readonly board: Board;
+  readonly wakeups: Int32Array;
+  readonly statusTable: StatusTable;
   readonly calls: MachineCalls;
   /** See `SupervisorOptions.stuckMs`. */
   readonly stuckMs: number;
@@ -68,14 +68,14 @@ export interface PeerHostOptions {
   /** Called when the store is open. It notes on disk that the store exists, before the peer sends anything. */
   readonly born: () => void;
   /** Called with the app's end of a new thread's lane. */
-  readonly lane: (port: MessagePort, memory: SharedArrayBuffer) => void;
+  readonly channel: (port: MessagePort, memory: SharedArrayBuffer) => void;
   readonly tell: (event: EventData) => void;
 }
 
 /** Starts the thread of one peer, ends it safely, and starts it again when it has died. */
-export class PeerHost {
-  readonly #options: PeerHostOptions;
-  #process: PeerProcess | undefined;
+export class PeerLifecycle {
+  readonly #options: PeerLifecycleOptions;
+  #process: PeerThread | undefined;
   /** Whether any thread of the peer was allowed to send messages to the others. */
   #hasSpoken = false;
   readonly #restarter: Restarter;
@@ -85,15 +85,15 @@ export class PeerHost {
   /** The number of calls of `stop`. A start that was waiting when it increased is cancelled. */
   #stops = 0;
 
-  constructor(options: PeerHostOptions) {
+  constructor(options: PeerLifecycleOptions) {
     this.#options = options;
     this.#verification = new VerifyOnce(options.verify);
-    const { id, restart, tell, board } = options;
+    const { id, restart, tell, statusTable } = options;
     this.#restarter = new Restarter({
       id,
       restart,
       tell,
-      isElecting: () => board.isElecting(id),
+      isElecting: () => statusTable.isElecting(id),
       giveUp: (error) => this.#giveUp(error),
       launch: () => this.#launchAgain(),
     });
@@ -104,7 +104,7 @@ export class PeerHost {
     if (this.#process === undefined) return;
     const isQuiet = delivery.kind === "packet" && delivery.isQuiet;
     this.#process.rpc.postMessage(isQuiet ? arrived(delivery, monotonicNow()) : delivery, transfer);
-    if (!isQuiet) this.#ring();
+    if (!isQuiet) this.#wake();
   }
 
   /**
@@ -148,11 +148,11 @@ export class PeerHost {
   }
 
   #leads(): boolean {
-    const { state, role } = this.#options.board.status(this.#options.id);
+    const { state, role } = this.#options.statusTable.status(this.#options.id);
     return state === "up" && role === "leader";
   }
 
-  #tellCrash(process: PeerProcess, error: RaftError | undefined): void {
+  #tellCrash(process: PeerThread, error: RaftError | undefined): void {
     this.#options.tell({
       type: "crash",
       peer: this.#options.id,
@@ -170,7 +170,7 @@ export class PeerHost {
     if (process === undefined) {
       await this.#verification.abort();
       await this.#launching?.catch(() => {});
-      if (this.#options.board.status(this.#options.id).state !== "given-up") this.#setState("down");
+      if (this.#options.statusTable.status(this.#options.id).state !== "given-up") this.#setState("down");
       return;
     }
     process.ending = "stop";
@@ -189,7 +189,7 @@ export class PeerHost {
     const { id, pauses, position } = this.#options;
     const process = await this.#whenUp();
     askToFreeze(pauses, position);
-    this.#ring();
+    this.#wake();
     const deadline = performance.now() + FREEZE_TIMEOUT_MS;
     while (!isFrozen(pauses, position)) {
       await new Promise((resolve) => setTimeout(resolve, 1));
@@ -260,7 +260,7 @@ export class PeerHost {
   }
 
   #spawn(): void {
-    const { id, gates, network, data, preloads, lane, pauses, position, calls, stuckMs } = this.#options;
+    const { id, gates, network, data, preloads, channel, pauses, position, calls, stuckMs } = this.#options;
     const gate = nextGate(gates);
     if (gate === undefined) {
       const error = new RaftError("ERR_STOPPED", `${id} cannot be started: the supervisor is closing`);
@@ -273,7 +273,7 @@ export class PeerHost {
       // spoken, its start is a cold one.
       data: { ...data(), gate, coldStart: !this.#hasSpoken, leftOut: preloads.leftOut },
       flags: preloads.flags,
-      lane,
+      channel,
       onPackets: (packets) => {
         for (const packet of packets) network.send(packet);
       },
@@ -281,7 +281,7 @@ export class PeerHost {
       onExit: (code) => this.#onExit(process, code),
       watch: () => watchCalls(calls, stuckMs, (call) => this.#onStuck(process, call)),
     };
-    let process: PeerProcess;
+    let process: PeerThread;
     try {
       process = startProcess(options);
     } catch (cause) {
@@ -298,7 +298,7 @@ export class PeerHost {
   /**
    * Starts another thread, which runs the app's preloads. The calls that wait for the first one now wait for this one.
    */
-  #spawnWithPreloads(process: PeerProcess): void {
+  #spawnWithPreloads(process: PeerThread): void {
     this.#options.preloads.need(process.error);
     try {
       this.#spawn();
@@ -310,11 +310,11 @@ export class PeerHost {
 
   /** Handles the error of a thread that could not be started. */
   #failedToStart(error: RaftError): void {
-    if (isHopeless(error)) this.#giveUp(error);
+    if (isFatal(error)) this.#giveUp(error);
     else this.#restarter.onFailedStart(error);
   }
 
-  #onNotice(process: PeerProcess, notice: PeerNotice): void {
+  #onNotice(process: PeerThread, notice: PeerEvent): void {
     const { id, network, born, preloads, tell } = this.#options;
     switch (notice.kind) {
       case "opened":
@@ -367,7 +367,7 @@ export class PeerHost {
     }
   }
 
-  async #kill(process: PeerProcess): Promise<void> {
+  async #kill(process: PeerThread): Promise<void> {
     const { id, gates, tell } = this.#options;
     if (await takeGate(gates, process.gate, GATE_TIMEOUT_MS)) {
       await process.worker.terminate();
@@ -381,7 +381,7 @@ export class PeerHost {
   }
 
   /** Ends the thread of a state machine that does not return. That works unless it is in native code. */
-  #onStuck(process: PeerProcess, call: CurrentCall): void {
+  #onStuck(process: PeerThread, call: CurrentCall): void {
     const { id, stuckMs } = this.#options;
     const message = `${id} was ended: it was ${describeCall(call)}, and that took longer than ${stuckMs} ms`;
     process.error ??= new RaftError("ERR_MACHINE_STUCK", message);
@@ -389,7 +389,7 @@ export class PeerHost {
     this.#kill(process).catch(() => {});
   }
 
-  #onExit(process: PeerProcess, code: number): void {
+  #onExit(process: PeerThread, code: number): void {
     const { id, gates, pauses, position, calls, network, preloads, tell } = this.#options;
     const call = calls.current;
     calls.leave();
@@ -417,7 +417,7 @@ export class PeerHost {
     if (!process.isGone && !this.#restarter.knows(error)) this.#tellCrash(process, error);
     // A state machine that must not carry out a command will not do so after another start either.
     const isFinal = !process.isUp || error?.code === "ERR_MACHINE_MODULE";
-    if (isFinal && error !== undefined && isHopeless(error)) this.#giveUp(error);
+    if (isFinal && error !== undefined && isFatal(error)) this.#giveUp(error);
     else this.#restarter.onExit(error, requested ? undefined : call);
   }
 
@@ -426,26 +426,26 @@ export class PeerHost {
     this.#options.tell({ type: "given-up", peer: this.#options.id, error: errorData(error, "ERR_GIVEN_UP") });
   }
 
-  #order(process: PeerProcess, order: PeerOrder): void {
+  #order(process: PeerThread, order: PeerControl): void {
     process.worker.postMessage(order);
-    this.#ring();
+    this.#wake();
   }
 
-  #ring(): void {
-    const { bells, position } = this.#options;
-    ring(bells, position);
+  #wake(): void {
+    const { wakeups, position } = this.#options;
+    wake(wakeups, position);
   }
 
   #isWedged(): boolean {
-    const { board, id } = this.#options;
-    return board.status(id).state === "wedged";
+    const { statusTable, id } = this.#options;
+    return statusTable.status(id).state === "wedged";
   }
 
   /**
    * The thread of the peer, once it is up. A peer that is starting may have answered clients before this thread has
    * heard that it is up.
    */
-  async #whenUp(): Promise<PeerProcess> {
+  async #whenUp(): Promise<PeerThread> {
     const process = this.#process;
     if (process === undefined || process.ending !== undefined) {
       throw new RaftError("ERR_PEER_DOWN", `${this.#options.id} is not up`);
@@ -454,13 +454,13 @@ export class PeerHost {
     return this.#process ?? process;
   }
 
-  #setState(state: Parameters<Board["setState"]>[1]): void {
-    this.#options.board.setState(this.#options.id, state);
+  #setState(state: Parameters<StatusTable["setState"]>[1]): void {
+    this.#options.statusTable.setState(this.#options.id, state);
   }
 }
 
-function isHopeless(error: RaftError): boolean {
-  return HOPELESS.has(error.code) || (error.code === "ERR_STORAGE_FAILED" && isLasting(error));
+function isFatal(error: RaftError): boolean {
+  return FATAL.has(error.code) || (error.code === "ERR_STORAGE_FAILED" && isPermanent(error));
 }
 
 function wedged(id: PeerId): RaftError {

@@ -1,12 +1,12 @@
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
 import { RaftError } from "../../base/errors.ts";
-import { createLaneMemory } from "../shared/channel-ends.ts";
-import type { PeerData, PeerNotice } from "../shared/protocol.ts";
+import { createChannelMemory } from "../shared/channel-ends.ts";
+import type { PeerData, PeerEvent } from "../shared/protocol.ts";
 import { spawnThread } from "../threads/thread.ts";
 import type { Packet } from "../transport/wire.ts";
 
-/** A started thread of a peer, and what its `PeerHost` knows about it. */
-export interface PeerProcess {
+/** A started thread of a peer, and what its `PeerLifecycle` knows about it. */
+export interface PeerThread {
   readonly worker: Worker;
   readonly gate: number;
   /** The port to the peer for messages of other peers. */
@@ -33,13 +33,13 @@ export interface PeerProcess {
 }
 
 interface PeerProcessOptions {
-  readonly data: Omit<PeerData, "rpc" | "lane" | "laneMemory">;
+  readonly data: Omit<PeerData, "rpc" | "channel" | "channelMemory">;
   /** Flags of Node for the thread. */
   readonly flags: readonly string[];
   /** Called with the app's end of the thread's lane. */
-  readonly lane: (port: MessagePort, memory: SharedArrayBuffer) => void;
+  readonly channel: (port: MessagePort, memory: SharedArrayBuffer) => void;
   readonly onPackets: (packets: readonly Packet[]) => void;
-  readonly onNotice: (notice: PeerNotice) => void;
+  readonly onNotice: (notice: PeerEvent) => void;
   /** Called when the thread has ended, before `exited` resolves. */
   readonly onExit: (code: number) => void;
   /**
@@ -50,28 +50,28 @@ interface PeerProcessOptions {
 }
 
 /** Starts the thread of a peer. It sends nothing to other peers until it gets the order `speak`. */
-export function startProcess(options: PeerProcessOptions): PeerProcess {
-  const { data, flags, lane: announce, onPackets, onNotice, onExit, watch } = options;
+export function startProcess(options: PeerProcessOptions): PeerThread {
+  const { data, flags, channel: announce, onPackets, onNotice, onExit, watch } = options;
   const rpc = new MessageChannel();
-  const lane = new MessageChannel();
-  const laneMemory = createLaneMemory();
+  const channel = new MessageChannel();
+  const channelMemory = createChannelMemory();
   const worker = spawnThread(
     "peer/peer",
     {
       name: `flotilla ${data.id}`,
-      workerData: { ...data, rpc: rpc.port2, lane: lane.port2, laneMemory } satisfies PeerData,
-      transferList: [rpc.port2, lane.port2],
+      workerData: { ...data, rpc: rpc.port2, channel: channel.port2, channelMemory } satisfies PeerData,
+      transferList: [rpc.port2, channel.port2],
     },
     flags,
   );
-  announce(lane.port1, laneMemory);
+  announce(channel.port1, channelMemory);
   const unwatch = watch();
   const up = deferred<void>();
   // If no caller waits for the peer, a failed start must not be an unhandled rejection.
   up.promise.catch(() => {});
   const exited = deferred<void>();
   const wedged = deferred<void>();
-  const process: PeerProcess = {
+  const process: PeerThread = {
     worker,
     gate: data.gate,
     rpc: rpc.port1,

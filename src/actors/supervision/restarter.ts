@@ -15,7 +15,7 @@ const MAX_ELECTION_MS = 100;
 const FIRST_COMMITS_MS = 20;
 const LOOK_EVERY_MS = 5;
 
-/** What a {@link Restarter} needs from its `PeerHost`. */
+/** What a {@link Restarter} needs from its `PeerLifecycle`. */
 export interface RestarterOptions {
   readonly id: PeerId;
   /** False: a peer that has died stays down. */

@@ -9,7 +9,7 @@ import { Fence } from "../shared/fence.ts";
 import { closeGates, guardExit } from "../shared/gates.ts";
 import { MachineCalls } from "../shared/machine-calls.ts";
 import { type EventData, errorData, type News, type SupervisorData } from "../shared/protocol.ts";
-import { Board } from "../shared/status-table.ts";
+import { StatusTable } from "../shared/status-table.ts";
 import { withTimeout } from "../shared/with-timeout.ts";
 import { Preloads } from "../threads/preloads.ts";
 import { FaultTable, type LinkRule } from "../transport/faults.ts";
@@ -18,7 +18,7 @@ import { LinkTable } from "../transport/link-memory.ts";
 import { type Counters, Network } from "../transport/network.ts";
 import { type ControlApi, serve } from "./control.ts";
 import { FirstStart } from "./first-start.ts";
-import { PeerHost } from "./peer-lifecycle.ts";
+import { PeerLifecycle } from "./peer-lifecycle.ts";
 import { Verification } from "./verification.ts";
 
 // The supervisor's thread. It is a thread of its own, so that an app which blocks its thread for seconds causes no
@@ -34,7 +34,7 @@ const TIDY_MS = 1_000;
 /** The peers and the network between them. */
 class Ward {
   readonly #data: SupervisorData;
-  readonly #hosts = new Map<PeerId, PeerHost>();
+  readonly #hosts = new Map<PeerId, PeerLifecycle>();
   readonly #faults: FaultTable;
   readonly #network: Network;
   readonly #gates: Int32Array;
@@ -66,11 +66,11 @@ class Ward {
     });
     const { shared } = data;
     this.#keep(new Fence(shared.fence));
-    const board = new Board(shared.board, ids);
+    const statusTable = new StatusTable(shared.statusTable, ids);
     const gates = new Int32Array(shared.gates);
     this.#gates = gates;
     const pauses = new Int32Array(shared.pauses);
-    const bells = new Int32Array(shared.bells);
+    const wakeups = new Int32Array(shared.wakeups);
     guardExit(gates);
     const { cluster, former, settings } = data;
     const { verify, durability } = settings;
@@ -79,7 +79,7 @@ class Ward {
       verify === false ? undefined : new Verification({ verify, durability, tell: (event) => this.#tell(event) });
     data.peers.forEach(({ id, path, store, born }, position) => {
       let isBorn = born;
-      const host = new PeerHost({
+      const host = new PeerLifecycle({
         id,
         position,
         restart: settings.restart,
@@ -99,8 +99,8 @@ class Ward {
         preloads,
         gates,
         pauses,
-        bells,
-        board,
+        wakeups,
+        statusTable,
         calls: new MachineCalls(shared.calls, position),
         stuckMs: settings.stuckMs,
         network: this.#network,
@@ -108,7 +108,7 @@ class Ward {
           if (!isBorn) markBorn(data.directory, id);
           isBorn = true;
         },
-        lane: (port, memory) => this.#publish({ kind: "lane", peer: id, port, memory }, [port]),
+        channel: (port, memory) => this.#publish({ kind: "channel", peer: id, port, memory }, [port]),
         tell: (event) => this.#tell(event),
       });
       this.#hosts.set(id, host);
@@ -123,7 +123,7 @@ class Ward {
     this.#tidyTimer = setTimeout(() => this.#tidy(), TIDY_AFTER_MS);
   }
 
-  host(id: PeerId): PeerHost {
+  host(id: PeerId): PeerLifecycle {
     const host = this.#hosts.get(id);
     if (host !== undefined) return host;
     throw new RaftError(

@@ -5,7 +5,7 @@
 export class VerifyOnce {
   readonly #verify: ((signal: AbortSignal) => Promise<void>) | undefined;
   #isDone: boolean;
-  #underWay: { readonly settled: Promise<void>; readonly abort: AbortController } | undefined;
+  #inFlight: { readonly settled: Promise<void>; readonly abort: AbortController } | undefined;
 
   /** @param verify resolves when the store may be opened. Undefined if there is nothing to verify. */
   constructor(verify: ((signal: AbortSignal) => Promise<void>) | undefined) {
@@ -24,18 +24,18 @@ export class VerifyOnce {
    */
   verify(): Promise<void> {
     if (this.#isDone || this.#verify === undefined) return Promise.resolve();
-    if (this.#underWay === undefined) {
+    if (this.#inFlight === undefined) {
       const abort = new AbortController();
       const settled = this.#run(this.#verify, abort.signal);
-      this.#underWay = { settled, abort };
+      this.#inFlight = { settled, abort };
     }
-    return this.#underWay.settled;
+    return this.#inFlight.settled;
   }
 
   /** Aborts the verification that is running, if there is one. Resolves when it has ended. */
   async abort(): Promise<void> {
-    this.#underWay?.abort.abort();
-    await this.#underWay?.settled.catch(() => {});
+    this.#inFlight?.abort.abort();
+    await this.#inFlight?.settled.catch(() => {});
   }
 
   async #run(verify: (signal: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<void> {
@@ -43,7 +43,7 @@ export class VerifyOnce {
       await verify(signal);
       this.#isDone = true;
     } finally {
-      this.#underWay = undefined;
+      this.#inFlight = undefined;
     }
   }
 }

@@ -21,7 +21,7 @@ const MACHINES = ["etcd/machine", "kv/map/durable-key-value", "object/store/obje
  * A joined file has its own copies of flotilla's classes. The state machine of an app may import flotilla and must get the classes that
  * its peer uses, so this returns undefined for it.
  */
-export function joinedPeer<Data extends { readonly settings: Settings }>(
+export function bundledPeer<Data extends { readonly settings: Settings }>(
   data: Data,
 ): { readonly url: URL; readonly data: Data } | undefined {
   const url = joined("actors/peer/peer");

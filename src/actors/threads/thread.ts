@@ -1,7 +1,7 @@
 import { Worker, type WorkerOptions } from "node:worker_threads";
 import { ownModule } from "../../home.ts";
 import { appFlags, onlyWith } from "./app-flags.ts";
-import { joined, joinedPeer } from "./bundled.ts";
+import { bundledPeer, joined } from "./bundled.ts";
 import { asModule, loaderForThreads } from "./loader.ts";
 
 /**
@@ -20,7 +20,7 @@ export function spawnThread(
   flags: readonly string[] = appFlags().common,
 ): Worker {
   const path = /^(hosts|object)\//.test(module) ? module : `actors/${module}`;
-  const peer = module === "peer/peer" ? joinedPeer(options.workerData) : undefined;
+  const peer = module === "peer/peer" ? bundledPeer(options.workerData) : undefined;
   const url = (module === "peer/peer" ? peer?.url : joined(path)) ?? ownModule(path);
   const loader = loaderForThreads();
   const program = loader === undefined ? url : asModule(`${loader} await import(${JSON.stringify(url.href)});`);

@@ -3,8 +3,8 @@ import { isQuorum } from "../../raft/quorum.ts";
 import { Doze, type DozeTimes } from "../peer/doze.ts";
 import { type LinkMemory, LinkTable } from "./link-memory.ts";
 import type { Links } from "./links.ts";
-import { QueueReader, QueueWriter } from "./ring-buffer.ts";
-import { ring } from "./wakeup.ts";
+import { RingReader, RingWriter } from "./ring-buffer.ts";
+import { wake } from "./wakeup.ts";
 import { type Bundle, type Delivery, framesBytes, TYPE_CODES, writeFrames } from "./wire.ts";
 
 /** The fields of a packet that travel in front of its bytes. */
@@ -43,8 +43,8 @@ export interface DirectLinksOptions {
   /** The peer whose thread this is. */
   readonly id: PeerId;
   readonly incarnation: number;
-  /** See bell.ts. */
-  readonly bells: Int32Array;
+  /** See wakeup.ts. */
+  readonly wakeups: Int32Array;
   readonly doze: DozeTimes;
   /** The clock that all threads share. */
   readonly now: () => number;
@@ -58,8 +58,8 @@ interface Neighbour {
   readonly position: number;
   readonly linkTo: number;
   readonly linkFrom: number;
-  readonly writer: QueueWriter;
-  readonly reader: QueueReader;
+  readonly writer: RingWriter;
+  readonly reader: RingReader;
   readonly doze: Doze;
   /** The neighbour's link to itself; see `LinkMemory.receivers`. */
   readonly itself: number;
@@ -87,8 +87,8 @@ export class DirectLinks implements Links {
       .map((peer, position) => {
         const linkTo = table.link(id, peer);
         const linkFrom = table.link(peer, id);
-        const writer = new QueueWriter(queues, table.queueAt(linkTo), ringBytes, bytes);
-        const reader = new QueueReader(queues, table.queueAt(linkFrom), ringBytes, bytes);
+        const writer = new RingWriter(queues, table.queueAt(linkTo), ringBytes, bytes);
+        const reader = new RingReader(queues, table.queueAt(linkFrom), ringBytes, bytes);
         const doze = new Doze(options.doze);
         return { id: peer, position, linkTo, linkFrom, writer, reader, doze, itself: table.link(peer, peer) };
       })
@@ -182,7 +182,7 @@ export class DirectLinks implements Links {
   }
 
   #wake({ position, doze }: Neighbour, now: number): void {
-    ring(this.#options.bells, position);
+    wake(this.#options.wakeups, position);
     doze.woken(now);
   }
 }

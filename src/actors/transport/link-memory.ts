@@ -41,7 +41,7 @@ export interface LinkMemory {
   readonly awaited: SharedArrayBuffer;
   /** BigInt64s, see `COUNTERS`. */
   readonly counters: SharedArrayBuffer;
-  /** A queue for each link; see shared-queue.ts. */
+  /** A queue for each link; see ring-buffer.ts. */
   readonly queues: SharedArrayBuffer;
   readonly ringBytes: number;
 }

@@ -15,7 +15,7 @@ export interface Slot {
 }
 
 /** Makes a function for {@link Slot.next} that takes the messages of a port. */
-export function mailOf(port: MessagePort): () => unknown {
+export function messagesOf(port: MessagePort): () => unknown {
   return () => receiveMessageOnPort(port)?.message;
 }
 

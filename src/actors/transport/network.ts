@@ -80,7 +80,7 @@ export class Network {
     ReadIndexReply: 0,
   };
   /** Functions that cancel the deliveries that are under way. */
-  readonly #underWay = new Set<() => void>();
+  readonly #inFlight = new Set<() => void>();
   #closed = false;
 
   constructor(options: NetworkOptions) {
@@ -215,8 +215,8 @@ export class Network {
   /** Cancels the deliveries that are under way, and ignores packets from now on. */
   close(): void {
     this.#closed = true;
-    for (const cancel of this.#underWay) cancel();
-    this.#underWay.clear();
+    for (const cancel of this.#inFlight) cancel();
+    this.#inFlight.clear();
   }
 
   #end(peer: PeerId): End {
@@ -333,10 +333,10 @@ export class Network {
       return;
     }
     const cancel = this.#options.schedule(delayMs, () => {
-      this.#underWay.delete(cancel);
+      this.#inFlight.delete(cancel);
       task();
     });
-    this.#underWay.add(cancel);
+    this.#inFlight.add(cancel);
   }
 }
 

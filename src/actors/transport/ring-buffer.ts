@@ -48,7 +48,7 @@ class End {
 }
 
 /** The end of a queue that puts messages in. One thread at a time may have it. */
-export class QueueWriter extends End {
+export class RingWriter extends End {
   /** Where `written` will stand after the message that is being written. */
   #end = 0;
 
@@ -90,7 +90,7 @@ export class QueueWriter extends End {
 }
 
 /** The end of a queue that takes messages out. One thread at a time may have it. */
-export class QueueReader extends End {
+export class RingReader extends End {
   /**
    * Takes the next message out, and puts its header in place.
    * @returns the body; undefined when the queue is empty.

@@ -6,17 +6,17 @@
  * first and then rings, and the peer reads its word first, then its ports, and then sleeps only if the word is still
  * the same.
  */
-export function ring(bells: Int32Array, peer: number): void {
-  Atomics.add(bells, peer, 1);
-  Atomics.notify(bells, peer);
+export function wake(wakeups: Int32Array, peer: number): void {
+  Atomics.add(wakeups, peer, 1);
+  Atomics.notify(wakeups, peer);
 }
 
 /** The number of times the bell has rung. Read it before the ports, and pass it to {@link sleep}. */
-export function rings(bells: Int32Array, peer: number): number {
-  return Atomics.load(bells, peer);
+export function wakeupCount(wakeups: Int32Array, peer: number): number {
+  return Atomics.load(wakeups, peer);
 }
 
 /** Sleeps for up to `ms` milliseconds, until the bell rings. Returns at once if it has rung since `heard` was read. */
-export function sleep(bells: Int32Array, peer: number, heard: number, ms: number): void {
-  if (ms > 0) Atomics.wait(bells, peer, heard, ms);
+export function sleep(wakeups: Int32Array, peer: number, heard: number, ms: number): void {
+  if (ms > 0) Atomics.wait(wakeups, peer, heard, ms);
 }

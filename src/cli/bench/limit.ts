@@ -145,11 +145,11 @@ async function hops(context: BenchContext, way: HopTask["way"], times: Times): P
   const title = `limit: messages between threads, ${way}`;
   const runs = await repeat(context, title, times.runs, async () => {
     const { port1, port2 } = new MessageChannel();
-    const bells = new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT);
+    const wakeups = new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT);
     const start = (role: HopTask["role"], port: HopTask["port"]) =>
       runTask<HopFigures>(
         "cli/bench/limit/hop-task",
-        { role, way, port, bells, seconds: times.seconds } satisfies HopTask,
+        { role, way, port, wakeups, seconds: times.seconds } satisfies HopTask,
         [port],
       );
     const [ping] = await Promise.all([start("ping", port1), start("pong", port2)]);

@@ -23,7 +23,7 @@ interface Branch {
 export function txn(transaction: Transaction, request: Message<"TxnRequest">): Fields<"TxnResponse"> {
   const branch = choose(transaction, request);
   check(transaction, branch);
-  return carryOut(transaction, branch);
+  return execute(transaction, branch);
 }
 
 /** Whether a request can only read, and so needs no place in the log. */
@@ -130,9 +130,9 @@ function checkRange(view: View, { revision }: Message<"RangeRequest">): void {
   checkRevision(view, revision);
 }
 
-function carryOut(transaction: Transaction, { succeeded, operations }: Branch): Fields<"TxnResponse"> {
+function execute(transaction: Transaction, { succeeded, operations }: Branch): Fields<"TxnResponse"> {
   const responses = operations.map((operation): Fields<"ResponseOp"> => {
-    if ("operations" in operation) return { response_txn: { ...carryOut(transaction, operation), header: {} } };
+    if ("operations" in operation) return { response_txn: { ...execute(transaction, operation), header: {} } };
     const { request_range, request_put, request_delete_range } = operation;
     reportProgress();
     if (request_range !== undefined)

@@ -74,7 +74,7 @@ export class BaseExchange {
 
   async withPages(length: number, write: () => Promise<void>): Promise<void> {
     const { pages } = this.#account;
-    while (!pages.hasRoom && !this.isClosed) {
+    while (!pages.hasCapacity && !this.isClosed) {
       await new Promise<void>((resolve) => {
         this.#onPages = resolve;
         pages.wait(resolve);

@@ -66,7 +66,7 @@ export class Share implements Gate {
     this.#limit = limit;
   }
 
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     return this.isBelow(1);
   }
 
@@ -96,7 +96,7 @@ export class Share implements Gate {
 
   /** If there is room, resumes the oldest waiter and moves to the end of the pool's queue. */
   wakeOne(): void {
-    const [retry] = this.hasRoom ? (this.#waiters ?? []) : [];
+    const [retry] = this.hasCapacity ? (this.#waiters ?? []) : [];
     if (retry === undefined) return;
     this.cancel(retry);
     if (this.#pool.waiting.delete(this)) this.#pool.waiting.add(this);
@@ -141,8 +141,8 @@ export class Account {
 
   /** What a request has to wait for before it is dispatched, if anything. */
   get obstacle(): Gate | undefined {
-    if (!this.served.hasRoom) return this.served;
-    return this.output.hasRoom ? undefined : this.output;
+    if (!this.served.hasCapacity) return this.served;
+    return this.output.hasCapacity ? undefined : this.output;
   }
 }
 

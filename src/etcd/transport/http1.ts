@@ -52,7 +52,7 @@ export class Http1Connection extends Duplex {
   enqueue(request: IncomingMessage, response: ServerResponse): void {
     if (this.destroyed) return;
     const { held } = this.#account;
-    if (!held.hasRoom) {
+    if (!held.hasCapacity) {
       this.destroy();
       return;
     }

@@ -67,7 +67,7 @@ export class Inbox {
   /** Makes room for a request of this size. @returns false when the reader has to wait for `account.uploads`. */
   reserve(bytes: number): boolean {
     if (bytes <= SMALL_REQUEST_BYTES || this.#reserved > 0) return true;
-    if (!this.#account.uploads.hasRoom) return false;
+    if (!this.#account.uploads.hasCapacity) return false;
     this.#reserved = bytes;
     this.#account.uploads.add(bytes);
     this.#onRoom();

@@ -3,7 +3,7 @@ import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from
 import type { Cell, Cells, WritableCells } from "./cells.ts";
 import { ChangeHistory } from "./change-history.ts";
 import type { KeyValueMapOptions } from "./key-value.ts";
-import { answer, carryOut } from "./key-value-rules.ts";
+import { answer, execute } from "./key-value-rules.ts";
 import type { KeyValueAnswer, KeyValueCommand, KeyValueQuery, KeyValueResult } from "./key-value-types.ts";
 
 /**
@@ -40,7 +40,7 @@ export default class DurableKeyValueMap
   }
 
   apply(command: KeyValueCommand, { index }: Pick<ApplyContext, "index">, state: StateWriter): KeyValueResult {
-    return carryOut(new StoredWritableCells(state), command, index, this.#history);
+    return execute(new StoredWritableCells(state), command, index, this.#history);
   }
 
   query(query: KeyValueQuery, state: StateReader): KeyValueAnswer {

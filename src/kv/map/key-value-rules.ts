@@ -35,7 +35,7 @@ const PAGE_BYTES = 1 << 20;
  * @param index the index of the command's log entry.
  * @param history gets the changes.
  */
-export function carryOut(
+export function execute(
   cells: WritableCells,
   command: KeyValueCommand,
   index: number,

@@ -6,7 +6,7 @@ import { Source } from "../../machine/source.ts";
 import type { ApplyContext, Restoration, StateMachine } from "../../machine/state-machine.ts";
 import { ChangeHistory } from "./change-history.ts";
 import { type EncodedPut, emptyPut, readPut, readPuts } from "./encoded-put.ts";
-import { answer, carryOut, chunks, needsOrder, readHead, SNAPSHOT_FORMAT } from "./key-value-rules.ts";
+import { answer, chunks, execute, needsOrder, readHead, SNAPSHOT_FORMAT } from "./key-value-rules.ts";
 import type {
   KeyValueAnswer,
   KeyValueCommand,
@@ -48,7 +48,7 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
 
   apply(command: KeyValueCommand, { index }: Pick<ApplyContext, "index"> = { index: this.#index + 1 }): KeyValueResult {
     this.#index = index;
-    return carryOut(this.#cells, command, index, this.#history);
+    return execute(this.#cells, command, index, this.#history);
   }
 
   /**

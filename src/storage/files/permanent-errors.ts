@@ -9,7 +9,7 @@ const DENIALS = process.platform === "win32" ? [] : (["EACCES", "EPERM"] as cons
 const CODES = new Set<unknown>([...REFUSALS, ...DENIALS].flatMap((name) => [name, constants.errno[name]]));
 
 /** Whether an error will come again until a person changes permissions, names or mounts. */
-export function isLasting(error: unknown): boolean {
+export function isPermanent(error: unknown): boolean {
   for (let at = error; at instanceof Error; at = at.cause) if ("code" in at && CODES.has(at.code)) return true;
   return false;
 }

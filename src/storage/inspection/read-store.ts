@@ -23,7 +23,7 @@ export interface ReadingTask {
 }
 
 /** What the process reports. */
-export type ReadingNotice =
+export type ReadingEvent =
   /** The process is about to open the store. If it dies after this, the store is the reason. */
   | { readonly kind: "begun" }
   /** What was found so far. Sent before a step that may end the process. */
@@ -114,7 +114,7 @@ function outcome(child: ChildProcess, task: ReadingTask, options: ReadingOptions
     child.stderr?.setEncoding("utf8").on("data", (text: string) => {
       stderr = (stderr + text).slice(-STDERR_LENGTH);
     });
-    child.on("message", (notice: ReadingNotice) => {
+    child.on("message", (notice: ReadingEvent) => {
       switch (notice.kind) {
         case "begun":
           begun = true;
@@ -163,7 +163,7 @@ function lastLine(stderr: string): string {
   return /^\w*Error.*$/m.exec(stderr)?.[0] ?? "";
 }
 
-function refused(task: ReadingTask, notice: ReadingNotice & { kind: "failed" }): RaftError {
+function refused(task: ReadingTask, notice: ReadingEvent & { kind: "failed" }): RaftError {
   const { what, message, code, isFull } = notice;
   const cause = code === undefined ? undefined : Object.assign(new Error(message), { code });
   if (what === "store") return isFull ? full(task, message) : failed(task, message, cause);

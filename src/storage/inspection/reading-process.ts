@@ -10,7 +10,7 @@ import type { Durability } from "../store.ts";
 import { inspectRecords } from "./inspect.ts";
 import { openForReading, type RecordReader } from "./lmdb-reader.ts";
 import { checkPages } from "./pages.ts";
-import type { ReadingNotice, ReadingTask } from "./read-store.ts";
+import type { ReadingEvent, ReadingTask } from "./read-store.ts";
 import { StdoutError, writeOut } from "./stdout.ts";
 import { EMPTY_REPORT, type EntryReport, type StoreReport } from "./store-report.ts";
 
@@ -173,7 +173,7 @@ function isCorrupt(error: unknown): error is RaftError {
   return error instanceof RaftError && error.code === "ERR_STORAGE_CORRUPT";
 }
 
-function send(notice: ReadingNotice): Promise<void> {
+function send(notice: ReadingEvent): Promise<void> {
   return new Promise((resolve) => {
     if (process.send === undefined) resolve();
     // An error means that the other process has gone, which the event "disconnect" reports too.

@@ -212,8 +212,8 @@ class JournaledRecords implements Records {
   }
 
   #append(writes: readonly RecordWrite[]): void {
-    const hasRoom = this.#overlaid.removals < MAX_PENDING_REMOVALS;
-    const record = hasRoom
+    const hasCapacity = this.#overlaid.removals < MAX_PENDING_REMOVALS;
+    const record = hasCapacity
       ? encodeJournalRecord(this.#journal, this.#at, this.#id, this.#number + 1, writes)
       : undefined;
     if (record === undefined) {

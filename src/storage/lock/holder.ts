@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { threadId } from "node:worker_threads";
 import { RaftError } from "../../base/errors.ts";
 import { wallNow } from "../../timers.ts";
-import { knock } from "./liveness-socket.ts";
+import { probe } from "./liveness-socket.ts";
 
 /**
  * The holder of a directory, as the lock file describes it: the thread to which the directory belongs. Version 4c49051
@@ -26,7 +26,7 @@ export interface Holder {
   /** The set of processes among which `pid` identifies the process. Each container has its own. */
   readonly pidNamespace?: string | undefined;
   readonly host?: string | undefined;
-  /** The name of the door that the holder's thread has opened in the directory; see door.ts. */
+  /** The name of the door that the holder's thread has opened in the directory; see liveness-socket.ts. */
   readonly door?: string | undefined;
   /** Whether the directory was created only for this holder, and is removed with it; see temporary-folders.ts. */
   readonly isTemporary?: boolean | undefined;
@@ -135,7 +135,7 @@ export async function patienceWith(directory: string, holder: Holder): Promise<n
   const isGone = isNeighbour(holder) && hasEnded(holder);
   const isAlone = holder.isLocal === true && isLocal(directory) && (hasBoots() || isSameSystem(holder));
   if (isGone && isAlone) return 0;
-  const answer = holder.door === undefined ? "missing" : await knock(directory, holder.door);
+  const answer = holder.door === undefined ? "missing" : await probe(directory, holder.door);
   if (answer === "open") return Number.POSITIVE_INFINITY;
   if (answer === "closed" && isAlone) return 0;
   return isGone ? GONE_MS : SILENT_MS;

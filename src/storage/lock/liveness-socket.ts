@@ -10,10 +10,10 @@ import { join } from "node:path";
  */
 
 /** What a knock finds out: the thread is alive, the thread has ended, or there is no door. */
-export type Knock = "open" | "closed" | "missing";
+export type Liveness = "open" | "closed" | "missing";
 
 /** A door that this thread has opened. */
-export interface Door {
+export interface LivenessSocket {
   readonly name: string;
   /** Closes the door and removes its file. */
   close(): void;
@@ -31,7 +31,7 @@ const net = () => process.getBuiltinModule("node:net");
  * @param name the name of the door's file. It must never have been used in this folder before.
  * @returns undefined if there can be no door, because the file system has no sockets or the path is too long.
  */
-export function openDoor(folder: string, name: string): Door | undefined {
+export function openLivenessSocket(folder: string, name: string): LivenessSocket | undefined {
   // When the thread ends, Node removes the file that the socket was bound to, by its name. The file is renamed below,
   // so it remains, and the kernel refuses connections to it.
   const bound = isWindows ? name : `${name}.new`;
@@ -74,7 +74,7 @@ export function openDoor(folder: string, name: string): Door | undefined {
 }
 
 /** Finds out whether the thread that has opened a door is alive. */
-export async function knock(folder: string, name: string): Promise<Knock> {
+export async function probe(folder: string, name: string): Promise<Liveness> {
   for (;;) {
     const code = await connectTo(folder, name);
     switch (code) {

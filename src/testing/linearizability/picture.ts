@@ -69,7 +69,7 @@ function section<Input, Output>(violation: Violation<Input, Output>, model: Mode
 
   const lanes = clients.map((client, at) => {
     const y = at * ROW_HEIGHT + ROW_HEIGHT;
-    return `<line class="lane" x1="${MARGIN}" x2="${WIDTH}" y1="${y}" y2="${y}"/><text x="4" y="${y - 10}">client ${escaped(client)}</text>`;
+    return `<line class="channel" x1="${MARGIN}" x2="${WIDTH}" y1="${y}" y2="${y}"/><text x="4" y="${y - 10}">client ${escaped(client)}</text>`;
   });
   const bars = shown.map((operation) => {
     const from = x(operation.call);

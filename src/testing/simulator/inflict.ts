@@ -101,7 +101,7 @@ function inflictOnOne({ peers, later }: Surroundings, peer: SimPeer, fault: Faul
       if (mayDamage(peers, peer)) peer.loseDisk(fault.downMs);
       return;
     case "snapshot":
-      peer.process?.shell.wantSnapshot();
+      peer.process?.driver.wantSnapshot();
       return;
     default:
       fault satisfies never;
@@ -123,5 +123,5 @@ function crash(peer: SimPeer, { point, role, skip, downMs, lingerMs, newsLateMs 
   peer.arm({ point, role, skip });
   // The peer must start again to pass such a point.
   if (point.endsWith("opening")) peer.kill();
-  if (SNAPSHOT_POINTS.test(point)) peer.process?.shell.wantSnapshot();
+  if (SNAPSHOT_POINTS.test(point)) peer.process?.driver.wantSnapshot();
 }

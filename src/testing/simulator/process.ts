@@ -1,7 +1,7 @@
-import { Shell } from "../../actors/peer/driver.ts";
+import { Driver } from "../../actors/peer/driver.ts";
 import { timingOf } from "../../actors/peer/timing.ts";
 import type { RaftFactory } from "../../actors/recording/traced-raft.ts";
-import type { LaneReply, LaneRequest } from "../../actors/shared/protocol.ts";
+import type { ChannelReply, ChannelRequest } from "../../actors/shared/protocol.ts";
 import { arrived, type Delivery, type Packet, packetOf } from "../../actors/transport/wire.ts";
 import { hashSeed, seededRandom } from "../../base/random.ts";
 import type { Role } from "../../raft/state.ts";
@@ -47,20 +47,20 @@ export interface ProcessOptions {
   /** Called before each command is applied. */
   readonly onApply?: () => void;
   /** Called before the mail of a turn is handed to the shell. @returns a function to call afterwards. */
-  readonly onMail?: (raft: Shell["raft"]) => (() => void) | undefined;
+  readonly onMail?: (raft: Driver["raft"]) => (() => void) | undefined;
   readonly send: (packet: Packet) => void;
-  readonly reply: (client: number, replies: readonly LaneReply[]) => void;
+  readonly reply: (client: number, replies: readonly ChannelReply[]) => void;
 }
 
 /** A message in the inbox, from a peer or from a client. */
-type Mail = { readonly delivery: Delivery } | { readonly client: number; readonly request: LaneRequest };
+type Mail = { readonly delivery: Delivery } | { readonly client: number; readonly request: ChannelRequest };
 
 /** One life of a peer: its shell, its inbox, and the points at which it may die. */
 export class Process implements Subject {
   readonly id: string;
   readonly incarnation: number;
   readonly image: DiskImage;
-  readonly shell: Shell;
+  readonly driver: Driver;
   readonly #options: ProcessOptions;
   #inbox: Mail[] = [];
   /** When the oldest delivery in the inbox arrived, by the peer's clock. */
@@ -88,7 +88,7 @@ export class Process implements Subject {
     this.incarnation = incarnation;
     const timing = timingOf(plan);
     const share = new Draw(plan.seed, "own bytes", id).random();
-    this.shell = new Shell({
+    this.driver = new Driver({
       raft: {
         ...plan.limits,
         ...timing,
@@ -136,12 +136,12 @@ export class Process implements Subject {
     return this.#options.machine;
   }
 
-  get raft(): Shell["raft"] {
-    return this.shell.raft;
+  get raft(): Driver["raft"] {
+    return this.driver.raft;
   }
 
   get lastApplied(): number {
-    return this.shell.lastApplied;
+    return this.driver.lastApplied;
   }
 
   now(): number {
@@ -157,7 +157,7 @@ export class Process implements Subject {
     return !isQuiet;
   }
 
-  takeRequest(client: number, request: LaneRequest): void {
+  takeRequest(client: number, request: ChannelRequest): void {
     this.#inbox.push({ client, request });
   }
 
@@ -178,15 +178,15 @@ export class Process implements Subject {
           contact?.hears(item.delivery.from, began);
           preVotes?.hears(item.delivery, began);
         }
-        this.shell.deliver(item.delivery);
-      } else this.shell.request(item.client, item.request);
+        this.driver.deliver(item.delivery);
+      } else this.driver.request(item.client, item.request);
       checker.observe(this);
     }
     if (mail.length > 0) {
       afterMail?.();
       this.at("mail");
     }
-    this.shell.turn();
+    this.driver.turn();
     checker.observe(this);
     contact?.ends(this, began);
     preVotes?.ends(this, began);
@@ -214,7 +214,7 @@ export class Process implements Subject {
 
   /** The present role. A process is a follower while its shell is being created. */
   get role(): Role {
-    return this.shell?.raft.role ?? "follower";
+    return this.driver?.raft.role ?? "follower";
   }
 
   /**

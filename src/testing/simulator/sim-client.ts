@@ -1,5 +1,5 @@
 import { packQueries } from "../../actors/peer/queries.ts";
-import type { Consistency, LaneReply, LaneRequest } from "../../actors/shared/protocol.ts";
+import type { ChannelReply, ChannelRequest, Consistency } from "../../actors/shared/protocol.ts";
 import { decodeResults, pack } from "../../machine/codec.ts";
 import { packOpenSession, packSessionCommand } from "../../machine/sessions.ts";
 import { EntryKind, packEntries, wholeOf } from "../../raft/entry.ts";
@@ -31,7 +31,7 @@ export interface ClientsOptions {
   readonly next: NextStep;
   readonly history: History<unknown, unknown>;
   /** Sends a request to a peer. It is lost if the peer is down when it arrives. */
-  readonly send: (client: number, to: number, request: LaneRequest) => void;
+  readonly send: (client: number, to: number, request: ChannelRequest) => void;
   readonly report: (violation: unknown) => void;
   /** The peers that still consider themselves leader though another leads in a later term. */
   readonly staleLeaders: () => readonly number[];
@@ -72,7 +72,7 @@ export class Clients {
   #isStopped = false;
   readonly #clients: Client[];
   /** The receivers of attached clients, whose numbers follow that of the prober. */
-  readonly #attached: ((reply: LaneReply) => void)[] = [];
+  readonly #attached: ((reply: ChannelReply) => void)[] = [];
 
   constructor(options: ClientsOptions) {
     this.#options = options;
@@ -84,7 +84,7 @@ export class Clients {
   }
 
   /** Adds a client that sends its own requests. @returns its number. */
-  attach(receive: (reply: LaneReply) => void): number {
+  attach(receive: (reply: ChannelReply) => void): number {
     return PROBER + this.#attached.push(receive);
   }
 
@@ -111,7 +111,7 @@ export class Clients {
       for (let to = 0; to < plan.peers; to++) {
         const firstId = this.#nextUnrecorded;
         this.#nextUnrecorded += data.length;
-        send(0, to, { kind: "propose", firstId, count: data.length, packed: packed.slice(), tellAppended: false });
+        send(0, to, { kind: "propose", firstId, count: data.length, packed: packed.slice(), notifyAppended: false });
       }
     }
   }
@@ -146,17 +146,17 @@ export class Clients {
   proposeTo(to: number): void {
     const { next, draw, send } = this.#options;
     const packed = packEntries(EntryKind.command, [pack(next(draw, { bytes: 1 }, this.nextCount()).command)]);
-    send(PROBER, to, { kind: "propose", firstId: this.#nextProbe++, count: 1, packed, tellAppended: false });
+    send(PROBER, to, { kind: "propose", firstId: this.#nextProbe++, count: 1, packed, notifyAppended: false });
   }
 
-  receive(client: number, replies: readonly LaneReply[]): void {
+  receive(client: number, replies: readonly ChannelReply[]): void {
     if (client === PROBER) for (const reply of replies) this.#checkProbe(reply);
     if (client > PROBER) for (const reply of replies) this.#attached[client - PROBER - 1]?.(reply);
     const receiver = this.#clients[client - 1];
     for (const reply of replies) receiver?.receive(reply);
   }
 
-  #checkProbe(reply: LaneReply): void {
+  #checkProbe(reply: ChannelReply): void {
     if (reply.kind === "results") this.finished(reply.index);
     const id = reply.kind === "answers" || reply.kind === "refused" ? reply.firstId : 0;
     const floor = this.#probes.get(id) ?? 0;
@@ -204,7 +204,7 @@ class Client {
     queue.add(queue.now + draw.between([0, 2 * gapMs]), () => this.#beginOperation());
   }
 
-  receive(reply: LaneReply): void {
+  receive(reply: ChannelReply): void {
     switch (reply.kind) {
       case "results":
         this.#settle(reply.firstId, reply.index, reply.results);
@@ -313,10 +313,10 @@ class Client {
 
   #propose(data: Uint8Array): void {
     const packed = packEntries(EntryKind.sessionCommand, [data]);
-    this.#send({ kind: "propose", firstId: this.#nextId++, count: 1, packed, tellAppended: false });
+    this.#send({ kind: "propose", firstId: this.#nextId++, count: 1, packed, notifyAppended: false });
   }
 
-  #send(request: LaneRequest): void {
+  #send(request: ChannelRequest): void {
     const { draw, plan, send } = this.#options;
     // Half of the time a client keeps to the leader it knows, and so learns late that another leads.
     if (draw.chance(0.5)) this.#leader = this.#shared.leader;

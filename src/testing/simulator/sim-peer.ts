@@ -1,5 +1,5 @@
 import type { RaftFactory } from "../../actors/recording/traced-raft.ts";
-import type { LaneReply } from "../../actors/shared/protocol.ts";
+import type { ChannelReply } from "../../actors/shared/protocol.ts";
 import type { Packet } from "../../actors/transport/wire.ts";
 import { InvariantError, RaftError } from "../../base/errors.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
@@ -47,7 +47,7 @@ export interface PeerOptions {
   readonly ambush: Ambush;
   /** Sends a packet, which leaves at the time `at`. */
   readonly send: (packet: Packet, at: number) => void;
-  readonly reply: (client: number, replies: readonly LaneReply[], at: number) => void;
+  readonly reply: (client: number, replies: readonly ChannelReply[], at: number) => void;
   readonly onDeath: (death: Death) => void;
   readonly onTurn: (process: Process) => void;
 }
@@ -190,7 +190,7 @@ export class SimPeer {
       // The checker must see now which entries are committed from the start. The process may become leader in its first
       // turn, and would then seem to have committed them in its own term.
       checker.observe(process);
-      process.shell.addClient(0);
+      process.driver.addClient(0);
       process.busyUntil = queue.now + this.#elapsed;
       this.#elapsed = 0;
       this.wake(process, process.busyUntil);
@@ -290,10 +290,10 @@ export class SimPeer {
     }
     process.busyUntil = queue.now + this.#elapsed;
     onTurn(process);
-    const { shell } = process;
+    const { driver } = process;
     this.#isBusy = false;
     this.#elapsed = 0;
-    this.wake(process, shell.isBusy ? process.busyUntil : this.clock.worldTime(shell.wakeAt));
+    this.wake(process, driver.isBusy ? process.busyUntil : this.clock.worldTime(driver.wakeAt));
   }
 
   /** Returns a function to call after mail was taken. It lets the peer stand still if a stall waits for such mail. */

@@ -1,6 +1,6 @@
 import { crc32 } from "node:zlib";
 import { createRaft as createTraced, type RaftFactory } from "../../actors/recording/traced-raft.ts";
-import type { LaneReply, LaneRequest, TraceStep } from "../../actors/shared/protocol.ts";
+import type { ChannelReply, ChannelRequest, TraceStep } from "../../actors/shared/protocol.ts";
 import type { Delivery, Packet } from "../../actors/transport/wire.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import type { PeerId } from "../../raft/message.ts";
@@ -26,7 +26,7 @@ import { TraceHash } from "./trace-hash.ts";
 import type { NextStep, Workload } from "./workload.ts";
 
 /** The shortest and the longest time that a message between a client and a peer takes. */
-export const LANE_MS = [0.05, 3] as const;
+export const CHANNEL_MS = [0.05, 3] as const;
 
 /** Is told of a run's events as they happen. */
 export interface Watcher {
@@ -144,8 +144,8 @@ export class World {
   }
 
   /** Sends a client's request to a peer. It is lost if the peer is down when it arrives. */
-  request(client: number, to: number, request: LaneRequest): void {
-    this.queue.add(this.queue.now + this.#draw.between(LANE_MS), () => {
+  request(client: number, to: number, request: ChannelRequest): void {
+    this.queue.add(this.queue.now + this.#draw.between(CHANNEL_MS), () => {
       const peer = this.peers[to];
       if (peer?.process === undefined) return;
       this.checker.takes(peer.process, client, request);
@@ -236,7 +236,7 @@ export class World {
     if (copy !== undefined && lingering?.take(copy)) peer.notify(lingering);
   }
 
-  #reply(client: number, replies: readonly LaneReply[], at: number): void {
+  #reply(client: number, replies: readonly ChannelReply[], at: number): void {
     for (const reply of replies) this.checker.replies(client, reply);
     if (client === 0) {
       for (const reply of replies) {
@@ -250,7 +250,7 @@ export class World {
       if (reply.kind === "results") this.hash.add(crc32(reply.results));
       if (reply.kind === "answers") this.hash.add(crc32(reply.answers));
     }
-    this.queue.add(at + this.#draw.between(LANE_MS), () => this.clients.receive(client, replies));
+    this.queue.add(at + this.#draw.between(CHANNEL_MS), () => this.clients.receive(client, replies));
   }
 
   #addTurn(position: number, process: Process): void {
@@ -259,7 +259,7 @@ export class World {
     const { hash } = this;
     if (this.plan.leases && raft.role === "leader") this.#checkLeases(process);
     // A candidate that takes a snapshot passes crash points that processes seldom pass in this role.
-    if (this.#ambush.isLaid && raft.role.endsWith("candidate")) process.shell.wantSnapshot();
+    if (this.#ambush.isLaid && raft.role.endsWith("candidate")) process.driver.wantSnapshot();
     hash.add(this.queue.now);
     hash.add(position);
     hash.addText(raft.role);

@@ -1,7 +1,7 @@
 import { MessageChannel } from "node:worker_threads";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { type Call, Lane, type LaneOwner, type Treatment } from "../../../src/actors/client/channel.ts";
-import type { LaneReply, LaneRequest } from "../../../src/actors/shared/protocol.ts";
+import { type Call, Channel, type ChannelOwner, type Treatment } from "../../../src/actors/client/channel.ts";
+import type { ChannelReply, ChannelRequest } from "../../../src/actors/shared/protocol.ts";
 import { encodeResults, pack } from "../../../src/machine/codec.ts";
 import { stampBatch, wholeOf } from "../../../src/raft/entry.ts";
 
@@ -9,7 +9,7 @@ import { stampBatch, wholeOf } from "../../../src/raft/entry.ts";
 function setUp() {
   const { port1, port2: peer } = new MessageChannel();
   const heard: unknown[] = [];
-  const owner: LaneOwner<Call> = {
+  const owner: ChannelOwner<Call> = {
     onLeader: (_lane, term, leader) => heard.push(["leader", term, leader]),
     onSettled: (call, { result }, index, term) => heard.push(["settled", call.id, result, index, term]),
     onGroupSettled: () => heard.push(["group"]),
@@ -18,11 +18,11 @@ function setUp() {
     onTrace: (id, incarnation, steps) => heard.push(["trace", id, incarnation, steps.length]),
     onClosed: (_lane, unsent, sent) => heard.push(["closed", unsent.length, sent.length]),
   };
-  const lane = new Lane("p1", port1, () => {}, owner);
-  const requests: LaneRequest[] = [];
-  peer.on("message", (request: LaneRequest) => requests.push(request));
+  const channel = new Channel("p1", port1, () => {}, owner);
+  const requests: ChannelRequest[] = [];
+  peer.on("message", (request: ChannelRequest) => requests.push(request));
   onTestFinished(() => peer.close());
-  return { lane, peer, heard, requests, reply: (...replies: LaneReply[]) => peer.postMessage(replies) };
+  return { channel, peer, heard, requests, reply: (...replies: ChannelReply[]) => peer.postMessage(replies) };
 }
 
 function call(kind: Treatment["kind"], onAppended?: Treatment["onAppended"]): Call {
@@ -43,26 +43,26 @@ const results = (...values: unknown[]) => encodeResults(values.map((result) => (
 
 describe("a lane", () => {
   it("handles the last replies of a peer that has ended, then gives up the other calls, once", async () => {
-    const { lane, peer, heard, reply } = setUp();
-    lane.add(call("propose"));
-    lane.add(call("propose"));
+    const { channel, peer, heard, reply } = setUp();
+    channel.add(call("propose"));
+    channel.add(call("propose"));
     await turns();
-    lane.add(call("propose"));
+    channel.add(call("propose"));
     reply({ kind: "results", firstId: 1, count: 1, index: 7, term: 2, results: results("one") });
-    lane.end();
+    channel.end();
     expect(heard).toEqual([
       ["settled", 1, "one", 7, 2],
       ["closed", 1, 1],
     ]);
-    await lane.closed;
+    await channel.closed;
     peer.close();
     await turns();
     expect(heard).toHaveLength(2);
   });
 
   it("splits commands into several messages if they are large together", async () => {
-    const { lane, requests } = setUp();
-    for (let at = 0; at < 5; at++) lane.add({ ...call("propose"), data: wholeOf(new Uint8Array(100 << 10)) });
+    const { channel, requests } = setUp();
+    for (let at = 0; at < 5; at++) channel.add({ ...call("propose"), data: wholeOf(new Uint8Array(100 << 10)) });
     await turns();
     expect(requests).toMatchObject([
       { firstId: 1, count: 2 },
@@ -72,39 +72,39 @@ describe("a lane", () => {
   });
 
   it("sends the commands of one turn as one message, and numbers them", async () => {
-    const { lane, requests } = setUp();
-    for (let at = 0; at < 3; at++) lane.add(call("propose"));
+    const { channel, requests } = setUp();
+    for (let at = 0; at < 3; at++) channel.add(call("propose"));
     expect(requests).toEqual([]);
     await turns();
-    expect(requests).toMatchObject([{ kind: "propose", firstId: 1, count: 3, tellAppended: false }]);
+    expect(requests).toMatchObject([{ kind: "propose", firstId: 1, count: 3, notifyAppended: false }]);
     const [request] = requests;
     if (request?.kind !== "propose") throw new Error("no commands");
     expect(stampBatch(request.packed, { firstIndex: 1, term: 1, time: 0 }).lastIndex).toBe(3);
-    lane.add(call("propose"));
+    channel.add(call("propose"));
     await turns();
     expect(requests[1]).toMatchObject({ firstId: 4, count: 1 });
   });
 
   it("keeps the order of commands, including those with an onAppended callback", async () => {
-    const { lane, requests } = setUp();
-    lane.add(call("propose"));
-    lane.add(call("propose"));
-    lane.add(call("propose", () => {}));
-    lane.add(call("propose"));
+    const { channel, requests } = setUp();
+    channel.add(call("propose"));
+    channel.add(call("propose"));
+    channel.add(call("propose", () => {}));
+    channel.add(call("propose"));
     await turns();
     expect(requests).toMatchObject([
-      { kind: "propose", firstId: 1, count: 2, tellAppended: false },
-      { kind: "propose", firstId: 3, count: 1, tellAppended: true },
-      { kind: "propose", firstId: 4, count: 1, tellAppended: false },
+      { kind: "propose", firstId: 1, count: 2, notifyAppended: false },
+      { kind: "propose", firstId: 3, count: 1, notifyAppended: true },
+      { kind: "propose", firstId: 4, count: 1, notifyAppended: false },
     ]);
   });
 
   it("sends queries after the commands of the same turn, grouped by their consistency", async () => {
-    const { lane, requests, heard, reply } = setUp();
+    const { channel, requests, heard, reply } = setUp();
     const calls = (["propose", "linearizable", "propose", "linearizable", "local", "propose"] as const).map((kind) =>
       call(kind),
     );
-    for (const one of calls) lane.add(one);
+    for (const one of calls) channel.add(one);
     await turns();
     expect(requests).toMatchObject([
       { kind: "propose", firstId: 1, count: 3 },
@@ -118,19 +118,19 @@ describe("a lane", () => {
   });
 
   it("tells the peer in one message which queries were cancelled", async () => {
-    const { lane, requests } = setUp();
+    const { channel, requests } = setUp();
     const queries = Array.from({ length: 4 }, () => call("linearizable"));
-    for (const one of queries) lane.add(one);
+    for (const one of queries) channel.add(one);
     await turns();
-    for (const one of [3, 0, 2]) expect(queries[one] && lane.forget(queries[one])).toBe(true);
+    for (const one of [3, 0, 2]) expect(queries[one] && channel.forget(queries[one])).toBe(true);
     await turns();
     expect(requests.slice(1)).toEqual([{ kind: "cancel", ids: [4, 1, 3] }]);
   });
 
   it("sends up to 64 queries of the same consistency in one message", async () => {
-    const { lane, requests } = setUp();
-    for (let at = 0; at < 70; at++) lane.add(call("linearizable"));
-    for (let at = 0; at < 2; at++) lane.add(call("lease"));
+    const { channel, requests } = setUp();
+    for (let at = 0; at < 70; at++) channel.add(call("linearizable"));
+    for (let at = 0; at < 2; at++) channel.add(call("lease"));
     await turns();
     expect(requests).toMatchObject([
       { kind: "query", firstId: 1, count: 64, consistency: "linearizable" },
@@ -140,10 +140,10 @@ describe("a lane", () => {
   });
 
   it("gives each command its own result, once", async () => {
-    const { lane, heard, reply } = setUp();
+    const { channel, heard, reply } = setUp();
     const appended: unknown[] = [];
-    for (let at = 0; at < 3; at++) lane.add(call("propose", (where) => appended.push(where)));
-    lane.add(call("linearizable"));
+    for (let at = 0; at < 3; at++) channel.add(call("propose", (where) => appended.push(where)));
+    channel.add(call("linearizable"));
     await turns();
     reply(
       { kind: "appended", firstId: 1, count: 3, index: 10, term: 2 },
@@ -163,9 +163,9 @@ describe("a lane", () => {
   });
 
   it("reports refusals, leaders and applied entries in the order in which they arrive", async () => {
-    const { lane, heard, reply } = setUp();
-    lane.add(call("propose"));
-    lane.add(call("propose"));
+    const { channel, heard, reply } = setUp();
+    channel.add(call("propose"));
+    channel.add(call("propose"));
     await turns();
     const error = { code: "ERR_NOT_LEADER", message: "no", outcome: "not-applied" } as const;
     reply(
@@ -183,14 +183,14 @@ describe("a lane", () => {
   });
 
   it("tells whether the peer may have a forgotten call, and ignores the answer to it", async () => {
-    const { lane, heard, reply, requests } = setUp();
+    const { channel, heard, reply, requests } = setUp();
     const sent = call("propose");
-    lane.add(sent);
+    channel.add(sent);
     await turns();
     const unsent = call("propose");
-    lane.add(unsent);
-    expect(lane.forget(unsent)).toBe(false);
-    expect(lane.forget(sent)).toBe(true);
+    channel.add(unsent);
+    expect(channel.forget(unsent)).toBe(false);
+    expect(channel.forget(sent)).toBe(true);
     reply({ kind: "results", firstId: 1, count: 1, index: 1, term: 1, results: results("late") });
     await turns();
     expect(heard).toEqual([]);
@@ -198,31 +198,31 @@ describe("a lane", () => {
   });
 
   it("sends a call only once if it was forgotten and added again before anything was sent", async () => {
-    const { lane, requests } = setUp();
+    const { channel, requests } = setUp();
     const [first, second] = [call("propose"), call("propose")];
-    lane.add(first);
-    lane.add(second);
-    lane.forget(first);
-    lane.add(first);
+    channel.add(first);
+    channel.add(second);
+    channel.forget(first);
+    channel.add(first);
     await turns();
     expect(requests).toMatchObject([{ kind: "propose", firstId: 1, count: 2 }]);
     expect([second.id, first.id]).toEqual([1, 2]);
   });
 
   it("sends calls before the turn ends as soon as there are 512 of them", async () => {
-    const { lane, requests, heard } = setUp();
-    for (let at = 0; at < 1_700; at++) lane.add(call("propose"));
-    lane.end();
+    const { channel, requests, heard } = setUp();
+    for (let at = 0; at < 1_700; at++) channel.add(call("propose"));
+    channel.end();
     expect(heard).toEqual([["closed", 1_700 - 3 * 512, 3 * 512]]);
     await turns();
     expect(requests.map((request) => request.kind === "propose" && request.count)).toEqual([512, 512, 512]);
   });
 
   it("does not send a call that was forgotten in the same turn, but sends those around it", async () => {
-    const { lane, requests, reply, heard } = setUp();
+    const { channel, requests, reply, heard } = setUp();
     const calls = Array.from({ length: 3 }, () => call("propose"));
-    for (const one of calls) lane.add(one);
-    expect(calls.map((one) => one === calls[1] && lane.forget(one))).toEqual([false, false, false]);
+    for (const one of calls) channel.add(one);
+    expect(calls.map((one) => one === calls[1] && channel.forget(one))).toEqual([false, false, false]);
     await turns();
     expect(requests).toMatchObject([{ kind: "propose", count: 2 }]);
     reply({ kind: "results", firstId: 1, count: 2, index: 1, term: 1, results: results("first", "third") });
@@ -234,8 +234,8 @@ describe("a lane", () => {
   });
 
   it("tells how many calls were sent and unsent when the peer's thread ends, after the last replies", async () => {
-    const { lane, heard, peer, reply } = setUp();
-    for (let at = 0; at < 3; at++) lane.add(call("propose"));
+    const { channel, heard, peer, reply } = setUp();
+    for (let at = 0; at < 3; at++) channel.add(call("propose"));
     await turns();
     reply({ kind: "results", firstId: 1, count: 1, index: 1, term: 1, results: results("last") });
     peer.close();
@@ -247,7 +247,7 @@ describe("a lane", () => {
   });
 
   it("still settles the other calls when a caller's callback throws", async () => {
-    const { lane, heard, reply } = setUp();
+    const { channel, heard, reply } = setUp();
     const uncaught: unknown[] = [];
     const listeners = process.listeners("uncaughtException");
     process.removeAllListeners("uncaughtException");
@@ -256,7 +256,7 @@ describe("a lane", () => {
       for (const listener of listeners) process.on("uncaughtException", listener);
     });
     const mistake = new Error("a mistake of the caller's");
-    lane.add(
+    channel.add(
       call("propose", () => {
         throw mistake;
       }),

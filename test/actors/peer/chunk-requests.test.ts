@@ -10,7 +10,7 @@ const MACHINE: StateMachine<string> = { apply() {}, query() {}, snapshot: () => 
 function installing(ms: number) {
   const disk = new MemoryDisk();
   const peer = onePeer(MACHINE, ["a", "b", "c"], disk);
-  peer.shell.turn();
+  peer.driver.turn();
   disk.latencyMs = () => ms;
   disk.onDelay = (took) => {
     peer.time.now += took;
@@ -23,7 +23,7 @@ function installing(ms: number) {
   const hear = (chunk: number) => {
     const message = { type: "InstallSnapshot", ...leading, chunk, info: chunk === 0 ? info : undefined } as const;
     peer.deliver("b", { ...message, data: new Uint8Array(100) } satisfies InstallSnapshot);
-    peer.shell.turn();
+    peer.driver.turn();
   };
   /** What the peer has sent since the last call. */
   const sent = () => peer.take().map(({ message }) => message.type);
@@ -37,16 +37,16 @@ it("a peer that installs a snapshot rests before it asks for more, and answers i
   sent();
   hear(1);
   expect(sent()).toEqual([]);
-  const until = peer.shell.wakeAt;
+  const until = peer.driver.wakeAt;
   expect(until).toBe(peer.time.now + 10);
   const heartbeat = { prevLogIndex: 1, prevLogTerm: 0, leaderCommit: 1, round: 2, isQuiet: false, batches: [] };
   peer.deliver("b", { type: "AppendEntries", term: 5, ...heartbeat });
-  peer.shell.turn();
+  peer.driver.turn();
   expect(sent()).toEqual(["AppendEntriesReply"]);
   peer.time.now = until;
-  peer.shell.turn();
+  peer.driver.turn();
   expect(peer.take()).toMatchObject([{ to: "b", message: { type: "InstallSnapshotReply", nextChunk: 2 } }]);
-  expect(peer.shell.wakeAt).toBeGreaterThan(until);
+  expect(peer.driver.wakeAt).toBeGreaterThan(until);
 });
 
 it("a peer on a slow disk asks for more of a snapshot before its leader would send the same again", () => {
@@ -56,6 +56,6 @@ it("a peer on a slow disk asks for more of a snapshot before its leader would se
   hear(1);
   expect(sent()).toEqual([]);
   peer.time.now += 25;
-  peer.shell.turn();
+  peer.driver.turn();
   expect(sent()).toContain("InstallSnapshotReply");
 });

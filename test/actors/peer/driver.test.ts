@@ -38,10 +38,10 @@ describe("a turn of the shell", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.elect();
     peer.acknowledge("c");
-    peer.shell.turn();
+    peer.driver.turn();
     peer.journal.length = 0;
-    for (let id = 1; id <= 100; id++) peer.shell.request(CLIENT, propose(id, `command ${id}`));
-    peer.shell.turn();
+    for (let id = 1; id <= 100; id++) peer.driver.request(CLIENT, propose(id, `command ${id}`));
+    peer.driver.turn();
     expect(peer.journal).toEqual(["AppendEntries to b", "AppendEntries to c", "save"]);
     expect(peer.saves[0]?.batches).toHaveLength(100);
   });
@@ -49,18 +49,18 @@ describe("a turn of the shell", () => {
   it("answers other peers only after the write", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.deliver("b", { type: "RequestVote", term: 3, lastLogIndex: 9, lastLogTerm: 2 });
-    peer.shell.turn();
+    peer.driver.turn();
     expect(peer.journal.filter((step) => step !== "reply")).toEqual(["save", "RequestVoteReply to b"]);
   });
 
   it("answers a batch of commands with one message once a majority holds it", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.elect();
-    peer.shell.request(CLIENT, propose(1, "x", "refuse", "y"));
-    peer.shell.turn();
+    peer.driver.request(CLIENT, propose(1, "x", "refuse", "y"));
+    peer.driver.turn();
     expect(peer.replies).toEqual([]);
     peer.acknowledge("b");
-    peer.shell.turn();
+    peer.driver.turn();
     expect(peer.replies).toHaveLength(1);
     const reply = peer.replies[0];
     if (reply?.kind !== "results") throw new Error("expected results");
@@ -76,12 +76,12 @@ describe("a turn of the shell", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.elect();
     peer.acknowledge("c");
-    peer.shell.request(CLIENT, propose(1, "x"));
-    peer.shell.turn();
+    peer.driver.request(CLIENT, propose(1, "x"));
+    peer.driver.turn();
     peer.acknowledge("b");
-    peer.shell.request(CLIENT, propose(2, "y"));
+    peer.driver.request(CLIENT, propose(2, "y"));
     peer.journal.length = 0;
-    peer.shell.turn();
+    peer.driver.turn();
     expect(peer.journal).toEqual(["AppendEntries to b", "AppendEntries to c", "reply", "save"]);
     expect(peer.machine.commands).toEqual(["x"]);
   });
@@ -89,10 +89,10 @@ describe("a turn of the shell", () => {
   it("answers the first of many commands while it still applies the others", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.elect();
-    peer.shell.request(CLIENT, propose(1, ...Array.from({ length: 600 }, (_, at) => `command ${at}`)));
-    peer.shell.turn();
+    peer.driver.request(CLIENT, propose(1, ...Array.from({ length: 600 }, (_, at) => `command ${at}`)));
+    peer.driver.turn();
     peer.acknowledge("b");
-    peer.shell.turn();
+    peer.driver.turn();
     const told = peer.replies.map((reply) =>
       reply.kind === "results" ? [reply.firstId, reply.count, reply.index] : [],
     );
@@ -105,20 +105,20 @@ describe("a turn of the shell", () => {
 
   it("starts its election timeout when a quiet heartbeat arrives, not when the peer wakes up and reads it", () => {
     const peer = setUp(["a", "b", "c"]);
-    peer.shell.turn();
+    peer.driver.turn();
     const heartbeat = { term: 5, prevLogIndex: 1, prevLogTerm: 0, leaderCommit: 1, round: 1, batches: [] };
     peer.deliver("c", { type: "AppendEntries", ...heartbeat, isQuiet: false });
-    peer.shell.turn();
-    expect(peer.shell.raft.wakeAt).toBe(150);
+    peer.driver.turn();
+    expect(peer.driver.raft.wakeAt).toBe(150);
     peer.time.now = 150;
     peer.deliverQuiet("c", { type: "AppendEntries", ...heartbeat, isQuiet: true }, 100);
-    peer.shell.turn();
-    expect(peer.shell.raft).toMatchObject({ role: "follower", leader: "c", wakeAt: 250 });
+    peer.driver.turn();
+    expect(peer.driver.raft).toMatchObject({ role: "follower", leader: "c", wakeAt: 250 });
   });
 
   it("tells a client who the leader is before it refuses a command", () => {
     const peer = setUp(["a", "b", "c"]);
-    peer.shell.turn();
+    peer.driver.turn();
     peer.replies.length = 0;
     const leading = {
       term: 5,
@@ -130,8 +130,8 @@ describe("a turn of the shell", () => {
       batches: [],
     };
     peer.deliver("c", { type: "AppendEntries", ...leading });
-    peer.shell.request(CLIENT, propose(1, "x"));
-    peer.shell.turn();
+    peer.driver.request(CLIENT, propose(1, "x"));
+    peer.driver.turn();
     expect(peer.replies).toMatchObject([
       { kind: "leader", term: 5, leader: "c" },
       { kind: "refused", firstId: 1, count: 1, error: { code: "ERR_NOT_LEADER", leader: "c" } },
@@ -141,58 +141,58 @@ describe("a turn of the shell", () => {
   it("refuses commands and queries beyond the limit of pending bytes, and appends none of them", () => {
     const peer = setUp(["a", "b", "c"], undefined, 0, 10);
     peer.elect();
-    peer.shell.request(CLIENT, propose(1, "12345678"));
-    peer.shell.request(CLIENT, propose(2, "12345678"));
-    peer.shell.request(CLIENT, query(3, ["12345678"]));
-    peer.shell.request(CLIENT, query(4, ["12345678"]));
-    peer.shell.turn();
+    peer.driver.request(CLIENT, propose(1, "12345678"));
+    peer.driver.request(CLIENT, propose(2, "12345678"));
+    peer.driver.request(CLIENT, query(3, ["12345678"]));
+    peer.driver.request(CLIENT, query(4, ["12345678"]));
+    peer.driver.turn();
     const error = expect.objectContaining({ code: "ERR_OVERLOADED", outcome: "not-applied" });
     expect(peer.replies).toEqual([
       { kind: "refused", firstId: 2, count: 1, error },
       { kind: "refused", firstId: 4, count: 1, error },
     ]);
     peer.acknowledge("b");
-    peer.shell.turn();
+    peer.driver.turn();
     peer.replies.length = 0;
-    peer.shell.request(CLIENT, propose(5, "12345678"));
-    peer.shell.turn();
+    peer.driver.request(CLIENT, propose(5, "12345678"));
+    peer.driver.turn();
     expect(peer.replies).toEqual([]);
-    expect(peer.shell.raft.log.lastIndex).toBe(4);
+    expect(peer.driver.raft.log.lastIndex).toBe(4);
   });
 
   it("drops a cancelled query", () => {
     const peer = setUp(["a", "b", "c"], undefined, 0, 10);
     for (let id = 1; id <= 3; id++) {
-      peer.shell.request(CLIENT, query(id, ["12345678"], { consistency: "local", minIndex: 99 }));
-      peer.shell.request(CLIENT, { kind: "cancel", ids: [id] });
+      peer.driver.request(CLIENT, query(id, ["12345678"], { consistency: "local", minIndex: 99 }));
+      peer.driver.request(CLIENT, { kind: "cancel", ids: [id] });
     }
-    peer.shell.turn();
+    peer.driver.turn();
     const refused = peer.replies.filter(({ kind }) => kind === "refused");
     expect(refused).toMatchObject([1, 2, 3].map((firstId) => ({ firstId, error: { code: "ERR_ABORTED" } })));
   });
 
   it("is awaited while a query waits for an entry, and while somebody watches its steps", () => {
-    const { shell } = setUp(["a", "b", "c"]);
-    expect(shell.isAwaited).toBe(false);
-    shell.request(CLIENT, query(1, ["all"], { consistency: "local", minIndex: 99 }));
-    shell.turn();
-    expect(shell.isAwaited).toBe(true);
-    shell.request(CLIENT, { kind: "cancel", ids: [1] });
-    expect(shell.isAwaited).toBe(false);
-    shell.watch(true);
-    expect(shell.isAwaited).toBe(true);
+    const { driver } = setUp(["a", "b", "c"]);
+    expect(driver.isAwaited).toBe(false);
+    driver.request(CLIENT, query(1, ["all"], { consistency: "local", minIndex: 99 }));
+    driver.turn();
+    expect(driver.isAwaited).toBe(true);
+    driver.request(CLIENT, { kind: "cancel", ids: [1] });
+    expect(driver.isAwaited).toBe(false);
+    driver.watch(true);
+    expect(driver.isAwaited).toBe(true);
   });
 
   it("answers a linearizable query after a round of heartbeats, and a local one at once", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.elect();
     peer.take();
-    peer.shell.request(CLIENT, query(1, ["all"]));
-    peer.shell.request(CLIENT, query(2, ["all"], { consistency: "local" }));
-    peer.shell.turn();
+    peer.driver.request(CLIENT, query(1, ["all"]));
+    peer.driver.request(CLIENT, query(2, ["all"], { consistency: "local" }));
+    peer.driver.turn();
     expect(peer.replies).toMatchObject([{ kind: "answers", firstId: 2 }]);
     peer.acknowledge("b");
-    peer.shell.turn();
+    peer.driver.turn();
     expect(peer.replies).toMatchObject([
       { kind: "answers", firstId: 2 },
       { kind: "answers", firstId: 1 },
@@ -203,13 +203,13 @@ describe("a turn of the shell", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.elect();
     peer.take();
-    peer.shell.request(CLIENT, query(1, ["all", "nonsense", "all"]));
-    peer.shell.request(CLIENT, { kind: "cancel", ids: [3] });
-    peer.shell.turn();
+    peer.driver.request(CLIENT, query(1, ["all", "nonsense", "all"]));
+    peer.driver.request(CLIENT, { kind: "cancel", ids: [3] });
+    peer.driver.turn();
     expect(peer.replies).toMatchObject([{ kind: "refused", firstId: 3, count: 1, error: { code: "ERR_ABORTED" } }]);
     peer.replies.length = 0;
     peer.acknowledge("b");
-    peer.shell.turn();
+    peer.driver.turn();
     const [reply] = peer.replies;
     if (reply?.kind !== "answers") throw new Error("no answers");
     expect(reply.firstId).toBe(1);
@@ -230,17 +230,17 @@ describe("a turn of the shell", () => {
       },
     });
     const peer = onePeer(slow, ["a", "b", "c"]);
-    peer.shell.request(CLIENT, query(1, ["1", "2", "3", "4"], { consistency: "local" }));
-    peer.shell.request(CLIENT, query(5, ["5", "6", "7"], { consistency: "local" }));
-    peer.shell.turn();
+    peer.driver.request(CLIENT, query(1, ["1", "2", "3", "4"], { consistency: "local" }));
+    peer.driver.request(CLIENT, query(5, ["5", "6", "7"], { consistency: "local" }));
+    peer.driver.turn();
     expect(asked).toEqual(["1", "2", "3"]);
-    expect(peer.shell.isBusy).toBe(true);
+    expect(peer.driver.isBusy).toBe(true);
     // New queries come last, and cancelled ones are skipped.
-    peer.shell.request(CLIENT, query(8, ["8"], { consistency: "local" }));
-    peer.shell.request(CLIENT, { kind: "cancel", ids: [1, 4, 5, 6] });
-    for (let turn = 0; turn < 3; turn++) peer.shell.turn();
+    peer.driver.request(CLIENT, query(8, ["8"], { consistency: "local" }));
+    peer.driver.request(CLIENT, { kind: "cancel", ids: [1, 4, 5, 6] });
+    for (let turn = 0; turn < 3; turn++) peer.driver.turn();
     expect(asked).toEqual(["1", "2", "3", "7", "8"]);
-    expect(peer.shell.isBusy).toBe(false);
+    expect(peer.driver.isBusy).toBe(false);
     const answered = peer.replies.flatMap((reply) =>
       reply.kind === "answers" ? decodeResults(reply.answers).map((_, at) => reply.firstId + at) : [],
     );
@@ -272,17 +272,17 @@ describe("a turn of the shell", () => {
       },
     });
     const peer = onePeer(preparing as Recorder, ["a", "b", "c"]);
-    peer.shell.request(CLIENT, query(1, ["plain 1", "slow", "plain 2", "bad", "nonsense"], { consistency: "local" }));
-    peer.shell.turn();
+    peer.driver.request(CLIENT, query(1, ["plain 1", "slow", "plain 2", "bad", "nonsense"], { consistency: "local" }));
+    peer.driver.turn();
     expect(done).toEqual(["plain 1", "plain 2", "nonsense"]);
-    expect(peer.shell.isBusy).toBe(true);
+    expect(peer.driver.isBusy).toBe(true);
     done.length = 0;
-    peer.shell.request(CLIENT, query(6, ["plain 3", "gone"], { consistency: "local" }));
-    peer.shell.turn();
+    peer.driver.request(CLIENT, query(6, ["plain 3", "gone"], { consistency: "local" }));
+    peer.driver.turn();
     expect(done).toEqual(["slow 1", "slow 2", "slow 3", "plain 3"]);
     done.length = 0;
-    peer.shell.request(CLIENT, { kind: "cancel", ids: [7] });
-    while (peer.shell.isBusy) peer.shell.turn();
+    peer.driver.request(CLIENT, { kind: "cancel", ids: [7] });
+    while (peer.driver.isBusy) peer.driver.turn();
     expect(done).toEqual(["slow 4", "bad 1", "gone 1", "slow", "bad", "gone 2", "gone 3", "gone 4"]);
     const ids = peer.replies.flatMap((reply) =>
       reply.kind === "answers" ? decodeResults(reply.answers).map((_, at) => reply.firstId + at) : [],
@@ -292,11 +292,11 @@ describe("a turn of the shell", () => {
 
   it("drops the queries of one message when all of them are cancelled", () => {
     const peer = setUp(["a", "b", "c"], undefined, 0, 10);
-    peer.shell.request(CLIENT, query(1, ["all", "all"], { consistency: "local", minIndex: 99 }));
-    peer.shell.request(CLIENT, query(3, ["all"], { consistency: "local", minIndex: 99 }));
-    for (const ids of [[2], [1]]) peer.shell.request(CLIENT, { kind: "cancel", ids });
-    peer.shell.request(CLIENT, query(4, ["all"], { consistency: "local", minIndex: 99 }));
-    peer.shell.turn();
+    peer.driver.request(CLIENT, query(1, ["all", "all"], { consistency: "local", minIndex: 99 }));
+    peer.driver.request(CLIENT, query(3, ["all"], { consistency: "local", minIndex: 99 }));
+    for (const ids of [[2], [1]]) peer.driver.request(CLIENT, { kind: "cancel", ids });
+    peer.driver.request(CLIENT, query(4, ["all"], { consistency: "local", minIndex: 99 }));
+    peer.driver.turn();
     expect(peer.replies.filter(({ kind }) => kind === "refused")).toMatchObject([
       { kind: "refused", firstId: 3, error: { code: "ERR_OVERLOADED" } },
       { kind: "refused", firstId: 2, error: { code: "ERR_ABORTED" } },
@@ -307,10 +307,10 @@ describe("a turn of the shell", () => {
   it("sends to no particular incarnation of a peer that is known to be dead", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.elect();
-    peer.shell.deliver({ kind: "down", peer: "b", incarnation: 1 });
+    peer.driver.deliver({ kind: "down", peer: "b", incarnation: 1 });
     peer.packets.length = 0;
     peer.time.now += 50;
-    peer.shell.turn();
+    peer.driver.turn();
     expect(peer.packets.map(({ to, toIncarnation }) => [to, toIncarnation])).toEqual([
       ["b", 0],
       ["c", 0],
@@ -322,7 +322,7 @@ describe("a turn of the shell", () => {
     const peer = setUp(["a", "b", "c"], disk);
     disk.failNext(new Error("no space"));
     peer.deliver("b", { type: "RequestVote", term: 3, lastLogIndex: 9, lastLogTerm: 2 });
-    expect(() => peer.shell.turn()).toThrow(expect.objectContaining({ code: "ERR_STORAGE_FAILED" }));
+    expect(() => peer.driver.turn()).toThrow(expect.objectContaining({ code: "ERR_STORAGE_FAILED" }));
     expect(peer.journal).not.toContain("RequestVoteReply to b");
   });
 });
@@ -331,23 +331,23 @@ describe("snapshots", () => {
   /** A cluster of one peer that has applied these commands, each in a turn of its own. */
   function applying(commands: readonly string[], snapshotEvery: number, disk = new MemoryDisk()) {
     const peer = setUp(["a"], disk, snapshotEvery);
-    peer.shell.turn();
+    peer.driver.turn();
     commands.forEach((command, at) => {
-      peer.shell.request(CLIENT, propose(at + 1, command));
-      peer.shell.turn();
+      peer.driver.request(CLIENT, propose(at + 1, command));
+      peer.driver.turn();
     });
-    while (peer.shell.wakeAt <= peer.time.now) peer.shell.turn();
+    while (peer.driver.wakeAt <= peer.time.now) peer.driver.turn();
     return peer;
   }
 
   it("leave unused records to the next save, and to a write of their own if none comes soon", () => {
     const disk = new MemoryDisk();
     const peer = applying(["a", "b", "c", "d"], 3, disk);
-    const unused = () => disk.keysFrom("log", 0).filter((key) => key < peer.shell.raft.log.firstIndex);
-    peer.shell.turn();
+    const unused = () => disk.keysFrom("log", 0).filter((key) => key < peer.driver.raft.log.firstIndex);
+    peer.driver.turn();
     expect(unused()).not.toEqual([]);
-    peer.time.now = peer.shell.wakeAt;
-    peer.shell.turn();
+    peer.time.now = peer.driver.wakeAt;
+    peer.driver.turn();
     expect(unused()).toEqual([]);
   });
 
@@ -358,7 +358,7 @@ describe("snapshots", () => {
       "took a snapshot of 3",
       "took a snapshot of 6",
     ]);
-    expect(peer.shell.raft.log.firstIndex).toBe(7);
+    expect(peer.driver.raft.log.firstIndex).toBe(7);
   });
 
   it.each([
@@ -368,11 +368,11 @@ describe("snapshots", () => {
     const peer = setUp(peers, new MemoryDisk(), 6);
     peer.elect();
     for (let command = 1; command <= 6; command++) {
-      peer.shell.request(CLIENT, propose(command, "x"));
-      peer.shell.turn();
+      peer.driver.request(CLIENT, propose(command, "x"));
+      peer.driver.turn();
       peer.acknowledge("b");
-      peer.shell.turn();
-      peer.shell.turn();
+      peer.driver.turn();
+      peer.driver.turn();
     }
     expect(peer.journal.find((step) => step.startsWith("took"))).toBe(`took a snapshot of ${at}`);
   });
@@ -384,13 +384,13 @@ describe("snapshots", () => {
       for (let step = 1; step <= 10; step++) beginStep();
       return apply(command);
     };
-    peer.shell.turn();
+    peer.driver.turn();
     const called = peer.calls.length;
     for (let id = 1; id <= 7; id++) {
-      peer.shell.request(CLIENT, propose(id, "x"));
-      peer.shell.turn();
+      peer.driver.request(CLIENT, propose(id, "x"));
+      peer.driver.turn();
     }
-    while (peer.shell.wakeAt <= peer.time.now) peer.shell.turn();
+    while (peer.driver.wakeAt <= peer.time.now) peer.driver.turn();
     expect(peer.journal.filter((step) => step.startsWith("took"))).toEqual([
       "took a snapshot of 5",
       "took a snapshot of 9",
@@ -403,40 +403,40 @@ describe("snapshots", () => {
     applying(["a", "b", "c", "d", "e"], 3, disk);
     const after = setUp(["a"], disk, 3);
     expect(after.machine.commands).toEqual(["a", "b", "c", "d"]);
-    after.shell.turn();
+    after.driver.turn();
     expect(after.machine.commands).toEqual(["a", "b", "c", "d", "e"]);
   });
 
   it("are taken on request, unless nothing was applied since the last one", () => {
     const peer = applying(["a"], 0);
-    expect(peer.shell.wantSnapshot()).toBe(true);
-    while (peer.shell.isBusy || peer.shell.raft.snapshot === undefined) peer.shell.turn();
-    expect(peer.shell.raft.snapshot).toMatchObject({ index: 3, chunks: 1 });
-    expect(peer.shell.wantSnapshot()).toBe(false);
+    expect(peer.driver.wantSnapshot()).toBe(true);
+    while (peer.driver.isBusy || peer.driver.raft.snapshot === undefined) peer.driver.turn();
+    expect(peer.driver.raft.snapshot).toMatchObject({ index: 3, chunks: 1 });
+    expect(peer.driver.wantSnapshot()).toBe(false);
   });
 
   it("are not taken twice of the same entry if one is requested while it is being taken", () => {
     const peer = applying(["a", "b"], 0);
-    peer.shell.wantSnapshot();
-    peer.shell.turn();
-    expect(peer.shell.raft.snapshot).toBeUndefined();
-    expect(peer.shell.wantSnapshot()).toBe(true);
-    for (let turn = 0; turn < 5; turn++) peer.shell.turn();
+    peer.driver.wantSnapshot();
+    peer.driver.turn();
+    expect(peer.driver.raft.snapshot).toBeUndefined();
+    expect(peer.driver.wantSnapshot()).toBe(true);
+    for (let turn = 0; turn < 5; turn++) peer.driver.turn();
     expect(peer.journal.filter((step) => step.includes("snapshot"))).toEqual(["took a snapshot of 4"]);
   });
 
   it("are taken later if the leader's snapshot, which replaced a requested one, never became complete", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.elect();
-    peer.shell.request(CLIENT, propose(1, "x".repeat(300_000)));
-    peer.shell.turn();
+    peer.driver.request(CLIENT, propose(1, "x".repeat(300_000)));
+    peer.driver.turn();
     peer.acknowledge("b");
-    peer.shell.turn();
-    const { lastApplied, raft } = peer.shell;
+    peer.driver.turn();
+    const { lastApplied, raft } = peer.driver;
     const { currentTerm: term, log } = raft;
-    expect(peer.shell.wantSnapshot()).toBe(true);
+    expect(peer.driver.wantSnapshot()).toBe(true);
     // The snapshot starts, and the first of its three chunks is staged.
-    for (let turn = 0; turn < 2; turn++) peer.shell.turn();
+    for (let turn = 0; turn < 2; turn++) peer.driver.turn();
     expect(peer.saves.at(-1)?.chunks).toHaveLength(1);
     const info = {
       ...{ index: 9, term, time: 1, version: 0, chunks: 3, bytes: 300 },
@@ -444,27 +444,27 @@ describe("snapshots", () => {
     };
     const chunk = { lastIncludedIndex: 9, lastIncludedTerm: term, chunk: 0, info, data: new Uint8Array(100) };
     peer.deliver("b", { type: "InstallSnapshot", term: term + 1, round: 1, ...chunk });
-    for (let turn = 0; turn < 9; turn++) peer.shell.turn();
-    expect(peer.shell.raft.snapshot).toBeUndefined();
+    for (let turn = 0; turn < 9; turn++) peer.driver.turn();
+    expect(peer.driver.raft.snapshot).toBeUndefined();
     const heartbeat = { leaderCommit: lastApplied, round: 1, isQuiet: false, batches: [] };
     const before = { prevLogIndex: log.lastIndex, prevLogTerm: term };
     peer.deliver("c", { type: "AppendEntries", term: term + 2, ...before, ...heartbeat });
-    for (let turn = 0; turn < 9; turn++) peer.shell.turn();
-    expect(peer.shell.raft.snapshot?.index).toBe(lastApplied);
+    for (let turn = 0; turn < 9; turn++) peer.driver.turn();
+    expect(peer.driver.raft.snapshot?.index).toBe(lastApplied);
   });
 
   it("are reported if the machine throws, and the log is kept", () => {
     const peer = applying(["no snapshots", "b", "c", "d"], 3);
     expect(peer.journal).toContain("the state after entry 3 cannot be taken as a snapshot: not now");
-    expect(peer.shell.raft.snapshot).toBeUndefined();
-    expect(peer.shell.raft.log.firstIndex).toBe(1);
+    expect(peer.driver.raft.snapshot).toBeUndefined();
+    expect(peer.driver.raft.log.firstIndex).toBe(1);
   });
 
   it("from the leader replace the state, and the outcome of earlier commands to this peer is unknown", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.elect();
-    peer.shell.request(CLIENT, propose(1, "lost"));
-    peer.shell.turn();
+    peer.driver.request(CLIENT, propose(1, "lost"));
+    peer.driver.turn();
     peer.replies.length = 0;
     const data = Buffer.concat([...joinContent(new Sessions().freeze(), [new TextEncoder().encode('["x","y"]')])]);
     const info = {
@@ -473,7 +473,7 @@ describe("snapshots", () => {
     };
     const last = { lastIncludedIndex: 9, lastIncludedTerm: 4 };
     peer.deliver("b", { type: "InstallSnapshot", term: 5, round: 1, ...last, chunk: 0, info, data });
-    peer.shell.turn();
+    peer.driver.turn();
     expect(peer.machine.commands).toEqual(["x", "y"]);
     expect(peer.journal).toContain("installed a snapshot of 9");
     expect(peer.replies).toContainEqual(
@@ -484,7 +484,7 @@ describe("snapshots", () => {
   it("let the packets they came in be freed, except those that also hold log entries", () => {
     const peer = setUp(["a", "b", "c"]);
     // The peer applies the first entry, which every log has, and frees its buffer a turn later.
-    for (let turn = 0; turn < 2; turn++) peer.shell.turn();
+    for (let turn = 0; turn < 2; turn++) peer.driver.turn();
     peer.released.length = 0;
     const data = new Uint8Array(100);
     const info = {
@@ -494,7 +494,7 @@ describe("snapshots", () => {
     const chunk = { type: "InstallSnapshot", term: 5, round: 1, lastIncludedIndex: 9, lastIncludedTerm: 4 } as const;
     peer.deliver("b", { ...chunk, chunk: 0, info, data });
     expect(peer.released).toEqual([]);
-    peer.shell.turn();
+    peer.driver.turn();
     expect(peer.released).toHaveLength(1);
     const entry = stampBatch(packEntries(EntryKind.command, [pack("x")]), { firstIndex: 2, term: 5, time: 1 });
     const leading = { term: 5, prevLogIndex: 1, prevLogTerm: 0, leaderCommit: 1, round: 1, isQuiet: false };
@@ -503,7 +503,7 @@ describe("snapshots", () => {
       { type: "AppendEntries", ...leading, batches: [entry] },
       { ...chunk, chunk: 1, info: undefined, data },
     );
-    peer.shell.turn();
+    peer.driver.turn();
     expect(peer.saves.at(-1)).toMatchObject({ batches: [{ firstIndex: 2 }], chunks: [{ number: 1 }] });
     expect(peer.released).toHaveLength(1);
   });
@@ -512,11 +512,11 @@ describe("snapshots", () => {
     const disk = new MemoryDisk();
     const peer = setUp(["a"], disk, 0);
     Object.assign(peer.machine, { version: 2 });
-    peer.shell.turn();
-    peer.shell.request(CLIENT, propose(1, "x"));
-    peer.shell.turn();
-    peer.shell.wantSnapshot();
-    while (peer.shell.isBusy || peer.shell.raft.snapshot === undefined) peer.shell.turn();
+    peer.driver.turn();
+    peer.driver.request(CLIENT, propose(1, "x"));
+    peer.driver.turn();
+    peer.driver.wantSnapshot();
+    while (peer.driver.isBusy || peer.driver.raft.snapshot === undefined) peer.driver.turn();
     expect(() => setUp(["a"], disk)).toThrow(expect.objectContaining({ code: "ERR_MACHINE_MODULE" }));
   });
 });
@@ -524,21 +524,21 @@ describe("snapshots", () => {
 describe("a cluster of one", () => {
   it("elects itself at once, and applies commands as soon as they are written", () => {
     const peer = setUp(["a"]);
-    peer.shell.turn();
-    expect(peer.shell.raft.role).toBe("leader");
-    peer.shell.request(CLIENT, propose(1, "x"));
-    peer.shell.turn();
+    peer.driver.turn();
+    expect(peer.driver.raft.role).toBe("leader");
+    peer.driver.request(CLIENT, propose(1, "x"));
+    peer.driver.turn();
     expect(peer.machine.commands).toEqual(["x"]);
   });
 
   it("applies its log again after a restart", () => {
     const disk = new MemoryDisk();
     const before = setUp(["a"], disk);
-    before.shell.turn();
-    before.shell.request(CLIENT, propose(1, "x", "y"));
-    before.shell.turn();
+    before.driver.turn();
+    before.driver.request(CLIENT, propose(1, "x", "y"));
+    before.driver.turn();
     const after = setUp(["a"], disk);
-    after.shell.turn();
+    after.driver.turn();
     expect(after.machine.commands).toEqual(["x", "y"]);
   });
 
@@ -546,12 +546,12 @@ describe("a cluster of one", () => {
     const disk = new MemoryDisk();
     const before = setUp(["a"], disk);
     for (let id = 1; id <= 2_000; id++) {
-      before.shell.request(CLIENT, propose(id, "x"));
-      before.shell.turn();
+      before.driver.request(CLIENT, propose(id, "x"));
+      before.driver.turn();
     }
-    const { shell, machine, reads, time } = setUp(["a"], disk);
+    const { driver, machine, reads, time } = setUp(["a"], disk);
     takesLong(machine, time);
-    for (let turns = 1; turns <= 10; turns++) shell.turn();
+    for (let turns = 1; turns <= 10; turns++) driver.turn();
     // The log is read twice: before this peer led, only one entry of the first read was committed.
     expect(reads.reduce((sum, bytes) => sum + bytes, 0)).toBeLessThan(140_000);
     expect(machine.commands.length).toBeGreaterThan(5);
@@ -560,27 +560,27 @@ describe("a cluster of one", () => {
   it("applies fewer commands in a turn when they take long, since other peers wait for it", () => {
     const disk = new MemoryDisk();
     const before = setUp(["a"], disk);
-    before.shell.turn();
-    before.shell.request(CLIENT, propose(1, ...Array.from({ length: 500 }, () => "x")));
-    before.shell.turn();
-    const { shell, machine, time } = setUp(["a"], disk);
+    before.driver.turn();
+    before.driver.request(CLIENT, propose(1, ...Array.from({ length: 500 }, () => "x")));
+    before.driver.turn();
+    const { driver, machine, time } = setUp(["a"], disk);
     takesLong(machine, time);
-    for (let turns = 1; turns <= 10; turns++) shell.turn();
+    for (let turns = 1; turns <= 10; turns++) driver.turn();
     const { length } = machine.commands;
-    shell.turn();
+    driver.turn();
     expect(machine.commands).toHaveLength(length + 1);
   });
 
   it("does not read a batch again in each turn that applies a part of it", () => {
     const disk = new MemoryDisk();
     const before = setUp(["a"], disk);
-    before.shell.turn();
+    before.driver.turn();
     const commands = Array.from({ length: 2_000 }, (_, index) => `command ${index} ${".".repeat(100)}`);
-    before.shell.request(CLIENT, propose(1, ...commands));
-    before.shell.turn();
-    const { shell, machine, reads, time } = setUp(["a"], disk);
+    before.driver.request(CLIENT, propose(1, ...commands));
+    before.driver.turn();
+    const { driver, machine, reads, time } = setUp(["a"], disk);
     takesLong(machine, time);
-    for (let turns = 0; turns < commands.length; turns++) shell.turn();
+    for (let turns = 0; turns < commands.length; turns++) driver.turn();
     expect(machine.commands).toEqual(commands);
     expect(reads.length).toBeLessThan(3);
   });

@@ -45,15 +45,15 @@ function setUp(disk = new MemoryDisk(), machine: WordCount = new WordCount(), sn
   let id = 0;
   /** Runs turns until there is nothing left to do at this time. */
   const settle = () => {
-    do peer.shell.turn();
-    while (peer.shell.isBusy);
+    do peer.driver.turn();
+    while (peer.driver.isBusy);
   };
   settle();
   return {
     ...peer,
     settle,
     tell(...words: string[]): void {
-      peer.shell.request(CLIENT, propose(++id, ...words));
+      peer.driver.request(CLIENT, propose(++id, ...words));
       settle();
     },
     saved: () => savedOn(disk),
@@ -84,7 +84,7 @@ describe("the state of a durable machine", () => {
     const peer = setUp();
     peer.tell("a", "b", "a");
     expect(peer.saved()).toEqual({});
-    expect(peer.shell.wakeAt).toBeLessThanOrEqual(peer.time.now + 100);
+    expect(peer.driver.wakeAt).toBeLessThanOrEqual(peer.time.now + 100);
     peer.saves.length = 0;
     peer.time.now += 100;
     peer.settle();
@@ -107,7 +107,7 @@ describe("the state of a durable machine", () => {
     disk.onDelay = (ms) => {
       peer.time.now += ms;
     };
-    peer.shell.saveState();
+    peer.driver.saveState();
     disk.latencyMs = () => 0;
     peer.tell("b");
     peer.time.now += waitMs - 1;
@@ -134,7 +134,7 @@ describe("the state of a durable machine", () => {
     peer.tell("a");
     const machine = new WordCount();
     const next = setUp(disk, machine);
-    expect(machine.openedAt).toEqual([peer.shell.lastApplied - 1]);
+    expect(machine.openedAt).toEqual([peer.driver.lastApplied - 1]);
     expect(machine.applied).toEqual(["a"]);
     next.tell("b");
     next.time.now += 1_000;
@@ -168,8 +168,8 @@ describe("the state of a durable machine", () => {
     const corrupt = 'the record "ka" of the state fails its checksum';
     const next = setUp(disk);
     next.replies.length = 0;
-    next.shell.request(CLIENT, query(1, ["a"], { consistency: "local" }));
-    expect(() => next.shell.turn()).toThrow(corrupt);
+    next.driver.request(CLIENT, query(1, ["a"], { consistency: "local" }));
+    expect(() => next.driver.turn()).toThrow(corrupt);
     const last = setUp(disk);
     last.replies.length = 0;
     expect(() => last.tell("a")).toThrow(corrupt);
@@ -180,11 +180,11 @@ describe("the state of a durable machine", () => {
     const disk = new MemoryDisk();
     const peer = setUp(disk, new WordCount(), 10);
     peer.tell(...Array.from({ length: 30 }, (_, at) => `word ${at % 7}`));
-    while (peer.shell.raft.snapshot === undefined) {
+    while (peer.driver.raft.snapshot === undefined) {
       peer.time.now += 50;
       peer.tell("later");
     }
-    const { snapshot } = peer.shell.raft;
+    const { snapshot } = peer.driver.raft;
     const fresh = new MemoryDisk();
     const machine = new WordCount();
     const follower = onePeer(machine, ["a", "b"], fresh);
@@ -200,9 +200,9 @@ describe("the state of a durable machine", () => {
         info: chunk === 0 ? snapshot : undefined,
         data,
       });
-      follower.shell.turn();
+      follower.driver.turn();
     }
-    expect(follower.shell.lastApplied).toBe(snapshot.index);
+    expect(follower.driver.lastApplied).toBe(snapshot.index);
     expect(machine.openedAt).toEqual([0, snapshot.index]);
     const words = Object.fromEntries(Array.from({ length: 7 }, (_, at) => [`word ${at}`, at < 2 ? 5 : 4]));
     expect(savedOn(fresh, ["a", "b"])).toMatchObject(words);
@@ -213,9 +213,9 @@ describe("the state of a durable machine", () => {
     const leader = setUp();
     const batches = leader.store.read(2, 1);
     leader.tell("a", "b");
-    leader.shell.wantSnapshot();
-    while (leader.shell.raft.snapshot === undefined) leader.settle();
-    const info = leader.shell.raft.snapshot;
+    leader.driver.wantSnapshot();
+    while (leader.driver.raft.snapshot === undefined) leader.settle();
+    const info = leader.driver.raft.snapshot;
     const follower = onePeer(new WordCount(), ["a", "b"]);
     const common = { term: 9, round: 1 };
     follower.deliver("b", {
@@ -227,8 +227,8 @@ describe("the state of a durable machine", () => {
       isQuiet: false,
       batches,
     });
-    follower.shell.turn();
-    expect(follower.shell.lastApplied).toBe(2);
+    follower.driver.turn();
+    expect(follower.driver.lastApplied).toBe(2);
     const [data = new Uint8Array()] = leader.store.readSnapshot();
     follower.deliver("b", {
       type: "InstallSnapshot",
@@ -239,12 +239,12 @@ describe("the state of a durable machine", () => {
       info,
       data,
     });
-    follower.shell.turn();
-    expect(follower.shell.lastApplied).toBe(info.index);
+    follower.driver.turn();
+    expect(follower.driver.lastApplied).toBe(info.index);
     follower.time.now += 120;
-    do follower.shell.turn();
-    while (follower.shell.isBusy);
-    expect(follower.shell.wakeAt).toBeGreaterThan(follower.time.now);
+    do follower.driver.turn();
+    while (follower.driver.isBusy);
+    expect(follower.driver.wakeAt).toBeGreaterThan(follower.time.now);
   });
 
   it("is built while the chunks of a snapshot arrive, so that no turn writes all of it", () => {
@@ -266,10 +266,10 @@ describe("the state of a durable machine", () => {
       const info = { ...infoOf(40, data), chunks };
       const part = data.subarray(chunk * size, (chunk + 1) * size);
       follower.deliver("b", { ...installation(info, part), chunk, ...(chunk > 0 && { info: undefined }) });
-      follower.shell.turn();
+      follower.driver.turn();
       commits.push(count);
     }
-    expect(follower.shell.lastApplied).toBe(40);
+    expect(follower.driver.lastApplied).toBe(40);
     expect(Object.keys(savedOn(disk, ["a", "b"]) as object)).toHaveLength(words);
     // One for the chunk, and one for a part of the state. The last chunk also makes the new state the present one.
     expect(Math.max(...commits)).toBeLessThanOrEqual(3);
@@ -282,7 +282,7 @@ describe("the state of a durable machine", () => {
     const data = new Uint8Array([0x53, 0x66, 0x6c, 0x74, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0x2a]);
     const info = infoOf(40, data);
     follower.deliver("b", installation(info, data));
-    expect(() => follower.shell.turn()).toThrow("it is not that of a durable state machine");
+    expect(() => follower.driver.turn()).toThrow("it is not that of a durable state machine");
     expect(() => onePeer(new WordCount(), ["a", "b"], disk)).toThrow("cannot be restored from the snapshot of 40");
   });
 

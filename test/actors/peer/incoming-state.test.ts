@@ -75,7 +75,7 @@ function setUp(machine = new Text()) {
   const hear = (from: string, chunk: InstallSnapshot | undefined) => {
     if (chunk === undefined) throw new Error("no such chunk");
     peer.deliver(from, chunk);
-    peer.shell.turn();
+    peer.driver.turn();
     // A released buffer is used for something else, so whoever still reads it would notice.
     for (const buffer of peer.released.splice(0)) Buffer.from(buffer).fill("?");
   };
@@ -142,7 +142,7 @@ describe("a snapshot that arrives from the leader", () => {
     const leading = { term: 5, prevLogIndex: 1, prevLogTerm: 0, leaderCommit: 9, round: 1, isQuiet: false };
     expect(machine.begun?.deref()).toBeDefined();
     peer.deliver("b", { type: "AppendEntries", ...leading, batches });
-    while (peer.shell.lastApplied < 9) peer.shell.turn();
+    while (peer.driver.lastApplied < 9) peer.driver.turn();
     setFlagsFromString("--expose-gc");
     // What deref() returned stays alive until this turn of the event loop ends.
     await sleep(0);
@@ -154,12 +154,12 @@ describe("a snapshot that arrives from the leader", () => {
 
 it("a peer does not restore its machine from the snapshots it takes itself", () => {
   const machine = new Text();
-  const { shell } = onePeer(machine, ["a"]);
-  shell.turn();
-  shell.request(CLIENT, propose(1, "x"));
-  shell.turn();
-  shell.wantSnapshot();
-  while (shell.isBusy || shell.raft.snapshot === undefined) shell.turn();
+  const { driver } = onePeer(machine, ["a"]);
+  driver.turn();
+  driver.request(CLIENT, propose(1, "x"));
+  driver.turn();
+  driver.wantSnapshot();
+  while (driver.isBusy || driver.raft.snapshot === undefined) driver.turn();
   expect(machine.steps).toEqual([]);
 });
 

@@ -21,7 +21,7 @@ function machineOf(mib: number): StateMachine<string> {
 
 function setUp(machine: StateMachine<string> | DurableStateMachine, { snapshotEvery = 10_000, peers = ["a"] } = {}) {
   const peer = onePeer(machine, peers, new MemoryDisk(), snapshotEvery, 8 * MIB);
-  peer.shell.turn();
+  peer.driver.turn();
   let id = 0;
   return {
     ...peer,
@@ -30,10 +30,10 @@ function setUp(machine: StateMachine<string> | DurableStateMachine, { snapshotEv
     write(mib: number, afterEach = () => {}): number {
       let largest = 0;
       for (let count = 0; count < mib; count++) {
-        peer.shell.request(CLIENT, propose(++id, PUT));
-        peer.shell.turn();
+        peer.driver.request(CLIENT, propose(++id, PUT));
+        peer.driver.turn();
         afterEach();
-        largest = Math.max(largest, peer.shell.raft.log.bytes / MIB);
+        largest = Math.max(largest, peer.driver.raft.log.bytes / MIB);
         peer.saves.length = 0;
       }
       return largest;
@@ -57,8 +57,8 @@ describe("a log of few large entries", () => {
 
   it("may grow to four times the size of the snapshot", () => {
     const peer = setUp(machineOf(24));
-    peer.shell.wantSnapshot();
-    while (peer.snapshots() === 0) peer.shell.turn();
+    peer.driver.wantSnapshot();
+    while (peer.snapshots() === 0) peer.driver.turn();
     const attempts = () => new Set(peer.calls.filter((call) => call.startsWith("snapshot"))).size;
     peer.write(90);
     expect(attempts()).toBe(1);
@@ -88,20 +88,20 @@ describe("a log of few large entries", () => {
   it("is compacted after 192 MiB while a follower never finishes receiving the snapshot", () => {
     const peer = setUp(machineOf(0), { peers: ["a", "b", "c"] });
     peer.elect();
-    const { raft } = peer.shell;
+    const { raft } = peer.driver;
     const acknowledge = () => {
       peer.acknowledge("b");
-      peer.shell.turn();
+      peer.driver.turn();
       peer.packets.length = 0;
     };
-    peer.shell.wantSnapshot();
+    peer.driver.wantSnapshot();
     peer.time.now += 200;
     peer.write(1, acknowledge);
     peer.time.now += 200;
     peer.write(70, acknowledge);
     const refusal = { success: false, prevLogIndex: 1, matchIndex: 0, conflictIndex: 1, conflictTerm: -1 };
     peer.deliver("c", { type: "AppendEntriesReply", term: raft.currentTerm, round: 0, ...refusal });
-    peer.shell.turn();
+    peer.driver.turn();
 
     const largest = peer.write(200, acknowledge);
     expect(largest).toBeGreaterThan(190);

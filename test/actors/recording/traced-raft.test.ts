@@ -28,7 +28,7 @@ function setUp(disk: Disk) {
     time,
     steps,
     give: (from: string, message: Message) => raft.step(from, 1, message, time.now),
-    carryOut() {
+    execute() {
       for (let effects = raft.effects(); effects !== undefined; effects = raft.effects()) {
         if (effects.save !== undefined) raft.saved(time.now);
       }
@@ -55,18 +55,18 @@ describe("A traced peer", () => {
   });
 
   it("reports the steps of its election in order", () => {
-    const { raft, time, give, carryOut, told } = setUp(new Disk(VOTERS));
+    const { raft, time, give, execute, told } = setUp(new Disk(VOTERS));
     told();
     time.now = 100;
     raft.advance(100);
-    carryOut();
+    execute();
     expect(told()).toEqual([
       { kind: "role", role: "pre-candidate", currentTerm: 0 },
       { kind: "send", to: "b", message: "PreVote" },
       { kind: "send", to: "c", message: "PreVote" },
     ]);
     give("b", { type: "PreVoteReply", term: 0, proposedTerm: 1, voteGranted: true });
-    carryOut();
+    execute();
     expect(told()).toEqual([
       { kind: "receive", from: "b", message: "PreVoteReply" },
       { kind: "role", role: "candidate", currentTerm: 1 },
@@ -77,7 +77,7 @@ describe("A traced peer", () => {
       { kind: "send", to: "c", message: "RequestVote" },
     ]);
     give("b", { type: "RequestVoteReply", term: 1, voteGranted: true });
-    carryOut();
+    execute();
     expect(told()).toEqual([
       { kind: "receive", from: "b", message: "RequestVoteReply" },
       { kind: "role", role: "leader", currentTerm: 1 },
@@ -90,11 +90,11 @@ describe("A traced peer", () => {
   });
 
   it("reports where a follower's log is truncated, and the new entries", () => {
-    const { give, carryOut, told } = setUp(Disk.holding(VOTERS, [1, 1, 1], 1));
+    const { give, execute, told } = setUp(Disk.holding(VOTERS, [1, 1, 1], 1));
     told();
     const batches = [batch(3, 2, "x", "y")];
     give("b", appendEntries({ prevLogIndex: 2, prevLogTerm: 1, leaderCommit: 3, batches }));
-    carryOut();
+    execute();
     expect(told()).toEqual([
       { kind: "receive", from: "b", message: "AppendEntries" },
       { kind: "role", role: "follower", currentTerm: 2 },
@@ -108,16 +108,16 @@ describe("A traced peer", () => {
   });
 
   it("reports proposals that it accepts, but not those that it refuses", () => {
-    const { raft, carryOut, told } = setUp(Disk.holding(["a"], [1], 1));
+    const { raft, execute, told } = setUp(Disk.holding(["a"], [1], 1));
     told();
     expect(raft.propose(pack(["x"]), 0)).toBeUndefined();
     expect(told()).toEqual([]);
     raft.advance(1_000);
-    carryOut();
+    execute();
     told();
     raft.propose(pack(["x", "y"]), 0);
     expect(told()).toEqual([{ kind: "propose", firstIndex: 4, lastIndex: 5 }]);
-    carryOut();
+    execute();
     expect(told()).toEqual([
       { kind: "append", firstIndex: 4, lastIndex: 5 },
       { kind: "saved" },
@@ -126,9 +126,9 @@ describe("A traced peer", () => {
   });
 
   it("reports that another peer has died, and its own step towards an election", () => {
-    const { raft, time, give, carryOut, told } = setUp(new Disk(VOTERS));
+    const { raft, time, give, execute, told } = setUp(new Disk(VOTERS));
     give("b", appendEntries({ term: 1 }));
-    carryOut();
+    execute();
     told();
     raft.peerDied("b", 1, 0);
     expect(told()).toEqual([{ kind: "peer-died", peer: "b", incarnation: 1 }]);

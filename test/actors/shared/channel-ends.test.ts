@@ -1,14 +1,14 @@
 import { once } from "node:events";
 import { MessageChannel, receiveMessageOnPort } from "node:worker_threads";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { AppEnd, createLaneMemory, PeerEnd } from "../../../src/actors/shared/channel-ends.ts";
-import type { LaneReply, LaneRequest } from "../../../src/actors/shared/protocol.ts";
+import { AppEnd, createChannelMemory, PeerEnd } from "../../../src/actors/shared/channel-ends.ts";
+import type { ChannelReply, ChannelRequest } from "../../../src/actors/shared/protocol.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 
 function setUp() {
   const { port1: appPort, port2: peerPort } = new MessageChannel();
-  const memory = createLaneMemory();
-  const heard: LaneReply[] = [];
+  const memory = createChannelMemory();
+  const heard: ChannelReply[] = [];
   const app = new AppEnd(appPort, memory, (reply) => heard.push(reply));
   onTestFinished(() => app.close());
   return { app, peer: new PeerEnd(peerPort, memory), appPort, peerPort, heard };
@@ -16,11 +16,11 @@ function setUp() {
 
 const bytesOf = (length: number, id: number) => new Uint8Array(length).fill(id);
 
-function propose(firstId: number, length = 100): LaneRequest {
-  return { kind: "propose", firstId, count: 2, packed: bytesOf(length, firstId), tellAppended: firstId % 2 === 0 };
+function propose(firstId: number, length = 100): ChannelRequest {
+  return { kind: "propose", firstId, count: 2, packed: bytesOf(length, firstId), notifyAppended: firstId % 2 === 0 };
 }
 
-function results(firstId: number, length = 10): LaneReply {
+function results(firstId: number, length = 10): ChannelReply {
   return { kind: "results", firstId, count: 2, index: 2 ** 40 + firstId, term: 7, results: bytesOf(length, firstId) };
 }
 
@@ -36,7 +36,7 @@ function brief(message: object | undefined): string {
 
 it("brings short calls to the peer without the port", () => {
   const { app, peer, peerPort } = setUp();
-  const requests = (): LaneRequest[] => [
+  const requests = (): ChannelRequest[] => [
     propose(1),
     propose(2 ** 40),
     ...(["linearizable", "lease", "local"] as const).map((consistency, at) => {
@@ -52,7 +52,7 @@ it("brings short calls to the peer without the port", () => {
 
 it("wakes the app for replies that take the shortcut", async () => {
   const { peer, appPort, heard } = setUp();
-  const replies: LaneReply[] = [results(1), { kind: "answers", firstId: 3, index: 9, answers: bytesOf(5, 3) }];
+  const replies: ChannelReply[] = [results(1), { kind: "answers", firstId: 3, index: 9, answers: bytesOf(5, 3) }];
   peer.send(replies);
   expect(await once(appPort, "message")).toEqual([null]);
   expect(heard).toEqual(replies);
@@ -60,7 +60,7 @@ it("wakes the app for replies that take the shortcut", async () => {
 
 it("posts results together with the events of their turn", async () => {
   const { peer, appPort } = setUp();
-  const replies: LaneReply[] = [results(1), { kind: "applied", incarnation: 1, entries: [] }];
+  const replies: ChannelReply[] = [results(1), { kind: "applied", incarnation: 1, entries: [] }];
   peer.send(replies);
   expect(await once(appPort, "message")).toEqual([replies]);
 });
@@ -86,7 +86,7 @@ it.each([1, 2, 3, 4, 5])("keeps the order of messages of all kinds and sizes (se
     return request !== undefined;
   };
   for (let id = 1; id <= 2_000; id++) {
-    const request: LaneRequest = random() < 0.02 ? { kind: "cancel", ids: [id] } : propose(id, length());
+    const request: ChannelRequest = random() < 0.02 ? { kind: "cancel", ids: [id] } : propose(id, length());
     asked.push(brief(request));
     app.send(request);
     const replies = [results(id, length()), results(id + 1, length())];

@@ -4,17 +4,17 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { MessageChannel } from "node:worker_threads";
 import { expect, onTestFinished, test } from "vitest";
-import { AppEnd, createLaneMemory } from "../../../src/actors/shared/channel-ends.ts";
+import { AppEnd, createChannelMemory } from "../../../src/actors/shared/channel-ends.ts";
 import { createFence, Fence } from "../../../src/actors/shared/fence.ts";
 import { createGates, nextGate } from "../../../src/actors/shared/gates.ts";
 import { createMachineCalls } from "../../../src/actors/shared/machine-calls.ts";
 import { momentNow } from "../../../src/actors/shared/moment.ts";
-import type { LaneReply, PeerData, PeerNotice, PeerOrder } from "../../../src/actors/shared/protocol.ts";
+import type { ChannelReply, PeerControl, PeerData, PeerEvent } from "../../../src/actors/shared/protocol.ts";
 import type { Settings } from "../../../src/actors/shared/settings.ts";
-import { createBoard } from "../../../src/actors/shared/status-table.ts";
+import { createStatusTable } from "../../../src/actors/shared/status-table.ts";
 import { spawnThread } from "../../../src/actors/threads/thread.ts";
 import { createLinks } from "../../../src/actors/transport/link-memory.ts";
-import { ring } from "../../../src/actors/transport/wakeup.ts";
+import { wake } from "../../../src/actors/transport/wakeup.ts";
 import { pack } from "../../../src/machine/codec.ts";
 import { EntryKind, packEntries } from "../../../src/raft/entry.ts";
 
@@ -25,11 +25,11 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
   const path = join(mkdtempSync(join(tmpdir(), "flotilla-fence-")), "a");
   const words = () => new SharedArrayBuffer(4);
   const shared = {
-    ...{ gates: createGates(), board: createBoard(["a"]), calls: createMachineCalls(1) },
-    ...{ pauses: words(), bells: words(), fence: createFence(), links: createLinks(1) },
+    ...{ gates: createGates(), statusTable: createStatusTable(["a"]), calls: createMachineCalls(1) },
+    ...{ pauses: words(), wakeups: words(), fence: createFence(), links: createLinks(1) },
     watchers: words(),
   };
-  const [rpc, lane] = [new MessageChannel(), new MessageChannel()];
+  const [rpc, channel] = [new MessageChannel(), new MessageChannel()];
   const settings: Settings = {
     ...{ machine: { module: undefined, options: undefined }, durability: "disk", verify: false, restart: false },
     ...{ heartbeatMs: 50, electionMs: [150, 300], maxClockDrift: 0, cacheBytes: 1 << 20, maxPendingBytes: 1 << 20 },
@@ -38,24 +38,24 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
   const data: PeerData = {
     ...{ id: "a", peers: ["a"], path, born: false, coldStart: true, settings, shared, leftOut: [] },
     ...{ identity: { cluster: "c", peer: "a", store: "s" }, former: [], configuration: { voters: ["a"] } },
-    ...{ gate: nextGate(new Int32Array(shared.gates)) ?? 0, rpc: rpc.port2, lane: lane.port2 },
-    laneMemory: createLaneMemory(),
+    ...{ gate: nextGate(new Int32Array(shared.gates)) ?? 0, rpc: rpc.port2, channel: channel.port2 },
+    channelMemory: createChannelMemory(),
   };
-  const thread = spawnThread("peer/peer", { workerData: data, transferList: [rpc.port2, lane.port2] });
+  const thread = spawnThread("peer/peer", { workerData: data, transferList: [rpc.port2, channel.port2] });
   onTestFinished(async () => {
     await thread.terminate();
     rpc.port1.close();
-    lane.port1.close();
+    channel.port1.close();
     rmSync(join(path, ".."), { recursive: true, force: true });
   });
-  const notices: PeerNotice["kind"][] = [];
+  const notices: PeerEvent["kind"][] = [];
   thread.on("error", (error) => notices.push(error.message as "failed"));
-  thread.on("message", ({ kind }: PeerNotice) => {
+  thread.on("message", ({ kind }: PeerEvent) => {
     notices.push(kind);
-    if (kind === "opened") thread.postMessage({ kind: "speak" } satisfies PeerOrder);
+    if (kind === "opened") thread.postMessage({ kind: "speak" } satisfies PeerControl);
   });
-  const replies: LaneReply[] = [];
-  const app = new AppEnd(lane.port1, data.laneMemory, (reply) => replies.push(reply));
+  const replies: ChannelReply[] = [];
+  const app = new AppEnd(channel.port1, data.channelMemory, (reply) => replies.push(reply));
   const fence = new Fence(shared.fence);
   /** Holds it open until that has happened. */
   const openUntil = (isSo: () => boolean) =>
@@ -77,8 +77,8 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
 
   fence.close();
   const packed = packEntries(EntryKind.command, [pack({ op: "put", key: "key", value: 1 })]);
-  app.send({ kind: "propose", firstId: 1, count: 1, packed, tellAppended: true });
-  ring(new Int32Array(shared.bells), 0);
+  app.send({ kind: "propose", firstId: 1, count: 1, packed, notifyAppended: true });
+  wake(new Int32Array(shared.wakeups), 0);
   await delay(MS);
   const answers = () => replies.filter(({ kind }) => kind !== "leader").map(({ kind }) => kind);
   expect(answers()).toEqual([]);

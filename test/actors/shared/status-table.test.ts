@@ -2,7 +2,12 @@ import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { Board, createBoard, type PeerFields, type PeerState } from "../../../src/actors/shared/status-table.ts";
+import {
+  createStatusTable,
+  type PeerFields,
+  type PeerState,
+  StatusTable,
+} from "../../../src/actors/shared/status-table.ts";
 import { InvariantError } from "../../../src/base/errors.ts";
 
 const PEERS = ["a", "b", "c"];
@@ -39,8 +44,8 @@ const fields: fc.Arbitrary<PeerFields> = fc.record({
 
 /** Two boards that share a buffer, like those of two threads. */
 function twoBoards() {
-  const buffer = createBoard(PEERS);
-  return { buffer, writer: new Board(buffer, PEERS), reader: new Board(buffer, PEERS) };
+  const buffer = createStatusTable(PEERS);
+  return { buffer, writer: new StatusTable(buffer, PEERS), reader: new StatusTable(buffer, PEERS) };
 }
 
 describe("the board", () => {
@@ -121,7 +126,7 @@ describe("the board", () => {
       },
     };
     expect(() => writer.publish("b", killed)).toThrow("killed");
-    const restarted = new Board(buffer, PEERS);
+    const restarted = new StatusTable(buffer, PEERS);
     restarted.setState("b", "up");
     restarted.publish("b", { ...FIELDS, incarnation: 7 });
     expect(reader.status("b")).toEqual({ id: "b", state: "up", ...FIELDS, incarnation: 7 });
@@ -139,7 +144,7 @@ describe("the board", () => {
 
   test("refuses a buffer for other peers, and unknown names", () => {
     const { buffer, writer } = twoBoards();
-    expect(() => new Board(buffer, ["a"])).toThrow(InvariantError);
+    expect(() => new StatusTable(buffer, ["a"])).toThrow(InvariantError);
     expect(() => writer.status("x")).toThrow('"x"');
     expect(() => writer.publish("a", { ...FIELDS, leader: "x" })).toThrow('"x"');
   });

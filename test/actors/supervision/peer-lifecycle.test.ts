@@ -3,9 +3,9 @@ import { expect, it, onTestFinished, vi } from "vitest";
 import { createGates } from "../../../src/actors/shared/gates.ts";
 import { createMachineCalls, MachineCalls } from "../../../src/actors/shared/machine-calls.ts";
 import type { EventData } from "../../../src/actors/shared/protocol.ts";
-import { Board, createBoard } from "../../../src/actors/shared/status-table.ts";
-import { PeerHost, type PeerHostOptions } from "../../../src/actors/supervision/peer-lifecycle.ts";
-import type { PeerProcess } from "../../../src/actors/supervision/peer-thread.ts";
+import { createStatusTable, StatusTable } from "../../../src/actors/shared/status-table.ts";
+import { PeerLifecycle, type PeerLifecycleOptions } from "../../../src/actors/supervision/peer-lifecycle.ts";
+import type { PeerThread } from "../../../src/actors/supervision/peer-thread.ts";
 import { Preloads } from "../../../src/actors/threads/preloads.ts";
 import type { Network } from "../../../src/actors/transport/network.ts";
 import { raftError } from "../fixtures/cluster.ts";
@@ -25,7 +25,7 @@ vi.mock("../../../src/storage/gate.ts", async (original) => ({
 let noThread: Error | undefined;
 
 vi.mock("../../../src/actors/supervision/peer-thread.ts", () => ({
-  startProcess(): PeerProcess {
+  startProcess(): PeerThread {
     if (noThread !== undefined) throw noThread;
     const { port1, port2 } = new MessageChannel();
     onTestFinished(() => port2.close());
@@ -41,16 +41,16 @@ vi.mock("../../../src/actors/supervision/peer-thread.ts", () => ({
   },
 }));
 
-function host(tell: (event: EventData) => void, restart: PeerHostOptions["restart"] = false): PeerHost {
+function host(tell: (event: EventData) => void, restart: PeerLifecycleOptions["restart"] = false): PeerLifecycle {
   const words = () => new Int32Array(new SharedArrayBuffer(4));
-  return new PeerHost({
-    ...{ id: "p1", position: 0, restart, verify: undefined, stuckMs: 0, born() {}, lane() {}, tell },
-    ...{ gates: new Int32Array(createGates()), pauses: words(), bells: words() },
-    board: new Board(createBoard(["p1"]), ["p1"]),
+  return new PeerLifecycle({
+    ...{ id: "p1", position: 0, restart, verify: undefined, stuckMs: 0, born() {}, channel() {}, tell },
+    ...{ gates: new Int32Array(createGates()), pauses: words(), wakeups: words() },
+    statusTable: new StatusTable(createStatusTable(["p1"]), ["p1"]),
     calls: new MachineCalls(createMachineCalls(1), 0),
     network: {} as Network,
     preloads: new Preloads([]),
-    data: () => ({}) as ReturnType<PeerHostOptions["data"]>,
+    data: () => ({}) as ReturnType<PeerLifecycleOptions["data"]>,
   });
 }
 

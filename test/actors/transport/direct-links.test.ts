@@ -22,7 +22,7 @@ function setUp() {
     direct: new LinkTable(memory, PEERS),
     deliver: () => {},
   });
-  const bells = new Int32Array(new SharedArrayBuffer(12));
+  const wakeups = new Int32Array(new SharedArrayBuffer(12));
   const supervised: Bundle[] = [];
   const otherwise = { send: (bundles: readonly Bundle[]) => void supervised.push(...bundles) };
   const clock = { now: 1_000 };
@@ -33,7 +33,7 @@ function setUp() {
       peers: PEERS,
       id,
       incarnation,
-      bells,
+      wakeups,
       otherwise,
       doze: DOZE,
       now: () => clock.now,
@@ -43,7 +43,7 @@ function setUp() {
     edit(faults);
     network.switchLinks();
   };
-  return { network, clock, change, bells, supervised, start, a: start("a", 1), b: start("b", 1) };
+  return { network, clock, change, wakeups, supervised, start, a: start("a", 1), b: start("b", 1) };
 }
 
 function bundle(from: string, to: string, term: number, more: Partial<Bundle> = {}): Bundle {
@@ -62,11 +62,11 @@ function received(links: DirectLinks): string[] {
 }
 
 it("brings packets to the peer that is up, and rings its bell unless they are quiet", () => {
-  const { a, b, bells, supervised } = setUp();
+  const { a, b, wakeups, supervised } = setUp();
   a.send([bundle("a", "b", 1), bundle("a", "b", 2)]);
-  expect([...bells]).toEqual([0, 2, 0]);
+  expect([...wakeups]).toEqual([0, 2, 0]);
   a.send([bundle("a", "b", 3, { isQuiet: true })]);
-  expect([...bells]).toEqual([0, 2, 0]);
+  expect([...wakeups]).toEqual([0, 2, 0]);
   expect(received(b)).toEqual(["a1 1", "a1 2", "a1 3"]);
   expect(supervised).toEqual([]);
 });
@@ -153,11 +153,11 @@ describe("a follower that commits do not wait for", () => {
   /** A leader `a` that has just woken `b` for the entries up to 10, of which 9 are committed. */
   function underLoad() {
     const peers = setUp();
-    const { a, bells, clock } = peers;
+    const { a, wakeups, clock } = peers;
     const wakes = (step: () => void) => {
-      const before = bells[1];
+      const before = wakeups[1];
       step();
-      return bells[1] !== before;
+      return wakeups[1] !== before;
     };
     /** Sends the entries after `prevLogIndex` up to `lastIndex`, some time later. @returns whether that wakes `b`. */
     const send = (

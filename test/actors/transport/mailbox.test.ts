@@ -1,14 +1,14 @@
 import { MessageChannel } from "node:worker_threads";
 import { expect, it, onTestFinished } from "vitest";
-import { Mailbox, mailOf } from "../../../src/actors/transport/mailbox.ts";
+import { Mailbox, messagesOf } from "../../../src/actors/transport/mailbox.ts";
 
 /** A mailbox of two ports that keeps what it hands over, and their other ends. */
 function setUp() {
   const [first, second] = [new MessageChannel(), new MessageChannel()];
   const log: unknown[] = [];
   const mailbox = new Mailbox([
-    { next: mailOf(first.port1), receive: (message) => log.push(message) },
-    { next: mailOf(second.port1), receive: (message) => log.push(message) },
+    { next: messagesOf(first.port1), receive: (message) => log.push(message) },
+    { next: messagesOf(second.port1), receive: (message) => log.push(message) },
   ]);
   onTestFinished(() => {
     first.port1.close();
@@ -32,7 +32,7 @@ it("leaves the rest for the next time when what came has brought very much along
   onTestFinished(() => port1.close());
   const log: unknown[] = [];
   const weigh = (message: unknown) => (message as number) << 20;
-  const mailbox = new Mailbox([{ next: mailOf(port1), receive: (message) => log.push(message), weigh }]);
+  const mailbox = new Mailbox([{ next: messagesOf(port1), receive: (message) => log.push(message), weigh }]);
   for (const mebibytes of [1, 3, 5, 20, 1]) port2.postMessage(mebibytes);
   expect([mailbox.drain(), ...log]).toEqual([false, 1, 3, 5]);
   expect([mailbox.drain(), ...log]).toEqual([false, 1, 3, 5, 20]);

@@ -1,17 +1,17 @@
 import { Worker } from "node:worker_threads";
 import { expect, it, onTestFinished } from "vitest";
-import { QueueReader, QueueWriter, queueBytes } from "../../../src/actors/transport/ring-buffer.ts";
+import { queueBytes, RingReader, RingWriter } from "../../../src/actors/transport/ring-buffer.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 
 function ends(ringBytes: number) {
   const memory = new SharedArrayBuffer(8 + queueBytes(ringBytes));
   const [sent, received] = [new Uint8Array(4), new Uint8Array(4)];
-  const writer = () => new QueueWriter(memory, 8, ringBytes, sent);
-  const reader = () => new QueueReader(memory, 8, ringBytes, received);
+  const writer = () => new RingWriter(memory, 8, ringBytes, sent);
+  const reader = () => new RingReader(memory, 8, ringBytes, received);
   return { writer, reader, sent, received };
 }
 
-function write(to: QueueWriter, body: Uint8Array): boolean {
+function write(to: RingWriter, body: Uint8Array): boolean {
   const at = to.begin(body.byteLength);
   if (at === undefined) return false;
   to.bytes.set(body, at);
@@ -82,7 +82,7 @@ it("brings everything whole from one thread to another", async () => {
     })();`;
   const worker = new Worker(program, { eval: true, workerData: memory });
   onTestFinished(() => worker.terminate().then(() => {}));
-  const from = new QueueReader(memory, 0, ringBytes, new Uint8Array(4));
+  const from = new RingReader(memory, 0, ringBytes, new Uint8Array(4));
   for (let number = 0; number < 5_000; ) {
     const body = from.read();
     if (body === undefined) {

@@ -1,6 +1,6 @@
 import { packQueries } from "../../../src/actors/peer/queries.ts";
 import { TracedRaft } from "../../../src/actors/recording/traced-raft.ts";
-import type { LaneReply, TraceStep } from "../../../src/actors/shared/protocol.ts";
+import type { ChannelReply, TraceStep } from "../../../src/actors/shared/protocol.ts";
 import type { Packet } from "../../../src/actors/transport/wire.ts";
 import { KeyValueMap } from "../../../src/kv/map/key-value.ts";
 import { decodeResults, pack } from "../../../src/machine/codec.ts";
@@ -66,7 +66,7 @@ class Stage {
   readonly #plan: Plan;
   readonly #checker: Checker;
   readonly #lines: Trace;
-  #underWay: Sent[] = [];
+  #inFlight: Sent[] = [];
   readonly #sent: Sent[] = [];
   #violation: unknown;
   #now = 0;
@@ -156,7 +156,7 @@ class Stage {
         const command = pack({ op: "put", key: statement.key, value: statement.value });
         const packed = packEntries(EntryKind.command, [command]);
         const firstId = this.#ask(`${statement.key}=${statement.value}`);
-        process.takeRequest(1, { kind: "propose", firstId, count: 1, packed, tellAppended: false });
+        process.takeRequest(1, { kind: "propose", firstId, count: 1, packed, notifyAppended: false });
         this.#turn(player);
         break;
       }
@@ -180,7 +180,7 @@ class Stage {
         else process.arm({ point: pointNamed(statement.point), role: undefined, skip: 0 } satisfies ArmedCrash);
         break;
       case "snapshot":
-        process.shell.wantSnapshot();
+        process.driver.wantSnapshot();
         this.#turn(player);
         this.#turn(player);
         break;
@@ -229,7 +229,7 @@ class Stage {
         },
         send: (packet) => {
           const sent = { from: player.number, to: Number(packet.to.slice(1)), packet };
-          this.#underWay.push(sent);
+          this.#inFlight.push(sent);
           this.#sent.push(sent);
         },
         reply: (_client, replies) => this.#hear(id, replies),
@@ -239,7 +239,7 @@ class Stage {
     this.#turn(player);
   }
 
-  #hear(id: string, replies: readonly LaneReply[]): void {
+  #hear(id: string, replies: readonly ChannelReply[]): void {
     for (const reply of replies) {
       if (reply.kind === "refused") this.#say(id, reply.firstId, reply.error.code);
       if (reply.kind === "results") this.#say(id, reply.firstId, `done at ${reply.index}`);
@@ -265,7 +265,7 @@ class Stage {
     try {
       let turns = 0;
       do process.turn();
-      while ((process.shell.isBusy || process.shell.wakeAt <= player.clock.now()) && ++turns < MAX_TURNS);
+      while ((process.driver.isBusy || process.driver.wakeAt <= player.clock.now()) && ++turns < MAX_TURNS);
     } catch (error) {
       if (!(error instanceof Killed)) throw error;
       this.#bury(player, error.point);
@@ -294,8 +294,8 @@ class Stage {
 
   #take(links: readonly Link[] | "all", except: readonly Link[]): Sent[] {
     const isTaken = (sent: Sent) => (links === "all" || isAmong(links, sent)) && !isAmong(except, sent);
-    const taken = this.#underWay.filter(isTaken);
-    this.#underWay = this.#underWay.filter((sent) => !isTaken(sent));
+    const taken = this.#inFlight.filter(isTaken);
+    this.#inFlight = this.#inFlight.filter((sent) => !isTaken(sent));
     return taken;
   }
 

@@ -1,7 +1,7 @@
 import { performance } from "node:perf_hooks";
 import type { Port } from "../../../actors/threads/task.ts";
-import { Mailbox, mailOf } from "../../../actors/transport/mailbox.ts";
-import { ring, rings, sleep } from "../../../actors/transport/wakeup.ts";
+import { Mailbox, messagesOf } from "../../../actors/transport/mailbox.ts";
+import { sleep, wake, wakeupCount } from "../../../actors/transport/wakeup.ts";
 import { Latencies } from "../latencies.ts";
 
 /** One of two threads that send a message back and forth. */
@@ -11,7 +11,7 @@ export interface HopTask {
   readonly way: "loop" | "bell";
   readonly port: Port;
   /** Two words: the bell of ping, and that of pong. */
-  readonly bells: SharedArrayBuffer;
+  readonly wakeups: SharedArrayBuffer;
   /** How long to measure, after a warm-up of the same length. */
   readonly seconds: number;
 }
@@ -36,7 +36,7 @@ export default async function hop(task: HopTask): Promise<HopFigures> {
   const send = (bytes: number) => {
     sentAt = performance.now();
     port.postMessage(new Uint8Array(bytes));
-    if (task.way === "bell") ring(new Int32Array(task.bells), role === "ping" ? 1 : 0);
+    if (task.way === "bell") wake(new Int32Array(task.wakeups), role === "ping" ? 1 : 0);
   };
   const receive = (message: unknown) => {
     if (role === "pong") {
@@ -58,15 +58,15 @@ export default async function hop(task: HopTask): Promise<HopFigures> {
 }
 
 function receiveByBell(
-  { port, bells, role }: HopTask,
+  { port, wakeups, role }: HopTask,
   receive: (message: unknown) => void,
   isOver: () => boolean,
 ): void {
-  const words = new Int32Array(bells);
+  const words = new Int32Array(wakeups);
   const own = role === "ping" ? 0 : 1;
-  const mailbox = new Mailbox([{ next: mailOf(port), receive }]);
+  const mailbox = new Mailbox([{ next: messagesOf(port), receive }]);
   while (!isOver()) {
-    const heard = rings(words, own);
+    const heard = wakeupCount(words, own);
     mailbox.drain();
     if (!isOver()) sleep(words, own, heard, MAX_SLEEP_MS);
   }

@@ -21,9 +21,9 @@ export type PipelineTask =
       /** The port to the client, at the leader. */
       readonly client: Port | undefined;
       /** A bell for each peer, and one word more that is set to end all threads. */
-      readonly bells: SharedArrayBuffer;
+      readonly wakeups: SharedArrayBuffer;
     }
-  | { readonly role: "router"; readonly ports: readonly Port[]; readonly bells: SharedArrayBuffer };
+  | { readonly role: "router"; readonly ports: readonly Port[]; readonly wakeups: SharedArrayBuffer };
 
 /** From the client to the leader: packed log entries. */
 export interface PipelineRequest {

@@ -1,5 +1,5 @@
-import { Mailbox, mailOf } from "../../../actors/transport/mailbox.ts";
-import { ring, rings, sleep } from "../../../actors/transport/wakeup.ts";
+import { Mailbox, messagesOf } from "../../../actors/transport/mailbox.ts";
+import { sleep, wake, wakeupCount } from "../../../actors/transport/wakeup.ts";
 import { type Batch, parseBatches, stampBatch } from "../../../raft/entry.ts";
 import { noGate } from "../../../storage/gate.ts";
 import { openJournaled } from "../../../storage/journal/journaled.ts";
@@ -34,14 +34,14 @@ export default async function pipeline(task: PipelineTask): Promise<void> {
 }
 
 /** Passes messages between the peers. Resolves when all peers have ended. */
-function route({ ports, bells }: Extract<PipelineTask, { role: "router" }>): Promise<void> {
-  const words = new Int32Array(bells);
+function route({ ports, wakeups }: Extract<PipelineTask, { role: "router" }>): Promise<void> {
+  const words = new Int32Array(wakeups);
   let open = ports.length;
   return new Promise((resolve) => {
     for (const port of ports) {
       port.on("message", (message: PipelineMessage) => {
         ports[message.to]?.postMessage(message, transferOf(message));
-        ring(words, message.to);
+        wake(words, message.to);
       });
       port.on("close", () => {
         if (--open === 0) resolve();
@@ -58,8 +58,8 @@ function isOver(words: Int32Array): boolean {
   return Atomics.load(words, words.length - 1) !== 0;
 }
 
-function lead({ position, peers, router, client, bells }: PeerTask, records: Records): void {
-  const words = new Int32Array(bells);
+function lead({ position, peers, router, client, wakeups }: PeerTask, records: Records): void {
+  const words = new Int32Array(wakeups);
   const matchIndex = new Array<number>(peers).fill(0);
   let lastIndex = 0;
   let committed = 0;
@@ -68,7 +68,7 @@ function lead({ position, peers, router, client, bells }: PeerTask, records: Rec
   const reply = (message: PipelineReply) => client?.postMessage(message);
   const slots = [
     {
-      next: mailOf(router),
+      next: messagesOf(router),
       receive: (message: unknown) => {
         const ack = message as Extract<PipelineMessage, { kind: "ack" }>;
         if (ack.kind === "ack") matchIndex[ack.from] = ack.lastIndex;
@@ -77,7 +77,7 @@ function lead({ position, peers, router, client, bells }: PeerTask, records: Rec
   ];
   if (client !== undefined) {
     slots.push({
-      next: mailOf(client),
+      next: messagesOf(client),
       receive: (message) => {
         const { packed } = message as PipelineRequest;
         const batch = stampBatch(packed, { firstIndex: lastIndex + 1, term: 1, time: 0 });
@@ -89,7 +89,7 @@ function lead({ position, peers, router, client, bells }: PeerTask, records: Rec
   const mailbox = new Mailbox(slots);
   reply("ready");
   while (!isOver(words)) {
-    const heard = rings(words, position);
+    const heard = wakeupCount(words, position);
     mailbox.drain();
     if (unwritten.length > 0) {
       for (let to = 1; to < peers; to++) send({ kind: "entries", to, lastIndex, batches: concatenate(unwritten) });
@@ -106,8 +106,8 @@ function lead({ position, peers, router, client, bells }: PeerTask, records: Rec
   }
 }
 
-function follow({ position, router, bells }: PeerTask, records: Records): void {
-  const words = new Int32Array(bells);
+function follow({ position, router, wakeups }: PeerTask, records: Records): void {
+  const words = new Int32Array(wakeups);
   let unwritten: Batch[] = [];
   let lastIndex = 0;
   const receive = (mail: unknown) => {
@@ -116,9 +116,9 @@ function follow({ position, router, bells }: PeerTask, records: Records): void {
     lastIndex = message.lastIndex;
     unwritten.push(...parseBatches(message.batches));
   };
-  const mailbox = new Mailbox([{ next: mailOf(router), receive }]);
+  const mailbox = new Mailbox([{ next: messagesOf(router), receive }]);
   while (!isOver(words)) {
-    const heard = rings(words, position);
+    const heard = wakeupCount(words, position);
     mailbox.drain();
     if (unwritten.length > 0) {
       write(records, unwritten);

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { performance } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Port, runTask } from "../../../actors/threads/task.ts";
-import { ring } from "../../../actors/transport/wakeup.ts";
+import { wake } from "../../../actors/transport/wakeup.ts";
 import { encode } from "../../../machine/codec.ts";
 import { EntryKind, packEntries } from "../../../raft/entry.ts";
 import type { BenchContext } from "../bench.ts";
@@ -27,14 +27,14 @@ export async function runPipeline(
   const folder = await mkdtemp(join(context.folder, "pipeline-"));
   try {
     const threads = startThreads(folder, load, writes);
-    const client = new Client(load, threads.client, () => ring(threads.bells, 0));
+    const client = new Client(load, threads.client, () => wake(threads.wakeups, 0));
     try {
       const early = threads.ended.then(() => Promise.reject(new Error("the pipeline ended early")));
       return await Promise.race([client.run(context.signal, loopTimes), early]);
     } finally {
       client.stop();
-      Atomics.store(threads.bells, load.peers, 1);
-      for (let peer = 0; peer < load.peers; peer++) ring(threads.bells, peer);
+      Atomics.store(threads.wakeups, load.peers, 1);
+      for (let peer = 0; peer < load.peers; peer++) wake(threads.wakeups, peer);
       await threads.settled;
     }
   } finally {
@@ -43,21 +43,21 @@ export async function runPipeline(
 }
 
 function startThreads(folder: string, { peers, durability }: Load, writes: PipelineWrites) {
-  const bells = new SharedArrayBuffer((peers + 1) * Int32Array.BYTES_PER_ELEMENT);
+  const wakeups = new SharedArrayBuffer((peers + 1) * Int32Array.BYTES_PER_ELEMENT);
   const client = new MessageChannel();
   const links = Array.from({ length: peers }, () => new MessageChannel());
   const tasks = links.map(({ port2: router }, position) => {
     const role = position === 0 ? ("leader" as const) : ("follower" as const);
     const port = position === 0 ? client.port2 : undefined;
     const path = join(folder, `p${position + 1}`);
-    const task: PipelineTask = { role, position, peers, path, durability, writes, router, client: port, bells };
+    const task: PipelineTask = { role, position, peers, path, durability, writes, router, client: port, wakeups };
     return runTask<void>(TASK, task, port === undefined ? [router] : [router, port]);
   });
   const ports = links.map(({ port1 }) => port1);
-  tasks.push(runTask<void>(TASK, { role: "router", ports, bells } satisfies PipelineTask, ports));
+  tasks.push(runTask<void>(TASK, { role: "router", ports, wakeups } satisfies PipelineTask, ports));
   const ended = Promise.all(tasks);
   ended.catch(() => {});
-  return { bells: new Int32Array(bells), client: client.port1 as Port, ended, settled: Promise.allSettled(tasks) };
+  return { wakeups: new Int32Array(wakeups), client: client.port1 as Port, ended, settled: Promise.allSettled(tasks) };
 }
 
 /**
@@ -65,7 +65,7 @@ function startThreads(folder: string, { peers, durability }: Load, writes: Pipel
  */
 class Client {
   readonly #port: Port;
-  readonly #ring: () => void;
+  readonly #wake: () => void;
   readonly #outstanding: number;
   readonly #commands: readonly Uint8Array[];
   /** Groups of commands that are under way, with the time at which they were sent. They are answered in this order. */
@@ -76,7 +76,7 @@ class Client {
 
   constructor({ bytes, outstanding }: Load, port: Port, ringLeader: () => void) {
     this.#port = port;
-    this.#ring = ringLeader;
+    this.#wake = ringLeader;
     this.#outstanding = outstanding;
     const value = "x".repeat(bytes);
     this.#commands = Array.from({ length: Math.min(KEYS, Math.ceil(MAX_PREPARED_BYTES / bytes)) }, (_, at) =>
@@ -137,6 +137,6 @@ class Client {
     this.#sent.push({ count, at: performance.now() });
     const request: PipelineRequest = { packed: packEntries(EntryKind.command, data) };
     this.#port.postMessage(request, [request.packed.buffer as ArrayBuffer]);
-    this.#ring();
+    this.#wake();
   }
 }

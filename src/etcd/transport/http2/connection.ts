@@ -160,7 +160,7 @@ export class Http2Connection implements FrameListener {
     this.#send();
     // Any frame may need an answer, so a client that does not read is not read either. The next completed write resumes it.
     const { backlog } = this.#writer;
-    if (backlog > 2 * MAX_BACKLOG_BYTES || (backlog > 0 && !output.hasRoom)) this.#socket.pause();
+    if (backlog > 2 * MAX_BACKLOG_BYTES || (backlog > 0 && !output.hasCapacity)) this.#socket.pause();
   }
 
   #send(): void {
@@ -207,7 +207,7 @@ export class Http2Connection implements FrameListener {
   #refusalOf({ size, kind, contentLength = 0 }: HeaderList, isEnd: boolean): number | undefined {
     if (size > MAX_HEADER_LIST_BYTES) return ENHANCE_YOUR_CALM;
     if (kind !== "request" || (isEnd && contentLength > 0)) return PROTOCOL_ERROR;
-    return this.#streams.open.size < this.#maxStreams && this.#account.held.hasRoom ? undefined : REFUSED_STREAM;
+    return this.#streams.open.size < this.#maxStreams && this.#account.held.hasCapacity ? undefined : REFUSED_STREAM;
   }
 
   #open(id: number, list: HeaderList, isEnd: boolean): void {

@@ -179,8 +179,8 @@ export class Outbox {
     if (parts.remaining === 0) this.#fetch(entry, parts);
     else if (this.#window <= 0) return;
     else if (this.#scheduler.capacity <= 0) this.#scheduler.add(this);
-    else if (this.#reserved === 0 && !pages.hasRoom) this.#waitAt(pages);
-    else if (!pulls.hasRoom) this.#waitAt(pulls);
+    else if (this.#reserved === 0 && !pages.hasCapacity) this.#waitAt(pages);
+    else if (!pulls.hasCapacity) this.#waitAt(pulls);
     else {
       if (this.#reserved === 0) this.#reserve(Math.min(parts.remaining, PAGES_BYTES));
       this.#fetch(entry, parts);

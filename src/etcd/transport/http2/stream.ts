@@ -152,7 +152,7 @@ export class Http2Stream {
   /** Initial windows cannot be taken back, so streams that fill them beyond the budget are reset: first those that can be retried. */
   #shed(): void {
     const { held } = this.account;
-    if (!this.inbox.wasRead && !held.hasRoom) this.reset(REFUSED_STREAM);
+    if (!this.inbox.wasRead && !held.hasCapacity) this.reset(REFUSED_STREAM);
     else if (!held.isBelow(1.5)) this.reset(ENHANCE_YOUR_CALM);
   }
 

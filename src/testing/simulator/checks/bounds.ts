@@ -2,7 +2,7 @@ import { nameOf, type Subject } from "./subject.ts";
 import { expectThat } from "./violation.ts";
 
 /**
- * How many times `snapshotEvery` entries a peer may apply before the next snapshot, while it sends one (see shell.ts).
+ * How many times `snapshotEvery` entries a peer may apply before the next snapshot, while it sends one (see driver.ts).
  */
 const MAX_POSTPONED = 10;
 /** How many entries a peer may apply while it takes a snapshot of many chunks. */

@@ -1,4 +1,4 @@
-import type { LaneReply, LaneRequest } from "../../../actors/shared/protocol.ts";
+import type { ChannelReply, ChannelRequest } from "../../../actors/shared/protocol.ts";
 import { parseBatch } from "../../../raft/entry.ts";
 import type { Commits } from "./commits.ts";
 import { nameOf, type Subject } from "./subject.ts";
@@ -34,7 +34,7 @@ export class Calls {
   }
 
   /** A process takes a request of a client. A client never uses the number of a call again. */
-  takes(process: Subject, client: number, request: LaneRequest): void {
+  takes(process: Subject, client: number, request: ChannelRequest): void {
     if (request.kind === "cancel") return;
     const packed = request.kind === "propose" ? request.packed : undefined;
     for (let at = 0; at < request.count; at++) {
@@ -43,7 +43,7 @@ export class Calls {
   }
 
   /** A process is about to reply. The checker has already seen what it has committed. */
-  replies(client: number, reply: LaneReply): void {
+  replies(client: number, reply: ChannelReply): void {
     switch (reply.kind) {
       case "answers":
         this.#open.delete(`${client} ${reply.firstId}`);

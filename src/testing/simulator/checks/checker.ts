@@ -1,6 +1,6 @@
 import { DurableState } from "../../../actors/peer/durable-state.ts";
 import { Replica } from "../../../actors/peer/replica.ts";
-import type { LaneReply, LaneRequest } from "../../../actors/shared/protocol.ts";
+import type { ChannelReply, ChannelRequest } from "../../../actors/shared/protocol.ts";
 import { decodeFrame, forEachFrame, type Packet } from "../../../actors/transport/wire.ts";
 import { isDurable } from "../../../machine/load.ts";
 import type { AnyStateMachine } from "../../../machine/state-machine.ts";
@@ -143,12 +143,12 @@ export class Checker {
   }
 
   /** A process takes a request of a client. */
-  takes(subject: Subject, client: number, request: LaneRequest): void {
+  takes(subject: Subject, client: number, request: ChannelRequest): void {
     this.#calls.takes(subject, client, request);
   }
 
   /** A process replies to a client. */
-  replies(client: number, reply: LaneReply): void {
+  replies(client: number, reply: ChannelReply): void {
     this.#try(() => this.#calls.replies(client, reply));
   }
 

@@ -1,7 +1,7 @@
 import { callError, expired, verdict } from "../../../actors/client/call-errors.ts";
 import type { QueryOptions } from "../../../actors/client/call-options.ts";
 import { packQueries } from "../../../actors/peer/queries.ts";
-import type { LaneReply, LaneRequest } from "../../../actors/shared/protocol.ts";
+import type { ChannelReply, ChannelRequest } from "../../../actors/shared/protocol.ts";
 import type { RaftError } from "../../../base/errors.ts";
 import type { Applied } from "../../../machine/apply.ts";
 import { decodeResults, pack } from "../../../machine/codec.ts";
@@ -10,7 +10,7 @@ import type { Channel } from "../../../object/executor/store-client.ts";
 import type { Command, Query } from "../../../object/store/protocol.ts";
 import { EntryKind, packEntries, wholeOf } from "../../../raft/entry.ts";
 import { Violation } from "../checks/violation.ts";
-import { LANE_MS } from "../world.ts";
+import { CHANNEL_MS } from "../world.ts";
 import type { Scheduler } from "./scheduler.ts";
 
 const EXPIRE_MS = 3_600_000;
@@ -33,7 +33,7 @@ interface Session {
 
 /** One message that is sent again until it is answered. */
 interface Exchange {
-  readonly message: (id: number) => LaneRequest;
+  readonly message: (id: number) => ChannelRequest;
   readonly onAnswer: (applied: Applied, index: number) => void;
   /** By id, the peers of the attempts that were not refused for certain. */
   readonly attempts: Map<number, number>;
@@ -73,7 +73,7 @@ export class SimChannel implements Channel {
     const { consistency = "linearizable", timeoutMs = 0 } = options;
     const minIndex = Math.max(this.#seen, options.minIndex ?? 0);
     return this.#request(timeoutMs, (resolve) => {
-      const message = (firstId: number): LaneRequest => {
+      const message = (firstId: number): ChannelRequest => {
         return { kind: "query", firstId, count: 1, packed: packQueries([wholeOf(pack(query))]), consistency, minIndex };
       };
       this.#begin("query", message, ({ result }, index) => resolve({ answer: result, index }));
@@ -170,7 +170,7 @@ export class SimChannel implements Channel {
     });
   }
 
-  #receive(reply: LaneReply): void {
+  #receive(reply: ChannelReply): void {
     const exchange = this.#exchange;
     if (exchange === undefined || !("firstId" in reply) || !exchange.attempts.has(reply.firstId)) return;
     const { clients, plan } = this.#scheduler.world;
@@ -204,7 +204,7 @@ export class SimChannel implements Channel {
     if (exchange?.kind !== "query") return;
     for (const [id, to] of exchange.attempts) {
       // The delay keeps the cancellation from overtaking its query.
-      this.#scheduler.after(LANE_MS[1], () =>
+      this.#scheduler.after(CHANNEL_MS[1], () =>
         this.#scheduler.world.request(this.#client, to, { kind: "cancel", ids: [id] }),
       );
     }
@@ -215,6 +215,6 @@ export class SimChannel implements Channel {
 function proposal(data: Uint8Array): Exchange["message"] {
   return (firstId) => {
     const packed = packEntries(EntryKind.sessionCommand, [data]);
-    return { kind: "propose", firstId, count: 1, packed, tellAppended: false };
+    return { kind: "propose", firstId, count: 1, packed, notifyAppended: false };
   };
 }

@@ -9,7 +9,7 @@ function whoAppended(command: { readonly firstIndex: number; readonly term: numb
   const calls = new Calls({ termOf: (index) => [0, 1, 1, 2][index] });
   const process = { ...life(1), lastApplied: 3 };
   const packed = packEntries(EntryKind.command, [new Uint8Array([1])]);
-  calls.takes(process, 7, { kind: "propose", firstId: 1, count: 1, packed, tellAppended: false });
+  calls.takes(process, 7, { kind: "propose", firstId: 1, count: 1, packed, notifyAppended: false });
   if (command !== undefined) stampBatch(packed, { ...command, time: 0 });
   return [calls, process];
 }
