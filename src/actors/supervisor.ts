@@ -23,6 +23,7 @@ import { logEnd, logEvent } from "./logger.ts";
 import { collectMetrics, type Metric } from "./metrics.ts";
 import { type ParsedOptions, parseOptions, type SupervisorOptions, settingsOf } from "./options.ts";
 import { type Internals, Peer } from "./peer-handle.ts";
+import { AppEnd } from "./shared/channel-ends.ts";
 import { createFence, Fence } from "./shared/fence.ts";
 import { createGates, guardExit } from "./shared/gates.ts";
 import { createMachineCalls, MachineCalls } from "./shared/machine-calls.ts";
@@ -195,7 +196,7 @@ export class Supervisor implements Engine {
 
     const internals: Internals = {
       propose: (command, callOptions, to) => this.#propose(command, callOptions, to),
-      query: async (query, callOptions, to) => (await this.#calls.query(query, callOptions, to)).result,
+      query: (query, callOptions, to) => this.#calls.query(query, callOptions, to),
       status: (id) => this.#statusTable.status(id),
       control: async (name, id) => {
         // The promise resolves only when no call waits for the ended thread any more.
@@ -264,8 +265,8 @@ export class Supervisor implements Engine {
    * @throws RaftError `ERR_INVALID_OPTION` or `ERR_UNKNOWN_PEER` for an invalid option, and `ERR_NOT_LEADER` or
    * `ERR_TIMEOUT` if no peer answers in time.
    */
-  async query<Answer = unknown>(query: unknown, options: QueryOptions = {}): Promise<Answer> {
-    return (await this.#calls.query(query, options)).result as Answer;
+  query<Answer = unknown>(query: unknown, options?: QueryOptions): Promise<Answer> {
+    return this.#calls.query(query, options);
   }
 
   /**
@@ -310,10 +311,10 @@ export class Supervisor implements Engine {
     return collectMetrics({
       network: await this.counters(),
       statuses: this.peers.map(({ id }) => this.#statusTable.status(id)),
-      calls: this.#proposer.calls,
+      calls: this.#proposer.pending.meter,
       events: this.#events.meter,
-      waitingCalls: this.#proposer.waitingCalls,
-      waitingBytes: this.#proposer.waitingBytes,
+      waitingCalls: this.#proposer.pending.count,
+      waitingBytes: this.#proposer.pending.bytes,
     });
   }
 
@@ -358,7 +359,7 @@ export class Supervisor implements Engine {
     switch (news.kind) {
       case "channel": {
         const position = this.#directory.peers.findIndex(({ id }) => id === news.peer);
-        this.#proposer.addChannel(news.peer, news.port, () => wake(this.#wakeups, position), news.memory);
+        this.#proposer.addChannel(news.peer, new AppEnd(news.port, news.memory, () => wake(this.#wakeups, position)));
         break;
       }
       case "event":

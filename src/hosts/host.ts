@@ -11,6 +11,7 @@ import type { Engine } from "../actors/engine.ts";
 import { type ClusterEvents, EventFeed, type EventsOptions } from "../actors/event-feed.ts";
 import { logEvent, logText, logWarning } from "../actors/logger.ts";
 import { appMetrics, type Metric } from "../actors/metrics.ts";
+import { AppEnd } from "../actors/shared/channel-ends.ts";
 import { type ClusterEvent, type EventData, eventOf } from "../actors/shared/protocol.ts";
 import { FaultTable } from "../actors/transport/faults.ts";
 import { RaftError } from "../base/errors.ts";
@@ -69,9 +70,7 @@ export class Host implements Engine {
     const network = new ClientNetwork(new FaultTable([name]), Math.random);
     const restarts = new Restarts();
     this.#proposer = new Proposer(maxPendingBytes, network, {
-      onLeader: () => {},
       onApplied: (peer, incarnation, entries) => this.#publish({ type: "applied", peer, incarnation, entries }),
-      onTrace: () => {},
       onFirstAnswer: (index) => restarts.add(index),
       // A local query does not wait for etcd.
       trouble: (kind) => this.#etcdTrouble ?? this.#replicaTrouble ?? (kind === "local" ? undefined : NO_ANSWER),
@@ -85,7 +84,7 @@ export class Host implements Engine {
       settings,
       restart,
       stuckMs,
-      channel: (port) => this.#proposer.addChannel(name, port, () => {}),
+      channel: (port) => this.#proposer.addChannel(name, new AppEnd(port)),
       tell: (event) => this.#onEvent(event),
       trouble: (error) => this.#onTrouble(error),
       warn: (message) => (logger === undefined ? process.emitWarning(message) : logText(logger, "warn", message)),
@@ -105,8 +104,8 @@ export class Host implements Engine {
    * Like `Supervisor.query`. A linearizable answer costs one read of etcd for all queries that wait; a local one costs
    * none.
    */
-  async query<Answer = unknown>(query: unknown, options: QueryOptions = {}): Promise<Answer> {
-    return (await this.#calls.query(query, options)).result as Answer;
+  query<Answer = unknown>(query: unknown, options?: QueryOptions): Promise<Answer> {
+    return this.#calls.query(query, options);
   }
 
   /** Like `Supervisor.session`. */
@@ -121,7 +120,7 @@ export class Host implements Engine {
 
   /** Counts of this host's events and calls; see `Supervisor.metrics`. */
   async metrics(): Promise<readonly Metric[]> {
-    const { calls, waitingCalls, waitingBytes } = this.#proposer;
+    const { meter: calls, count: waitingCalls, bytes: waitingBytes } = this.#proposer.pending;
     return appMetrics({ calls, events: this.#events.meter, waitingCalls, waitingBytes });
   }
 

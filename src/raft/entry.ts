@@ -58,13 +58,6 @@ export interface ByteRange {
   readonly end: number;
 }
 
-/** The data of one entry, or of several that are spaced as in a batch. */
-export interface EntryRanges extends ByteRange {
-  /** For several: where each ends, from the place `first` on. */
-  readonly ends?: readonly number[];
-  readonly first?: number;
-}
-
 export function rangeBytes({ start, end }: ByteRange): number {
   return end - start;
 }
@@ -82,7 +75,7 @@ export function packEntries(kind: EntryKind, data: readonly Uint8Array[]): Uint8
 }
 
 /** Like {@link packEntries}. Ranges that are spaced in their buffer as in a batch are copied together, gaps included. */
-export function packRanges(kind: EntryKind, data: readonly EntryRanges[]): Uint8Array<ArrayBuffer> {
+export function packRanges(kind: EntryKind, data: readonly ByteRange[]): Uint8Array<ArrayBuffer> {
   let byteLength = BATCH_HEADER_BYTES;
   for (const { start, end } of data) byteLength += ENTRY_HEADER_BYTES + end - start;
   const bytes = unfilledBytes(byteLength);
@@ -110,19 +103,14 @@ export function packRanges(kind: EntryKind, data: readonly EntryRanges[]): Uint8
 }
 
 /** @returns the number of entries. */
-function writeEntryHeaders(batch: DataView, kind: EntryKind, data: readonly EntryRanges[]): number {
+function writeEntryHeaders(batch: DataView, kind: EntryKind, data: readonly ByteRange[]): number {
   let offset = BATCH_HEADER_BYTES;
-  let count = 0;
-  for (const { start, end, ends, first = 0 } of data) {
-    for (let at = start, nth = first; at <= end; count++) {
-      const length = (ends?.[nth++] ?? end) - at;
-      batch.setUint32(offset, length, true);
-      batch.setUint32(offset + 4, kind, true);
-      offset += ENTRY_HEADER_BYTES + length;
-      at += ENTRY_HEADER_BYTES + length;
-    }
+  for (const { start, end } of data) {
+    batch.setUint32(offset, end - start, true);
+    batch.setUint32(offset + 4, kind, true);
+    offset += ENTRY_HEADER_BYTES + end - start;
   }
-  return count;
+  return data.length;
 }
 
 /** Completes the header of a packed batch, in place. */

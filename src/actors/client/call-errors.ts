@@ -1,11 +1,8 @@
 import { RaftError, type RaftErrorCode, type RaftErrorInfo } from "../../base/errors.ts";
 import type { Thrown } from "../../machine/apply.ts";
-import type { Treatment } from "./channel.ts";
+import type { Call, CallOptions } from "./call.ts";
 import type { Trouble } from "./troubles.ts";
-import type { WaitingCall } from "./waiting-call.ts";
 import { withoutStack } from "./without-stack.ts";
-
-// The errors of calls.
 
 /** Creates the error of a call, without a stack: thousands of calls may fail at once. */
 export function callError(code: RaftErrorCode, message: string, info?: RaftErrorInfo): RaftError {
@@ -33,22 +30,19 @@ export function restated(error: RaftError, timeoutMs: number): RaftError {
   });
 }
 
-/** The error of a call that had no answer in time: no leader was found, or the peer did not reply. */
-export function timedOut({ channel, isLost, options }: WaitingCall, trouble: Trouble): RaftError {
-  const { timeoutMs } = options;
-  const code = isLost || channel !== undefined ? "ERR_TIMEOUT" : "ERR_NOT_LEADER";
-  if (isLost || trouble !== undefined) return late(code, "no answer", timeoutMs, trouble);
-  return late(
-    code,
-    channel === undefined ? "no leader was found" : `no answer from ${channel.peer}`,
-    timeoutMs,
-    undefined,
-  );
+/** The error of a call whose deadline has passed, by how far it had come. */
+export function timedOut({ state, channel, refusal, options: { timeoutMs } }: Call, trouble: Trouble): RaftError {
+  if (state === "held" || refusal !== undefined)
+    return late("ERR_TIMEOUT", "not delivered", timeoutMs, trouble ?? refusal);
+  const code = state === "sent" ? "ERR_TIMEOUT" : "ERR_NOT_LEADER";
+  if (trouble !== undefined) return late(code, "no answer", timeoutMs, trouble);
+  if (state !== "sent") return late(code, "no leader was found", timeoutMs, undefined);
+  return late(code, channel === undefined ? "no answer" : `no answer from ${channel.peer}`, timeoutMs, undefined);
 }
 
-/** Makes the outcome unknown if an earlier attempt may still be applied: the error is of the last attempt only. */
-export function doubted(isIndeterminate: boolean, error: RaftError): RaftError {
-  if (!isIndeterminate || error.outcome !== "not-applied") return error;
+/** The refusal of a command's latest attempt, when an earlier attempt may have been applied. */
+export function withUnknownOutcome(error: RaftError): RaftError {
+  if (error.outcome !== "not-applied") return error;
   const { code, message, cause, leader } = error;
   return callError(code, message, { outcome: "unknown", leader, ...(cause === undefined ? {} : { cause }) });
 }
@@ -58,14 +52,24 @@ export function aborted(signal: AbortSignal): RaftError {
   return callError("ERR_ABORTED", "the call was aborted", { cause: signal.reason });
 }
 
-/** The error of a command that a peer had when the call ended because of `cause`. */
-export function unknownOutcome(message: string, cause: RaftError): RaftError {
-  const text = `${message}; the command was handed over and may or may not be applied`;
-  return callError("ERR_UNKNOWN_OUTCOME", text, { outcome: "unknown", cause });
+/** The error of a call that ends without an answer, because of `cause`. */
+export function abandoned({ isCommand, indeterminate, options }: Call, cause: RaftError): RaftError {
+  if (options.pipeline !== undefined) return verdict(indeterminate > 0, cause);
+  return isCommand && indeterminate > 0 ? unknownOutcome(cause, "") : cause;
+}
+
+/** The error of an idempotent command that ends without an answer, because of `cause`. */
+export function verdict(isIndeterminate: boolean, cause: RaftError): RaftError {
+  return isIndeterminate ? unknownOutcome(cause, ", but not twice") : cause;
+}
+
+function unknownOutcome(cause: RaftError, suffix: string): RaftError {
+  const message = `${cause.message}; the command was sent and may or may not be applied${suffix}`;
+  return callError("ERR_UNKNOWN_OUTCOME", message, { outcome: "unknown", cause });
 }
 
 /** The error of a call for which the state machine threw. A command counts as applied then. */
-export function machineThrew(kind: Treatment["kind"], threw: Thrown): RaftError {
+export function machineThrew(kind: CallOptions["kind"], threw: Thrown): RaftError {
   if (threw.refusal !== undefined) {
     const { code, outcome } = threw.refusal;
     return callError(code, threw.message, { outcome });
@@ -80,29 +84,7 @@ export function machineThrew(kind: Treatment["kind"], threw: Thrown): RaftError 
   });
 }
 
-// ---- commands of a session, which are sent several times
-
-/** The error of a command that was given up because of `cause`. */
-export function verdict(isIndeterminate: boolean, cause: RaftError): RaftError {
-  if (!isIndeterminate) return cause;
-  const message = `${cause.message}; the command was handed over and may or may not be applied, but not twice`;
-  return callError("ERR_UNKNOWN_OUTCOME", message, { outcome: "unknown", cause });
-}
-
-/** The error of a command whose session has expired. */
-export function expired(isIndeterminate: boolean, message: string): RaftError {
-  return callError("ERR_SESSION_EXPIRED", message, { outcome: isIndeterminate ? "unknown" : "not-applied" });
-}
-
 /** The reason behind an error of unknown outcome, or the error itself. */
 export function causeOf(error: RaftError): RaftError {
   return error.code === "ERR_UNKNOWN_OUTCOME" && error.cause instanceof RaftError ? error.cause : error;
-}
-
-/** The error of a command that was not delivered by its deadline. `error` is how its last attempt ended. */
-export function overdue(timeoutMs: number, error: RaftError): RaftError {
-  const cause = causeOf(error);
-  // A gap in the sequence only means that the command had to be sent again.
-  if (cause.code !== "ERR_SESSION_GAP") return cause;
-  return callError("ERR_TIMEOUT", `not delivered within ${timeoutMs} ms: ${cause.message}`, { cause });
 }

@@ -1,5 +1,7 @@
+import { randomInt } from "node:crypto";
 import { encodeRange } from "../../machine/codec.ts";
 import type { PeerId } from "../../raft/message.ts";
+import { Call, type CallOptions, DEFAULT_OPTIONS, type Reject, type Resolve } from "./call.ts";
 import {
   type GivenQueryOptions,
   invalidFreshness,
@@ -10,65 +12,87 @@ import {
 import type { Proposer } from "./proposer.ts";
 import type { Restarts } from "./restarts.ts";
 import { Session } from "./session.ts";
-import type { SessionOptions } from "./session-options.ts";
-import { type CallResult, PLAIN } from "./waiting-call.ts";
+import type { SessionHost, SessionOptions } from "./session-options.ts";
 
-/** What the calls of an app need. */
-export interface CallsOptions {
-  readonly proposer: Proposer;
-  readonly maxCommandBytes: number;
-  /** The wait for an answer before a session sends a command again, in milliseconds. */
-  readonly retryMs: number;
-  /** See `SessionHost.restarts`. */
+const QUERY_OPTIONS: CallOptions = { ...DEFAULT_OPTIONS, kind: "linearizable" };
+
+/** The options of {@link Calls}. Those without a comment are described by `SessionHost`. */
+export interface CallsOptions extends Pick<SessionHost, "proposer" | "maxCommandBytes" | "retryMs"> {
   readonly restarts?: Restarts;
+  /** Default: from the system's secure generator. */
+  readonly drawOwner?: () => number;
   /** @throws RaftError `ERR_UNKNOWN_PEER` if there is no such peer. */
   readonly checkPeer: (id: PeerId) => void;
 }
 
-/** The calls of an app to a replicated state machine, wherever its replicas are. */
-export class Calls {
-  readonly #options: CallsOptions;
+/**
+ * Validates and encodes an app's calls to a replicated state machine, wherever its replicas are. No method is an async
+ * function, which would add promises to every call.
+ */
+export class Calls implements SessionHost {
+  readonly proposer: Proposer;
+  readonly maxCommandBytes: number;
+  readonly retryMs: number;
+  readonly restarts: Restarts | undefined;
+  readonly drawOwner: () => number;
+  readonly #checkPeer: (id: PeerId) => void;
 
   constructor(options: CallsOptions) {
-    this.#options = options;
+    this.proposer = options.proposer;
+    this.maxCommandBytes = options.maxCommandBytes;
+    this.retryMs = options.retryMs;
+    this.restarts = options.restarts;
+    this.drawOwner = options.drawOwner ?? (() => randomInt(2 ** 48 - 1));
+    this.#checkPeer = options.checkPeer;
   }
 
-  /**
-   * Not an async function: that would add two promises to every command.
-   * @param to the only peer that the command may be sent to. Undefined: the leader.
-   */
-  propose(command: unknown, options?: ProposeOptions, to?: PeerId): Promise<Proposed> {
-    try {
-      const data = encodeRange(command, "command", this.#options.maxCommandBytes);
-      if (options === undefined && to === undefined) return this.#options.proposer.submit(data, PLAIN);
-      const { signal, timeoutMs = PLAIN.timeoutMs, onAppended, client } = options ?? {};
-      const route = { to, via: undefined, client };
-      return this.#options.proposer.submit(data, { ...PLAIN, onAppended, route, timeoutMs, signal });
-    } catch (error) {
-      return Promise.reject(error);
-    }
+  /** @param to the only peer that the command may be sent to. Undefined: the leader. */
+  propose(command: unknown, given?: ProposeOptions, to?: PeerId): Promise<Proposed> {
+    return new Promise((resolve, reject) => {
+      const data = encodeRange(command, "command", this.maxCommandBytes);
+      const options = given === undefined && to === undefined ? DEFAULT_OPTIONS : commandOptions(given ?? {}, to);
+      this.proposer.submit(new Call(data, options, this.proposer.scheduler.now(), resolve, reject));
+    });
   }
 
-  /** @param to the only peer that may be asked. Undefined: any. */
-  async query(query: unknown, options: GivenQueryOptions, to?: PeerId): Promise<CallResult> {
-    const { proposer, maxCommandBytes, checkPeer } = this.#options;
-    const invalid = invalidFreshness(options) ?? invalidRoute(options);
-    if (invalid !== undefined) throw invalid;
-    for (const id of options.via ?? []) checkPeer(id);
-    const data = encodeRange(query, "query", maxCommandBytes);
-    const { signal, timeoutMs = PLAIN.timeoutMs, consistency = "linearizable", client, minIndex = 0 } = options;
-    const route = { to, via: options.via && new Set(options.via), client };
-    return proposer.submit(data, { ...PLAIN, kind: consistency, minIndex, route, timeoutMs, signal });
+  /** @param to the only peer that the query may be sent to. Undefined: any. */
+  query<Answer>(query: unknown, given?: GivenQueryOptions, to?: PeerId): Promise<Answer> {
+    return new Promise((resolve, reject) => {
+      const isDefault = given === undefined && to === undefined;
+      const options = isDefault ? QUERY_OPTIONS : this.queryOptions(QUERY_OPTIONS, given ?? {}, to);
+      this.submitQuery(query, options, resolve, reject);
+    });
   }
 
   session(options: SessionOptions): Session {
-    const { proposer, maxCommandBytes, retryMs, restarts, checkPeer } = this.#options;
+    this.#checkRoute(options);
+    return new Session(this, options);
+  }
+
+  queryOptions(defaults: CallOptions, given: GivenQueryOptions, to?: PeerId): CallOptions {
+    const invalid = invalidFreshness(given);
+    if (invalid !== undefined) throw invalid;
+    this.#checkRoute(given);
+    const { signal, timeoutMs = defaults.timeoutMs, consistency: kind = defaults.kind, minIndex = 0 } = given;
+    const via = given.via === undefined ? defaults.route.via : [...given.via];
+    // A session's name cannot be overridden.
+    const client = defaults.retryMs === undefined ? given.client : defaults.route.client;
+    return { ...defaults, kind, minIndex, route: { to, via, client }, timeoutMs, signal };
+  }
+
+  submitQuery(query: unknown, options: CallOptions, resolve: Resolve, reject: Reject): void {
+    const data = encodeRange(query, "query", this.maxCommandBytes);
+    this.proposer.submit(new Call(data, options, this.proposer.scheduler.now(), resolve, reject));
+  }
+
+  #checkRoute(options: Pick<GivenQueryOptions, "client" | "via">): void {
     const invalid = invalidRoute(options);
     if (invalid !== undefined) throw invalid;
-    for (const id of options.via ?? []) checkPeer(id);
-    const query = (asked: unknown, callOptions: GivenQueryOptions) => this.query(asked, callOptions);
-    const trouble = () => proposer.trouble("propose");
-    const defaultTimeoutMs = PLAIN.timeoutMs;
-    return new Session({ proposer, maxCommandBytes, retryMs, defaultTimeoutMs, restarts, trouble, query }, options);
+    if (options.via !== undefined) for (const id of options.via) this.#checkPeer(id);
   }
+}
+
+function commandOptions(given: ProposeOptions, to: PeerId | undefined): CallOptions {
+  const { signal, timeoutMs = DEFAULT_OPTIONS.timeoutMs, onAppended, client } = given;
+  return { ...DEFAULT_OPTIONS, onAppended, route: { to, via: undefined, client }, timeoutMs, signal };
 }

@@ -2,11 +2,6 @@ import type { Random } from "../../base/random.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { FaultTable } from "../transport/faults.ts";
 
-/** What an injected fault does to a request or reply between a client and a peer. */
-export type Fate = "blocked" | "lost" | { readonly delayMs: number };
-
-const AT_ONCE: Fate = { delayMs: 0 };
-
 /**
  * The faults between clients and peers. Clients reach peers directly and not over the peers' network, so these faults are applied
  * where calls are sent and replies arrive. `duplicate` and `reorder` do not apply to clients: a copy of a plain command would be a
@@ -26,14 +21,16 @@ export class ClientNetwork {
     return client !== undefined && this.#faults.clientRule(client, peer)?.blocked === true;
   }
 
-  /** Draws what happens to the next message. @param client the client's name; undefined for a client without faults. */
-  fate(client: string | undefined, peer: PeerId): Fate {
+  /**
+   * Draws the delay of the next message in milliseconds; undefined if it is lost.
+   * @param client the client's name; undefined for a client without faults.
+   */
+  delay(client: string | undefined, peer: PeerId): number | undefined {
     const rule = client === undefined ? undefined : this.#faults.clientRule(client, peer);
-    if (rule === undefined) return AT_ONCE;
-    if (rule.blocked) return "blocked";
-    if (rule.drop !== undefined && this.#random() < rule.drop) return "lost";
-    if (rule.delayMs === undefined) return AT_ONCE;
+    if (rule === undefined) return 0;
+    if (rule.blocked || (rule.drop !== undefined && this.#random() < rule.drop)) return undefined;
+    if (rule.delayMs === undefined) return 0;
     const [min, max] = rule.delayMs;
-    return { delayMs: min + this.#random() * (max - min) };
+    return min + this.#random() * (max - min);
   }
 }

@@ -35,15 +35,9 @@ export class Numbered<Item> {
     return this.#size;
   }
 
-  /** The number of the next item to be added. */
-  get next(): number {
-    return this.#next;
-  }
-
-  /** @param numbers how many numbers the item uses up. @returns the first of them, under which it is found. */
-  add(item: Item, numbers = 1): number {
-    const number = this.#next;
-    this.#next += numbers;
+  /** @returns the item's number, which is above all earlier ones. */
+  add(item: Item): number {
+    const number = this.#next++;
     const block = Math.floor(number / ITEMS_PER_BLOCK);
     if (block !== this.#latest.number) this.#begin(block);
     this.#latest.items[number % ITEMS_PER_BLOCK] = item;

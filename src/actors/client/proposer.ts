@@ -1,239 +1,81 @@
-import type { MessagePort } from "node:worker_threads";
-import type { RaftError } from "../../base/errors.ts";
+import type { RaftError, RaftErrorCode } from "../../base/errors.ts";
 import type { Applied } from "../../machine/apply.ts";
-import { type ByteRange, rangeBytes } from "../../raft/entry.ts";
+import { wholeOf } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { clearTimeout, performance, setImmediate, setTimeout } from "../../timers.ts";
-import { forgetAbort, whenAborted } from "../shared/abort.ts";
+import { whenAborted } from "../shared/abort.ts";
 import type { AppliedEntry, TraceStep } from "../shared/protocol.ts";
-import { aborted, callError, doubted, machineThrew, timedOut, unknownOutcome } from "./call-errors.ts";
+import { Alarm } from "./alarm.ts";
+import type { Call, CallOptions } from "./call.ts";
+import { abandoned, aborted, callError, machineThrew, timedOut, withUnknownOutcome } from "./call-errors.ts";
 import { invalidTimeout } from "./call-options.ts";
-import { type Call, Channel, type ChannelOwner, callBytes } from "./channel.ts";
+import { Channel, type ChannelOwner, type PeerReport, type Port } from "./channel.ts";
 import type { ClientNetwork } from "./client-network.ts";
-import { nextCheck } from "./deadlines.ts";
 import { type Leader, Leaders } from "./leaders.ts";
-import { CallMeter, type CallOutcome } from "./meter.ts";
-import { Numbered } from "./numbered.ts";
+import { PendingCalls } from "./pending-calls.ts";
+import { NODE_SCHEDULER, type Scheduler } from "./scheduler.ts";
 import type { Trouble } from "./troubles.ts";
-import { type CallOptions, type CallResult, PLAIN, PlainCall, rejectSoon, type WaitingCall } from "./waiting-call.ts";
 
 /** A query fails after this many peers have died while they had it, since it may be the cause. */
-const MAX_DEATHS = 3;
-
-/** Counted for each waiting call beside its own bytes, so that `maxPendingBytes` also bounds many small calls. */
-export const CALL_OVERHEAD_BYTES = 256;
-
-/** The longest delay that a timer of Node accepts. */
-const MAX_TIMER_MS = 2 ** 31 - 1;
+const MAX_DEATHS = { plain: 3, inSession: 9 } as const;
+/** The wait for a reply doubles with each timeout, up to this many times `retryMs`. */
+const MAX_RETRY_FACTOR = 8;
+/** The pause before a session's commands are resent after a refusal, in milliseconds. It doubles with each round. */
+const BACKOFF_MS = { first: 5, longest: 250 } as const;
+/** The refusals of a session's command that another attempt would meet again. */
+const PERMANENT: ReadonlySet<RaftErrorCode> = new Set([
+  "ERR_SESSION_EXPIRED",
+  "ERR_SESSION_CONFLICT",
+  "ERR_INVALID_COMMAND",
+  "ERR_STOPPED",
+]);
+const NO_DATA = wholeOf(new Uint8Array());
 
 /** What a proposer reports to its owner. */
 export interface ProposerEvents {
-  readonly onLeader: (peer: PeerId, term: number) => void;
-  readonly onApplied: ChannelOwner<Call>["onApplied"];
-  readonly onTrace: ChannelOwner<Call>["onTrace"];
+  readonly onLeader?: (peer: PeerId, term: number) => void;
+  readonly onApplied?: (peer: PeerId, incarnation: number, entries: readonly AppliedEntry[]) => void;
+  readonly onTrace?: (peer: PeerId, incarnation: number, steps: readonly TraceStep[]) => void;
+  /** See {@link ChannelOwner.onFirstAnswer}. */
   readonly onFirstAnswer?: (index: number) => void;
-  /** Is asked for the reason when a call of this kind times out. */
+  /** Supplies the cause when a call of this kind times out. */
   readonly trouble?: (kind: CallOptions["kind"]) => Trouble;
 }
 
 /**
- * Sends each call to the leader, or to the peer that it names, and settles it: with a result, an error, or, at its deadline, with
- * what is certain by then.
+ * Routes each call to the leader, or to the peer that it names, and settles it by its deadline. All resending is here:
  *
- * A plain command is sent to another peer only after the first has refused it, so that it is never applied twice. Queries, and
- * commands of a session, may be sent again: also when their peer has died, and to every new leader, since the old one may hang.
+ *     a call is resent when              plain command   query   a session's query   a session's command
+ *     the peer is not the leader               yes        yes           yes                  yes
+ *     the peer dies, or another leads                     yes           yes                  yes
+ *     no reply comes within `retryMs`                                   yes                  yes
+ *     it is refused for a transient cause                                                    yes
  *
- * The methods that every call passes have no closures for rare cases: V8 allocates their variables even when the case does not occur.
+ * So a plain command is never applied twice. The first result counts, whichever attempt it answers. A session's commands
+ * are resent together and in order (go-back-N), since the cluster refuses one whose predecessor is missing.
  */
-export class Proposer implements ChannelOwner<WaitingCall> {
-  /** Counts all calls that were submitted. */
-  readonly calls = new CallMeter();
-  readonly #channels = new Map<PeerId, Channel<WaitingCall>>();
-  readonly #leaders = new Leaders<Channel<WaitingCall>>();
-  readonly #waiting = new Numbered<WaitingCall>();
-  /** The waiting calls that were not sent, because no suitable peer was known. */
-  readonly #unrouted = new Set<WaitingCall>();
-  /** The number of waiting commands and queries, and their size. */
-  #pendingCount = 0;
-  #pendingBytes = 0;
-  /** The latest call with the options `PLAIN`, while it waits. */
-  #plain: PlainCall | undefined;
+export class Proposer implements ChannelOwner {
+  readonly pending: PendingCalls;
+  readonly scheduler: Scheduler;
+  readonly #channels = new Map<PeerId, Channel>();
+  readonly #leaders = new Leaders<Channel>();
   readonly #maxPendingBytes: number;
   readonly #network: ClientNetwork;
   readonly #events: ProposerEvents;
-  #timer: NodeJS.Timeout | undefined;
-  #timerAt = Number.POSITIVE_INFINITY;
+  readonly #alarm: Alarm;
   #ended: RaftError | undefined;
 
-  constructor(maxPendingBytes: number, network: ClientNetwork, events: ProposerEvents) {
+  constructor(maxPendingBytes: number, network: ClientNetwork, events: ProposerEvents, scheduler = NODE_SCHEDULER) {
+    this.pending = new PendingCalls(maxPendingBytes);
+    this.scheduler = scheduler;
     this.#maxPendingBytes = maxPendingBytes;
     this.#network = network;
     this.#events = events;
+    this.#alarm = new Alarm(scheduler, (now) => this.#onAlarm(now));
   }
 
-  /** The leader of the latest term heard of, if known. */
+  /** The leader of the latest known term, if there is one. */
   get leader(): PeerId | undefined {
     return this.#leaders.current?.peer;
-  }
-
-  /** The number of calls that wait for an answer. */
-  get waitingCalls(): number {
-    return this.#pendingCount;
-  }
-
-  /** The bytes of calls that wait for an answer, as `maxPendingBytes` counts them. */
-  get waitingBytes(): number {
-    return this.#pendingBytes + CALL_OVERHEAD_BYTES * this.#pendingCount;
-  }
-
-  /** Why calls of this kind get no answer at present. */
-  trouble(kind: CallOptions["kind"]): Trouble {
-    return this.#events.trouble?.(kind);
-  }
-
-  /** A thread of `peer` was started. `ring` wakes it after a message was posted. */
-  addChannel(peer: PeerId, port: MessagePort, ring: () => void, memory?: SharedArrayBuffer): void {
-    this.#channels.set(peer, new Channel(peer, port, ring, this, memory));
-  }
-
-  /** The thread of `peer` has ended. */
-  endChannel(peer: PeerId): void {
-    this.#channels.get(peer)?.end();
-  }
-
-  /** Resolves when the current thread of `peer` has ended and its calls were settled or sent elsewhere. */
-  async channelEnd(peer: PeerId): Promise<void> {
-    await this.#channels.get(peer)?.closed;
-  }
-
-  /** Submits a call. The promise settles at its deadline at the latest, or at that of the group that it joins. */
-  submit(data: ByteRange, options: CallOptions): Promise<CallResult> {
-    const latest = options === PLAIN ? this.#plain : undefined;
-    if (latest !== undefined && this.join(latest, data, performance.now())) return latest.promise();
-    return this.#submitAlone(data, options);
-  }
-
-  #submitAlone(data: ByteRange, options: CallOptions): Promise<CallResult> {
-    return new Promise((resolve, reject) => {
-      const call = new PlainCall(data, options, resolve, reject);
-      if (options === PLAIN) this.#plain = call;
-      this.begin(call);
-    });
-  }
-
-  /**
-   * Lets a command join a call, if the two would go in one message to the leader anyway. They must have the same options, without a
-   * signal or `onAppended`.
-   * @param time when the command was made.
-   * @returns false if it needs a call of its own.
-   */
-  join(call: WaitingCall, data: ByteRange, time: number): boolean {
-    const { channel, options, isIndeterminate } = call;
-    // The faults of a named client strike each command by itself.
-    if (channel === undefined || isIndeterminate || options.route.client !== undefined) return false;
-    if (channel !== this.#leaders.current?.channel || !channel.isLatest(call) || !call.isFollowedBy(data, time))
-      return false;
-    const bytes = rangeBytes(data);
-    if (Math.max(this.waitingBytes, channel.abandonedBytes) + bytes > this.#maxPendingBytes) return false;
-    call.join(data, time);
-    this.#pendingCount++;
-    this.#pendingBytes += bytes;
-    channel.count(1);
-    return true;
-  }
-
-  /** Submits a call without a promise. A refusal may be reported before this method returns. */
-  begin(call: WaitingCall): void {
-    const { data, startedAt } = call;
-    const { signal, timeoutMs } = call.options;
-    const refusal = this.#refusal(call);
-    if (refusal !== undefined) {
-      this.#turnAway(call, refusal);
-      return;
-    }
-    if (signal !== undefined) this.#heed(call, signal);
-    call.number = this.#waiting.add(call);
-    this.#pendingCount++;
-    this.#pendingBytes += rangeBytes(data);
-    if (startedAt + timeoutMs < this.#timerAt) this.#armTimer(startedAt + timeoutMs);
-    this.#route(call);
-  }
-
-  /** Settles a call that is refused before it waits. */
-  #turnAway(call: WaitingCall, refusal: RaftError): void {
-    this.#count(call, 0, "not-applied");
-    rejectSoon(call, refusal);
-  }
-
-  /** Gives the call up when the signal is aborted. */
-  #heed(call: WaitingCall, signal: AbortSignal): void {
-    call.onAbort = () => this.#giveUp(call, aborted(signal));
-    whenAborted(signal, call.onAbort);
-  }
-
-  #refusal({ data, options }: WaitingCall): RaftError | undefined {
-    const { signal, timeoutMs } = options;
-    if (this.#ended !== undefined) return this.#ended;
-    if (signal?.aborted) return aborted(signal);
-    return invalidTimeout(timeoutMs) ?? this.overloaded(rangeBytes(data));
-  }
-
-  #settle(call: WaitingCall, applied: Applied, index: number, term: number): void {
-    this.#tell(call, this.#done(call, 1), applied, index, term);
-  }
-
-  /** Tells a caller what the state machine has made of its command or query. */
-  #tell(call: WaitingCall, nth: number, { result, threw }: Applied, index: number, term: number): void {
-    this.#count(call, nth, threw === undefined ? "ok" : "threw");
-    if (threw === undefined) call.resolve({ index, term, result }, nth);
-    else call.reject(doubted(call.isIndeterminate, machineThrew(call.options.kind, threw)), nth);
-  }
-
-  #fail(call: WaitingCall, error: RaftError): void {
-    const { count } = call;
-    const first = this.#done(call, count);
-    for (let nth = first; nth < first + count; nth++) {
-      this.#count(call, nth, error.outcome === "unknown" ? "unknown" : "not-applied");
-      call.reject(doubted(call.isIndeterminate, error), nth);
-    }
-  }
-
-  /** The next `count` commands of a call wait no longer. @returns the place of the first of them in its group. */
-  #done(call: WaitingCall, count: number): number {
-    const { number, group, onAbort } = call;
-    const first = group?.first ?? 0;
-    this.#pendingCount -= count;
-    this.#pendingBytes -= callBytes(call);
-    if (count < call.count) {
-      group?.drop(count);
-      call.count -= count;
-      this.#pendingBytes += callBytes(call);
-      return first;
-    }
-    this.#waiting.take(number);
-    if (call === this.#plain) this.#plain = undefined;
-    if (this.#unrouted.size > 0) this.#unrouted.delete(call);
-    if (onAbort !== undefined) forgetAbort(call.options.signal, onAbort);
-    return first;
-  }
-
-  #count({ options, group, startedAt }: WaitingCall, nth: number, outcome: CallOutcome): void {
-    this.calls.settled(options.kind === "propose" ? "propose" : "query", outcome, group?.times[nth] ?? startedAt);
-  }
-
-  #isWaiting(call: WaitingCall): boolean {
-    return this.#waiting.get(call.number) === call;
-  }
-
-  /**
-   * The error for a call that would exceed `maxPendingBytes`; undefined if there is room. A session passes the bytes of the call
-   * together with those of its commands that it holds back, and their number as `others`.
-   */
-  overloaded(bytes: number, others = 0): RaftError | undefined {
-    const { waitingBytes } = this;
-    if (waitingBytes + bytes + CALL_OVERHEAD_BYTES * others <= this.#maxPendingBytes) return undefined;
-    const message = `${waitingBytes} bytes of calls are waiting already, of ${this.#maxPendingBytes} allowed`;
-    return callError("ERR_OVERLOADED", message);
   }
 
   /** Resolves with the leader, as soon as one is known. */
@@ -241,203 +83,268 @@ export class Proposer implements ChannelOwner<WaitingCall> {
     return this.#leaders.wait(signal);
   }
 
-  /** Tries again to send the calls for which no suitable peer was known. */
-  reroute(): void {
-    const calls = [...this.#unrouted];
-    this.#unrouted.clear();
-    for (const call of calls) if (this.#isWaiting(call)) this.#route(call);
+  /** Why calls of this kind get no answer at present. */
+  trouble(kind: CallOptions["kind"]): Trouble {
+    return this.#events.trouble?.(kind);
   }
 
-  /** Settles all waiting calls, and refuses further ones, with this error. */
+  /** A thread of `peer` has started. */
+  addChannel(peer: PeerId, port: Port): void {
+    this.#channels.set(peer, new Channel(peer, port, this.scheduler, this));
+  }
+
+  /** The thread of `peer` has ended. */
+  endChannel(peer: PeerId): void {
+    this.#channels.get(peer)?.end();
+  }
+
+  /** Resolves when the current thread of `peer` has ended, and its calls were settled or rerouted. */
+  async channelEnd(peer: PeerId): Promise<void> {
+    await this.#channels.get(peer)?.closed;
+  }
+
+  /** Admits a call and sends it. */
+  submit(call: Call): void {
+    if (this.admit(call)) this.send(call, call.startedAt);
+  }
+
+  /** Starts the deadline of a call, and holds it until {@link send}. @returns false if it was rejected instead. */
+  admit(call: Call): boolean {
+    const { signal, timeoutMs } = call.options;
+    const refusal =
+      this.#ended ?? (signal?.aborted ? aborted(signal) : (invalidTimeout(timeoutMs) ?? this.pending.overloaded(call)));
+    if (refusal !== undefined) {
+      this.#turnAway(call, refusal);
+      return false;
+    }
+    this.pending.add(call);
+    if (signal !== undefined) this.#watch(call, signal);
+    this.#alarm.set(call.startedAt + timeoutMs);
+    return true;
+  }
+
+  /** Makes an attempt. Without a suitable peer, the call waits for {@link reroute}. */
+  send(call: Call, now = this.scheduler.now()): void {
+    if (this.#ended !== undefined) return;
+    const { route, retryMs } = call.options;
+    const channel = this.#channelFor(call);
+    call.channel?.withdraw(call);
+    call.refusal = call.resendAt = undefined;
+    if (channel === undefined) {
+      call.state = "unrouted";
+      if (route.to !== undefined) this.fail(call, callError("ERR_PEER_DOWN", `${route.to} is not running`));
+      return;
+    }
+    call.state = "sent";
+    if (retryMs !== undefined) this.#resendAt(call, now + retryMs * Math.min(MAX_RETRY_FACTOR, 2 ** call.timeouts));
+    const delayMs = this.#network.delay(route.client, channel.peer);
+    if (delayMs === 0) this.#enqueue(call, channel);
+    else if (delayMs === undefined) call.indeterminate++;
+    else this.#enqueueLater(call, channel, delayMs);
+  }
+
+  /** Sends the calls that wait for a suitable peer. With a new leader, it also moves idempotent calls there. */
+  reroute(leader?: Leader<Channel>): void {
+    if (leader !== undefined) this.#events.onLeader?.(leader.peer, leader.term);
+    for (const call of this.pending.all()) {
+      // The former leader may hang.
+      const isStale = leader !== undefined && call.state === "sent" && call.channel !== leader.channel;
+      if (call.state === "unrouted" || (isStale && mayMove(call) && this.#reaches(call, leader.peer))) this.send(call);
+    }
+  }
+
+  /** Rejects a call for good. The outcome becomes `unknown` if an attempt of the command may have been applied. */
+  fail(call: Call, error: RaftError): void {
+    this.#remove(call, 0);
+    this.#reject(call, call.isCommand && call.indeterminate > 0 ? withUnknownOutcome(error) : error);
+  }
+
+  /** Rejects all calls, now and later, with this error. */
   end(error: RaftError): void {
     if (this.#ended !== undefined) return;
     this.#ended = error;
-    clearTimeout(this.#timer);
-    for (const call of this.#waiting.values()) this.#giveUp(call, error);
+    this.#alarm.stop();
+    for (const call of this.pending.all()) this.fail(call, abandoned(call, error));
     this.#leaders.end(error);
-    for (const channel of this.#channels.values()) channel.close();
-    this.#channels.clear();
+    for (const channel of [...this.#channels.values()]) channel.end();
   }
 
-  onLeader(channel: Channel<WaitingCall>, term: number, leader: PeerId | undefined): void {
-    this.#follow(this.#leaders.onView(channel, term, leader));
-    // Queries that cannot reach the leader may go through a follower, now that it knows the leader.
-    if (leader !== undefined) this.reroute();
+  onReport(channel: Channel, report: PeerReport): void {
+    if (this.#ended !== undefined) return;
+    if (report.kind === "applied") this.#events.onApplied?.(channel.peer, report.incarnation, report.entries);
+    else if (report.kind === "trace") this.#events.onTrace?.(channel.peer, report.incarnation, report.steps);
+    else this.reroute(this.#leaders.onView(channel, report.term, report.leader));
   }
 
   onFirstAnswer(index: number): void {
     this.#events.onFirstAnswer?.(index);
   }
 
-  onSettled(call: WaitingCall, result: Applied, index: number, term: number): void {
-    const delayMs = this.#answerDelay(call);
-    if (delayMs === 0) this.#settle(call, result, index, term);
-    else if (delayMs !== undefined) this.#later(call, delayMs, this.#settle.bind(this, call, result, index, term));
-  }
-
-  onGroupSettled(call: WaitingCall, results: readonly Applied[], index: number, term: number): void {
-    const first = this.#done(call, results.length);
-    for (let nth = 0; nth < results.length; nth++) {
-      this.#tell(call, first + nth, results[nth] as Applied, index + nth, term);
+  onResult(channel: Channel, call: Call, id: number, applied: Applied, index: number, term: number): void {
+    const { threw } = applied;
+    // The table of sessions refuses a command by way of its result.
+    if (threw?.refusal !== undefined) this.onRefused(channel, call, id, machineThrew(call.options.kind, threw));
+    // A cancelled query may be answered with a placeholder.
+    else if (takeReply(channel, call, id) || call.isCommand) {
+      const delayMs = this.#network.delay(call.options.route.client, channel.peer);
+      if (delayMs === 0) this.#complete(call, applied, index, term);
+      else if (delayMs !== undefined)
+        this.scheduler.after(delayMs, this.#complete.bind(this, call, applied, index, term));
     }
   }
 
-  onRefused(call: WaitingCall, error: RaftError): void {
-    const delayMs = this.#answerDelay(call);
-    if (delayMs === 0) this.#refused(call, error);
-    else if (delayMs !== undefined) this.#later(call, delayMs, () => this.#refused(call, error));
+  onRefused(channel: Channel, call: Call, id: number, error: RaftError): void {
+    const isLatest = takeReply(channel, call, id);
+    const receive = () => {
+      if (error.outcome !== "unknown") call.indeterminate--;
+      if (isLatest && call.state === "sent" && call.channel === undefined) this.#refused(call, error);
+    };
+    const delayMs = this.#network.delay(call.options.route.client, channel.peer);
+    if (delayMs === 0) receive();
+    else if (delayMs !== undefined) this.scheduler.after(delayMs, receive);
   }
 
-  onApplied(peer: PeerId, incarnation: number, entries: readonly AppliedEntry[]): void {
-    this.#events.onApplied(peer, incarnation, entries);
-  }
-
-  onTrace(peer: PeerId, incarnation: number, steps: readonly TraceStep[]): void {
-    this.#events.onTrace(peer, incarnation, steps);
-  }
-
-  onClosed(channel: Channel<WaitingCall>, unsent: readonly WaitingCall[], sent: readonly WaitingCall[]): void {
+  onClosed(channel: Channel): void {
     if (this.#channels.get(channel.peer) === channel) this.#channels.delete(channel.peer);
-    for (const call of [...unsent, ...sent]) call.channel = undefined;
-    this.#follow(this.#leaders.onClosed(channel));
-    for (const call of unsent) this.#route(call);
-    for (const call of sent) {
-      const cause = callError("ERR_PEER_DOWN", `${channel.peer} ended before it answered`, { outcome: "unknown" });
-      if (call.options.inSession) this.#handOn(call);
-      else if (call.options.kind === "propose")
-        this.#fail(call, unknownOutcome(`${channel.peer} ended before it answered`, cause));
-      else if (++call.deaths >= MAX_DEATHS) this.#fail(call, cause);
-      else this.#route(call);
-    }
-  }
-
-  /** Sends a command of a session again, while the outcome of the last attempt is unknown. */
-  #handOn(call: WaitingCall): void {
-    call.isIndeterminate = true;
-    call.channel = undefined;
-    this.#route(call);
-  }
-
-  #route(call: WaitingCall): void {
-    const channel = this.#channelFor(call);
-    const fate = channel === undefined ? "blocked" : this.#network.fate(call.options.route.client, channel.peer);
-    if (this.#ended !== undefined) this.#fail(call, this.#ended);
-    else if (channel === undefined && call.options.route.to !== undefined) {
-      this.#fail(call, callError("ERR_PEER_DOWN", `${call.options.route.to} is not running`));
-    } else if (channel === undefined || (fate === "blocked" && call.options.route.to === undefined)) {
+    const leader = this.#leaders.onClosed(channel);
+    if (this.#ended !== undefined) return;
+    const cause = callError("ERR_PEER_DOWN", `${channel.peer} ended before it answered`, { outcome: "unknown" });
+    for (const call of this.pending.all()) {
+      if (call.channel !== channel) continue;
+      const { pipeline, retryMs } = call.options;
+      const maxDeaths = retryMs === undefined ? MAX_DEATHS.plain : MAX_DEATHS.inSession;
       call.channel = undefined;
-      this.#unrouted.add(call);
-    } else if (typeof fate === "string") {
-      call.isLost = true;
-    } else if (fate.delayMs > 0) {
-      setTimeout(this.#handOver.bind(this, call, channel), fate.delayMs);
-    } else this.#handOver(call, channel);
-  }
-
-  #handOver(call: WaitingCall, channel: Channel<WaitingCall>): void {
-    // After a delay, the call may be settled, or the peer's thread may have ended.
-    if (!this.#isWaiting(call)) return;
-    if (this.#channels.get(channel.peer) !== channel) this.#route(call);
-    else if (channel.abandonedBytes + callBytes(call) > this.#maxPendingBytes) {
-      const message = `${channel.peer} has not answered ${channel.abandonedBytes} bytes of calls that were given up`;
-      this.#fail(call, callError("ERR_OVERLOADED", message));
-    } else {
-      call.channel = channel;
-      channel.add(call);
+      if (call.id === 0 || pipeline !== undefined) call.state = "unrouted";
+      else if (call.isCommand || ++call.deaths >= maxDeaths) this.fail(call, abandoned(call, cause));
+      else call.state = "unrouted";
     }
+    this.reroute(leader);
   }
 
-  /** The delay after which the client gets a reply, by the faults between the two. Undefined if the reply is lost. */
-  #answerDelay(call: WaitingCall): number | undefined {
-    // The call was sent to two peers, and the other one has answered.
-    if (!this.#isWaiting(call)) return undefined;
-    const peer = call.channel?.peer;
-    const fate = peer === undefined ? { delayMs: 0 } : this.#network.fate(call.options.route.client, peer);
-    if (typeof fate !== "string") return fate.delayMs;
-    call.isLost = true;
-    return undefined;
+  // The closures of rare cases have methods of their own: V8 allocates a closure's context even if it is not created.
+
+  /** Rejects after the caller has attached a handler. Node's tracking of unhandled rejections costs more than the rest. */
+  #turnAway(call: Call, error: RaftError): void {
+    this.pending.meter.settled(call.isCommand ? "propose" : "query", "not-applied", call.startedAt);
+    this.scheduler.microtask(() => call.reject?.(error));
   }
 
-  #later(call: WaitingCall, delayMs: number, receive: () => void): void {
-    call.isAnswered = true;
-    setTimeout(() => {
-      call.isAnswered = false;
-      if (this.#isWaiting(call)) receive();
-    }, delayMs);
+  #watch(call: Call, signal: AbortSignal): void {
+    call.onAbort = () => this.#abandon(call, aborted(signal));
+    whenAborted(signal, call.onAbort);
   }
 
-  #refused(call: WaitingCall, error: RaftError): void {
-    call.channel = undefined;
-    if (call.options.route.to === undefined && error.code === "ERR_NOT_LEADER") this.#route(call);
-    else if (call.options.inSession && error.code === "ERR_SUPERSEDED") this.#route(call);
-    else this.#fail(call, error);
+  #enqueueLater(call: Call, channel: Channel, delayMs: number): void {
+    this.scheduler.after(delayMs, () => {
+      if (call.state !== "sent") return;
+      call.channel?.withdraw(call);
+      if (this.#channels.get(channel.peer) === channel) this.#enqueue(call, channel);
+      else this.send(call);
+    });
   }
 
-  #channelFor(call: WaitingCall): Channel<WaitingCall> | undefined {
+  #enqueue(call: Call, channel: Channel): void {
+    const { peer, inFlightBytes } = channel;
+    if (inFlightBytes === 0 || inFlightBytes + call.bytes <= this.#maxPendingBytes) channel.add(call);
+    else this.#refused(call, callError("ERR_OVERLOADED", `${peer} has not answered ${inFlightBytes} bytes of calls`));
+  }
+
+  #channelFor(call: Call): Channel | undefined {
     const { route, kind } = call.options;
     if (route.to !== undefined) return this.#channels.get(route.to);
     const { current } = this.#leaders;
     if (current !== undefined && this.#reaches(call, current.peer)) return current.channel;
     if (kind === "propose") return undefined;
-    // For queries any peer will do: it answers from its own state, or asks the leader that it knows.
+    // Any peer can serve a query: from its own state, or with a read index from its leader.
     for (const [peer, channel] of this.#channels) {
-      const knowsEnough = kind === "local" || this.#leaders.hasLeader(channel);
-      if (knowsEnough && this.#reaches(call, peer)) return channel;
+      if ((kind === "local" || this.#leaders.hasLeader(channel)) && this.#reaches(call, peer)) return channel;
     }
     return undefined;
   }
 
-  #reaches({ options }: WaitingCall, peer: PeerId): boolean {
+  #reaches({ options }: Call, peer: PeerId): boolean {
     const { via, client } = options.route;
-    return (via === undefined || via.has(peer)) && !this.#network.isBlocked(client, peer);
+    return (via === undefined || via.includes(peer)) && !this.#network.isBlocked(client, peer);
   }
 
-  /** Sends the waiting calls to a new leader, if there is one. */
-  #follow(leader: Leader<Channel<WaitingCall>> | undefined): void {
-    if (leader === undefined) return;
-    const { peer, term } = leader;
-    this.#events.onLeader(peer, term);
-    this.reroute();
-    for (const call of this.#waiting.values()) {
-      const { channel } = call;
-      const { route, kind, inSession } = call.options;
-      if (channel === undefined || channel === leader.channel || !this.#reaches(call, peer)) continue;
-      const isQuery = kind !== "propose" && route.to === undefined;
-      if (!inSession && !isQuery) continue;
-      const isWithPeer = channel.forget(call);
-      if (inSession && isWithPeer) this.#handOn(call);
-      else this.#route(call);
+  /** Handles the refusal of a call's latest attempt. */
+  #refused(call: Call, error: RaftError): void {
+    const { route, pipeline } = call.options;
+    if (pipeline?.onRefused(call, error)) return;
+    if (error.code === "ERR_NOT_LEADER" && route.to === undefined) this.send(call);
+    else if (pipeline === undefined || PERMANENT.has(error.code)) this.fail(call, error);
+    else {
+      call.refusal = error;
+      const backoffMs = Math.min(BACKOFF_MS.longest, BACKOFF_MS.first * 2 ** pipeline.refusals);
+      this.#resendAt(call, this.scheduler.now() + backoffMs);
     }
   }
 
-  /** Settles a call whose deadline has passed or whose signal was aborted. */
-  #giveUp(call: WaitingCall, cause: RaftError): void {
-    const isWithPeer = call.channel?.forget(call) ?? false;
-    const handedOver = call.isLost || call.isAnswered || call.isIndeterminate || isWithPeer;
-    if (handedOver && call.options.kind === "propose") this.#fail(call, unknownOutcome(cause.message, cause));
-    else this.#fail(call, cause);
+  #resendAt(call: Call, at: number): void {
+    call.resendAt = at;
+    this.#alarm.set(at);
   }
 
-  /** Sets the one timer for all deadlines. Most calls are answered long before theirs. */
-  #armTimer(deadline: number): void {
-    clearTimeout(this.#timer);
-    this.#timerAt = deadline;
-    const delayMs = Math.min(MAX_TIMER_MS, Math.max(1, Math.ceil(deadline - performance.now())));
-    // After this thread was blocked, answers may be waiting. One more turn of the event loop handles them first.
-    this.#timer = setTimeout(() => setImmediate(() => this.#expire()), delayMs);
-  }
-
-  #expire(): void {
-    const now = performance.now();
-    const overdue: WaitingCall[] = [];
-    let earliest = Number.POSITIVE_INFINITY;
-    for (const call of this.#waiting.values()) {
-      const deadline = call.startedAt + call.options.timeoutMs;
-      if (deadline > now) earliest = Math.min(earliest, deadline);
-      else overdue.push(call);
+  /** Abandons the calls whose deadline has passed, and resends those that are due. @returns the next deadline. */
+  #onAlarm(now: number): number {
+    const calls = this.pending.all();
+    const due = new Set<object>();
+    for (const call of calls) {
+      const { pipeline, kind } = call.options;
+      if (call.deadline <= now) this.#abandon(call, timedOut(call, this.trouble(kind)));
+      if (call.state !== "sent" || call.resendAt === undefined || call.resendAt > now) continue;
+      if (call.refusal === undefined) call.timeouts++;
+      else if (pipeline !== undefined && !due.has(pipeline)) pipeline.refusals++;
+      due.add(pipeline ?? call);
     }
-    this.#timerAt = Number.POSITIVE_INFINITY;
-    if (earliest < Number.POSITIVE_INFINITY) this.#armTimer(nextCheck(earliest, now));
-    for (const call of overdue) this.#giveUp(call, timedOut(call, this.trouble(call.options.kind)));
+    let next = Number.POSITIVE_INFINITY;
+    for (const call of calls) {
+      if (call.state === "sent" && due.has(call.options.pipeline ?? call)) this.send(call, now);
+      next = Math.min(next, call.deadline, (call.state === "sent" && call.resendAt) || next);
+    }
+    return next;
   }
+
+  /** The caller leaves, because of the deadline or its signal. */
+  #abandon(call: Call, cause: RaftError): void {
+    if (!call.options.pipeline?.onAbandoned(call)) this.#remove(call, 0);
+    this.#reject(call, abandoned(call, cause));
+  }
+
+  #complete(call: Call, { result, threw }: Applied, index: number, term: number): void {
+    if (call.state === "done") return;
+    const { resolve, reject, options } = call;
+    if (options.pipeline !== undefined) options.pipeline.refusals = 0;
+    if (resolve !== undefined) this.pending.detach(call, threw === undefined ? "ok" : "threw");
+    this.#remove(call, index);
+    if (threw !== undefined) reject?.(machineThrew(options.kind, threw));
+    else resolve?.((call.isCommand ? { index, term, result } : result) as never, index);
+  }
+
+  #reject(call: Call, error: RaftError): void {
+    const { reject } = call;
+    if (reject === undefined) return;
+    this.pending.detach(call, error.outcome === "unknown" ? "unknown" : "not-applied");
+    reject(error);
+  }
+
+  #remove(call: Call, index: number): void {
+    if (call.state === "done") return;
+    call.channel?.withdraw(call);
+    call.data = NO_DATA;
+    this.pending.remove(call);
+    call.options.pipeline?.onDone(call, index);
+  }
+}
+
+/** Whether a call may go to a second peer while the first still has it. */
+function mayMove({ options, isCommand }: Call): boolean {
+  return isCommand ? options.pipeline !== undefined : options.route.to === undefined;
+}
+
+/** Notes that an attempt has its reply. @returns whether it is the call's latest. */
+function takeReply(channel: Channel, call: Call, id: number): boolean {
+  if (call.channel !== channel || call.id !== id) return false;
+  call.channel = undefined;
+  return true;
 }

@@ -1,9 +1,8 @@
 import type { PeerId } from "../../raft/message.ts";
+import type { CallOptions, Reject, Resolve } from "./call.ts";
 import type { GivenQueryOptions } from "./call-options.ts";
 import type { Proposer } from "./proposer.ts";
 import type { Restarts } from "./restarts.ts";
-import type { Trouble } from "./troubles.ts";
-import type { CallResult } from "./waiting-call.ts";
 
 /** The options of a session; see `Session`. */
 export interface SessionOptions {
@@ -18,16 +17,18 @@ export interface SessionOptions {
   readonly expireMs?: number | undefined;
 }
 
-/** What a session needs from its supervisor. */
+/** What a session needs from its supervisor or host. */
 export interface SessionHost {
-  readonly proposer: Pick<Proposer, "begin" | "join" | "overloaded">;
+  readonly proposer: Proposer;
   readonly maxCommandBytes: number;
-  /** The wait for an answer before a command is sent again, in milliseconds. It doubles each time. */
+  /** Milliseconds without a reply after which a session's call is first resent. */
   readonly retryMs: number;
-  readonly defaultTimeoutMs: number;
   /** Those of a host's replica. Undefined under a supervisor, whose log never loses a committed entry. */
-  readonly restarts?: Restarts | undefined;
-  /** Why commands get no answer at present. */
-  readonly trouble?: () => Trouble;
-  readonly query: (query: unknown, options: GivenQueryOptions) => Promise<CallResult>;
+  readonly restarts: Restarts | undefined;
+  /** Draws the random number that distinguishes a session from any other with the same id. */
+  readonly drawOwner: () => number;
+  /** Overrides defaults with a caller's options. @throws RaftError `ERR_INVALID_OPTION`, `ERR_UNKNOWN_PEER` */
+  queryOptions(defaults: CallOptions, given: GivenQueryOptions): CallOptions;
+  /** @throws RaftError `ERR_INVALID_COMMAND` if the query cannot be encoded. */
+  submitQuery(query: unknown, options: CallOptions, resolve: Resolve, reject: Reject): void;
 }

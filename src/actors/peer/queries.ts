@@ -1,8 +1,6 @@
 import { Fifo } from "../../base/fifo.ts";
 import { type ByteRange, EntryKind, EntryReader, packRanges, parseBatch, wholeOf } from "../../raft/entry.ts";
-
-/** About how many bytes of memory a waiting query takes beside its own. */
-export const QUERY_OVERHEAD_BYTES = 256;
+import { QUERY_OVERHEAD_BYTES } from "../shared/protocol.ts";
 
 /** Queries of one client that arrived together, still encoded. */
 export interface QueryBatch {

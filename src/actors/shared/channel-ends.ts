@@ -35,29 +35,37 @@ export class AppEnd {
   readonly #port: MessagePort;
   readonly #requests: ShortcutWriter | undefined;
   readonly #replies: ShortcutReader | undefined;
-  readonly #onReply: (reply: ChannelReply) => void;
+  readonly #wake: () => void;
+  #onReply = (_reply: ChannelReply) => {};
   #isClosed = false;
 
   /**
-   * @param memory undefined if the other end is a bare port, as that of a host is.
-   * @param onReply gets the peer's replies, in order.
+   * @param memory undefined if the other end is a bare port, as a host's is.
+   * @param wake wakes the peer's thread, if it does not wait in its event loop.
    */
-  constructor(port: MessagePort, memory: SharedArrayBuffer | undefined, onReply: (reply: ChannelReply) => void) {
+  constructor(port: MessagePort, memory?: SharedArrayBuffer, wake = () => {}) {
     this.#port = port;
     this.#requests = memory && new ShortcutWriter(memory, REQUESTS_AT);
     this.#replies = memory && new ShortcutReader(memory, REPLIES_AT);
+    this.#wake = wake;
+  }
+
+  listen(onReply: (reply: ChannelReply) => void, onClose: () => void): void {
     this.#onReply = onReply;
-    port.on("message", (replies: Posted) => this.#onPosted(replies));
-    port.on("close", () => {
+    this.#port.on("message", (replies: Posted) => this.#onPosted(replies));
+    this.#port.on("close", () => {
       this.#isClosed = true;
+      onClose();
     });
   }
 
   /** Sends a request. The caller must not use its bytes afterwards. */
   send(request: ChannelRequest): void {
-    if (request.kind !== "cancel" && this.#write(request)) return;
-    this.#requests?.willPost();
-    this.#port.postMessage(request, request.kind === "cancel" ? [] : [request.packed.buffer as ArrayBuffer]);
+    if (request.kind === "cancel" || !this.#write(request)) {
+      this.#requests?.willPost();
+      this.#port.postMessage(request, request.kind === "cancel" ? [] : [request.packed.buffer as ArrayBuffer]);
+    }
+    this.#wake();
   }
 
   /** Handles the replies that wait. */

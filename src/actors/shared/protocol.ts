@@ -89,6 +89,9 @@ export type ChannelRequest =
   /** The app has given up these queries. The peer refuses those that it has not answered yet. */
   | { readonly kind: "cancel"; readonly ids: readonly number[] };
 
+/** About how many bytes of a peer's memory a waiting query takes beside its own. */
+export const QUERY_OVERHEAD_BYTES = 256;
+
 export type ChannelReply =
   | {
       readonly kind: "appended";

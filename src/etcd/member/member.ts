@@ -1,5 +1,4 @@
 import { createHash, randomUUID } from "node:crypto";
-import { Caller, type CallerOptions } from "../../actors/client/caller.ts";
 import type { Session } from "../../actors/client/session.ts";
 import type { Peer } from "../../actors/peer-handle.ts";
 import type { Consistency } from "../../actors/shared/protocol.ts";
@@ -24,6 +23,7 @@ import type { Hold, Holds } from "./holds.ts";
 import { fillGaps } from "./pages.ts";
 import { type PatientOptions, patiently } from "./patience.ts";
 import type { Purger } from "./purger.ts";
+import { type BatchOptions, RequestBatcher } from "./request-batcher.ts";
 
 /** How long a read that may be old waits until the peer has what was told at its port, in milliseconds. If the peer is cut off, it may never. */
 const CATCH_UP_MS = 100;
@@ -62,7 +62,7 @@ export class Member {
   readonly #supervisor: Supervisor;
   readonly #session: Session;
   /** For all that may change something. */
-  readonly #caller: Caller;
+  readonly #batcher: RequestBatcher;
   /** The part of each header that never changes. */
   readonly #ids: Uint8Array;
   /** The latest revision that was told at this port. */
@@ -87,7 +87,7 @@ export class Member {
     this.#ids = encode("ResponseHeader", { cluster_id: idOf(supervisor.cluster), member_id: this.ID });
     // It has the name of the peer, by which `Front` keeps it from the peers that this one cannot reach.
     this.#session = supervisor.session({ client: peer.id });
-    this.#caller = new Caller(this.#session);
+    this.#batcher = new RequestBatcher(this.#session);
     this.feed = new Feed(new History(this.#session, peer.id));
     this.holds.objections.add((compacted, waitedMs) => this.feed.needs(compacted, waitedMs));
     purger.barriers.add((timeoutMs) => this.#barrier(timeoutMs));
@@ -190,7 +190,7 @@ export class Member {
   #propose<Response>(
     command: EtcdCommand,
     respond: (result: EtcdResult) => Response,
-    options?: CallerOptions,
+    options?: BatchOptions,
   ): Promise<Response> {
     // Not an async function: that would add two promises to every request.
     return new Promise((resolve, reject) => {
@@ -208,7 +208,7 @@ export class Member {
         if (options === undefined && isUnexpected(error)) resolve(this.#propose(command, respond, {}));
         else reject(error);
       };
-      this.#caller.add({ command, resolve: answer, reject: failed }, options);
+      this.#batcher.add({ command, resolve: answer, reject: failed }, options);
     });
   }
 

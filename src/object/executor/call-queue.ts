@@ -1,7 +1,7 @@
+import { DEFAULT_OPTIONS } from "../../actors/client/call.ts";
 import { aborted, callError, late, restated, verdict } from "../../actors/client/call-errors.ts";
 import type { QueryOptions, WaitOptions } from "../../actors/client/call-options.ts";
 import type { Trouble } from "../../actors/client/troubles.ts";
-import { PLAIN } from "../../actors/client/waiting-call.ts";
 import { forgetAbort, whenAborted } from "../../actors/shared/abort.ts";
 import { RaftError } from "../../base/errors.ts";
 import type { Invocation } from "../runner/runner.ts";
@@ -164,7 +164,9 @@ export class CallQueue {
   }
 
   #deadlineOf({ madeAt, options: { timeoutMs } }: Call): number {
-    return timeoutMs === undefined ? Math.max(madeAt, this.#progressAt) + PLAIN.timeoutMs : madeAt + timeoutMs;
+    return timeoutMs === undefined
+      ? Math.max(madeAt, this.#progressAt) + DEFAULT_OPTIONS.timeoutMs
+      : madeAt + timeoutMs;
   }
 
   #settle(call: Call): boolean {
@@ -194,7 +196,7 @@ export class CallQueue {
     this.#timer?.cancel();
     this.#timer = undefined;
     // Default deadlines may move closer again when a pause ends.
-    let next = now + PLAIN.timeoutMs;
+    let next = now + DEFAULT_OPTIONS.timeoutMs;
     for (const call of this.unsettled()) {
       const deadline = this.#deadlineOf(call);
       const due = Math.abs(deadline - this.#requestEndsAt) < SLACK_MS ? deadline + 2 * SLACK_MS : deadline;
@@ -207,7 +209,7 @@ export class CallQueue {
 }
 
 function timeoutOf({ options }: Call): number {
-  return options.timeoutMs ?? PLAIN.timeoutMs;
+  return options.timeoutMs ?? DEFAULT_OPTIONS.timeoutMs;
 }
 
 function isOpen({ isSettled }: Call): boolean {

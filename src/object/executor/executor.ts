@@ -1,5 +1,5 @@
+import { DEFAULT_OPTIONS } from "../../actors/client/call.ts";
 import type { Trouble } from "../../actors/client/troubles.ts";
-import { PLAIN } from "../../actors/client/waiting-call.ts";
 import type { Consistency } from "../../actors/shared/protocol.ts";
 import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
 import { type Batch, type Outcome, type Runner, RunnerLost } from "../runner/runner.ts";
@@ -179,7 +179,7 @@ export class Executor {
     if (isEmpty(batch)) await this.#releaseUnchanged(calls, batch.outcomes);
     else if (await this.#commitCalls(batch, calls, began)) this.#release(calls, batch.outcomes);
     queue.putBack();
-    if (this.#isQueued && (isEmpty(batch) || queue.isEmpty)) await this.#leaveQueue(PLAIN.timeoutMs);
+    if (this.#isQueued && (isEmpty(batch) || queue.isEmpty)) await this.#leaveQueue(DEFAULT_OPTIONS.timeoutMs);
   }
 
   async #run(calls: readonly Call[]): Promise<Batch> {
@@ -210,7 +210,10 @@ export class Executor {
   async #load({ timeoutMs, progress }: Patience): Promise<void> {
     const last = this.#queue.last;
     // It goes on when the calls have given up, or else calls with short timeouts could never succeed.
-    const stored = await this.#store.readAll({ timeoutMs: () => Math.max(timeoutMs(), PLAIN.timeoutMs), progress });
+    const stored = await this.#store.readAll({
+      timeoutMs: () => Math.max(timeoutMs(), DEFAULT_OPTIONS.timeoutMs),
+      progress,
+    });
     this.#isAdopted = false;
     await this.#paused(() => this.#runner.load(stored.rows, stored.mayRepeat));
     this.#store.version = stored.version;

@@ -1,14 +1,16 @@
+import type { Session } from "../../actors/client/session.ts";
 import { packQueries } from "../../actors/peer/queries.ts";
-import type { ChannelReply, ChannelRequest, Consistency } from "../../actors/shared/protocol.ts";
-import { decodeResults, pack } from "../../machine/codec.ts";
-import { packOpenSession, packSessionCommand } from "../../machine/sessions.ts";
+import type { ChannelReply, ChannelRequest } from "../../actors/shared/protocol.ts";
+import type { RaftError } from "../../base/errors.ts";
+import { pack } from "../../machine/codec.ts";
 import { EntryKind, packEntries, wholeOf } from "../../raft/entry.ts";
-import type { History, Invocation } from "../history.ts";
+import type { Completion, History } from "../history.ts";
 import { Violation } from "./checks/violation.ts";
 import type { Draw } from "./draw.ts";
 import type { EventQueue } from "./event-queue.ts";
 import type { Plan } from "./plan.ts";
-import type { NextStep, Step } from "./workload.ts";
+import type { AppOptions, SimApp } from "./sim-app.ts";
+import type { NextStep } from "./workload.ts";
 
 /**
  * How often queries have each consistency, relative to the others. Local ones are not in the history: they may be
@@ -16,12 +18,13 @@ import type { NextStep, Step } from "./workload.ts";
  */
 const CONSISTENCY_WEIGHTS = { linearizable: 6, lease: 3, local: 1 } as const;
 
-/** How long a client waits after a refusal. The time doubles with each refusal in a row. */
-const MIN_PAUSE_MS = 5;
-const MAX_PAUSE_MS = 200;
+/** The share of queries that go to one random peer, which may be a follower or a deposed leader. */
+const PINNED_QUERIES = 0.4;
+/** The longest `retryMs` of an app that loses calls. With more, its timeouts would look like a stalled cluster. */
+const LOSSY_RETRY_MS = 100;
 
 /** The number of the client that sends probes: queries and commands to a particular peer, outside the history. */
-const PROBER = 1_000;
+export const PROBER = 1_000;
 
 /** What all clients share. */
 export interface ClientsOptions {
@@ -32,30 +35,15 @@ export interface ClientsOptions {
   readonly history: History<unknown, unknown>;
   /** Sends a request to a peer. It is lost if the peer is down when it arrives. */
   readonly send: (client: number, to: number, request: ChannelRequest) => void;
+  readonly startApp: (options: AppOptions) => SimApp;
   readonly report: (violation: unknown) => void;
   /** The peers that still consider themselves leader though another leads in a later term. */
   readonly staleLeaders: () => readonly number[];
 }
 
-interface Call {
-  readonly step: Step;
-  readonly invocation: Invocation | undefined;
-  /** The number of the first attempt; further attempts have the numbers after it. An answer to any of them counts. */
-  readonly firstId: number;
-  /** The value of `Clients.reflected` when the call began. The call must reflect this entry. */
-  readonly floor: number;
-  readonly consistency: Consistency;
-  readonly deadline: number;
-  /** The number of the command in the client's session; 0 for a query. */
-  readonly sequence: number;
-  attempts: number;
-}
-
 /** All clients, and what they know together. */
 export class Clients {
   readonly #options: ClientsOptions;
-  /** The peer that a client was last told is the leader. */
-  leader = 0;
   /**
    * The latest entry that any finished operation reflects. Operations that begin later must reflect it too:
    * linearizability demands this real-time order.
@@ -70,25 +58,25 @@ export class Clients {
   #nextUnrecorded = 1;
   #count = 0;
   #isStopped = false;
-  readonly #clients: Client[];
-  /** The receivers of attached clients, whose numbers follow that of the prober. */
-  readonly #attached: ((reply: ChannelReply) => void)[] = [];
 
   constructor(options: ClientsOptions) {
     this.#options = options;
-    this.#clients = Array.from({ length: options.plan.clients }, (_, at) => new Client(at + 1, options, this));
   }
 
+  /** Starts the clients. Some share an app, so that a session has several commands in flight. */
   start(): void {
-    for (const client of this.#clients) client.scheduleNext();
+    const { plan, draw, startApp } = this.#options;
+    const sessions = Array.from({ length: draw.integer(1, plan.clients) }, () => {
+      const drop = draw.pick([0, 0, 0, 0.02, 0.2]);
+      const retryMs = drop > 0 ? Math.min(plan.retryMs, LOSSY_RETRY_MS) : plan.retryMs;
+      return startApp({ draw, retryMs, drop, stalls: draw.pick([0, 0.02, 0.1]) }).session;
+    });
+    for (let at = 0; at < plan.clients; at++) {
+      new Client(at + 1, sessions[at % sessions.length] as Session, this.#options, this).scheduleNext();
+    }
   }
 
-  /** Adds a client that sends its own requests. @returns its number. */
-  attach(receive: (reply: ChannelReply) => void): number {
-    return PROBER + this.#attached.push(receive);
-  }
-
-  /** Lets clients begin no new operations. Those under way go on. */
+  /** Lets clients begin no new operations. Those in flight continue. */
   stop(): void {
     this.#isStopped = true;
   }
@@ -149,14 +137,8 @@ export class Clients {
     send(PROBER, to, { kind: "propose", firstId: this.#nextProbe++, count: 1, packed, notifyAppended: false });
   }
 
-  receive(client: number, replies: readonly ChannelReply[]): void {
-    if (client === PROBER) for (const reply of replies) this.#checkProbe(reply);
-    if (client > PROBER) for (const reply of replies) this.#attached[client - PROBER - 1]?.(reply);
-    const receiver = this.#clients[client - 1];
-    for (const reply of replies) receiver?.receive(reply);
-  }
-
-  #checkProbe(reply: ChannelReply): void {
+  /** Checks the reply to a probe. */
+  receive(reply: ChannelReply): void {
     if (reply.kind === "results") this.finished(reply.index);
     const id = reply.kind === "answers" || reply.kind === "refused" ? reply.firstId : 0;
     const floor = this.#probes.get(id) ?? 0;
@@ -173,216 +155,68 @@ export class Clients {
   }
 }
 
-/** One client. It has one operation at a time, in a session, and sends it again until it is answered or given up. */
+/** One client. It has one operation at a time, in the session of its app, which other clients may share. */
 class Client {
   readonly #id: number;
+  readonly #session: Session;
   readonly #options: ClientsOptions;
-  /** What all clients know together. */
   readonly #shared: Clients;
-  /** How long the client waits for an answer. The time doubles with each attempt, so that slow peers can catch up. */
-  #patienceMs: number;
-  /** How long the client waits after the next refusal. */
-  #pauseMs = MIN_PAUSE_MS;
-  #leader = 0;
-  #nextId = 1;
-  #session: { readonly id: number; readonly owner: number; sequence: number } | undefined;
-  #call: Call | undefined;
-  /** The number of the last request to open a session, whose answer counts; 0 if the client is not opening one. */
-  #openingId = 0;
 
-  constructor(id: number, options: ClientsOptions, shared: Clients) {
+  constructor(id: number, session: Session, options: ClientsOptions, shared: Clients) {
     this.#id = id;
+    this.#session = session;
     this.#options = options;
     this.#shared = shared;
-    this.#patienceMs = options.plan.retryMs;
   }
 
   /** Begins the next operation after a while. */
   scheduleNext(): void {
     const { queue, draw, plan } = this.#options;
     const gapMs = (1_000 * plan.clients) / plan.commandsPerSecond;
-    queue.add(queue.now + draw.between([0, 2 * gapMs]), () => this.#beginOperation());
+    queue.add(queue.now + draw.between([0, 2 * gapMs]), () => this.#begin());
   }
 
-  receive(reply: ChannelReply): void {
-    switch (reply.kind) {
-      case "results":
-        this.#settle(reply.firstId, reply.index, reply.results);
-        break;
-      case "answers":
-        this.#settle(reply.firstId, reply.index, reply.answers);
-        break;
-      case "refused": {
-        const call = this.#call;
-        const { leader, code } = reply.error;
-        if (leader !== undefined) this.#shared.leader = Number(leader.slice(1)) - 1;
-        if (code === "ERR_UNKNOWN_OUTCOME") break;
-        // The refused attempt will not take effect, so the next one follows soon.
-        const isLatest = call !== undefined ? reply.firstId === call.firstId + call.attempts - 1 : false;
-        if (isLatest || (call === undefined && this.#openingId > 0)) {
-          this.#scheduleAttempt(this.#pauseMs, false);
-          this.#pauseMs = Math.min(2 * this.#pauseMs, MAX_PAUSE_MS);
-        }
-        break;
-      }
-      case "appended":
-      case "leader":
-      case "applied":
-      case "trace":
-        break;
-      default:
-        reply satisfies never;
-    }
-  }
-
-  #beginOperation(): void {
+  #begin(): void {
     if (this.#shared.isStopped) return;
-    if (this.#session === undefined) {
-      this.#openSession();
-      return;
-    }
     const { plan, draw, next, history, queue } = this.#options;
     const isQuery = draw.chance(plan.queries) || queue.now < this.#shared.onlyQueriesUntil;
-    const step = next(draw, isQuery ? "query" : "command", this.#shared.nextCount());
+    const { command, query, input } = next(draw, isQuery ? "query" : "command", this.#shared.nextCount());
     const consistency = draw.weighted(CONSISTENCY_WEIGHTS);
-    const isJudged = step.input !== undefined && (step.query === undefined || consistency !== "local");
-    this.#call = {
-      step,
-      consistency,
-      firstId: this.#nextId,
-      floor: this.#shared.reflected,
-      attempts: 0,
-      deadline: queue.now + plan.giveUpMs,
-      invocation: isJudged ? history.invoke(this.#id, step.input) : undefined,
-      sequence: step.query === undefined ? ++this.#session.sequence : 0,
-    };
-    this.#attempt();
-  }
-
-  #openSession(): void {
-    this.#openingId = this.#nextId;
-    const { draw } = this.#options;
-    this.#session = undefined;
-    this.#propose(packOpenSession(this.#owner(), 3_600_000));
-    this.#scheduleAttempt(this.#patienceMs * draw.between([0.5, 1.5]), true);
-  }
-
-  /** The owner of the session that is being opened. Each request opens a session with an owner of its own. */
-  #owner(): number {
-    return this.#id * 1_000_003 + this.#openingId;
-  }
-
-  /** Makes the next attempt after a while, unless another was made or the call has ended by then. */
-  #scheduleAttempt(delayMs: number, isUnanswered: boolean): void {
-    const { queue } = this.#options;
-    const id = this.#nextId;
-    queue.add(queue.now + delayMs, () => {
-      if (this.#nextId !== id) return;
-      if (isUnanswered) this.#patienceMs = Math.min(2 * this.#patienceMs, this.#options.plan.giveUpMs / 2);
-      if (this.#call !== undefined) this.#attempt();
-      else if (this.#openingId > 0) this.#openSession();
-    });
-  }
-
-  #attempt(): void {
-    const { queue, draw } = this.#options;
-    const call = this.#call;
-    if (call === undefined) return;
-    if (queue.now > call.deadline) {
-      this.#giveUp(call);
-      return;
-    }
-    call.attempts++;
-    const { step, consistency, floor } = call;
-    if (step.query === undefined) this.#proposeCall(call);
-    else {
-      const packed = packQueries([wholeOf(pack(step.query))]);
-      const minIndex = consistency === "local" ? floor : 0;
-      this.#send({ kind: "query", firstId: this.#nextId++, count: 1, packed, consistency, minIndex });
-    }
-    this.#scheduleAttempt(this.#patienceMs * draw.between([0.5, 1.5]), true);
-  }
-
-  #proposeCall({ step, sequence }: Call): void {
-    const session = this.#session;
-    if (session === undefined) return;
-    const { id, owner } = session;
-    const header = { session: id, sequence, acknowledged: sequence, owner };
-    this.#propose(packSessionCommand(header, pack(step.command)));
-  }
-
-  #propose(data: Uint8Array): void {
-    const packed = packEntries(EntryKind.sessionCommand, [data]);
-    this.#send({ kind: "propose", firstId: this.#nextId++, count: 1, packed, notifyAppended: false });
-  }
-
-  #send(request: ChannelRequest): void {
-    const { draw, plan, send } = this.#options;
-    // Half of the time a client keeps to the leader it knows, and so learns late that another leads.
-    if (draw.chance(0.5)) this.#leader = this.#shared.leader;
-    const to = draw.chance(0.8) ? this.#leader : draw.integer(0, plan.peers - 1);
-    send(this.#id, to, request);
-  }
-
-  #settle(id: number, index: number, results: Uint8Array): void {
-    const [applied] = decodeResults(results);
-    const call = this.#call;
-    if (applied === undefined) return;
-    if (call === undefined) {
-      if (this.#openingId === 0 || id < this.#openingId || applied.threw !== undefined) return;
-      this.#session = { id: applied.result as number, owner: this.#owner(), sequence: 0 };
-      this.#openingId = 0;
-      this.#patienceMs = this.#options.plan.retryMs;
-      this.#shared.reflected = Math.max(this.#shared.reflected, index);
+    const isJudged = input !== undefined && (query === undefined || consistency !== "local");
+    const invocation = isJudged ? history.invoke(this.#id, input) : undefined;
+    const floor = this.#shared.reflected;
+    const end = (completion: Completion<unknown>) => {
+      if (invocation !== undefined) history.complete(invocation, completion);
       this.scheduleNext();
+    };
+    const succeed = (output: unknown, index: number) => {
+      if (query === undefined) this.#checkOrder("a command", index, floor, index > floor);
+      else this.#checkOrder(`a ${consistency} query`, index, floor, index >= floor);
+      this.#shared.finished(index);
+      end({ outcome: "ok", output });
+    };
+    const fail = ({ outcome, code }: RaftError) => {
+      if (code === "ERR_MACHINE_THREW") this.#shared.completed++;
+      end({ outcome: outcome === "not-applied" ? "failed" : "unknown" });
+    };
+    const timeoutMs = plan.giveUpMs;
+    if (query === undefined) {
+      this.#session.submit(command, { timeoutMs }, ({ result, index }) => succeed(result, index), fail);
       return;
     }
-    if (id < call.firstId) return;
-    const refusal = applied.threw?.refusal;
-    // The session refuses the command, so its outcome is unknown. The client opens another session.
-    if (refusal !== undefined) {
-      this.#giveUp(call);
-      return;
-    }
-    this.#checkOrder(call, index);
-    this.#shared.finished(index);
-    if (call.invocation !== undefined) {
-      const { result, threw } = applied;
-      this.#options.history.complete(
-        call.invocation,
-        threw ? { outcome: "unknown" } : { outcome: "ok", output: result },
-      );
-    }
-    this.#end();
+    const route = draw.chance(PINNED_QUERIES) && { via: [`p${draw.integer(1, plan.peers)}`], timeoutMs: plan.retryMs };
+    const minIndex = consistency === "local" ? floor : 0;
+    this.#session.submitQuery(query, { timeoutMs, consistency, minIndex, ...route }, succeed, fail);
   }
 
-  /**
-   * Checks that a command comes after every entry that finished before it began, and that a query reflects all of
-   * these.
-   */
-  #checkOrder({ floor, step, consistency }: Call, index: number): void {
-    if (step.query === undefined ? index > floor : index >= floor) return;
-    const what = step.query === undefined ? "a command" : `a ${consistency} query`;
+  /** A command must follow every entry that finished before it began, and a query must reflect all of these. */
+  #checkOrder(what: string, index: number, floor: number, isInOrder: boolean): void {
+    if (isInOrder) return;
     const violation = new Violation(
       "real-time order",
       `client ${this.#id}: ${what} reflects entry ${index}, and began when another had seen entry ${floor}`,
     );
     this.#options.report(violation);
     throw violation;
-  }
-
-  #giveUp(call: Call): void {
-    if (call.invocation !== undefined) this.#options.history.complete(call.invocation, { outcome: "unknown" });
-    // The command may still be applied, so its number must not be used again. The client opens another session.
-    if (call.step.query === undefined) this.#session = undefined;
-    this.#end();
-  }
-
-  #end(): void {
-    this.#call = undefined;
-    this.#pauseMs = MIN_PAUSE_MS;
-    this.#patienceMs = this.#options.plan.retryMs;
-    this.#nextId++;
-    this.scheduleNext();
   }
 }

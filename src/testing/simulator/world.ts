@@ -19,14 +19,12 @@ import { inflict } from "./inflict.ts";
 import type { Surroundings } from "./left-behind.ts";
 import type { Plan } from "./plan.ts";
 import type { Process } from "./process.ts";
-import { Clients } from "./sim-client.ts";
+import { type AppOptions, type AppSurroundings, CHANNEL_MS, SimApp } from "./sim-app.ts";
+import { Clients, PROBER } from "./sim-client.ts";
 import { copyOf, SimNetwork } from "./sim-network.ts";
 import { type Death, SimPeer } from "./sim-peer.ts";
 import { TraceHash } from "./trace-hash.ts";
 import type { NextStep, Workload } from "./workload.ts";
-
-/** The shortest and the longest time that a message between a client and a peer takes. */
-export const CHANNEL_MS = [0.05, 3] as const;
 
 /** Is told of a run's events as they happen. */
 export interface Watcher {
@@ -75,6 +73,11 @@ export class World {
   readonly #ambush: Ambush;
   /** The peers outside the healed part, by position. Their faults are permanent. */
   #frozen: ReadonlySet<number> = new Set();
+  readonly #apps: SimApp[] = [];
+  /** The receivers of the apps' channels, whose client numbers follow the prober's. */
+  readonly #receivers: ((replies: readonly ChannelReply[], at: number) => void)[] = [];
+  /** The processes that have run a loop iteration. */
+  readonly #started = new WeakSet<Process>();
   #turns = 0;
   #violation: unknown;
   readonly #draw: Draw;
@@ -115,7 +118,8 @@ export class World {
       ...{ plan, queue: this.queue, next, history: this.history, report },
       staleLeaders: () => this.#staleLeaders(),
       draw: new Draw(plan.seed, "clients"),
-      send: (client, to, request) => this.request(client, to, request),
+      send: (client, to, request) => this.#request(client, to, request),
+      startApp: (appOptions) => this.startApp(appOptions),
     });
     for (const peer of this.peers) this.queue.add(this.#draw.between([0, 5]), () => peer.start());
     for (const fault of plan.faults)
@@ -143,14 +147,43 @@ export class World {
     }
   }
 
-  /** Sends a client's request to a peer. It is lost if the peer is down when it arrives. */
-  request(client: number, to: number, request: ChannelRequest): void {
+  /** Starts the client side of an app, with a channel to each peer. */
+  startApp(options: AppOptions): SimApp {
+    const attach: AppSurroundings["attach"] = (process, receive) => {
+      const client = PROBER + this.#receivers.push(receive);
+      process.driver.addClient(client);
+      this.#peerOf(process)?.notify(process);
+      return client;
+    };
+    const app = new SimApp({ queue: this.queue, peers: this.peers, attach, deliver: this.#hand.bind(this) }, options);
+    this.#apps.push(app);
+    return app;
+  }
+
+  /** Sends a request outside any channel. It is lost if the peer is down when it arrives. */
+  #request(client: number, to: number, request: ChannelRequest): void {
     this.queue.add(this.queue.now + this.#draw.between(CHANNEL_MS), () => {
-      const peer = this.peers[to];
-      if (peer?.process === undefined) return;
-      this.checker.takes(peer.process, client, request);
-      peer.process.takeRequest(client, request);
-      peer.notify(peer.process);
+      const process = this.peers[to]?.process;
+      if (process !== undefined) this.#hand(client, process, request);
+    });
+  }
+
+  #hand(client: number, process: Process, request: ChannelRequest): void {
+    const peer = this.#peerOf(process);
+    if (peer === undefined) return;
+    this.checker.takes(process, client, request);
+    process.takeRequest(client, request);
+    peer.notify(process);
+  }
+
+  /** Undefined if the process has died. */
+  #peerOf(process: Process): SimPeer | undefined {
+    return this.peers.find((peer) => peer.process === process);
+  }
+
+  #reconnectApps(): void {
+    this.queue.add(this.queue.now, () => {
+      for (const app of this.#apps) app.reconnect();
     });
   }
 
@@ -165,6 +198,7 @@ export class World {
     this.#frozen = new Set(this.peers.filter((peer) => !inside.has(peer)).map(({ position }) => position));
     this.network.heal(healed.map(({ position }) => position));
     this.#ambush.lift();
+    for (const app of this.#apps) app.heal();
     for (const peer of this.peers) {
       peer.disarm();
       peer.stalls.clear();
@@ -238,24 +272,25 @@ export class World {
 
   #reply(client: number, replies: readonly ChannelReply[], at: number): void {
     for (const reply of replies) this.checker.replies(client, reply);
-    if (client === 0) {
-      for (const reply of replies) {
-        if (reply.kind === "leader" && reply.leader !== undefined)
-          this.clients.leader = this.#positions.get(reply.leader) ?? 0;
-      }
-      return;
-    }
+    if (client === 0) return;
     for (const reply of replies) {
       this.hash.addText(reply.kind);
       if (reply.kind === "results") this.hash.add(crc32(reply.results));
       if (reply.kind === "answers") this.hash.add(crc32(reply.answers));
     }
-    this.queue.add(at + this.#draw.between(CHANNEL_MS), () => this.clients.receive(client, replies));
+    if (client !== PROBER) this.#receivers[client - PROBER - 1]?.(replies, at);
+    else {
+      this.queue.add(at + this.#draw.between(CHANNEL_MS), () => {
+        for (const reply of replies) this.clients.receive(reply);
+      });
+    }
   }
 
   #addTurn(position: number, process: Process): void {
     const { raft, lastApplied } = process;
     this.#turns++;
+    if (!this.#started.has(process)) this.#reconnectApps();
+    this.#started.add(process);
     const { hash } = this;
     if (this.plan.leases && raft.role === "leader") this.#checkLeases(process);
     // A candidate that takes a snapshot passes crash points that processes seldom pass in this role.
@@ -283,6 +318,7 @@ export class World {
     const key = `${point} / ${role}`;
     this.deaths.set(key, (this.deaths.get(key) ?? 0) + 1);
     this.hash.addText(key);
+    this.#reconnectApps();
     if (process !== undefined) this.checker.died(process);
     const { newsLateMs } = peer;
     peer.newsLateMs = 0;

@@ -5,7 +5,7 @@ import { Numbered } from "../../../src/actors/client/numbered.ts";
 describe("numbered items", () => {
   it("get ascending numbers from 1 on, and can be taken only once", () => {
     const items = new Numbered<string>();
-    expect([items.next, items.add("a"), items.add("b"), items.next, items.size]).toEqual([1, 1, 2, 3, 2]);
+    expect([items.add("a"), items.add("b"), items.size]).toEqual([1, 2, 2]);
     expect([items.get(1), items.take(1), items.take(1), items.get(1), items.size]).toEqual([
       "a",
       "a",
@@ -23,8 +23,9 @@ describe("numbered items", () => {
         (steps) => {
           const items = new Numbered<number>();
           const twin = new Map<number, number>();
+          let added = 0;
           for (const step of steps) {
-            for (let count = 0; count < step; count++) twin.set(items.next, items.add(items.next));
+            for (let count = 0; count < step; count++) twin.set(++added, items.add(added));
             expect(items.take(-step)).toBe(twin.get(-step));
             twin.delete(-step);
             const [first] = twin.keys();

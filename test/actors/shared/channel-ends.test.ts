@@ -9,7 +9,11 @@ function setUp() {
   const { port1: appPort, port2: peerPort } = new MessageChannel();
   const memory = createChannelMemory();
   const heard: ChannelReply[] = [];
-  const app = new AppEnd(appPort, memory, (reply) => heard.push(reply));
+  const app = new AppEnd(appPort, memory);
+  app.listen(
+    (reply) => heard.push(reply),
+    () => {},
+  );
   onTestFinished(() => app.close());
   return { app, peer: new PeerEnd(peerPort, memory), appPort, peerPort, heard };
 }

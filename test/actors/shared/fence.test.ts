@@ -55,7 +55,11 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
     if (kind === "opened") thread.postMessage({ kind: "speak" } satisfies PeerControl);
   });
   const replies: ChannelReply[] = [];
-  const app = new AppEnd(channel.port1, data.channelMemory, (reply) => replies.push(reply));
+  const app = new AppEnd(channel.port1, data.channelMemory);
+  app.listen(
+    (reply) => replies.push(reply),
+    () => {},
+  );
   const fence = new Fence(shared.fence);
   /** Holds it open until that has happened. */
   const openUntil = (isSo: () => boolean) =>

@@ -1,4 +1,5 @@
 import type { ChannelReply, ChannelRequest } from "../../../actors/shared/protocol.ts";
+import { decodeResults } from "../../../machine/codec.ts";
 import { parseBatch } from "../../../raft/entry.ts";
 import type { Commits } from "./commits.ts";
 import { nameOf, type Subject } from "./subject.ts";
@@ -46,7 +47,7 @@ export class Calls {
   replies(client: number, reply: ChannelReply): void {
     switch (reply.kind) {
       case "answers":
-        this.#open.delete(`${client} ${reply.firstId}`);
+        for (const at of decodeResults(reply.answers).keys()) this.#take(client, reply.firstId + at);
         break;
       case "results":
         for (let at = 0; at < reply.count; at++) {

@@ -74,6 +74,7 @@ export class Apps {
       app.kill();
       // A sole owner dies together with its peers, so none of its commands can overtake those of the next owner. Here
       // the peers live on, and the same session gives that order.
+      if (!plan.isAlone) channel.close();
       const next = plan.isAlone ? channel : new SimChannel(scheduler, plan.late);
       scheduler.after(draw.skewed(DOWN_MS), () => this.#start(place, loaded, next));
     };

@@ -1,16 +1,16 @@
+import type { WaitOptions } from "../../actors/client/call-options.ts";
+import type { Session } from "../../actors/client/session.ts";
 import type { RaftError } from "../../base/errors.ts";
 import { queueMicrotask } from "../../timers.ts";
-import type { Proposed, WaitOptions } from "./call-options.ts";
-import { proposeFor, type Session } from "./session.ts";
 
 /** The options of a call that may travel with others. */
-export type CallerOptions = Pick<WaitOptions, "signal" | "timeoutMs">;
+export type BatchOptions = Pick<WaitOptions, "signal" | "timeoutMs">;
 
 /** The most calls that travel together. A peer handles no message while it carries them out. */
 const MAX_CALLS = 64;
 
 /** Those that a call has by default. */
-const NONE: CallerOptions = {};
+const NONE: BatchOptions = {};
 
 /** A call, and who waits for it. */
 export interface Call {
@@ -25,20 +25,18 @@ export interface Call {
  * Proposes calls in a session, in their order. Calls that are made one right after the other travel as one command, since a command costs
  * more than a call. It is an array of theirs, for which the state machine must return an array of their results.
  */
-export class Caller {
+export class RequestBatcher {
   readonly session: Session;
   /** The calls of the next command. All have the same options. */
   #calls: Call[] = [];
   #options = NONE;
-  /** How many calls were proposed and have not ended. */
-  #proposed = 0;
 
   constructor(session: Session) {
     this.session = session;
   }
 
   /** Proposes a call, at the latest when what runs now has come to its end. */
-  add(call: Call, options: CallerOptions = NONE): void {
+  add(call: Call, options: BatchOptions = NONE): void {
     if (options !== this.#options) this.flush();
     if (this.#calls.length === 0) queueMicrotask(() => this.flush());
     this.#options = options;
@@ -80,15 +78,6 @@ export class Caller {
   }
 
   #send(command: readonly unknown[], calls: number, resolve: Call["resolve"], reject: Call["reject"]): void {
-    const resolved = ({ result }: Proposed) => {
-      this.#proposed -= calls;
-      resolve(result);
-    };
-    const rejected = (error: RaftError) => {
-      this.#proposed -= calls;
-      reject(error);
-    };
-    proposeFor(this.session, command, this.#options, this.#proposed, resolved, rejected);
-    this.#proposed += calls;
+    this.session.submit(command, this.#options, ({ result }) => resolve(result), reject, calls);
   }
 }

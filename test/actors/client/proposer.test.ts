@@ -1,18 +1,20 @@
 import { MessageChannel, type MessagePort } from "node:worker_threads";
-import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { Calls } from "../../src/actors/client/calls.ts";
-import { ClientNetwork } from "../../src/actors/client/client-network.ts";
-import { CALL_OVERHEAD_BYTES, Proposer } from "../../src/actors/client/proposer.ts";
-import { type CallOptions, PLAIN, type Route } from "../../src/actors/client/waiting-call.ts";
-import type { ChannelReply, ChannelRequest, Consistency } from "../../src/actors/shared/protocol.ts";
-import { FaultTable } from "../../src/actors/transport/faults.ts";
-import { RaftError } from "../../src/base/errors.ts";
-import { decode, encodeResults, pack } from "../../src/machine/codec.ts";
-import { SESSION_HEADER_BYTES } from "../../src/machine/sessions.ts";
-import { forEachEntry, parseBatch, wholeOf } from "../../src/raft/entry.ts";
-import { performance } from "../../src/timers.ts";
-import { bufferBytes } from "../machine/fixtures/buffer-bytes.ts";
-import { raftError } from "./fixtures/cluster.ts";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { Call, type CallOptions, DEFAULT_OPTIONS, type Route } from "../../../src/actors/client/call.ts";
+import { Calls } from "../../../src/actors/client/calls.ts";
+import { ClientNetwork } from "../../../src/actors/client/client-network.ts";
+import { CALL_OVERHEAD_BYTES } from "../../../src/actors/client/pending-calls.ts";
+import { Proposer } from "../../../src/actors/client/proposer.ts";
+import { AppEnd } from "../../../src/actors/shared/channel-ends.ts";
+import type { ChannelReply, ChannelRequest, Consistency } from "../../../src/actors/shared/protocol.ts";
+import { FaultTable } from "../../../src/actors/transport/faults.ts";
+import { RaftError } from "../../../src/base/errors.ts";
+import { decode, encodeResults, pack } from "../../../src/machine/codec.ts";
+import { SESSION_HEADER_BYTES } from "../../../src/machine/sessions.ts";
+import { type ByteRange, forEachEntry, parseBatch, wholeOf } from "../../../src/raft/entry.ts";
+import { performance } from "../../../src/timers.ts";
+import { bufferBytes } from "../../machine/fixtures/buffer-bytes.ts";
+import { raftError } from "../fixtures/cluster.ts";
 
 /** A fake peer: it records the proposer's requests, and answers as the test tells it to. */
 class FakePeer {
@@ -67,7 +69,14 @@ class FakePeer {
   }
 }
 
-const PATIENT: CallOptions = { ...PLAIN, timeoutMs: 60_000 };
+const LONG: CallOptions = { ...DEFAULT_OPTIONS, timeoutMs: 60_000 };
+
+function submitTo(proposer: Proposer, data: ByteRange, options: CallOptions): Promise<{ result: unknown }> {
+  return new Promise((resolve, reject) => {
+    const answered = options.kind === "propose" ? resolve : (result: unknown) => resolve({ result });
+    proposer.submit(new Call(data, options, performance.now(), answered, reject));
+  });
+}
 
 function setUp({ maxPendingBytes = 1_000_000 } = {}) {
   const leaders: [string, number][] = [];
@@ -81,13 +90,13 @@ function setUp({ maxPendingBytes = 1_000_000 } = {}) {
   onTestFinished(() => proposer.end(new RaftError("ERR_STOPPED", "the test is over")));
   const start = (id: string) => {
     const { port1, port2 } = new MessageChannel();
-    proposer.addChannel(id, port1, () => {});
+    proposer.addChannel(id, new AppEnd(port1));
     const peer = new FakePeer(port2);
     onTestFinished(() => peer.dies());
     return peer;
   };
   const submit = (kind: "propose" | Consistency, { to, via, client, ...options }: Partial<CallOptions & Route> = {}) =>
-    proposer.submit(wholeOf(pack("x")), { ...PATIENT, kind, route: { to, via, client }, ...options });
+    submitTo(proposer, wholeOf(pack("x")), { ...LONG, kind, route: { to, via, client }, ...options });
   return { proposer, leaders, start, submit, faults };
 }
 
@@ -319,12 +328,12 @@ describe("a proposer", () => {
   it("limits the number of pending calls too, however small they are", async () => {
     const { proposer, submit } = setUp({ maxPendingBytes: 100 * CALL_OVERHEAD_BYTES });
     const ends = Array.from({ length: 300 }, () => raftError(submit("propose")));
-    expect(proposer.waitingBytes).toBeGreaterThan(99 * CALL_OVERHEAD_BYTES);
+    expect(proposer.pending.bytes).toBeGreaterThan(99 * CALL_OVERHEAD_BYTES);
     proposer.end(new RaftError("ERR_STOPPED", "over"));
     const codes = (await Promise.all(ends)).map(({ code }) => code);
     expect(codes.filter((code) => code === "ERR_STOPPED")).toHaveLength(100);
     expect(codes.filter((code) => code === "ERR_OVERLOADED")).toHaveLength(200);
-    expect(proposer.waitingBytes).toBe(0);
+    expect(proposer.pending.bytes).toBe(0);
   });
 
   it("frees the memory of calls that were aborted while there was no leader", async () => {
@@ -332,8 +341,10 @@ describe("a proposer", () => {
     const before = bufferBytes();
     for (let at = 0; at < 200; at++) {
       const abort = new AbortController();
-      const options = { ...PLAIN, timeoutMs: Number.POSITIVE_INFINITY };
-      const call = raftError(proposer.submit(wholeOf(new Uint8Array(1 << 20)), { ...options, signal: abort.signal }));
+      const options = { ...DEFAULT_OPTIONS, timeoutMs: Number.POSITIVE_INFINITY };
+      const call = raftError(
+        submitTo(proposer, wholeOf(new Uint8Array(1 << 20)), { ...options, signal: abort.signal }),
+      );
       abort.abort();
       expect((await call).code).toBe("ERR_ABORTED");
     }
@@ -386,17 +397,15 @@ describe("a proposer", () => {
 });
 
 describe("commands that are made one after the other", () => {
-  /** A proposer whose leader is p1. Its clock moves only when the test says so. */
+  /** A proposer whose leader is p1. */
   async function led(options?: Parameters<typeof setUp>[0]) {
-    const clock = vi.spyOn(performance, "now").mockReturnValue(0);
-    onTestFinished(() => clock.mockRestore());
     const { proposer, start } = setUp(options);
     const [p1, p2] = [start("p1"), start("p2")];
     p1.leads(1, "p1");
     await proposer.waitForLeader(undefined);
     const calls = new Calls({ proposer, maxCommandBytes: 1_000, retryMs: 60_000, checkPeer: () => {} });
     const propose = (...commands: string[]) => commands.map((command) => outcome(calls.propose(command)));
-    return { proposer, p1, p2, calls, propose, clock, begun: vi.spyOn(proposer, "begin") };
+    return { proposer, p1, p2, calls, propose };
   }
 
   const outcome = (call: Promise<{ index: number; result: unknown }>) =>
@@ -405,21 +414,21 @@ describe("commands that are made one after the other", () => {
       ({ code }) => code,
     );
 
-  it("share a call, and each gets its own result, however the replies are cut", async () => {
-    const { proposer, p1, propose, begun } = await led();
+  it("share a message, and each gets its own result, however the replies are cut", async () => {
+    const { proposer, p1, propose } = await led();
     const calls = propose("a", "bb", "ccc", "dddd", "eeeee");
     await turns();
-    expect(begun).toHaveBeenCalledOnce();
+    expect(p1.requests).toHaveLength(1);
     expect(p1.commands()).toEqual(["a", "bb", "ccc", "dddd", "eeeee"]);
     p1.applies(1, 11, "A");
     p1.applies(2, 12, new Error("no"), "C");
     await calls[2];
-    expect([proposer.waitingCalls, proposer.waitingBytes]).toEqual([2, 5 + 6 + 2 * CALL_OVERHEAD_BYTES]);
+    expect([proposer.pending.count, proposer.pending.bytes]).toEqual([2, 5 + 6 + 2 * CALL_OVERHEAD_BYTES]);
     p1.applies(4, 14, "D");
     p1.applies(5, 15, "E");
     expect(await Promise.all(calls)).toEqual(["A at 11", "ERR_MACHINE_THREW", "C at 13", "D at 14", "E at 15"]);
-    expect([proposer.waitingCalls, proposer.waitingBytes]).toEqual([0, 0]);
-    expect(proposer.calls.counts("propose")).toMatchObject({ ok: 4, threw: 1 });
+    expect([proposer.pending.count, proposer.pending.bytes]).toEqual([0, 0]);
+    expect(proposer.pending.meter.counts("propose")).toMatchObject({ ok: 4, threw: 1 });
   });
 
   it("keep their order among commands with other options", async () => {
@@ -429,18 +438,6 @@ describe("commands that are made one after the other", () => {
     expect(p1.commands()).toEqual([..."abcde"]);
     p1.applies(1, 1, ..."ABCDE");
     expect(await Promise.all(all)).toEqual(["A at 1", "B at 2", "C at 3", "D at 4", "E at 5"]);
-  });
-
-  it("share no call, and so no deadline, with one that was made a millisecond before", async () => {
-    const { propose, clock, begun } = await led();
-    for (const time of [0, 0.6, 1.2, 1.8]) {
-      clock.mockReturnValue(time);
-      propose("a");
-    }
-    expect(begun.mock.calls.map(([{ count, startedAt }]) => [count, startedAt])).toEqual([
-      [2, 0.6],
-      [2, 1.8],
-    ]);
   });
 
   it("go to the next leader when they are refused", async () => {
@@ -465,7 +462,7 @@ describe("commands that are made one after the other", () => {
     if (what === "dies") p1.dies();
     else proposer.end(new RaftError("ERR_STOPPED", "stopped"));
     expect(await Promise.all(calls)).toEqual(["A at 3", "ERR_UNKNOWN_OUTCOME", "ERR_UNKNOWN_OUTCOME"]);
-    expect(proposer.waitingBytes).toBe(0);
+    expect(proposer.pending.bytes).toBe(0);
   });
 
   it("are refused one by one beyond maxPendingBytes", async () => {
@@ -479,13 +476,13 @@ describe("commands that are made one after the other", () => {
   it.each(["dies", "hangs"])(
     "of a session go to the next leader, without the answered ones, if theirs %s",
     async (what) => {
-      const { p1, p2, calls, begun } = await led();
+      const { p1, p2, calls } = await led();
       const session = calls.session({});
       const all = ["a", "bb", "ccc"].map((command) => outcome(session.propose(command)));
       await turns();
       p1.applies(1, 2, 2);
       await turns();
-      expect(begun.mock.lastCall?.[0].count).toBe(3);
+      expect(p1.requests.at(-1)).toMatchObject({ count: 3 });
       p1.applies(2, 3, "A");
       await all[0];
       if (what === "dies") p1.dies();

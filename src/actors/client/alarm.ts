@@ -1,0 +1,48 @@
+import type { Scheduler } from "./scheduler.ts";
+
+/** After a run of the task, the next one waits at least this many times as long as it took. */
+const PAUSE_FACTOR = 8;
+
+/**
+ * One timer for any number of deadlines. The task checks them all, so it is throttled: each of 100,000 calls may have
+ * a different deadline.
+ */
+export class Alarm {
+  readonly #scheduler: Scheduler;
+  readonly #task: (now: number) => number;
+  #at = Number.POSITIVE_INFINITY;
+  #cancel = () => {};
+
+  /** @param task handles what is due, and returns the next deadline. */
+  constructor(scheduler: Scheduler, task: (now: number) => number) {
+    this.#scheduler = scheduler;
+    this.#task = task;
+  }
+
+  /** Makes sure that the task runs at this time, or earlier. */
+  set(at: number): void {
+    if (at < this.#at) this.#arm(at);
+  }
+
+  /** Cancels the timer for good. */
+  stop(): void {
+    this.#cancel();
+    this.#at = Number.NEGATIVE_INFINITY;
+  }
+
+  #arm(at: number): void {
+    this.#cancel();
+    this.#at = at;
+    this.#cancel = this.#scheduler.after(Math.max(1, at - this.#scheduler.now()), () => {
+      if (this.#at === at) this.#run();
+    });
+  }
+
+  #run(): void {
+    this.#at = Number.POSITIVE_INFINITY;
+    const began = this.#scheduler.now();
+    const next = this.#task(began);
+    const now = this.#scheduler.now();
+    this.set(Math.max(next, now + PAUSE_FACTOR * (now - began)));
+  }
+}

@@ -1,0 +1,153 @@
+import { Calls } from "../../actors/client/calls.ts";
+import type { Port } from "../../actors/client/channel.ts";
+import { ClientNetwork } from "../../actors/client/client-network.ts";
+import { Proposer } from "../../actors/client/proposer.ts";
+import type { Scheduler } from "../../actors/client/scheduler.ts";
+import type { Session } from "../../actors/client/session.ts";
+import type { ChannelReply, ChannelRequest } from "../../actors/shared/protocol.ts";
+import { FaultTable } from "../../actors/transport/faults.ts";
+import { RaftError } from "../../base/errors.ts";
+import type { Draw } from "./draw.ts";
+import type { EventQueue } from "./event-queue.ts";
+import type { Process } from "./process.ts";
+import { BEGIN_MS } from "./sim-clock.ts";
+import type { SimPeer } from "./sim-peer.ts";
+
+/** The shortest and the longest usual delay of a message between a client and a peer. */
+export const CHANNEL_MS = [0.05, 3] as const;
+/** The delay of a message that is held up. */
+const STALL_MS = [5, 300] as const;
+/** Keeps the messages of a connection in order, since simultaneous events run in random order. */
+const TICK_MS = 1e-6;
+const NAME = "app";
+
+/** The cluster, as an app reaches it. */
+export interface AppSurroundings {
+  readonly queue: EventQueue;
+  readonly peers: readonly SimPeer[];
+  /** Adds a client to a process. `receive` gets its replies, with the time at which they were sent. @returns its number. */
+  readonly attach: (process: Process, receive: (replies: readonly ChannelReply[], at: number) => void) => number;
+  /** Hands a request to a process now. It is lost if the process has died. */
+  readonly deliver: (client: number, process: Process, request: ChannelRequest) => void;
+}
+
+/** How an app's messages fare. */
+export interface AppOptions {
+  readonly draw: Draw;
+  /** See `SessionHost.retryMs`. */
+  readonly retryMs: number;
+  /** The probability that a message is held up, and with it all later ones on its connection. */
+  readonly stalls: number;
+  /** The probability that a single call or reply is lost, as by `faults.client`. If above 0, calls are also reordered. */
+  readonly drop: number;
+}
+
+/** The client side of an app in virtual time: the real `Session`, `Proposer` and `Channel`, on simulated ports. */
+export class SimApp {
+  readonly session: Session;
+  readonly #world: AppSurroundings;
+  readonly #options: AppOptions;
+  readonly #proposer: Proposer;
+  readonly #faults: FaultTable;
+  /** For each peer: the process that the app is connected to, and the ordered stream from that peer. */
+  readonly #connections: { process: Process | undefined; readonly inbound: Stream }[];
+  #isKilled = false;
+
+  constructor(world: AppSurroundings, options: AppOptions) {
+    const { draw, retryMs, drop } = options;
+    this.#world = world;
+    this.#options = options;
+    this.#faults = new FaultTable(world.peers.map(({ id }) => id));
+    if (drop > 0) this.#faults.client(NAME, { drop, delayMs: [0, CHANNEL_MS[1]] });
+    const unlimited = Number.POSITIVE_INFINITY;
+    const proposer = new Proposer(
+      unlimited,
+      new ClientNetwork(this.#faults, draw.random),
+      {},
+      virtualTime(world.queue),
+    );
+    const drawOwner = () => draw.integer(1, 2 ** 30);
+    const calls = new Calls({ proposer, maxCommandBytes: 2 ** 30, retryMs, drawOwner, checkPeer: () => {} });
+    this.#proposer = proposer;
+    this.session = calls.session({ client: NAME });
+    this.#connections = world.peers.map(() => ({ process: undefined, inbound: this.#stream() }));
+    this.reconnect();
+  }
+
+  /** Follows the deaths and starts of processes. The app learns of each after the last replies from that peer. */
+  reconnect(): void {
+    if (this.#isKilled) return;
+    for (const [position, connection] of this.#connections.entries()) {
+      const { id, process } = this.#world.peers[position] as SimPeer;
+      if (connection.process === process) continue;
+      connection.process = process;
+      const port = process && this.#connect(process, connection.inbound);
+      connection.inbound(this.#world.queue.now, () => {
+        this.#proposer.endChannel(id);
+        if (port !== undefined) this.#proposer.addChannel(id, port);
+      });
+    }
+  }
+
+  /** Stops losing calls. */
+  heal(): void {
+    this.#faults.heal();
+  }
+
+  /** Ends the app. Messages that it has sent still arrive. */
+  kill(): void {
+    this.#isKilled = true;
+    this.#proposer.end(new RaftError("ERR_STOPPED", "the app was killed"));
+  }
+
+  #connect(process: Process, inbound: Stream): Port {
+    const { attach, deliver, queue } = this.#world;
+    const outbound = this.#stream();
+    let onReply: ((reply: ChannelReply) => void) | undefined;
+    const client = attach(process, (replies, at) =>
+      inbound(at, () => {
+        for (const reply of replies) onReply?.(reply);
+      }),
+    );
+    return {
+      listen: (listener) => {
+        onReply = listener;
+      },
+      send: (request) => outbound(queue.now, () => deliver(client, process, request)),
+      drain: () => {},
+      close: () => {
+        onReply = undefined;
+      },
+    };
+  }
+
+  #stream(): Stream {
+    const { draw, stalls } = this.#options;
+    let last = 0;
+    return (sentAt, arrive) => {
+      last = Math.max(last + TICK_MS, sentAt + draw.between(draw.chance(stalls) ? STALL_MS : CHANNEL_MS));
+      this.#world.queue.add(last, arrive);
+    };
+  }
+}
+
+/** One direction of a connection. Its messages arrive late, but in order. */
+type Stream = (sentAt: number, arrive: () => void) => void;
+
+/** A client's clocks and timers, driven by the queue. */
+export function virtualTime(queue: EventQueue): Scheduler {
+  const soon = (task: () => void) => queue.add(queue.now, task);
+  return {
+    now: () => queue.now,
+    wall: () => BEGIN_MS + queue.now,
+    after(ms, task) {
+      let isCancelled = false;
+      queue.add(queue.now + ms, () => isCancelled || task());
+      return () => {
+        isCancelled = true;
+      };
+    },
+    immediate: soon,
+    microtask: soon,
+  };
+}
