@@ -5,7 +5,6 @@ import { type ByteRange, ENTRY_HEADER_BYTES, wholeOf } from "../raft/entry.ts";
 import type { Applied, Thrown } from "./apply.ts";
 import { Decoder } from "./decoder.ts";
 import { Encoder } from "./encoder.ts";
-import { NewVersion, succeeded } from "./new-version.ts";
 import { isWellFormed } from "./well-formed.ts";
 
 // "msgpackr/pack" is msgpackr without its native addon: a peer's thread may run native code only while it holds its
@@ -257,16 +256,6 @@ export function encodeResults(results: readonly Applied[]): Uint8Array<ArrayBuff
   return encodePlainResults(results) ?? encodeAnyResults(results);
 }
 
-/** Like {@link encodeResults}, for results that go to a client. These bytes are never stored, so they may have a shorter form. */
-export function encodeReply(results: readonly Applied[]): Uint8Array<ArrayBuffer> {
-  const versions: number[] = [];
-  for (const applied of results) {
-    if (!(applied instanceof NewVersion)) return encodeResults(results);
-    versions.push(applied.version);
-  }
-  return new Uint8Array(packBriefly({ versions }));
-}
-
 /**
  * Encodes results without errors among them. Undefined if there are errors, or a value that {@link Encoder} does not
  * encode.
@@ -315,14 +304,12 @@ function toEncodable(result: unknown): Applied {
   }
 }
 
-/** Decodes the bytes of `encodeResults` or `encodeReply`. @param isBorrowed as for {@link decodeWithin}. */
+/** Decodes the bytes of `encodeResults`. @param isBorrowed as for {@link decodeWithin}. */
 export function decodeResults(bytes: Uint8Array, isBorrowed = false): Applied[] {
   const packed = decodeWithin(bytes, 0, bytes.length, isBorrowed) as
     | unknown[]
-    | { versions: number[] }
     | { values: unknown[]; throws: PackedThrow[] };
   if (Array.isArray(packed)) return packed.map((result) => ({ result, threw: undefined }));
-  if ("versions" in packed) return packed.versions.map((version) => ({ result: succeeded(version), threw: undefined }));
   const results = packed.values.map((result): Applied => ({ result, threw: undefined }));
   for (const [at, name, message, stack, refusal] of packed.throws) {
     const threw = { name, message, ...(stack === undefined ? {} : { stack }), ...(refusal && { refusal }) };

@@ -1,4 +1,3 @@
-import { APPLY_RUN, type RunTaker } from "./command-run.ts";
 import type { RowPlace } from "./rows.ts";
 import type { StateMachine } from "./state-machine.ts";
 
@@ -35,11 +34,6 @@ export interface SnapshotImport {
 /** Versions from this one on are those of the object store. They exceed the version of any class that format 1 has stored. */
 export const OBJECT_VERSIONS = 10 ** 15;
 
-/** Whether to give the machine runs of commands before it gets them one by one. */
-export function takesRuns(machine: object): machine is RunTaker {
-  return takesEncoded(machine) && offers(machine, APPLY_RUN, "applyEncoded");
-}
-
 /** Whether to call the machine's `applyEncoded` before its `apply`. */
 export function takesEncoded(machine: object): machine is EncodedMachine {
   return offers(machine, "applyEncoded", "apply");
@@ -59,7 +53,7 @@ export function preparesQueries(machine: object): machine is PreparingMachine {
  * Whether the machine has the optional `method` that belongs to its method `plain`. The answer is no if a subclass
  * overrides `plain` but not `method`: the inherited `method` would not do what the new `plain` does.
  */
-function offers(machine: object, method: keyof StateMachine | typeof APPLY_RUN, plain: keyof StateMachine): boolean {
+function offers(machine: object, method: keyof StateMachine, plain: keyof StateMachine): boolean {
   for (let owner: object | null = machine; owner !== null; owner = Object.getPrototypeOf(owner)) {
     if (Object.hasOwn(owner, method)) return typeof Reflect.get(machine, method) === "function";
     if (Object.hasOwn(owner, plain)) return false;

@@ -3,8 +3,6 @@ import { Fifo } from "../base/fifo.ts";
 import type { ByteRange } from "../raft/entry.ts";
 import type { Applied } from "./apply.ts";
 import { decode, decodeResults, encodeResults, pack } from "./codec.ts";
-import { APPLY_RUN, type CommandRun, type RunTaker } from "./command-run.ts";
-import { NewVersion } from "./new-version.ts";
 import { Source } from "./source.ts";
 
 /**
@@ -80,7 +78,7 @@ export function readSessionHeader({ bytes, start, end }: ByteRange): SessionHead
 const headers = new Source();
 
 function viewOf(bytes: Uint8Array): DataView {
-  headers.turnTo(bytes);
+  headers.switchTo(bytes);
   return headers.view;
 }
 
@@ -107,8 +105,8 @@ interface Session {
 }
 
 /**
- * Stands for a command that threw. All others have a {@link NewVersion} or their bare result: most are numbers or the like, and then the garbage collector finds
- * nothing that it has to keep.
+ * The cached outcome of a command that threw. Other commands are cached as their bare result, which is usually a
+ * primitive and so costs the garbage collector nothing.
  */
 class Failure {
   readonly applied: Applied;
@@ -119,12 +117,10 @@ class Failure {
 }
 
 function appliedOf(kept: unknown): Applied {
-  if (kept instanceof NewVersion) return kept;
   return kept instanceof Failure ? kept.applied : { result: kept, threw: undefined };
 }
 
 function keptOf(applied: Applied): unknown {
-  if (applied instanceof NewVersion) return applied;
   return applied.threw === undefined ? applied.result : new Failure(applied);
 }
 
@@ -199,29 +195,6 @@ export class Sessions {
     session.lastSequence++;
     results.push(keptOf(applied));
     return applied;
-  }
-
-  /**
-   * Does what `apply` does for the entries with which a run begins, if they are the next commands of one session. Whatever else an entry
-   * may be is left to `apply`.
-   * @param run is cut down to these commands, without their headers.
-   * @returns the number of applied entries. Their results were added to `results`.
-   */
-  applyRun(run: CommandRun, time: number, machine: RunTaker, results: Applied[]): number {
-    const { source, starts, ends, firstIndex } = run;
-    const first = readSessionHeader({ bytes: source.bytes, start: starts[0] as number, end: ends[0] as number });
-    const session = this.#sessions.get(first.session);
-    if (session === undefined || isExpired(session, time) || session.owner !== first.owner) return 0;
-    if (first.sequence !== session.lastSequence + 1 || first.acknowledged > first.sequence) return 0;
-    acknowledge(session, first.acknowledged);
-    cutHeaders(run, first, MAX_RESULTS - session.results.length);
-    const count = machine[APPLY_RUN](run, results);
-    for (let nth = results.length - count; nth < results.length; nth++) {
-      session.results.push(keptOf(results[nth] as Applied));
-    }
-    session.lastSequence += count;
-    if (count > 0) this.#use(first.session, session, { index: firstIndex + count - 1, time });
-    return count;
   }
 
   /** A frozen view of the table, with a record for each session. The records are encoded when they are read. */
@@ -303,25 +276,6 @@ export class Sessions {
 /** Drops the results of the commands before this one. */
 function acknowledge(session: Session, sequence: number): void {
   while (session.results.length > 0 && firstKept(session) < sequence) session.results.shift();
-}
-
-/** Cuts a run down to at most `most` commands whose headers differ from the first one only in that their numbers count up. */
-function cutHeaders(run: CommandRun, { session, sequence, acknowledged, owner }: SessionHeader, most: number): void {
-  const { view } = run.source;
-  const { starts, ends } = run;
-  let count = 0;
-  for (; count < Math.min(most, run.count); count++) {
-    const start = starts[count] as number;
-    const isNext =
-      start + SESSION_HEADER_BYTES < (ends[count] as number) &&
-      view.getFloat64(start, true) === session &&
-      view.getFloat64(start + 8, true) === sequence + count &&
-      view.getFloat64(start + 16, true) === acknowledged &&
-      view.getFloat64(start + 24, true) === owner;
-    if (!isNext) break;
-    starts[count] = start + SESSION_HEADER_BYTES;
-  }
-  run.count = count;
 }
 
 /** The answer to a command that is not carried out now: it was before, or it has to wait for others. */

@@ -1,12 +1,12 @@
-/** Bytes with encoded commands, and a view of them. A view takes long to create, so the commands of a batch share one. */
+/** Encoded commands with a cached view of their bytes. Creating a view is slow, so the commands of a batch share one. */
 export class Source {
   bytes: Uint8Array = new Uint8Array();
   view: DataView = new DataView(this.bytes.buffer);
   #buffer = this.bytes.buffer;
   #offset = 0;
 
-  /** Makes these the bytes that are read. */
-  turnTo(bytes: Uint8Array): void {
+  /** Switches to these bytes. */
+  switchTo(bytes: Uint8Array): void {
     if (bytes === this.bytes) return;
     this.bytes = bytes;
     this.#buffer = bytes.buffer;
@@ -16,7 +16,7 @@ export class Source {
 
   /** Copies the bytes from `start` to `end`. */
   copy(start: number, end: number, target: Uint8Array, at: number): void {
-    // `subarray` takes half as long again.
+    // `subarray` is 50 % slower.
     setBytes.call(target, new Uint8Array(this.#buffer, this.#offset + start, end - start), at);
   }
 }

@@ -227,12 +227,6 @@ export class EntryReader implements ByteRange {
     return this.batch.bytes.subarray(this.#start, this.#end);
   }
 
-  /** Moves on by `count` entries. The caller has found that the last of them ends at `end`. Only `index` is valid until the next move. */
-  skip(count: number, end: number): void {
-    this.#index += count;
-    this.#end = end;
-  }
-
   /** Moves to the next entry. @returns false if there is none. */
   next(): boolean {
     const { bytes, lastIndex } = this.batch;

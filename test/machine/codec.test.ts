@@ -3,16 +3,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { RaftError } from "../../src/base/errors.ts";
 import type { Applied } from "../../src/machine/apply.ts";
-import {
-  decode,
-  decodeResults,
-  encode,
-  encodeBehind,
-  encodeReply,
-  encodeResults,
-  pack,
-} from "../../src/machine/codec.ts";
-import { NewVersion } from "../../src/machine/new-version.ts";
+import { decode, decodeResults, encode, encodeBehind, encodeResults, pack } from "../../src/machine/codec.ts";
 
 const NO_LIMIT = Number.POSITIVE_INFINITY;
 
@@ -288,24 +279,6 @@ describe("encodeResults and decodeResults", () => {
     const [first, second, third] = decodeResults(encodeResults(all));
     expect([first?.result, third?.result]).toEqual([1, 3]);
     expect(second?.threw?.message).toBe("it was carried out, but result.f: a function cannot be encoded");
-  });
-
-  test("new versions reach the client as results of `set`, alone and among others", () => {
-    const versions = fc.array(fc.integer({ min: 1, max: 2 ** 32 - 1 }));
-    fc.assert(
-      fc.property(versions, results, (numbers, others) => {
-        const sets = numbers.map((version) => new NewVersion(version));
-        const plain = numbers.map((version) => ({ result: { ok: true, version }, threw: undefined }));
-        expect(decodeResults(encodeReply(sets))).toStrictEqual(plain);
-        expect(decodeResults(encodeReply([...sets, ...others]))).toStrictEqual([...plain, ...others]);
-      }),
-    );
-  });
-
-  test("only a reply has the short form of new versions: stored results keep theirs", () => {
-    const sets = [new NewVersion(7)];
-    expect(decode(encodeReply(sets))).toEqual({ versions: [7] });
-    expect(decode(encodeResults(sets))).toEqual([{ ok: true, version: 7 }]);
   });
 
   test("the bytes lie in a buffer of their own", () => {

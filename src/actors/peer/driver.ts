@@ -1,6 +1,6 @@
 import type { RaftError } from "../../base/errors.ts";
 import type { Applied } from "../../machine/apply.ts";
-import { encodeReply } from "../../machine/codec.ts";
+import { encodeResults } from "../../machine/codec.ts";
 import { isDurable } from "../../machine/load.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import { type Effects, EMPTY_SAVE, type Save } from "../../raft/effects.ts";
@@ -104,7 +104,7 @@ export class Driver {
   /** The algorithm, or what reports its steps and calls it while somebody watches. */
   #driven: Driven;
   #watch: { readonly reporter: StepReporter; readonly thinning: BusyThinning } | undefined;
-  readonly #pending = new PendingCommands<Applied>(encodeReply);
+  readonly #pending = new PendingCommands<Applied>(encodeResults);
   readonly #outbox: Outbox;
   readonly #replies: Replies;
   readonly #replica: Replica;

@@ -1,6 +1,6 @@
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { hashSeed, seededRandom } from "../../base/random.ts";
-import { encodeReply } from "../../machine/codec.ts";
+import { encodeResults } from "../../machine/codec.ts";
 import { watchProgress } from "../../machine/command-clock.ts";
 import { loadMachine, mayNeedPreloads } from "../../machine/load.ts";
 import { DEFAULT_LIMITS } from "../../raft/options.ts";
@@ -226,7 +226,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   driver.addClient(APP);
   watch();
   // The first call takes 2 ms, since it is compiled. Otherwise the first client after an election would wait for that.
-  encodeReply([{ result: true, threw: undefined }]);
+  encodeResults([{ result: true, threw: undefined }]);
   orTell(() => driver.turn());
   report({ kind: "up" });
   live();

@@ -3,7 +3,6 @@ import { RaftError } from "../../base/errors.ts";
 import { type Applied, answerQuery, applyCommand, applyEncoded, prepareQuery } from "../../machine/apply.ts";
 import { decode, decodeWithin } from "../../machine/codec.ts";
 import { watchSteps } from "../../machine/command-clock.ts";
-import { APPLY_RUN, CommandRun, MAX_RUN, type RunTaker } from "../../machine/command-run.ts";
 import {
   type EncodedMachine,
   type GradualMachine,
@@ -11,7 +10,6 @@ import {
   preparesQueries,
   restoresGradually,
   takesEncoded,
-  takesRuns,
 } from "../../machine/offers.ts";
 import { SESSION_HEADER_BYTES, Sessions } from "../../machine/sessions.ts";
 import { joinContent, splitContent } from "../../machine/snapshot-content.ts";
@@ -46,9 +44,6 @@ export class Replica {
   readonly #durable: DurableState | undefined;
   /** The state machine, if it accepts encoded commands. */
   readonly #encoded: EncodedMachine | undefined;
-  /** The state machine, if it accepts runs of commands, and the latest run. */
-  readonly #runTaker: RunTaker | undefined;
-  readonly #run = new CommandRun();
   /** The state machine, if it can restore a snapshot while the chunks arrive. */
   readonly #gradual: GradualMachine | undefined;
   /** The state machine, if some queries need work first. */
@@ -71,7 +66,6 @@ export class Replica {
     this.#machine = machine;
     this.#durable = machine instanceof DurableState ? machine : undefined;
     this.#encoded = takesEncoded(machine) ? machine : undefined;
-    this.#runTaker = takesRuns(machine) ? machine : undefined;
     this.#gradual = restoresGradually(machine) ? machine : undefined;
     this.#preparing = preparesQueries(machine) ? machine : undefined;
     this.#calls = calls;
@@ -137,7 +131,6 @@ export class Replica {
     this.#lastTime = time;
     this.#hasChanged = true;
     watchSteps(this.#beginStep);
-    while (this.#applyRun(entries, last, results, onApplied) === MAX_RUN);
     while (entries.index < last && entries.next()) {
       const { index } = entries;
       this.#wasAsked = false;
@@ -149,26 +142,6 @@ export class Replica {
     // The log has caught up with the snapshot, which is of no use now.
     if (this.#incoming !== undefined && this.#incoming.info.index <= this.#lastApplied) this.#giveUpIncoming();
     return results;
-  }
-
-  /** Applies the next entries together, as far as the state machine and the sessions can do that. @returns their number. */
-  #applyRun(entries: EntryReader, last: number, results: Applied[], onApplied?: (wasAsked: boolean) => void): number {
-    const machine = this.#runTaker;
-    if (machine === undefined || entries.index >= Math.min(last, entries.batch.lastIndex)) return 0;
-    const run = this.#run;
-    run.takeAfter(entries, last);
-    if (run.count < 2) return 0;
-    let count = 0;
-    this.#calls.enter("apply", run.firstIndex);
-    if (run.kind === EntryKind.command) count = machine[APPLY_RUN](run, results);
-    if (run.kind === EntryKind.sessionCommand) count = this.#sessions.applyRun(run, this.#lastTime, machine, results);
-    this.#calls.leave();
-    if (count === 0) return 0;
-    if (onApplied === undefined) entries.skip(count, run.ends[count - 1] as number);
-    else for (let nth = 0; nth < count && entries.next(); nth++) onApplied(true);
-    this.#lastApplied = entries.index;
-    this.#steps += count;
-    return count;
   }
 
   /**

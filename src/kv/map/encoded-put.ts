@@ -1,9 +1,8 @@
-import type { CommandRun } from "../../machine/command-run.ts";
 import { endOfPlain } from "../../machine/msgpack.ts";
 import type { Source } from "../../machine/source.ts";
 import { hashOfText } from "./key-hash.ts";
 
-/** Where the key and the value of a put lie in the bytes of its encoded command. */
+/** The offsets of a put's key and value in the bytes of its encoded command. */
 export interface EncodedPut {
   /** Where the encoded key begins. */
   key: number;
@@ -50,22 +49,10 @@ export function emptyPut(): EncodedPut {
 }
 
 /**
- * Reads the puts with which a run begins; see {@link readPut}.
- * @param puts gets them. The objects in it are used again.
- * @returns their number.
- */
-export function readPuts({ source, starts, ends, count }: CommandRun, puts: EncodedPut[]): number {
-  while (puts.length < count) puts.push(emptyPut());
-  for (let nth = 0; nth < count; nth++) {
-    if (!readPut(source, starts[nth] as number, ends[nth] as number, puts[nth] as EncodedPut)) return nth;
-  }
-  return count;
-}
-
-/**
- * Finds the key and the value of the command that lies from `start` to `end`, and notes them in `put`.
- * @returns whether it is a put, or a set without a version, that can be applied without decoding it: its fields are in the order of
- * `KeyValueWrite`, its key is 1 to 255 characters of ASCII, and its value is no array, object, date or undefined.
+ * Locates the key and value of the command from `start` to `end`, and records them in `put`.
+ * @returns whether the command can be applied without decoding it: a put, or a set without a version, whose fields are
+ * in the order of `KeyValueWrite`, whose key is 1 to 255 ASCII characters, and whose value is not an array, object,
+ * date or undefined.
  */
 export function readPut({ bytes, view }: Source, start: number, end: number, put: EncodedPut): boolean {
   const key = start + BYTES_BEFORE_KEY;

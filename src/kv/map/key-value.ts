@@ -1,11 +1,8 @@
-import type { Applied } from "../../machine/apply.ts";
-import { APPLY_RUN, type CommandRun } from "../../machine/command-run.ts";
-import { NewVersion } from "../../machine/new-version.ts";
 import { RowFinder } from "../../machine/rows.ts";
 import { Source } from "../../machine/source.ts";
 import type { ApplyContext, Restoration, StateMachine } from "../../machine/state-machine.ts";
 import { ChangeHistory } from "./change-history.ts";
-import { type EncodedPut, emptyPut, readPut, readPuts } from "./encoded-put.ts";
+import { emptyPut, readPut } from "./encoded-put.ts";
 import { answer, chunks, execute, needsOrder, readHead, SNAPSHOT_FORMAT } from "./key-value-rules.ts";
 import type {
   KeyValueAnswer,
@@ -15,10 +12,6 @@ import type {
   KeyValueWrite,
 } from "./key-value-types.ts";
 import { MemoryCells } from "./memory-cells.ts";
-
-/** The outcomes of a put. */
-const ADDED = { result: false, threw: undefined } as const;
-const REPLACED = { result: true, threw: undefined } as const;
 
 /** The options of a key-value map, in memory or durable. */
 export interface KeyValueMapOptions {
@@ -32,8 +25,8 @@ export interface KeyValueMapOptions {
  */
 export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult, KeyValueQuery, KeyValueAnswer> {
   readonly version: number = SNAPSHOT_FORMAT;
-  /** The puts that are being applied, and the bytes of a command that comes alone. Both are used again and again. */
-  readonly #puts = [emptyPut()];
+  /** Reused for every encoded put, to avoid allocations. */
+  readonly #put = emptyPut();
   readonly #source = new Source();
   #cells = new MemoryCells();
   /** The index of the last command. */
@@ -62,20 +55,11 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
     { index }: Pick<ApplyContext, "index"> = { index: this.#index + 1 },
   ): KeyValueResult<KeyValueWrite & { op: "put" | "set" }> | undefined {
     const source = this.#source;
-    const put = this.#puts[0] as EncodedPut;
-    source.turnTo(bytes);
+    const put = this.#put;
+    source.switchTo(bytes);
     if (!readPut(source, start, end, put) || !this.#cells.put(source, put, index, this.#history)) return undefined;
     this.#index = index;
-    return outcomeOf(put).result;
-  }
-
-  /** @internal Like `applyEncoded` for each command of the run, up to the first that is of another kind. */
-  [APPLY_RUN](run: CommandRun, results: Applied[]): number {
-    const count = this.#cells.putAll(run, this.#puts, readPuts(run, this.#puts), this.#history);
-    if (count > 0) this.#index = run.firstIndex + count - 1;
-    // V8 does not inline `push` here.
-    for (let nth = 0; nth < count; nth++) results[results.length] = outcomeOf(this.#puts[nth] as EncodedPut);
-    return count;
+    return put.wantsVersion ? { ok: true, version: put.version } : put.version > 1;
   }
 
   query(query: KeyValueQuery): KeyValueAnswer {
@@ -123,9 +107,4 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
       },
     };
   }
-}
-
-function outcomeOf({ wantsVersion, version }: EncodedPut): NewVersion | typeof ADDED | typeof REPLACED {
-  if (wantsVersion) return new NewVersion(version);
-  return version > 1 ? REPLACED : ADDED;
 }

@@ -1,6 +1,5 @@
 import { inspect } from "node:util";
 import { SortedKeys } from "../../base/sorted-keys.ts";
-import type { CommandRun } from "../../machine/command-run.ts";
 import { isAscii } from "../../machine/msgpack.ts";
 import type { RowPlace } from "../../machine/rows.ts";
 import type { Source } from "../../machine/source.ts";
@@ -9,7 +8,7 @@ import type { ChangeHistory } from "./change-history.ts";
 import type { EncodedPut } from "./encoded-put.ts";
 import { hashOf } from "./key-hash.ts";
 import { checkRow, hashOfRow, hasKey, hasKeyText, keyAt, keyOf, rowAt, versionAt, versionOf } from "./key-value-row.ts";
-import { appendRow, copyTogether, firstWithoutRoom, NOT_COPIED, shiftOf, versionFor } from "./put-rows.ts";
+import { appendRow, versionFor } from "./put-rows.ts";
 import { type Chunk, RowArena } from "./row-arena.ts";
 
 /** Instead of the number of a chunk: the entry is an object in `#cells`. */
@@ -107,85 +106,54 @@ export class MemoryCells implements Cells, WritableCells {
   }
 
   /**
-   * Applies the put of the log entry `index`, and notes the key's new version in it. Its bytes are copied.
-   * @returns false if nothing was done: the version does not fit into four bytes, or there is no memory.
+   * Applies the put of log entry `index`, and records the key's new version in `put`. Its bytes are copied.
+   * @returns false if nothing changed, because the version does not fit into four bytes or allocation failed.
    */
   put(source: Source, put: EncodedPut, index: number, listener: RowListener): boolean {
-    const chunk = this.#roomFor(put, 1);
-    if (chunk === undefined || !this.#putRow(chunk, source, put, NOT_COPIED)) return false;
+    const chunk = this.#reserve(put);
+    if (chunk === undefined || !this.#putRow(chunk, source, put)) return false;
     listener.addRow(index, chunk, put.row);
     if (this.#arena.isSparse) this.#freeMemory();
     return true;
   }
 
-  /** Like `put` for the first `count` commands of a run, up to one for which nothing is done. @returns how many were applied. */
-  putAll(
-    { source, firstIndex }: CommandRun,
-    puts: readonly EncodedPut[],
-    count: number,
-    listener: RowListener,
-  ): number {
-    let done = 0;
-    while (done < count) {
-      const chunk = this.#roomFor(puts[done] as EncodedPut, count - done);
-      const to = chunk === undefined ? done : this.#putInto(chunk, source, puts, done, count);
-      if (chunk === undefined || to === done) break;
-      for (; done < to; done++) listener.addRow(firstIndex + done, chunk, (puts[done] as EncodedPut).row);
-    }
-    for (let freed = 0; freed < done && this.#arena.isSparse; freed++) this.#freeMemory();
-    return done;
-  }
-
-  /** Makes room for so many entries, and for the row of the next put. @returns its chunk; undefined if there is no memory. */
-  #roomFor(put: EncodedPut, entries: number): Chunk | undefined {
+  /** Ensures capacity for a put's entry and row. @returns the row's chunk; undefined if allocation failed. */
+  #reserve(put: EncodedPut): Chunk | undefined {
     try {
-      this.#makeRoom(entries);
-      return this.#arena.roomFor(put.end - put.key);
+      this.#reserveEntry();
+      return this.#arena.reserve(put.end - put.key);
     } catch {
       return undefined;
     }
   }
 
-  /** Applies the puts from `from` on whose rows fit into the chunk. @returns the first put that was not applied. */
-  #putInto(chunk: Chunk, source: Source, puts: readonly EncodedPut[], from: number, count: number): number {
-    const to = firstWithoutRoom(chunk, puts, from, count);
-    const shift = shiftOf(puts[from] as EncodedPut, chunk);
-    const areCopied = copyTogether(chunk, source, puts, from, to);
-    for (let nth = from; nth < to; nth++) {
-      const put = puts[nth] as EncodedPut;
-      if (!this.#putRow(chunk, source, put, areCopied && nth > from ? put.value + shift : NOT_COPIED)) return nth;
-    }
-    return to;
-  }
-
   /**
-   * Applies a put for whose row the chunk has room. This is the short way for a key that has a row, and shares its hash with no other.
-   * @param copy see `appendRow`.
-   * @returns false if nothing was done, since the version does not fit into four bytes.
+   * Applies a put whose row fits into the chunk. The fast path is for a key that has a row and no hash collision.
+   * @returns false if nothing changed, because the version does not fit into four bytes.
    */
-  #putRow(chunk: Chunk, source: Source, put: EncodedPut, copy: number): boolean {
+  #putRow(chunk: Chunk, source: Source, put: EncodedPut): boolean {
     const entry = this.#firstWith(put.hash);
     const former = entry === NONE ? undefined : this.#chunk(entry);
-    if (former === undefined) return this.#putAnyRow(chunk, source, put, copy);
+    if (former === undefined) return this.#putAnyRow(chunk, source, put);
     const start = this.#starts[entry] as number;
     put.version = 1 + versionFor(put, source.view, former, start);
-    if (put.version === 1 || put.version >= VERSION_LIMIT) return this.#putAnyRow(chunk, source, put, copy);
-    this.#arena.use(chunk, appendRow(chunk, source, put, copy));
+    if (put.version === 1 || put.version >= VERSION_LIMIT) return this.#putAnyRow(chunk, source, put);
+    this.#arena.use(chunk, appendRow(chunk, source, put));
     this.#arena.disuse(former, start);
     this.#chunkOf[entry] = chunk.number;
     this.#starts[entry] = put.row;
     return true;
   }
 
-  /** {@link #putRow} for any key. */
-  #putAnyRow(chunk: Chunk, source: Source, put: EncodedPut, copy: number): boolean {
+  /** The slow path of {@link #putRow}. */
+  #putAnyRow(chunk: Chunk, source: Source, put: EncodedPut): boolean {
     const found = this.#findText(source.bytes, put.text, put.keyEnd, put.hash);
     put.version = 1 + (found === NONE ? 0 : this.#versionOf(found));
     if (put.version >= VERSION_LIMIT) {
       this.#arena.dropIfUnused(chunk);
       return false;
     }
-    this.#arena.use(chunk, appendRow(chunk, source, put, copy));
+    this.#arena.use(chunk, appendRow(chunk, source, put));
     if (found === NONE) this.#sorted?.add(keyOf(chunk.bytes, put.row));
     this.#place(found === NONE ? this.#add(put.hash) : found, chunk.number, put.row);
     return true;
@@ -250,7 +218,7 @@ export class MemoryCells implements Cells, WritableCells {
 
   /** Creates an entry. The caller must place it. @returns its number. */
   #add(hash: number): number {
-    this.#makeRoom(1);
+    this.#reserveEntry();
     const entry = this.#numbers++;
     this.#hashes[entry] = hash;
     this.#chunkOf[entry] = CELL;
@@ -260,9 +228,9 @@ export class MemoryCells implements Cells, WritableCells {
     return entry;
   }
 
-  /** Makes room for so many more entries. */
-  #makeRoom(entries: number): void {
-    if (this.#numbers + entries > this.#chunkOf.length) this.#rebuild(Math.max(2 * this.#size, this.#size + entries));
+  /** Ensures capacity for one more entry. This may renumber the entries. */
+  #reserveEntry(): void {
+    if (this.#numbers === this.#chunkOf.length) this.#rebuild(2 * this.#size);
   }
 
   #enter(entry: number, hash: number): void {

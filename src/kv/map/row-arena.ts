@@ -13,7 +13,7 @@ const MAX_SPARE = 64;
 /** The dropped chunks that a large arena keeps may take this part of the memory that it holds. */
 const MAX_SPARE_PART = 1 / 4;
 
-/** A byte array with rows, one after another. A gap between two rows is stored like a row, with `~length` as its length. */
+/** A byte array with rows, one after another. */
 export class Chunk {
   readonly bytes: Uint8Array;
   readonly view: DataView;
@@ -55,27 +55,24 @@ export class Chunk {
     return this.view.getInt32(start - LENGTH_BYTES, true);
   }
 
-  /** Where the next row begins, if there is no gap before it. */
+  /** Where the next row begins. */
   get next(): number {
     return this.filled + LENGTH_BYTES;
   }
 
-  /** Adds a row. @param start `next`, or at least the size of a length more. */
-  append(start: number, rowBytes: number): void {
-    // Without a gap, the length of the row takes the place of that of the gap.
-    this.view.setInt32(this.filled, ~(start - this.filled - 2 * LENGTH_BYTES), true);
-    this.view.setInt32(start - LENGTH_BYTES, rowBytes, true);
-    this.filled = start + rowBytes;
+  /** Adds a row at `next`. */
+  append(rowBytes: number): void {
+    this.view.setInt32(this.filled, rowBytes, true);
+    this.filled += LENGTH_BYTES + rowBytes;
   }
 
   /** Where its rows begin, in order, whether they are used or not. */
   *rows(): Generator<number> {
     for (let start = this.first; start <= this.filled; ) {
-      const length = this.rowBytes(start);
-      const end = start + (length < 0 ? ~length : length);
+      const end = start + this.rowBytes(start);
       // The last row of a snapshot's chunk may continue in the next chunk.
       if (end > this.filled) return;
-      if (length >= 0) yield start;
+      yield start;
       start = end + LENGTH_BYTES;
     }
   }
@@ -144,14 +141,14 @@ export class RowArena {
 
   /** Makes room for a row, which counts as used. @returns its chunk, in which it is the last row. */
   append(rowBytes: number): Chunk {
-    const chunk = this.roomFor(rowBytes);
-    chunk.append(chunk.next, rowBytes);
+    const chunk = this.reserve(rowBytes);
+    chunk.append(rowBytes);
     this.use(chunk, rowBytes);
     return chunk;
   }
 
-  /** A chunk with room for a row of this size. */
-  roomFor(rowBytes: number): Chunk {
+  /** A chunk with free space for a row of this size. */
+  reserve(rowBytes: number): Chunk {
     const needed = LENGTH_BYTES + rowBytes;
     const current = this.#current;
     return current.filled + needed <= current.bytes.length ? current : this.#chunkFor(needed);

@@ -1,21 +1,20 @@
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 import { Replica } from "../../../src/actors/peer/replica.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 import { KeyValueMap } from "../../../src/kv/map/key-value.ts";
-import { decodeResults, encodeReply, pack } from "../../../src/machine/codec.ts";
-import { takesRuns } from "../../../src/machine/offers.ts";
+import { decodeResults, encodeResults, pack } from "../../../src/machine/codec.ts";
 import { joinRows } from "../../../src/machine/rows.ts";
 import { MAX_RESULTS, packOpenSession, packSessionCommand } from "../../../src/machine/sessions.ts";
 import { EntryKind, EntryReader, packEntries, stampBatch } from "../../../src/raft/entry.ts";
 
-/** A map that gets each command decoded and by itself. */
+/** A map that gets each command decoded. */
 class DecodingMap extends KeyValueMap {
   override apply(...given: Parameters<KeyValueMap["apply"]>) {
     return super.apply(...given);
   }
 }
 
-/** A replica that applies runs and one that does not. They must not differ in anything. */
+/** A replica that applies encoded commands and one that decodes them. They must not differ in anything. */
 function twins() {
   const maps = [new KeyValueMap({ maxChanges: 300 }), new DecodingMap({ maxChanges: 300 })] as const;
   const replicas = maps.map((map) => new Replica("p1", map, { enter: () => {}, leave: () => {} }));
@@ -29,7 +28,7 @@ function twins() {
         const entries = new EntryReader(batch, batch.firstIndex);
         const all = [];
         while (replica.lastApplied < lastIndex) {
-          all.push(...decodeResults(encodeReply(replica.apply(entries, replica.lastApplied + portion))));
+          all.push(...decodeResults(encodeResults(replica.apply(entries, replica.lastApplied + portion))));
         }
         return all;
       });
@@ -69,8 +68,8 @@ function drawing(seed: number) {
 
 const put = pack({ op: "set", key: "k", value: "v".repeat(200) });
 
-describe("runs of commands", () => {
-  test.each([1, 2, 3, 4])("leave the same results, state and changes as single commands, seed %i", (seed) => {
+describe("commands applied without decoding", () => {
+  test.each([1, 2, 3, 4])("leave the same results, state and changes as decoded commands, seed %i", (seed) => {
     const [{ apply, compare }, { below, commands }] = [twins(), drawing(seed)];
     for (let round = 1; round <= 150; round++) {
       apply(EntryKind.command, commands(), { portion: 1 + below(200) });
@@ -99,15 +98,13 @@ describe("runs of commands", () => {
     }
   });
 
-  test("end where a session has all the results that it may keep", () => {
-    const { apply, maps } = twins();
-    const singly = vi.spyOn(maps[0], "applyEncoded");
+  test("are rejected when the session has cached the maximum number of results", () => {
+    const { apply } = twins();
     apply(EntryKind.sessionCommand, [packOpenSession(7, 1_000)]);
     const data = Array.from({ length: MAX_RESULTS + 1 }, (_, at) =>
       packSessionCommand({ session: 1, sequence: at + 1, acknowledged: 1, owner: 7 }, put),
     );
     expect(apply(EntryKind.sessionCommand, data).at(-1)?.threw?.refusal?.code).toBe("ERR_OVERLOADED");
-    expect(singly).not.toHaveBeenCalled();
   });
 
   test.each([127, 255, 65_535, 2 ** 31 - 1, 2 ** 32 - 1, 2 ** 33])("count a version past %i", (version) => {
@@ -115,14 +112,5 @@ describe("runs of commands", () => {
     for (const map of maps) map.restore(joinRows([pack([1, 0, 3]), pack(["k", version - 2, "v"])]));
     expect(apply(EntryKind.command, Array(5).fill(put)).at(-1)?.result).toEqual({ ok: true, version: version + 3 });
     compare();
-  });
-
-  test("are not given to a subclass that wants to see each command", () => {
-    class Peeking extends KeyValueMap {
-      override applyEncoded(...given: Parameters<KeyValueMap["applyEncoded"]>) {
-        return super.applyEncoded(...given);
-      }
-    }
-    expect([new KeyValueMap(), new DecodingMap(), new Peeking()].map(takesRuns)).toEqual([true, false, false]);
   });
 });

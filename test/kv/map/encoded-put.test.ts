@@ -5,7 +5,7 @@ import { Source } from "../../../src/machine/source.ts";
 
 function putIn(bytes: Uint8Array, start: number, end: number) {
   const [source, found] = [new Source(), emptyPut()];
-  source.turnTo(bytes);
+  source.switchTo(bytes);
   return readPut(source, start, end, found) ? found : undefined;
 }
 

@@ -31,7 +31,7 @@ function restored(rows: Iterable<Uint8Array>, count = 0): MemoryCells {
 function put(cells: MemoryCells, key: string, value: unknown): boolean {
   const [source, found] = [new Source(), emptyPut()];
   const bytes = pack({ op: "put", key, value });
-  source.turnTo(bytes);
+  source.switchTo(bytes);
   return readPut(source, 0, bytes.byteLength, found) && cells.put(source, found, 1, { addRow: () => {} });
 }
 

@@ -12,7 +12,7 @@ test.each([1, 2, 3, 4, 5, 8, 31, 32, 254])("a row with a key of %i bytes has a v
   const chunk = new Chunk(Buffer.concat([...joinRows([pack([key, 300, 0])])]), 4);
   const versionOf = (other: string) => {
     const [source, put] = [new Source(), emptyPut()];
-    source.turnTo(pack({ op: "put", key: other, value: 1 }));
+    source.switchTo(pack({ op: "put", key: other, value: 1 }));
     expect(readPut(source, 0, source.bytes.length, put)).toBe(true);
     return versionFor(put, source.view, chunk, 4);
   };
