@@ -2,14 +2,13 @@ import { createRequire } from "node:module";
 import { isAbsolute } from "node:path";
 import { pathToFileURL } from "node:url";
 import { RaftError } from "../base/errors.ts";
-import { KeyValueMap } from "../kv/map/key-value.ts";
-import { construct, type FormerCluster, seedCommands, whileLoading } from "./command-clock.ts";
+import { construct, whileLoading } from "./command-clock.ts";
 import { replaceClocks } from "./replace-clocks.ts";
 import type { AnyStateMachine, DurableStateMachine, StateMachine, StateMachineClass } from "./state-machine.ts";
 
 /** The state machine that the peers of a cluster run. */
 export interface MachineSpec {
-  /** The URL of the module whose default export is the class. Undefined stands for the built-in {@link KeyValueMap}. */
+  /** The URL of the module whose default export is the class. Undefined stands for the built-in key-value map. */
   readonly module: string | undefined;
   /** The argument of the constructor. */
   readonly options?: unknown;
@@ -31,33 +30,18 @@ const METHODS = ["apply", "query", "snapshot", "restore"] as const satisfies rea
 const DURABLE_METHODS = ["apply", "query"] as const satisfies readonly (keyof DurableStateMachine)[];
 
 /**
- * Imports the module of a state machine into this thread and creates an instance.
+ * Imports a state machine's module into this thread.
  * @param leftOut the app's flags whose preloads did not run in this thread.
- * @param cluster the cluster's id. The machine's random numbers depend on it, and on those of `former`.
- * @throws RaftError `ERR_MACHINE_MODULE`, with the `cause` if there is one. The module is missing, throws, is
- * TypeScript that this Node.js cannot load, or has no class as its default export; or the constructor throws, or the
- * class lacks a method.
+ * @returns a function that creates an instance on each call.
+ * @throws RaftError `ERR_MACHINE_MODULE`, with the `cause` if there is one: the module is missing, throws, is
+ * TypeScript that this Node.js cannot load, or does not export a class by default. The returned function throws the
+ * same error if the constructor throws or the class lacks a method.
  */
-export async function loadMachine(
-  spec: MachineSpec,
-  leftOut?: readonly string[],
-  cluster = "",
-  former: readonly FormerCluster[] = [],
-): Promise<AnyStateMachine> {
-  seedCommands(cluster, former);
-  return (await loadFactory(spec, leftOut))();
-}
-
-/**
- * Like {@link loadMachine}, but returns a function that creates an instance each time. The function throws the errors
- * of the constructor.
- * @throws RaftError as `loadMachine` does.
- */
-export async function loadFactory(
-  { module: href, options }: MachineSpec,
-  leftOut: readonly string[] = [],
+export async function importFactory(
+  href: string,
+  options: unknown,
+  leftOut: readonly string[],
 ): Promise<() => AnyStateMachine> {
-  if (href === undefined) return () => new KeyValueMap();
   const Machine: StateMachineClass & { [LOAD]?: (...given: unknown[]) => Promise<unknown> } = await importClass(
     href,
     leftOut,
@@ -96,7 +80,7 @@ export function isDurable(machine: AnyStateMachine): machine is DurableStateMach
 
 /**
  * Imports the module into this thread. @returns the class that it exports by default.
- * @throws RaftError as `loadMachine` does.
+ * @throws RaftError as `importFactory` does.
  */
 export async function importClass(href: string, leftOut: readonly string[]): Promise<StateMachineClass> {
   replaceClocks();

@@ -1,4 +1,5 @@
-import { loadFactory, type MachineSpec, mayNeedPreloads } from "../../machine/load.ts";
+import { loadFactory } from "../../actors/shared/load-machine.ts";
+import { type MachineSpec, mayNeedPreloads } from "../../machine/load.ts";
 import { loadWorkload } from "./load-workload.ts";
 import { isObjectWorkload } from "./object-workload.ts";
 import { loadSimulatedObject } from "./objects/load.ts";
