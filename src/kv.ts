@@ -1,4 +1,4 @@
-/** `flotilla/kv`: a client of flotilla's key-value map. Each of its commands is carried out exactly once. */
+/** `flotilla/kv`: a client for flotilla's key-value map. Each of its commands is applied exactly once. */
 export {
   type KvCallOptions,
   KvClient,

@@ -2,7 +2,7 @@ import { inspect } from "node:util";
 import { RaftError } from "../base/errors.ts";
 import { type KeyValueWrite, MAX_KEY_BYTES, type VersionCheck } from "./map/key-value-types.ts";
 
-// Checks the arguments of a client's methods before anything is sent, since JavaScript code has no types to check them.
+// Validates the arguments of a client's methods before anything is sent, since JavaScript callers have no type checks.
 
 /** @throws RaftError `ERR_INVALID_COMMAND`, as all these functions do. */
 export function checkKey(key: unknown): string {

@@ -35,7 +35,7 @@ export interface KvClientOptions {
 
 /** The options of all methods that wait for an answer. */
 export interface KvCallOptions {
-  /** Ends the wait when it is aborted. The error's `outcome` says whether a command may still be carried out. */
+  /** Cancels the call when aborted. The error's `outcome` says whether a command may still be applied. */
   readonly signal?: AbortSignal;
   /** How long to try, in milliseconds. Default 5,000. For a `scan` it applies to each page. */
   readonly timeoutMs?: number;
@@ -53,19 +53,19 @@ export interface KvReadOptions extends KvCallOptions {
 /** The options of {@link KvClient.txn}. */
 export interface KvTransaction extends KvCallOptions {
   /**
-   * The commands are carried out only if each of these keys has its version, 0 for an absent key. Default: no
+   * The commands are applied only if each of these keys has the given version, 0 for an absent key. Default: no
    * conditions.
    */
   readonly checks?: readonly VersionCheck[];
 }
 
 /**
- * A client of a cluster that runs the key-value map. Each of its commands is carried out exactly once. If a call fails,
- * the error's `outcome` says whether the command was carried out, or that this is unknown. Commands are carried out in
- * the order of the calls, also if you do not wait for one before you make the next.
+ * A client for a cluster that runs the key-value map. Each of its commands is applied exactly once. If a call fails,
+ * the error's `outcome` says whether the command was applied, or that this is unknown. Commands are applied in call
+ * order, even if you do not await one before making the next.
  *
  * A key is a string of 1 to 1,024 bytes in UTF-8. A value is anything that `propose` accepts, except undefined, and a
- * command may take `maxCommandBytes`. A string may grow to 16 Mi characters by `append`.
+ * command may take up to `maxCommandBytes`. A string may grow to 16 Mi characters through `append`.
  *
  * For an invalid key or value, every method throws RaftError `ERR_INVALID_COMMAND` before it sends anything. Commands
  * also throw what `session.propose` throws, and reads what `session.query` throws.
@@ -109,8 +109,8 @@ export class KvClient {
   }
 
   /**
-   * Appends to the string at a key. An absent key gets `value`. Resolves with the new length of the string.
-   * @throws RaftError `ERR_MACHINE_THREW` if the key has a value that is no string.
+   * Appends to the string at a key. An absent key is set to `value`. Resolves with the new length of the string.
+   * @throws RaftError `ERR_MACHINE_THREW` if the key's value is not a string.
    */
   append(key: string, value: string, options: KvCallOptions = {}): Promise<number> {
     return this.#propose(() => ({ op: "append", key: checkKey(key), value: checkText(value) }), options);
@@ -130,8 +130,8 @@ export class KvClient {
   }
 
   /**
-   * Carries out several commands together: all of them or none. Each command sees the changes of those before it.
-   * @throws RaftError `ERR_MACHINE_THREW` if one of the commands fails. Then nothing was changed.
+   * Applies several commands atomically. Each command sees the changes of those before it.
+   * @throws RaftError `ERR_MACHINE_THREW` if one of the commands fails, in which case nothing was changed.
    */
   txn(commands: readonly KeyValueWrite[], options: KvTransaction = {}): Promise<TransactionResult> {
     return this.#propose(() => {
@@ -143,8 +143,8 @@ export class KvClient {
   }
 
   /**
-   * Iterates over the entries of a range in order. It fetches them in pages. All entries of a page are of one moment;
-   * later pages may be of later moments, and then reflect commands that the earlier ones do not.
+   * Iterates over the entries of a range in order, fetching them in pages. Each page is a consistent view of one point
+   * in time; later pages may reflect commands that earlier ones do not.
    */
   async *scan(range: KeyValueRange = {}, options: KvReadOptions = {}): AsyncGenerator<KeyValueEntry, void, undefined> {
     let from: string | undefined = range.from ?? "";
@@ -157,31 +157,32 @@ export class KvClient {
 
   /**
    * Iterates over the changes to a key, to all keys with a prefix, or to all keys, as they happen. It returns each
-   * change once, in the order of the log, through crashes and changes of leadership. It ends without an error when
-   * `signal` is aborted.
+   * change once, in log order, across crashes and leader changes. It ends without an error when `signal` is aborted.
    *
    * Each peer keeps its latest 10,000 changes, up to 8 MiB, in memory. A peer that started from a snapshot has no
    * changes from before it.
-   * @throws RaftError `ERR_INVALID_COMMAND` or `ERR_INVALID_OPTION` at once. While you iterate:
-   * - `ERR_COMPACTED` if no peer in reach has all changes since `after`. The error's `firstIndex` is the earliest that
-   *   one has.
-   * - `ERR_UNKNOWN_POSITION` if `after` is of another cluster, or this cluster has not reached it; also if etcd was
-   *   restored from a backup that ends before the position of the watch.
+   * @throws RaftError `ERR_INVALID_COMMAND` or `ERR_INVALID_OPTION` immediately. During iteration:
+   * - `ERR_COMPACTED` if no reachable peer has all changes since `after`. The error's `firstIndex` is the earliest
+   *   index that any of them has.
+   * - `ERR_UNKNOWN_POSITION` if `after` belongs to another cluster, or this cluster has not reached it; also if etcd
+   *   was restored from a backup that ends before the position of the watch.
    * - `ERR_STOPPED` if the supervisor was stopped.
    *
-   * After the first two, save `position`, read the keys again, and watch from the saved position.
+   * After either of the first two, save `position`, read the keys again, and watch from the saved position.
    */
   watch(options: KvWatchOptions = {}): AsyncGenerator<KvChange, void, undefined> {
     if (options.key !== undefined) checkKey(options.key);
     return watchChanges(this.#watcher, options);
   }
 
-  /** The latest log entry that this client's results and reads reflect. A watch may take it as `after`. */
+  /** The latest log entry that this client's results and reads reflect. It can be passed to a watch as `after`. */
   get lastSeen(): number {
     return this.#session.lastSeen;
   }
 
-  /** {@link lastSeen} as a string to save, which also names the cluster. A watch may take it as `after`. */
+  /**
+   * {@link lastSeen} as a string to save, which also identifies the cluster. It can be passed to a watch as `after`.
+   */
   get position(): string {
     return this.#watcher.positions.write({ after: this.lastSeen, told: 0 });
   }

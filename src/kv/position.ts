@@ -3,7 +3,7 @@ import { inspect } from "node:util";
 import { RaftError } from "../base/errors.ts";
 
 /**
- * How far a watch has come: it was told all changes up to log entry `after`, and the first `told` changes of entry
+ * A watch's progress: it has delivered all changes up to log entry `after`, and the first `told` changes of entry
  * `after + 1`.
  */
 export interface Place {
@@ -51,13 +51,13 @@ export class Positions {
   }
 
   /**
-   * @returns undefined if the position is of another cluster.
-   * @throws RaftError `ERR_INVALID_OPTION` if the string is no position.
+   * @returns undefined if the position belongs to another cluster.
+   * @throws RaftError `ERR_INVALID_OPTION` if the string is not a position.
    */
   read(position: string): Place | undefined {
     const bytes = Buffer.from(TEXT.test(position) ? position : "", "base64url");
     if (bytes.length !== BYTES || bytes.readUInt16BE(16) !== checkOf(bytes)) {
-      const message = `after: expected an index, or a position as changes have it, got ${inspect(position.slice(0, 100))}`;
+      const message = `after: expected an index, or the position of a change, got ${inspect(position.slice(0, 100))}`;
       throw new RaftError("ERR_INVALID_OPTION", message);
     }
     if (!bytes.subarray(0, CLUSTER_BYTES).equals(this.#cluster)) return undefined;
@@ -65,7 +65,7 @@ export class Positions {
   }
 }
 
-/** A checksum that detects one wrong character, and two neighbours that were swapped. */
+/** A checksum that detects a single wrong character, or a swap of two adjacent ones. */
 function checkOf(bytes: Buffer): number {
   let check = 1;
   for (let at = 0; at < BYTES - 2; at++) check = (check * 31 + (bytes[at] as number)) & 0xffff;

@@ -3,18 +3,18 @@ import { type Place, placeWithin } from "./position.ts";
 const MAX_KEPT = 1_000;
 
 /**
- * The places where watches of one client have stopped within a log entry. An app that saved only the index of the last
- * change, and watches the same keys from there with the same client, is told the rest of that entry's changes.
+ * The places where a client's watches stopped in the middle of a log entry. An app that saved only the index of the
+ * last change, and resumes watching the same keys with the same client, receives the rest of that entry's changes.
  */
 export class StoppedWatches {
-  /** By the entry and the watched keys. The latest place is the last. */
+  /** Keyed by the entry and the watched keys, oldest first. */
   readonly #places = new Map<string, Place>();
 
-  /** Notes where a watch has stopped. `keys` identifies the watched keys. */
+  /** Records where a watch stopped. `keys` identifies the watched keys. */
   note(keys: string, place: Place): void {
     const name = `${place.after} ${keys}`;
-    // If two watches of the same keys stopped within this entry, the earlier place counts. A change told twice is
-    // better than one that is missed.
+    // If two watches of the same keys stopped within this entry, the earlier place wins: a duplicate change is better
+    // than a missed one.
     if (place.told === 0 || place.told >= (this.#places.get(name)?.told ?? Number.POSITIVE_INFINITY)) return;
     this.#places.set(name, place);
     const [oldest] = this.#places.keys();
@@ -22,8 +22,8 @@ export class StoppedWatches {
   }
 
   /**
-   * The place at which a watch continues that is given this index: within the entry if an earlier watch stopped there,
-   * else after it. The place is removed, since the new watch will note its own.
+   * The place at which a watch resumes from `index`: within the entry if an earlier watch stopped there, otherwise
+   * after it. The place is removed, since the new watch will record its own.
    */
   take(keys: string, index: number): Place {
     const name = `${index - 1} ${keys}`;

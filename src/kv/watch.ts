@@ -10,16 +10,14 @@ import type { KeyValueChange, KeyValueChanges, KeyValueQuery } from "./map/key-v
 import { type Place, type Positions, placeWithin } from "./position.ts";
 import type { StoppedWatches } from "./stopped-watches.ts";
 
-/** How long to wait for one peer's answer before the next peer is asked. The first may be cut off from the others. */
+/** How long to wait for a peer's answer before trying the next peer. The first may be partitioned from the others. */
 const PEER_TIMEOUT_MS = 1_000;
 /** The pause after an error. */
 const RETRY_DELAY_MS = 20;
-/**
- * A peer that has failed to answer this many times counts as out of reach, once another peer lacks some of the changes.
- */
+/** Once one peer lacks some of the changes, another that has failed to answer this many times counts as unreachable. */
 const MAX_MISSES = 5;
 
-/** The errors that end a watch. After any other, it tries again. */
+/** The errors that end a watch. It retries after any other. */
 const FATAL_CODES: readonly RaftErrorCode[] = [
   "ERR_STOPPED",
   "ERR_MACHINE_THREW",
@@ -44,7 +42,7 @@ export interface KvWatchOptions {
   readonly prefix?: string;
   /**
    * The watch returns only changes after this one: the `position` of a change or of a client, or the index of a log
-   * entry. Default: the present, at the time when you ask for the first change.
+   * entry. Default: the latest committed entry at the time you request the first change.
    *
    * An index stands for all changes of its log entry. There is one exception: if this client has stopped a watch of the
    * same keys within that entry, the new watch returns the rest of its changes.
@@ -57,15 +55,15 @@ export interface KvWatchOptions {
 /** What a watch needs from its client. */
 export interface Watcher {
   readonly session: Pick<Session, "read" | "lastSeen">;
-  /** Those of a host's replica. */
+  /** The restarts of a host's replica. */
   readonly restarts?: Restarts | undefined;
-  /** The peers that the watch may ask. */
+  /** The peers that the watch may query. */
   readonly via: readonly PeerId[];
   readonly positions: Positions;
   readonly stopped: StoppedWatches;
 }
 
-/** See {@link KvClient.watch}. @throws RaftError `ERR_INVALID_OPTION` at once. */
+/** See {@link KvClient.watch}. @throws RaftError `ERR_INVALID_OPTION` immediately. */
 export function watchChanges(watcher: Watcher, options: KvWatchOptions): AsyncGenerator<KvChange, void, undefined> {
   const { after, prefix } = options;
   if (typeof after === "string") watcher.positions.read(after);
@@ -88,9 +86,9 @@ export function watchChanges(watcher: Watcher, options: KvWatchOptions): AsyncGe
 }
 
 /**
- * Asks one peer at a time for the next changes. Any peer may answer from its own state, since it has applied only
+ * Queries one peer at a time for the next changes. Any peer may answer from its own state, since it has applied only
  * committed entries. Its answer says up to which entry the changes are complete, and the next query waits at a peer
- * until that peer has applied the entry after it. So the watch misses no change and repeats none, whichever peers
+ * until that peer has applied the following entry. So the watch neither misses nor repeats a change, whichever peers
  * answer.
  */
 class Watch {
@@ -100,8 +98,8 @@ class Watch {
   readonly #keys: string;
   /** Aborted when the reader stops, or when the options' `signal` is aborted during a query. */
   readonly #ended = new AbortController();
-  /** The peer to ask, as a position in `via`, modulo its length. */
-  #turn = 0;
+  /** The peer to query, as a position in `via`, modulo its length. */
+  #peerIndex = 0;
   /** `Restarts.count` when the place of the watch was last known to be in the log. */
   #checkedAt = 0;
 
@@ -145,10 +143,9 @@ class Watch {
     const { positions, stopped } = this.#watcher;
     const place = typeof after === "string" ? positions.read(after) : stopped.take(this.#keys, after);
     if (place === undefined) {
-      // After this error the app begins anew from the client's position, so the client must first have seen the
-      // present.
+      // After this error the app starts over from the client's position, so that position must be current.
       if ((await this.#present()) === undefined) return undefined;
-      throw unknown(`${inspect(after)} is a position of another cluster`);
+      throw unknown(`${inspect(after)} is a position that belongs to another cluster`);
     }
     await this.#checkReached(place.told === 0 ? place.after : place.after + 1);
     return place;
@@ -157,7 +154,7 @@ class Watch {
   /** The place after all entries that are committed now; undefined if the watch is over. */
   async #present(): Promise<Place | undefined> {
     while (!this.#isOver) {
-      const found = await this.#ask({ op: "size" }, {});
+      const found = await this.#query({ op: "size" }, {});
       if (typeof found === "object") return { after: found.index, told: 0 };
     }
     return undefined;
@@ -166,51 +163,51 @@ class Watch {
   /**
    * Checks that the cluster has reached this index. A watch returns only committed changes, so an index that the
    * cluster has not reached was saved from another cluster. A watch that waited for it would miss all changes before
-   * it. A peer that has not applied the entry may only lag behind, so the leader's answer decides.
+   * it. A peer that has not applied the entry may merely be lagging, so the leader's answer decides.
    * @throws RaftError `ERR_UNKNOWN_POSITION`
    */
   async #checkReached(index: number): Promise<void> {
     const { session, via, restarts } = this.#watcher;
     // On a host, what the session has seen may have been lost since.
     if (restarts === undefined && index <= session.lastSeen) return;
-    for (let turn = 0; !this.#isOver; turn++) {
-      const peer = via[turn % via.length];
+    for (let attempt = 0; !this.#isOver; attempt++) {
+      const peer = via[attempt % via.length];
       if (peer === undefined) return;
-      const applied = await this.#ask(
+      const applied = await this.#query(
         { op: "size" },
         { timeoutMs: PEER_TIMEOUT_MS, via: [peer], consistency: "local" },
       );
       if (typeof applied === "object" && applied.index >= index) return;
-      const committed = await this.#ask({ op: "size" }, { timeoutMs: PEER_TIMEOUT_MS });
+      const committed = await this.#query({ op: "size" }, { timeoutMs: PEER_TIMEOUT_MS });
       if (typeof committed !== "object") continue;
       if (committed.index >= index) return;
       throw unknown(
-        `this cluster has not reached entry ${index}, its latest is ${committed.index}: the index is of another cluster`,
+        `this cluster has not reached entry ${index}, its latest is ${committed.index}: the index belongs to another cluster`,
       );
     }
   }
 
   /**
-   * Checks that the replica of a host still had this entry at each of its starts. Otherwise the watch would miss the changes
-   * that take the place of the lost ones.
-   * @param isAnswered whether the last query was answered. Only an answer tells of a start.
+   * Checks that a host's replica still had this entry after each of its restarts. Otherwise the watch would miss the
+   * changes that replace the lost ones.
+   * @param isAnswered whether the last query was answered. Only an answer reveals a restart.
    * @throws RaftError `ERR_UNKNOWN_POSITION`
    */
   async #checkKept(index: number, isAnswered: boolean): Promise<void> {
     const { restarts } = this.#watcher;
     if (restarts === undefined) return;
-    if (!isAnswered) await this.#ask({ op: "size" }, { timeoutMs: PEER_TIMEOUT_MS, consistency: "local" });
+    if (!isAnswered) await this.#query({ op: "size" }, { timeoutMs: PEER_TIMEOUT_MS, consistency: "local" });
     const kept = restarts.keptSince(this.#checkedAt);
     this.#checkedAt = restarts.count;
     if (kept >= index || this.#isOver) return;
-    // After this error the app begins anew from the client's position, which must be of the restored log.
+    // After this error the app starts over from the client's position, which must refer to the restored log.
     if ((await this.#present()) === undefined) return;
     throw unknown(`entry ${index} is lost: etcd was restored from a backup, and the log went back to entry ${kept}`);
   }
 
   /**
    * Waits for an answer with the changes after a place. Resolves with undefined if the watch is over.
-   * @throws RaftError `ERR_COMPACTED` if no peer in reach has all of these changes.
+   * @throws RaftError `ERR_COMPACTED` if no reachable peer has all of these changes.
    */
   async #find({ after, told }: Place): Promise<{ answer: KeyValueChanges; index: number } | undefined> {
     const { via } = this.#watcher;
@@ -219,29 +216,29 @@ class Watch {
     const lacking = new Map<PeerId, number>();
     /** How often each of the other peers has failed to answer since the first peer lacked changes. */
     const misses = new Map<PeerId, number>();
-    const isOutOfReach = (peer: PeerId) => lacking.has(peer) || (misses.get(peer) ?? 0) >= MAX_MISSES;
+    const isUnreachable = (peer: PeerId) => lacking.has(peer) || (misses.get(peer) ?? 0) >= MAX_MISSES;
     while (!this.#isOver) {
-      const peer = via[this.#turn % via.length];
+      const peer = via[this.#peerIndex % via.length];
       if (peer === undefined) return undefined;
       const query = { op: "changes", after, told, key, prefix } as const;
       const wait = { timeoutMs: PEER_TIMEOUT_MS, via: [peer], minIndex: after + 1, consistency: "local" } as const;
-      const found = await this.#ask<KeyValueChanges>(query, wait);
+      const found = await this.#query<KeyValueChanges>(query, wait);
       await this.#checkKept(told === 0 ? after : after + 1, typeof found === "object");
       if (typeof found === "object" && found.answer.firstIndex <= after + 1) return found;
-      this.#turn++;
+      this.#peerIndex++;
       if (typeof found === "object") lacking.set(peer, found.answer.firstIndex);
       else if (lacking.size > 0 && found !== "ERR_OVERLOADED") misses.set(peer, (misses.get(peer) ?? 0) + 1);
       // A peer that does not answer now may have the changes, so it gets several chances.
-      if (lacking.size > 0 && via.every(isOutOfReach)) throw compacted(after, Math.min(...lacking.values()));
+      if (lacking.size > 0 && via.every(isUnreachable)) throw compacted(after, Math.min(...lacking.values()));
     }
     return undefined;
   }
 
   /**
-   * Asks the cluster. Resolves with the code of the error if the query should be repeated, or if the watch is over.
-   * @throws the errors of {@link FATAL_CODES}, and any error that is no RaftError.
+   * Sends a query. Resolves with the error code if the query should be retried, or if the watch is over.
+   * @throws the errors of {@link FATAL_CODES}, and any error that is not a RaftError.
    */
-  async #ask<Answer>(query: KeyValueQuery, options: QueryOptions) {
+  async #query<Answer>(query: KeyValueQuery, options: QueryOptions) {
     const { signal } = this.#options;
     whenAborted(signal, this.end);
     try {
@@ -261,6 +258,6 @@ function unknown(message: string): RaftError {
 }
 
 function compacted(after: number, firstIndex: number): RaftError {
-  const message = `the changes after entry ${after} are no longer kept; the earliest that are kept are of entry ${firstIndex}`;
+  const message = `the changes after entry ${after} are no longer kept; the earliest retained entry is ${firstIndex}`;
   return new RaftError("ERR_COMPACTED", message, { firstIndex });
 }

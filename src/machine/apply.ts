@@ -9,7 +9,7 @@ export interface Thrown {
   readonly message: string;
   /** Only for errors that point to a bug in the machine, such as a TypeError. */
   readonly stack?: string;
-  /** Set if the command's session refused the command. Then the machine was not called. */
+  /** Set if the command's session rejected the command, in which case the machine was not called. */
   readonly refusal?: { readonly code: RaftErrorCode; readonly outcome: Outcome };
 }
 
@@ -18,12 +18,12 @@ export type Applied =
   | { readonly result: unknown; readonly threw: undefined }
   | { readonly result: undefined; readonly threw: Thrown };
 
-/** A peer and its state machine may be bundled apart, each with its own copy of the class. */
+/** A peer and its state machine may be bundled separately, each with its own copy of the class. */
 const CANNOT_APPLY: unique symbol = Symbol.for("flotilla.cannotApply");
 
 /**
- * Thrown by `apply` of a machine that must not carry out the command. It ends the peer. Whatever else `apply` throws is the command's
- * result.
+ * Thrown by `apply` if the machine must not apply the command. It terminates the peer. Any other error that `apply`
+ * throws is the command's result.
  */
 export class CannotApply extends RaftError {
   readonly [CANNOT_APPLY] = true;
@@ -33,7 +33,7 @@ export class CannotApply extends RaftError {
   }
 }
 
-/** Longer messages and stacks are cut to this many characters. */
+/** Longer messages and stacks are truncated to this many characters. */
 const MAX_TEXT_LENGTH = 8_192;
 
 /** Applies a command. Errors of the machine are returned, not thrown. @throws CannotApply */
@@ -51,8 +51,8 @@ export function applyCommand(machine: Pick<StateMachine, "apply">, command: unkn
 }
 
 /**
- * Applies an encoded command, see {@link StateMachine.applyEncoded}. Errors of the machine are returned, not thrown.
- * @returns undefined if the command is to be decoded and given to `apply`.
+ * Applies an encoded command; see {@link StateMachine.applyEncoded}. Errors of the machine are returned, not thrown.
+ * @returns undefined if the command must be decoded and passed to `apply`.
  */
 export function applyEncoded(
   machine: Required<Pick<StateMachine, "applyEncoded">>,
@@ -94,7 +94,7 @@ export function prepareQuery(
   try {
     return machine.prepareQuery(query);
   } catch {
-    // The query itself will show the error.
+    // The query itself will report the error.
     return undefined;
   }
 }
@@ -106,7 +106,7 @@ function isObject(value: unknown): value is object {
 /** The outcome for an object that a method returned. A promise is an error. */
 function unlessPromise(result: object, method: "apply" | "applyEncoded" | "query"): Applied {
   if (typeof (result as { then?: unknown }).then !== "function") return { result, threw: undefined };
-  // The caller gets the error below. Without a handler here, a rejection of the promise would end the thread.
+  // The caller gets the error below. Without this handler, a rejection would terminate the thread.
   Promise.resolve(result).catch(() => undefined);
   const message = `${method} of the state machine returned a promise: it must be synchronous`;
   return { result: undefined, threw: { name: "TypeError", message } };
@@ -125,6 +125,6 @@ function toThrown(error: unknown): Thrown {
     if (!BUGS.some((bug) => error.constructor === bug)) return { name, message };
     return { name, message, stack: String(error.stack).slice(0, MAX_TEXT_LENGTH) };
   } catch {
-    return { name: "Error", message: "something that cannot be read" };
+    return { name: "Error", message: "an unreadable value was thrown" };
   }
 }

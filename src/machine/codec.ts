@@ -23,12 +23,12 @@ const OwnDate = Date;
  */
 export const MAX_DEPTH = 256;
 
-/** Thrown for a value that would be decoded as another value. `path` says where it is, such as `.value[3]`. */
+/** Thrown for a value that would not survive a round trip. `path` locates it, such as `.value[3]`. */
 class Unencodable extends Error {
   path = "";
 }
 
-/** A key as a part of a path. */
+/** Formats a key as a path segment. */
 function pathStep(key: string | number): string {
   if (typeof key === "number") return `[${key}]`;
   return /^[A-Za-z_$][\w$]*$/.test(key) ? `.${key}` : `[${JSON.stringify(key)}]`;
@@ -41,8 +41,8 @@ export function isPlain(prototype: unknown): boolean {
 }
 
 /**
- * Visits all parts of a value, and throws if one of them would be decoded as another value. This takes a quarter of the
- * time of encoding it.
+ * Walks a value, and throws if any part of it would not survive a round trip. This takes a quarter of the time of
+ * encoding it.
  */
 class Inspection {
   /** The encoded value will take at least this many bytes. */
@@ -76,7 +76,7 @@ class Inspection {
 
   #object(value: object, depth: number): void {
     if (depth === MAX_DEPTH) {
-      throw new Unencodable(`values nested more than ${MAX_DEPTH} deep, or in a circle, cannot be encoded`);
+      throw new Unencodable(`values nested more than ${MAX_DEPTH} deep, or circular ones, cannot be encoded`);
     }
     if (Array.isArray(value)) {
       for (let at = 0; at < value.length; at++) this.#within(at, value[at], depth + 1);
@@ -111,7 +111,7 @@ class Inspection {
 
   #text(value: string): void {
     if (!isWellFormed(value)) {
-      throw new Unencodable("a string with half a surrogate pair cannot be encoded");
+      throw new Unencodable("a string with a lone surrogate cannot be encoded");
     }
     this.minBytes += value.length;
   }
@@ -161,15 +161,15 @@ export function encodeRange(value: unknown, what: "command" | "query", maxBytes:
   return range ?? wholeOf(encodeChecked(value, what, maxBytes));
 }
 
-/** Like {@link encodeRange}, but the caller may also write to the `room` bytes before the range. */
-export function encodeBehind(room: number, value: unknown, what: "command", maxBytes: number): ByteRange {
-  const range = encoder.encodeRange(value, maxBytes, ENTRY_HEADER_BYTES + room);
-  // At the beginning of a buffer there is no room before the value.
-  if (range !== undefined && range.start > room) return range;
+/** Like {@link encodeRange}, but reserves `headroom` bytes before the range, which the caller may write to. */
+export function encodeBehind(headroom: number, value: unknown, what: "command", maxBytes: number): ByteRange {
+  const range = encoder.encodeRange(value, maxBytes, ENTRY_HEADER_BYTES + headroom);
+  // A value at the start of a buffer has no headroom.
+  if (range !== undefined && range.start > headroom) return range;
   const { bytes, start, end } = range ?? wholeOf(encodeChecked(value, what, maxBytes));
-  const moved = new Uint8Array(room + end - start);
-  moved.set(bytes.subarray(start, end), room);
-  return { bytes: moved, start: room, end: moved.length };
+  const moved = new Uint8Array(headroom + end - start);
+  moved.set(bytes.subarray(start, end), headroom);
+  return { bytes: moved, start: headroom, end: moved.length };
 }
 
 /** Encodes a value that {@link Encoder} did not, or throws an error that says why it cannot be encoded. */
@@ -203,7 +203,7 @@ export function pack(value: unknown): Uint8Array {
 }
 
 function packByMsgpackr(value: unknown): Uint8Array {
-  // Copied, because msgpackr returns a part of a buffer to which all its users in this thread write.
+  // Copied, because msgpackr returns a slice of a buffer that all its users in this thread share.
   return Buffer.from(packr.pack(value, RESET_BUFFER_MODE));
 }
 
@@ -215,8 +215,8 @@ export function packBriefly(value: unknown): Uint8Array {
 }
 
 /**
- * Decodes the bytes of `encode` or `pack`. The value shares no memory with them.
- * @throws RaftError `ERR_INVALID_COMMAND` if the bytes are no encoded value.
+ * Decodes the output of `encode` or `pack`. The value shares no memory with the bytes.
+ * @throws RaftError `ERR_INVALID_COMMAND` if the bytes are not a valid encoding.
  */
 export function decode(bytes: Uint8Array): unknown {
   return decodeWithin(bytes, 0, bytes.byteLength);
@@ -235,11 +235,11 @@ export function decodeWithin(
   try {
     return decoder.decode(buffer, byteOffset + start, byteOffset + end, isBorrowed);
   } catch (cause) {
-    throw new RaftError("ERR_INVALID_COMMAND", `${end - start} bytes that are no encoded value`, { cause });
+    throw new RaftError("ERR_INVALID_COMMAND", `${end - start} bytes are not a valid encoded value`, { cause });
   }
 }
 
-/** An error among encoded results. `at` is the place of its result. */
+/** An error among encoded results. `at` is the position of its result. */
 type PackedThrow = readonly [
   at: number,
   name: string,
@@ -249,16 +249,15 @@ type PackedThrow = readonly [
 ];
 
 /**
- * Encodes the outcomes of commands or queries, in order. The bytes have a buffer of their own, which can be transferred
- * to another thread. Never throws: a result that cannot be encoded is replaced by an error that says so.
+ * Encodes the outcomes of commands or queries, in order. The bytes have a dedicated buffer, which can be transferred to
+ * another thread. Never throws: a result that cannot be encoded is replaced by an error that says so.
  */
 export function encodeResults(results: readonly Applied[]): Uint8Array<ArrayBuffer> {
   return encodePlainResults(results) ?? encodeAnyResults(results);
 }
 
 /**
- * Encodes results without errors among them. Undefined if there are errors, or a value that {@link Encoder} does not
- * encode.
+ * The fast path of `encodeResults`. Undefined if there is an error, or a value that {@link Encoder} does not support.
  */
 function encodePlainResults(results: readonly Applied[]): Uint8Array<ArrayBuffer> | undefined {
   const values: unknown[] = [];
@@ -287,7 +286,7 @@ function packResults(values: readonly unknown[], throws: readonly PackedThrow[])
   try {
     return packr.pack(throws.length === 0 ? values : { values, throws }, RESET_BUFFER_MODE);
   } catch (error) {
-    // All results together are larger than a buffer can be.
+    // The combined results exceed the maximum size of a buffer.
     const message = `the results together cannot be encoded: ${String(error)}`;
     const all = values.map((_, at): PackedThrow => [at, "RangeError", message, undefined]);
     return packr.pack({ values: values.map(() => undefined), throws: all }, RESET_BUFFER_MODE);
@@ -299,7 +298,7 @@ function toEncodable(result: unknown): Applied {
   try {
     return { result: inspectValue(result).hasForeign ? toThisRealm(result) : result, threw: undefined };
   } catch (error) {
-    const message = `it was carried out, but ${describe("result", error)}`;
+    const message = `it was applied, but ${describe("result", error)}`;
     return { result: undefined, threw: { name: "TypeError", message } };
   }
 }

@@ -1,12 +1,12 @@
 import { hashSeed } from "../base/random.ts";
 import type { ApplyContext } from "./state-machine.ts";
 
-// What commands see in the place of the clocks and of random numbers. It follows from the command's entry, so that it is the same on
-// every peer and each time that the entry is applied.
+// The clocks and random numbers that commands see. They are derived from the command's log entry, so they are the same
+// on every peer and on every replay.
 
-/** The clock stands still while a command is carried out, so a loop that waits for it would never end. */
+/** The clock is frozen while a command runs, so a loop that waits for it would never end. */
 const MAX_READINGS = 1_000_000;
-/** What modules see while they are loaded, and constructors: the beginning of 2000. */
+/** What module initialization and constructors see: the start of the year 2000. */
 const LOADING = { index: 0, time: Date.UTC(2000, 0) };
 
 type Entry = Pick<ApplyContext, "index" | "time">;
@@ -14,32 +14,34 @@ type Entry = Pick<ApplyContext, "index" | "time">;
 /** Undefined between commands. */
 let entry: Entry | undefined;
 let readings = 0;
-/** The random numbers of the entry; undefined if there was none drawn yet. */
+/** The entry's random number generator; undefined until the first number is drawn. */
 let words: (() => number) | undefined;
-/** Each seed with the last entry that it is for, in their order. */
+/** The seeds in log order, each with the last entry that it applies to. */
 let seeds: readonly { readonly seed: number; readonly lastIndex: number }[] = [];
 
-/** A cluster from whose backup another one was made, and the last entry that it has written of the other's log. */
+/** A cluster whose backup was restored into another cluster, and the last entry that it contributed to the log. */
 export interface FormerCluster {
   readonly cluster: string;
   readonly lastIndex: number;
 }
 
 /**
- * Gives the commands of a cluster random numbers that another cluster does not draw. Entries from former clusters draw what they have
- * drawn there, since clients were told their results.
+ * Seeds the commands' random numbers, so that they differ between clusters. Entries from former clusters keep their
+ * original seed, since clients have already received their results.
  */
 export function seedCommands(cluster: string, former: readonly FormerCluster[] = []): void {
   const all = [...former, { cluster, lastIndex: Number.POSITIVE_INFINITY }];
   seeds = all.map(({ cluster: id, lastIndex }) => ({ seed: hashSeed(id), lastIndex }));
 }
 
-/** Does the same for a state machine that has a seed in its state. A restored backup then draws the same numbers again. */
+/**
+ * Sets the seed of a state machine that stores one in its state. A restored backup then draws the same numbers again.
+ */
 export function setCommandSeed(seed: number): void {
   if (seeds[0]?.seed !== seed || seeds.length > 1) seeds = [{ seed, lastIndex: Number.POSITIVE_INFINITY }];
 }
 
-/** From now on this entry's command is carried out. */
+/** Marks the start of this entry's command. */
 export function beginCommand(at: Entry): void {
   entry = at;
   readings = 0;
@@ -49,14 +51,14 @@ export function beginCommand(at: Entry): void {
 /** See {@link watchSteps}. */
 let onStep = () => {};
 
-/** Has `tell` called at each {@link beginStep} of the commands that this thread carries out. */
-export function watchSteps(tell: () => void): void {
-  onStep = tell;
+/** Registers a listener for each {@link beginStep} in this thread. */
+export function watchSteps(listener: () => void): void {
+  onStep = listener;
 }
 
 /**
- * Begins a step of a command that has several, such as the calls of an object that travel together. Each step may read the clock as often,
- * and take as long, as a command.
+ * Starts one step of a multi-step command, such as a batch of calls to an object. Each step has the same limits on
+ * clock reads and duration as a whole command.
  */
 export function beginStep(): void {
   readings = 0;
@@ -66,12 +68,12 @@ export function beginStep(): void {
 /** See {@link watchProgress}. */
 let onProgress = () => {};
 
-/** Has `tell` called at each {@link reportProgress} in this thread. */
-export function watchProgress(tell: () => void): void {
-  onProgress = tell;
+/** Registers a listener for each {@link reportProgress} in this thread. */
+export function watchProgress(listener: () => void): void {
+  onProgress = listener;
 }
 
-/** Says that a call of a built-in state machine whose work grows with the data is not stuck. */
+/** Signals that a built-in state machine is not stuck in a call whose duration grows with the data. */
 export function reportProgress(): void {
   onProgress();
 }
@@ -80,7 +82,7 @@ export function endCommand(): void {
   entry = undefined;
 }
 
-/** Makes an instance: in a command as a part of that, or else as always. */
+/** Runs a constructor with the current command's clock, or with the fixed loading time if no command is running. */
 export function construct<Made>(make: () => Made): Made {
   if (entry !== undefined) return make();
   beginCommand(LOADING);
@@ -91,7 +93,7 @@ export function construct<Made>(make: () => Made): Made {
   }
 }
 
-/** Loads a module. */
+/** Loads a module with the clock fixed at the loading time. */
 export async function whileLoading<Loaded>(load: () => Promise<Loaded>): Promise<Loaded> {
   beginCommand(LOADING);
   try {
@@ -105,19 +107,19 @@ export async function whileLoading<Loaded>(load: () => Promise<Loaded>): Promise
 export function commandTime(): number | undefined {
   if (entry === undefined) return undefined;
   if (++readings > MAX_READINGS) {
-    throw new Error("the clock stands still while a command is carried out, so a loop must not wait for it");
+    throw new Error("the clock is frozen while a command runs, so a loop must not wait for it");
   }
   return entry.time;
 }
 
-/** 32 random bits, for anything but secrets; undefined between commands. */
+/** 32 random bits, not cryptographically secure; undefined between commands. */
 export function commandWord(): number | undefined {
   if (entry === undefined) return undefined;
   words ??= drawWords(entry);
   return words();
 }
 
-/** sfc32 of PractRand. No two entries begin with the same state, so that the UUIDs made of it are unique. */
+/** The sfc32 generator of PractRand. No two entries start from the same state, so UUIDs derived from it are unique. */
 function drawWords({ index, time }: Entry): () => number {
   const seed = seeds.find(({ lastIndex }) => index <= lastIndex)?.seed ?? 0;
   let [a, b, c, d] = [index | 0, Math.floor(index / 2 ** 32) ^ seed, time | 0, Math.floor(time / 2 ** 32)];

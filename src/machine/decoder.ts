@@ -2,26 +2,21 @@ import { getFloat64 } from "../base/bytes.ts";
 import { isAscii } from "./msgpack.ts";
 
 /*
- * A MessagePack decoder for what codec.ts encodes, which has neither msgpackr's records nor its references. For a
- * command it takes two thirds of the time of msgpackr, which took a fifth of the CPU time of a busy cluster. msgpackr
- * also drops a byte order mark at the beginning of a long string. Only dates are left to msgpackr.
+ * A MessagePack decoder for the output of codec.ts, which uses neither msgpackr's records nor its references. It
+ * decodes a command in two thirds of msgpackr's time, and keeps a byte order mark at the start of a long string, which
+ * msgpackr drops. Only dates are left to msgpackr.
  */
 
-/** Decodes the date that lies from `start` to `end` of `source`. Dates have several encodings. */
+/** Decodes the date in `source` from `start` to `end`. Dates have several encodings. */
 type ReadDate = (source: Uint8Array, start: number, end: number) => unknown;
 
-/** The whole length of an extension of fixed size, by its first byte: 0xd4 to 0xd8. */
+/** The total length of a fixed-size extension, indexed by its first byte: 0xd4 to 0xd8. */
 const EXTENSION_BYTES = [3, 4, 6, 10, 18] as const;
 
-/**
- * How many short keys of objects are kept as strings. Many values have the same keys, and then no new strings are
- * created.
- */
+/** The size of the cache of short object keys. Many values have the same keys, so the cache avoids creating strings. */
 const KNOWN_STRINGS = 256;
 const MAX_KNOWN_BYTES = 16;
-/**
- * The kept keys as bytes and as strings. The place of a key depends on its length, its first byte and its last byte.
- */
+/** The cached keys, as bytes and as strings. A key's slot depends on its length, its first byte and its last byte. */
 const knownBytes = Array.from({ length: KNOWN_STRINGS }, () => new Uint8Array());
 const known = new Array<string>(KNOWN_STRINGS).fill("");
 
@@ -39,8 +34,8 @@ const { utf8Slice } = Buffer.prototype as unknown as {
 /** Decodes one value after another. */
 export class Decoder {
   /**
-   * The whole buffer of the last value. It is kept because many values share a buffer. It is not a Buffer, because
-   * `slice` would then return Buffers for the byte arrays in the value.
+   * The whole buffer of the last value, cached because many values share a buffer. It is not a Buffer, because `slice`
+   * would then return Buffers for the byte arrays in the value.
    */
   #source: Uint8Array = new Uint8Array();
   #buffer = this.#source.buffer;
@@ -54,9 +49,9 @@ export class Decoder {
   }
 
   /**
-   * Decodes the value that lies from `start` to `end` of `buffer`.
+   * Decodes the value in `buffer` from `start` to `end`.
    * @param isBorrowed whether its byte arrays are views of the buffer. Otherwise the value shares no memory with it.
-   * @throws RangeError if the bytes are not exactly one value, and what `readDate` throws.
+   * @throws RangeError if the bytes are not exactly one value; also whatever `readDate` throws.
    */
   decode(buffer: ArrayBufferLike, start: number, end: number, isBorrowed = false): unknown {
     this.#isBorrowed = isBorrowed;
@@ -131,7 +126,7 @@ export class Decoder {
   }
 
   #map(size: number): Record<string, unknown> {
-    this.#room(2 * size);
+    this.#require(2 * size);
     const object: Record<string, unknown> = {};
     for (let left = size; left > 0; left--) {
       const key = this.#key();
@@ -151,12 +146,12 @@ export class Decoder {
       return this.#known(this.#take(length), length);
     }
     const key = this.#value();
-    if (typeof key !== "string") throw new RangeError(`a key that is no string: ${String(key)}`);
+    if (typeof key !== "string") throw new RangeError(`a key is not a string: ${String(key)}`);
     return key;
   }
 
   #array(length: number): unknown[] {
-    this.#room(length);
+    this.#require(length);
     const array: unknown[] = [];
     for (let left = length; left > 0; left--) array.push(this.#value());
     return array;
@@ -169,7 +164,7 @@ export class Decoder {
     return utf8Slice.call(source, start, this.#at);
   }
 
-  /** Returns a short key from the kept ones, or decodes and keeps it. */
+  /** Returns a short key from the cache, or decodes and caches it. */
   #known(start: number, length: number): string {
     const source = this.#source;
     const place =
@@ -224,14 +219,14 @@ export class Decoder {
 
   /** Moves past the next `size` bytes. @returns where they begin. */
   #take(size: number): number {
-    this.#room(size);
+    this.#require(size);
     const start = this.#at;
     this.#at += size;
     return start;
   }
 
   /** @throws RangeError if fewer than `size` bytes are left. */
-  #room(size: number): void {
+  #require(size: number): void {
     if (size > this.#end - this.#at)
       throw new RangeError(`${size} bytes at ${this.#at}, and the end is at ${this.#end}`);
   }

@@ -15,14 +15,14 @@ export interface MachineSpec {
 }
 
 /**
- * The name of a static method of our own machines that need other modules. It is called once in a thread with the options and the flags
- * that were left out, and the constructor gets what it resolves with in the place of the options.
+ * The key of a static method of built-in machines that load other modules. It is called once per thread with the
+ * options and the omitted flags, and its result is passed to the constructor instead of the options.
  */
 export const LOAD = Symbol("load");
 
 /**
- * The property of a state machine with a hash of the code that carries out its commands. Without it, the version says
- * whether two hosts have the same code.
+ * The key of a state machine's property that holds a hash of the code that executes its commands. Without it, the
+ * version decides whether two hosts run the same code.
  */
 export const CODE = Symbol("code");
 
@@ -52,7 +52,7 @@ export async function importFactory(
     try {
       machine = construct(() => new Machine(given));
     } catch (cause) {
-      throw failed(`the state machine of ${href} cannot be made: ${messageOf(cause)}`, cause);
+      throw failed(`the state machine of ${href} cannot be constructed: ${messageOf(cause)}`, cause);
     }
     const missing = isDurable(machine)
       ? DURABLE_METHODS.filter((method) => typeof machine[method] !== "function")
@@ -63,9 +63,9 @@ export async function importFactory(
 }
 
 /**
- * Whether a state machine that could not be loaded may be loadable after the app's preloads have run in this thread.
- * This is so if Node.js does not find or cannot read a module, or if the code needs something that does not exist here.
- * Other errors that a module throws are no reason to try.
+ * Whether a state machine that failed to load might load once the app's preloads have run in this thread. That is
+ * possible if Node.js cannot find or parse a module, or if the code uses something that is not defined here. Other
+ * errors that a module throws do not justify a retry.
  */
 export function mayNeedPreloads(error: unknown): boolean {
   const cause = error instanceof RaftError ? error.cause : undefined;
@@ -105,7 +105,7 @@ export async function importDefaultClass(
     }
     throw failed(`the state machine's module cannot be loaded: ${href}: ${messageOf(cause)}`, cause);
   }
-  // The default export of a module that was compiled to CommonJS is an object, which has the real one.
+  // The default export of a module that was compiled to CommonJS is an object that wraps the real one.
   const outer = exports.default;
   const found = typeof outer === "object" && outer !== null ? (outer as { default?: unknown }).default : outer;
   if (typeof found !== "function") throw failed(`${href} has no default export that is a class`);
@@ -131,9 +131,9 @@ function isTsx(flag: string): boolean {
 }
 
 /**
- * Makes this thread load TypeScript with the tsx that is installed beside the state machine's module, or else with the one
- * that the app runs under. This must happen before the first import, since Node.js remembers a failed one. Both halves of tsx are needed, since the module may be
- * CommonJS.
+ * Registers tsx in this thread: the copy installed beside the state machine's module, or else the one that the app runs
+ * under. This must happen before the first import, since Node.js caches a failed one. Both the ESM and the CommonJS
+ * hooks are needed, since the module may be either.
  * @returns the error if tsx cannot be used.
  */
 async function registerTsx(href: string, leftOut: readonly string[]): Promise<unknown> {

@@ -3,7 +3,7 @@
  * encoder writes.
  */
 
-/** How many bytes the type and length take of the string that begins at `at`; 0 if no string begins there. */
+/** The header size (type and length) of the string at `at`; 0 if no string starts there. */
 export function textHead(bytes: Uint8Array, at: number): number {
   const type = bytes[at] as number;
   if (type >= 0xa0 && type < 0xc0) return 1;
@@ -19,7 +19,7 @@ export function textHead(bytes: Uint8Array, at: number): number {
   }
 }
 
-/** How many bytes the text takes of the string that begins at `at`. `head` is what `textHead` returned for it. */
+/** The size in bytes of the text of the string at `at`. `head` is the result of `textHead`. */
 export function textLength(bytes: Uint8Array, at: number, head: number): number {
   return head === 1 ? (bytes[at] as number) & 0x1f : bigEndian(bytes, at + 1, head - 1);
 }
@@ -31,9 +31,7 @@ export function isAscii(bytes: Uint8Array, start: number, end: number): boolean 
   return all < 0x80;
 }
 
-/**
- * Where the value ends that begins at `at`; 0 for undefined, dates, arrays and objects, whose ends are not found here.
- */
+/** The end of the value that starts at `at`; 0 for undefined, dates, arrays and objects, which are not supported. */
 export function endOfPlain(bytes: Uint8Array, at: number): number {
   const type = bytes[at] as number;
   const head = textHead(bytes, at);
@@ -69,8 +67,8 @@ export function endOfPlain(bytes: Uint8Array, at: number): number {
 }
 
 /*
- * Whole numbers are read and written by tables, with the same steps for all sizes. Versions grow slowly, and V8 would
- * compile the whole path of a put again each time that one of them takes a new branch.
+ * Integers are read and written through lookup tables, so that all sizes take the same code path. Versions grow slowly,
+ * and V8 would deoptimize the whole put path each time one of them took a new branch.
  */
 
 /** The size of an encoded number, by the count of its leading zero bits. */
@@ -86,12 +84,12 @@ const UINT_SIZES = Uint8Array.from({ length: 256 }, (_, type) =>
   type < 0x80 ? 1 : Math.max(0, UINT_TYPES.indexOf(type)),
 );
 
-/** How many bytes a whole number from 0 to 2^32 - 1 takes when it is encoded. */
+/** The encoded size of an integer from 0 to 2^32 - 1. */
 export function uintBytes(value: number): number {
   return UINT_BYTES[Math.clz32(value)] as number;
 }
 
-/** The whole number from 0 to 2^32 - 1 that begins at `at`; undefined if another value begins there. */
+/** The integer from 0 to 2^32 - 1 at `at`; undefined if another kind of value starts there. */
 export function uintAt(bytes: Uint8Array, at: number): number | undefined {
   const type = bytes[at] as number;
   const size = UINT_SIZES[type];

@@ -11,27 +11,28 @@ export type GradualMachine = Required<Pick<StateMachine, "beginRestore">>;
 export type PreparingMachine = Required<Pick<StateMachine, "prepareQuery">>;
 
 /**
- * The mark of a durable state machine of flotilla that neither keeps, changes nor returns the byte arrays in a command or in its state.
- * It gets views of the log and of the records instead of copies, and its clients get views of long replies.
+ * Marks a built-in durable state machine that never retains, modifies or returns the byte arrays in a command or in its
+ * state. It receives views of the log and of the records instead of copies, and its clients receive views of long
+ * replies.
  */
 export const BORROWS_BYTES: unique symbol = Symbol.for("flotilla.borrowsBytes");
 
 /**
- * The method of a durable state machine of flotilla whose predecessor kept its state in memory. It returns a
- * {@link SnapshotImport} for one snapshot of that predecessor.
+ * The key of a method of a built-in durable state machine whose predecessor kept its state in memory. The method
+ * returns a {@link SnapshotImport} for one snapshot of that predecessor.
  */
 export const IMPORT_SNAPSHOT: unique symbol = Symbol.for("flotilla.importSnapshot");
 
 /** A key of a durable state, and its value. */
 export type StateRecord = readonly [key: string, value: unknown];
 
-/** Converts the rows of a snapshot into records, in which no key occurs twice. Both methods throw for a foreign snapshot. */
+/** Converts the rows of a snapshot into records with unique keys. Both methods throw for another machine's snapshot. */
 export interface SnapshotImport {
   add(row: RowPlace): readonly StateRecord[];
   finish(): readonly StateRecord[];
 }
 
-/** Versions from this one on are those of the object store. They exceed the version of any class that format 1 has stored. */
+/** Versions from this one on belong to the object store. They exceed any class version that format 1 has stored. */
 export const OBJECT_VERSIONS = 10 ** 15;
 
 /** Whether to call the machine's `applyEncoded` before its `apply`. */

@@ -4,24 +4,17 @@ import { decodeWithin, encode } from "./codec.ts";
 import type { StateRange, StateReader, StateWriter } from "./state-machine.ts";
 import { isWellFormed } from "./well-formed.ts";
 
-/**
- * The longest key, in bytes of UTF-8. LMDB can hold it even if all its characters are of those that take more bytes
- * there.
- */
+/** The maximum key size, in UTF-8 bytes. Such a key fits into LMDB even if every character takes more bytes there. */
 const MAX_KEY_BYTES = 1_200;
 /** The largest value, in encoded bytes. */
 const MAX_VALUE_BYTES = 256 << 20;
 /**
- * How many records are read from the table at a time. The number begins low, since one record is often enough, and
- * doubles.
+ * The number of records read from the table at a time. It starts low, since one record is often enough, and doubles.
  */
 const MIN_PAGE = 8;
 const MAX_PAGE = 512;
 
-/**
- * A table of the store, which an overlay covers: encoded values under string keys, in the order of the keys' UTF-16
- * units.
- */
+/** The store's table beneath an overlay: encoded values under string keys, ordered by the keys' UTF-16 units. */
 export interface StateTable {
   get(key: string): Uint8Array | undefined;
   /**
@@ -38,32 +31,35 @@ export interface StateTable {
 type Change = Uint8Array | undefined;
 
 /**
- * A durable state as its state machine sees it: a table of the store, covered by the changes that commands have made
- * since the table was last saved. A command leaves either all of its changes or none.
+ * A durable state as its state machine sees it: a table of the store, overlaid with the changes that commands have made
+ * since the table was last saved. Each command's changes are atomic.
  */
 export class Overlay {
   readonly #table: StateTable;
   readonly #isBorrowed: boolean;
   /**
-   * This map and `#undo` are replaced, not cleared. The table of a cleared Map keeps its entries and refers to the next table. So once one
-   * of them is in V8's old generation, all later changes stay in memory until the whole heap is collected.
+   * This map and `#undo` are replaced, not cleared. The backing table of a cleared Map keeps its entries and points to
+   * the next table. So once one of them is in V8's old generation, all later changes stay in memory until a full
+   * collection.
    */
   #changes = new Map<string, Change>();
   /** The changed keys in order. Created when a range is first read after a `clear`. */
   #sorted: SortedKeys | undefined;
   /** The keys that the current command has changed, with the change that each had before; null if it had none. */
   #undo = new Map<string, Change | null>();
-  /** Whether a command is being carried out, which alone may write. */
+  /** Whether a command is running. Writes are allowed only then. */
   #isOpen = false;
   #bytes = 0;
 
-  /** @param isBorrowed whether byte arrays that are read may be views of the records, which the reader then must not change. */
+  /**
+   * @param isBorrowed whether byte arrays that are read may be views of the records, which the reader must not modify.
+   */
   constructor(table: StateTable, isBorrowed = false) {
     this.#table = table;
     this.#isBorrowed = isBorrowed;
   }
 
-  /** About how much memory the changes take. */
+  /** The approximate memory that the changes take, in bytes. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -86,7 +82,7 @@ export class Overlay {
     entries: (range) => this.#entries(range),
   };
 
-  /** Reads the state, and changes it while a command is carried out. */
+  /** Reads the state, and changes it while a command is running. */
   readonly #writer: StateWriter = {
     ...this.reader,
     put: (key, value) => {
@@ -96,9 +92,9 @@ export class Overlay {
     },
     delete: (key) => {
       this.#check(key);
-      const isThere = this.#bytesAt(key) !== undefined;
-      if (isThere) this.#set(key, undefined);
-      return isThere;
+      const exists = this.#bytesAt(key) !== undefined;
+      if (exists) this.#set(key, undefined);
+      return exists;
     },
   };
 
@@ -137,7 +133,7 @@ export class Overlay {
     return this.#changes.get(key) ?? (this.#changes.has(key) ? undefined : this.#table.get(key));
   }
 
-  /** Makes a change of the current command. */
+  /** Records a change by the current command. */
   #set(key: string, change: Change): void {
     if (!this.#undo.has(key)) this.#undo.set(key, this.#changes.has(key) ? this.#changes.get(key) : null);
     this.#place(key, change);
@@ -218,7 +214,7 @@ class Records {
   }
 }
 
-/** A string that is greater than every key. It is longer than a key may be. */
+/** A string that sorts after every key. It exceeds the maximum key size. */
 export const BEHIND_ALL_KEYS = "\uffff".repeat(MAX_KEY_BYTES / 3 + 1);
 
 /** The smallest string after all that begin with `prefix`. */
@@ -241,7 +237,7 @@ function sizeOf(key: string, change: Change): number {
 function checkKey(key: string): void {
   if (typeof key !== "string") throw new Error(`a key of the state: expected a string, got ${inspect(key)}`);
   if (!isWellFormed(key)) {
-    throw new Error(`a key of the state: ${inspect(key)} holds half a surrogate pair`);
+    throw new Error(`a key of the state: ${inspect(key)} contains a lone surrogate`);
   }
   if (key.length * 3 > MAX_KEY_BYTES && Buffer.byteLength(key) > MAX_KEY_BYTES) {
     throw new Error(

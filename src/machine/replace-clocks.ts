@@ -5,8 +5,8 @@ import { commandTime, commandWord } from "./command-clock.ts";
 let isDone = false;
 
 /**
- * Replaces this thread's clocks and random numbers by some that are the same on every peer while a command is carried out, and otherwise
- * what they were. It has to be called before a state machine's module is loaded, which may keep any of these functions.
+ * Replaces this thread's clocks and random number sources with ones that are deterministic while a command runs, and
+ * behave as usual otherwise. Call it before loading a state machine's module, which may capture these functions.
  */
 export function replaceClocks(): void {
   if (isDone) return;
@@ -23,14 +23,14 @@ export function replaceClocks(): void {
       return fill(bytes) ? uuidOf(bytes) : real.apply(owner, options);
     });
   }
-  // That of `node:crypto` is this one too.
+  // `getRandomValues` of `node:crypto` delegates to this one.
   replace(webcrypto, "getRandomValues", (real) => (array: Uint8Array<ArrayBuffer>) => {
     return fill(array) ? array : real.call(webcrypto, array);
   });
   syncBuiltinESMExports();
 }
 
-/** Replaces only the clocks. They stand still from `beginCommand` to `endCommand`. */
+/** Replaces only the clocks. They are frozen from `beginCommand` to `endCommand`. */
 export function replaceTime(): void {
   replaceDate();
   replace(performance, "now", (real) => () => commandTime() ?? real.call(performance));
@@ -67,7 +67,7 @@ function fill(array: ArrayBufferView): boolean {
   return true;
 }
 
-/** A UUID of version 4. */
+/** Formats the bytes as a version 4 UUID. */
 function uuidOf(bytes: Uint8Array): `${string}-${string}-${string}-${string}-${string}` {
   bytes[6] = ((bytes[6] ?? 0) & 0x0f) | 0x40;
   bytes[8] = ((bytes[8] ?? 0) & 0x3f) | 0x80;

@@ -1,6 +1,6 @@
 import { getUint32, setUint32 } from "../base/bytes.ts";
 
-/** Chunks have about this size. They are large enough to be few, and small enough to be made within a millisecond. */
+/** The approximate size of a chunk: large enough to keep chunks few, and small enough to build within a millisecond. */
 const CHUNK_BYTES = 64 << 10;
 /**
  * The size of the first buffer. It is small because most states are either much smaller than a chunk, or take many
@@ -10,21 +10,21 @@ const FIRST_BYTES = 512;
 const LENGTH_BYTES = 4;
 
 /**
- * Packs rows into chunks of about 64 KiB, each row after its length (u32, little-endian). A row is requested only when
- * the chunk for it is, and is copied before the next row is requested.
+ * Packs rows into chunks of about 64 KiB, each row prefixed with its length (u32, little-endian). Rows are pulled
+ * lazily, and each is copied before the next is requested.
  */
 export function* joinRows(rows: Iterable<Uint8Array>): Generator<Uint8Array> {
   let chunk = new Uint8Array(0);
   let filled = 0;
-  let room = FIRST_BYTES;
+  let capacity = FIRST_BYTES;
   for (const row of rows) {
     const end = filled + LENGTH_BYTES + row.byteLength;
     if (end > chunk.byteLength) {
       const before = chunk.subarray(0, filled);
       // The buffer is much longer than a chunk only if a row is.
-      chunk = new Uint8Array(Math.max(end, room + LENGTH_BYTES + row.byteLength));
+      chunk = new Uint8Array(Math.max(end, capacity + LENGTH_BYTES + row.byteLength));
       chunk.set(before);
-      room = Math.min(8 * room, CHUNK_BYTES);
+      capacity = Math.min(8 * capacity, CHUNK_BYTES);
     }
     setUint32(chunk, filled, row.byteLength);
     chunk.set(row, filled + LENGTH_BYTES);
@@ -37,7 +37,7 @@ export function* joinRows(rows: Iterable<Uint8Array>): Generator<Uint8Array> {
   if (filled > 0) yield chunk.subarray(0, filled);
 }
 
-/** A row, which lies from `start` to `end` of `bytes`. */
+/** The location of a row: in `bytes` from `start` to `end`. */
 export interface RowPlace {
   readonly bytes: Uint8Array;
   readonly start: number;
@@ -45,7 +45,7 @@ export interface RowPlace {
 }
 
 /**
- * Reads the rows of `joinRows`. Their bytes may have been cut into other chunks.
+ * Reads the rows of `joinRows`. The bytes may have been split into different chunks.
  * @throws Error if the bytes end within a row.
  */
 export function* readRows(chunks: Iterable<Uint8Array>): Generator<Uint8Array> {
@@ -56,9 +56,9 @@ export function* readRows(chunks: Iterable<Uint8Array>): Generator<Uint8Array> {
   finder.end();
 }
 
-/** Finds the rows of `joinRows` in chunks that arrive one by one. The bytes may have been cut at other places. */
+/** Finds the rows of `joinRows` in chunks that arrive one by one. The chunk boundaries may differ from the original. */
 export class RowFinder {
-  /** The parts, with its length, of a row that continues in the next chunk. */
+  /** The pieces of a row that continues in the next chunk, including its length prefix. */
   #begun: Uint8Array[] = [];
   /** How many bytes `#begun` has. */
   #have = 0;
@@ -66,8 +66,8 @@ export class RowFinder {
   #need = LENGTH_BYTES;
 
   /**
-   * Returns the rows that end in this chunk. Read all of them before you add the next chunk. A row within one chunk is
-   * not copied, and no view is created for it. A row that began in an earlier chunk is copied into bytes of its own.
+   * Returns the rows that end in this chunk. Consume all of them before adding the next chunk. A row within one chunk
+   * is not copied, and no view is created for it. A row that began in an earlier chunk is copied into a new buffer.
    */
   *add(chunk: Uint8Array): Generator<RowPlace> {
     let offset = 0;

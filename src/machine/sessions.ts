@@ -6,7 +6,7 @@ import { decode, decodeResults, encodeResults, pack } from "./codec.ts";
 import { Source } from "./source.ts";
 
 /**
- * Sessions make sure that a command takes effect once, even if its client sends it several times (dissertation 6.3).
+ * Sessions ensure that a command takes effect once, even if its client sends it several times (dissertation 6.3).
  * The table of sessions is part of the replicated state: it depends only on the log, so it is the same on every peer.
  *
  * The data of a log entry of kind `sessionCommand`, little-endian:
@@ -15,20 +15,20 @@ import { Source } from "./source.ts";
  *      8 f64 sequence      the number of the command in its session, from 1 on; 0 in the entry that opens the session
  *     16 f64 acknowledged  the client no longer needs the results of commands with lower numbers; in the entry that
  *                          opens the session: after how many milliseconds without a command the session expires
- *     24 f64 owner         drawn at random by the client that opened the session
- *     32     the encoded command; if it is empty, the entry only takes its number
+ *     24 f64 owner         chosen at random by the client that opened the session
+ *     32     the encoded command; if it is empty, the entry only consumes its sequence number
  */
 export const SESSION_HEADER_BYTES = 32;
 
 /**
- * The most sessions. When another one is opened, the least recently used one is removed. This is a part of the format:
- * all peers must use the same number.
+ * The maximum number of sessions. Opening another evicts the least recently used one. This is part of the format: all
+ * peers must use the same number.
  */
 export const MAX_SESSIONS = 10_000;
 
 /**
- * The most results that a session keeps, and so the most commands that its client may have under way. This is a part of
- * the format, too.
+ * The maximum number of results that a session caches, and so of commands that its client may have in flight. This is
+ * also part of the format.
  */
 export const MAX_RESULTS = 1_024;
 
@@ -64,7 +64,8 @@ export function packOpenSession(owner: number, expireMs: number): Uint8Array {
 
 /** The header of an entry's data. @throws RangeError if the data is too short for one. */
 export function readSessionHeader({ bytes, start, end }: ByteRange): SessionHeader {
-  if (end - start < SESSION_HEADER_BYTES) throw new RangeError(`${end - start} bytes are no command of a session`);
+  if (end - start < SESSION_HEADER_BYTES)
+    throw new RangeError(`${end - start} bytes are too short for a session command`);
   const view = viewOf(bytes);
   return {
     session: view.getFloat64(start, true),
@@ -88,19 +89,19 @@ interface EntryPlace {
   readonly time: number;
 }
 
-/** Applies the encoded command that lies from `start` to `end` of `bytes`. */
+/** Applies the encoded command in `bytes` from `start` to `end`. */
 type Execute<Place extends EntryPlace> = (bytes: Uint8Array, start: number, end: number, at: Place) => Applied;
 
 interface Session {
   readonly owner: number;
   readonly expireMs: number;
-  /** The time stamp of its latest command. */
+  /** The timestamp of its latest command. */
   lastUsed: number;
   /** The index of that command's log entry. The least recently used session has the lowest. */
   lastIndex: number;
-  /** The number of the last command that was applied. */
+  /** The sequence number of the last applied command. */
   lastSequence: number;
-  /** The results of its commands, from the first that was not acknowledged to the last. A command that failed has a {@link Failure}. */
+  /** The results of its commands, from the first unacknowledged one on. A failed command has a {@link Failure}. */
   readonly results: Fifo<unknown>;
 }
 
@@ -136,7 +137,7 @@ type SessionRecord = readonly [
   results: Uint8Array,
 ];
 
-/** A changed session, for a store that has a record for each session. Without a `record` the session was removed. */
+/** A changed session, for a store with one record per session. If `record` is undefined, the session was removed. */
 export interface SessionChange {
   readonly id: number;
   readonly record: Uint8Array | undefined;
@@ -154,7 +155,7 @@ export class Sessions {
   #latestId = 0;
   /**
    * The ids of the sessions that were opened, changed or removed since `takeChanges`. Undefined unless changes are
-   * noted.
+   * being tracked.
    */
   #changed: Set<number> | undefined;
 
@@ -177,8 +178,8 @@ export class Sessions {
   }
 
   /**
-   * Applies a log entry. `execute` is called only for the next command of a session. A command that was applied before
-   * gets the result that it had then.
+   * Applies a log entry. `execute` is called only for the session's next command in sequence. A duplicate command gets
+   * its cached result.
    */
   apply<Place extends EntryPlace>(data: ByteRange, at: Place, execute: Execute<Place>): Applied {
     const { session: id, sequence, acknowledged, owner } = readSessionHeader(data);
@@ -189,7 +190,8 @@ export class Sessions {
     this.#use(id, session, at);
     const { results } = session;
     acknowledge(session, acknowledged);
-    if (sequence !== session.lastSequence + 1 || results.length >= MAX_RESULTS) return outOfTurn(id, session, sequence);
+    if (sequence !== session.lastSequence + 1 || results.length >= MAX_RESULTS)
+      return outOfSequence(id, session, sequence);
     const command = data.start + SESSION_HEADER_BYTES;
     const applied = command === data.end ? SKIPPED : execute(data.bytes, command, data.end, at);
     session.lastSequence++;
@@ -197,7 +199,7 @@ export class Sessions {
     return applied;
   }
 
-  /** A frozen view of the table, with a record for each session. The records are encoded when they are read. */
+  /** A frozen view of the table, with one record per session. The records are encoded lazily. */
   freeze(): { readonly count: number; readonly records: Iterable<Uint8Array> } {
     const frozen: Parameters<typeof recordOf>[] = [];
     for (const [id, { owner, expireMs, lastUsed, lastIndex, lastSequence, results }] of this.#sessions) {
@@ -210,8 +212,8 @@ export class Sessions {
   }
 
   /**
-   * Notes all changes from now on, for a store that has a record for each session.
-   * @param known the sessions that the store has already.
+   * Starts tracking changes, for a store with one record per session.
+   * @param known which sessions the store already has.
    */
   noteChanges(known: "all" | "nothing"): void {
     this.#changed = new Set(known === "all" ? [] : this.#sessions.keys());
@@ -228,7 +230,9 @@ export class Sessions {
     return changes;
   }
 
-  /** Opens a session. First removes the least recently used sessions, while they have expired or there are too many. */
+  /**
+   * Opens a session. First evicts the least recently used sessions, as long as they have expired or the table is full.
+   */
   #open(owner: number, expireMs: number, { index, time }: EntryPlace): Applied {
     for (const [id, session] of this.#sessions) {
       if (this.#sessions.size < MAX_SESSIONS && !isExpired(session, time)) break;
@@ -273,15 +277,15 @@ export class Sessions {
   }
 }
 
-/** Drops the results of the commands before this one. */
+/** Drops the results of the commands before `sequence`. */
 function acknowledge(session: Session, sequence: number): void {
   while (session.results.length > 0 && firstKept(session) < sequence) session.results.shift();
 }
 
-/** The answer to a command that is not carried out now: it was before, or it has to wait for others. */
-function outOfTurn(id: number, session: Session, sequence: number): Applied {
+/** The outcome of a command that is not applied now: a duplicate, one after a gap, or one beyond `MAX_RESULTS`. */
+function outOfSequence(id: number, session: Session, sequence: number): Applied {
   if (sequence <= session.lastSequence) {
-    const message = `command ${sequence} of session ${id} was carried out, but its result is no longer kept`;
+    const message = `command ${sequence} of session ${id} was applied, but its result is no longer cached`;
     const position = sequence - firstKept(session);
     return position < 0 ? refuse("ERR_SESSION_CONFLICT", message, "applied") : appliedOf(session.results.at(position));
   }
@@ -291,7 +295,7 @@ function outOfTurn(id: number, session: Session, sequence: number): Applied {
   return refuse("ERR_OVERLOADED", `session ${id} has ${MAX_RESULTS} results that its client has not acknowledged`);
 }
 
-/** The number of the command to which the first kept result belongs. */
+/** The sequence number of the first cached result. */
 function firstKept({ lastSequence, results }: Session): number {
   return lastSequence - results.length + 1;
 }

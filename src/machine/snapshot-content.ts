@@ -16,7 +16,7 @@ const FORMAT = 1;
 const HEADER_BYTES = 12;
 const LENGTH_BYTES = 4;
 
-/** Joins the parts of a snapshot. They are read when the result is. */
+/** Concatenates the parts of a snapshot lazily. */
 export function* joinContent(
   sessions: { readonly count: number; readonly records: Iterable<Uint8Array> },
   machine: Iterable<Uint8Array>,
@@ -30,9 +30,9 @@ export function* joinContent(
 }
 
 /**
- * Splits the content of a snapshot. Its bytes may have been cut into other chunks.
+ * Splits the content of a snapshot. The chunk boundaries may differ from the original.
  * @returns the session records, and the bytes of the state machine, which can be read once.
- * @throws Error if it is no such content, or has another format.
+ * @throws Error if the bytes are not a snapshot, or have a different format.
  */
 export function splitContent(chunks: Iterable<Uint8Array>): {
   readonly sessions: readonly Uint8Array[];
@@ -55,7 +55,7 @@ export function splitContent(chunks: Iterable<Uint8Array>): {
 
 /** Splits the content of a snapshot while its chunks arrive. */
 export class ContentReader {
-  /** The part that is being read, as far as it has arrived: the header, or the length of a record, or the record. */
+  /** The part that is being filled: the header, a record's length, or a record. */
   #part = new Uint8Array(HEADER_BYTES);
   #filled = 0;
   /** What `#part` is; `machine` when all session records have arrived. */
@@ -76,7 +76,7 @@ export class ContentReader {
   /**
    * Adds a chunk.
    * @returns the part of it that belongs to the state machine.
-   * @throws Error if it is no such content, or has another format.
+   * @throws Error if the bytes are not a snapshot, or have a different format.
    */
   add(chunk: Uint8Array): Uint8Array {
     let rest = chunk;

@@ -1,11 +1,11 @@
-/** Where a command stands in the log. All peers pass the same context with the same command. */
+/** A command's position in the log. All peers pass the same context with the same command. */
 export interface ApplyContext {
   /** The index of the command's log entry. Indexes ascend with gaps, since some log entries hold no command. */
   readonly index: number;
   /** The term of the command's log entry. */
   readonly term: number;
   /**
-   * The leader's wall clock in milliseconds when it appended the command. It never goes back. This is the only clock
+   * The leader's wall clock in milliseconds when it appended the command. It never decreases. This is the only clock
    * that a state machine may use.
    */
   readonly time: number;
@@ -33,12 +33,12 @@ export interface StateMachine<Command = unknown, Result = unknown, Query = unkno
   apply(command: Command, context: ApplyContext): Result;
   /**
    * Applies a command without decoding it: the command is the MessagePack in `bytes` from `start` to `end`. The peer
-   * calls this first, and `apply` only if it returns undefined. Both must come to the same result and the same state.
+   * calls this first, and `apply` only if it returns undefined. Both must produce the same result and the same state.
    *
    * The bytes belong to the log, which frees them. Do not write to them, and copy what you keep.
    *
    * A subclass that overrides `apply` must override this method too. Otherwise the peer calls only `apply`.
-   * @returns the result; undefined if `apply` is to do it, and then nothing may have changed.
+   * @returns the result; or undefined to fall back to `apply`, in which case the state must be unchanged.
    */
   applyEncoded?(bytes: Uint8Array, start: number, end: number, context: ApplyContext): Result | undefined;
   /** Answers a query from the state without changing it. It must be synchronous. */
@@ -60,9 +60,9 @@ export interface StateMachine<Command = unknown, Result = unknown, Query = unkno
    */
   snapshot(): Uint8Array | Iterable<Uint8Array>;
   /**
-   * Replaces the whole state by that of a snapshot. The bytes are those of `snapshot`, but may be cut into other
-   * chunks. Build the new state first and assign it at the end, so that a throw changes nothing. The machine may keep
-   * the chunks.
+   * Replaces the whole state with that of a snapshot. The bytes are those of `snapshot`, but may be split into
+   * different chunks. Build the new state first and assign it at the end, so that a throw changes nothing. The machine
+   * may keep the chunks.
    */
   restore(chunks: Iterable<Uint8Array>): void;
   /**
@@ -84,7 +84,8 @@ export interface Restoration {
   /** Adds the next chunk of the snapshot, which the machine may keep. It must be synchronous. */
   add(chunk: Uint8Array): void;
   /**
-   * Replaces the machine's state by the new one. The peer calls this after the last chunk. A throw must change nothing.
+   * Replaces the machine's state with the new one. The peer calls this after the last chunk. A throw must change
+   * nothing.
    */
   finish(): void;
 }
@@ -117,8 +118,8 @@ export interface StateRange {
 /** Reads and changes a durable state for one command. Writes throw after `apply` has returned. */
 export interface StateWriter extends StateReader {
   /**
-   * Stores a value, which is encoded at once.
-   * @param key a string of at most 1,200 bytes in UTF-8, without half surrogate pairs. It may be empty.
+   * Stores a value, which is encoded immediately.
+   * @param key a string of at most 1,200 bytes in UTF-8, without lone surrogates. It may be empty.
    * @param value anything that a command may hold, except undefined.
    * @throws Error for any other key and for undefined; RaftError `ERR_INVALID_COMMAND` for a value that cannot be
    * encoded.
@@ -129,15 +130,14 @@ export interface StateWriter extends StateReader {
 }
 
 /**
- * A state machine whose state is in the peer's store, not in the memory of its thread. The state may be larger than the
- * memory, and a peer that restarts has it at once: it applies only the last few log entries again. In exchange, reads
- * go to the store, and every value is encoded.
+ * A state machine whose state is in the peer's store, not in the memory of its thread. The state may be larger than
+ * memory, and a restarted peer has it immediately: it replays only the last few log entries. In exchange, reads go to
+ * the store, and every value is encoded.
  *
  * `apply` must be as deterministic as that of a {@link StateMachine}. No result may depend on the machine's own fields.
  *
- * The peer keeps what commands write in memory until the next write of the log, or for a moment if there is none. After
- * a crash before that, it applies these commands again, to the state before them. The peer makes snapshots of the state
- * itself.
+ * The peer buffers the commands' writes in memory until the next log write, or briefly if there is none. After a crash
+ * before that, it replays these commands on the state that preceded them. The peer takes snapshots of the state itself.
  */
 export interface DurableStateMachine<Command = unknown, Result = unknown, Query = unknown, Answer = unknown> {
   /** Marks the machine as durable. */
@@ -155,14 +155,14 @@ export interface DurableStateMachine<Command = unknown, Result = unknown, Query 
   /** Answers a query from the state. It must be synchronous. */
   query(query: Query, state: StateReader): Answer;
   /**
-   * Changes a state of the lower version `from` into one of this version. The peer calls it before any other method,
-   * with the state from its store or from a leader's snapshot. Without this method, a state of a lower version is
-   * refused. All that it writes stays in memory until it returns.
+   * Migrates a state from the lower version `from` to this version. The peer calls it before any other method, with the
+   * state from its store or from a leader's snapshot. Without this method, a state of a lower version is refused. All
+   * its writes stay in memory until it returns.
    */
   migrate?(from: number, state: StateWriter): void;
   /**
-   * Tells the machine that its state is now the one after log entry `index`. The peer calls it after a start, and when
-   * a leader's snapshot has replaced the state. Create here what the machine keeps in memory, such as a cache.
+   * Notifies the machine that its state is now the one after log entry `index`. The peer calls it on startup, and when
+   * a leader's snapshot has replaced the state. Create the machine's in-memory data here, such as a cache.
    */
   opened?(state: StateReader, index: number): void;
 }
@@ -173,7 +173,7 @@ export type AnyStateMachine = StateMachine | DurableStateMachine;
 /** The class that the module of a state machine exports by default. */
 export type StateMachineClass = new (options?: unknown) => AnyStateMachine;
 
-/** The commands that a state machine takes. */
+/** The commands that a state machine accepts. */
 export type CommandOf<Machine> = Machine extends { apply(command: infer Command, ...others: never[]): unknown }
   ? Command
   : never;
@@ -181,7 +181,7 @@ export type CommandOf<Machine> = Machine extends { apply(command: infer Command,
 /** What its `apply` returns. */
 export type ResultOf<Machine> = Machine extends { apply(...given: never[]): infer Result } ? Result : never;
 
-/** The queries that it takes. */
+/** The queries that it accepts. */
 export type QueryOf<Machine> = Machine extends { query(query: infer Query, ...others: never[]): unknown }
   ? Query
   : never;

@@ -1,6 +1,6 @@
 /**
- * Whether a string has no half of a surrogate pair, for which UTF-8 has no encoding. The type library that the source is compiled with
- * lacks the method.
+ * Whether a string has no lone surrogates, which UTF-8 cannot encode. The TypeScript library that the source is
+ * compiled against does not declare this method.
  */
 export function isWellFormed(text: string): boolean {
   return (text as string & { isWellFormed(): boolean }).isWellFormed();

@@ -46,7 +46,7 @@ const change = (index: number) => ({ index, key: "k", value: index, version: 1 }
 const told = (index: number) => ({ ...change(index), position: positions.write({ after: index, told: 0 }) });
 
 describe("a watch", () => {
-  it("begins at the latest index as soon as a peer tells it", async () => {
+  it("begins at the latest index as soon as a peer reports it", async () => {
     let asked = 0;
     const watcher = watcherOf((peer, after) => {
       if (peer !== undefined) return changesFrom(1, [change(after + 1)]);
@@ -87,7 +87,7 @@ describe("a watch", () => {
     });
     const error = await raftError(watchChanges(watcher, { after: 5 }).next());
     expect(error).toMatchObject({ code: "ERR_COMPACTED", firstIndex: 20 });
-    // p3 is asked several times, since it might just be restarting.
+    // p3 is queried several times, since it might just be restarting.
     expect(asked.filter((peer) => peer === "p3")).toHaveLength(5);
   });
 
@@ -102,7 +102,7 @@ describe("a watch", () => {
     await watch.return();
   });
 
-  it("asks peers again that had no change until the time-out", async () => {
+  it("retries peers that had no change before the timeout", async () => {
     let asked = 0;
     const watcher = watcherOf((peer) => {
       asked++;
@@ -126,7 +126,7 @@ describe("a watch", () => {
   it.each([
     [{ after: Number.NaN }, "after: expected an index, 0 or more, got NaN"],
     [{ after: -1 }, "after: expected an index, 0 or more, got -1"],
-    [{ after: "1" }, "after: expected an index, or a position as changes have it, got '1'"],
+    [{ after: "1" }, "after: expected an index, or the position of a change, got '1'"],
     [{ prefix: /k/ }, "prefix: expected a string, got /k/"],
   ])("is refused %o", (options, message) => {
     const watcher = watcherOf(() => undefined);

@@ -40,7 +40,7 @@ test.each<[string, unknown, unknown]>([
         throw new Error("never");
       },
     }),
-    { name: "Error", message: "something that cannot be read" },
+    { name: "Error", message: "an unreadable value was thrown" },
   ],
 ])("%s that is thrown is captured as plain data", (_, error, threw) => {
   expect(applyCommand(throwing(error), 1, CONTEXT)).toStrictEqual({ result: undefined, threw });
@@ -71,7 +71,7 @@ describe("a promise in place of a result", () => {
       const machine = machineOf(() => Promise.reject(new Error("later")));
       const { threw } = method === "apply" ? applyCommand(machine, 1, CONTEXT) : answerQuery(machine, 1);
       expect(threw?.message).toBe(`${method} of the state machine returned a promise: it must be synchronous`);
-      // Node reports unhandled rejections after the microtasks of a turn.
+      // Node reports unhandled rejections after the microtasks of a loop iteration.
       await new Promise((resolve) => setImmediate(resolve));
       expect(unhandled).toEqual([]);
     },

@@ -102,7 +102,7 @@ describe("encode and decode", () => {
     expect(decode(encode(large, "command", NO_LIMIT))).toEqual(large);
   });
 
-  test("byte strings are decoded as plain Uint8Arrays with memory of their own", () => {
+  test("byte strings are decoded as plain Uint8Arrays that share no memory", () => {
     const bytes = encode({ payload: Buffer.from([1, 2, 3]) }, "command", NO_LIMIT);
     for (const source of [Buffer.from(bytes), Uint8Array.from(bytes)]) {
       const { payload } = decode(source) as { payload: Uint8Array };
@@ -123,8 +123,8 @@ describe("encode and decode", () => {
     ["another typed array", new Float64Array(2), "command: an instance of Float64Array cannot be encoded"],
     ["an ArrayBuffer", new ArrayBuffer(2), "command: an instance of ArrayBuffer cannot be encoded"],
     ["a class instance", { c: new (class Point {})() }, "command.c: an instance of Point cannot be encoded"],
-    ["a broken string", { s: "a\ud800" }, "command.s: a string with half a surrogate pair cannot be encoded"],
-    ["a broken key", { "\udfff": 1 }, "command: a string with half a surrogate pair cannot be encoded"],
+    ["a broken string", { s: "a\ud800" }, "command.s: a string with a lone surrogate cannot be encoded"],
+    ["a broken key", { "\udfff": 1 }, "command: a string with a lone surrogate cannot be encoded"],
     ["a __proto__ key", JSON.parse('{"__proto__": 1}'), 'command: a key "__proto__" cannot be encoded'],
   ])("%s is refused, saying where it is", (_, value, message) => {
     const error = problemOf(value);
@@ -165,7 +165,7 @@ describe("encode and decode", () => {
   test("circular and endlessly nested values are refused, and 256 levels are accepted", () => {
     const circle: { self?: unknown } = {};
     circle.self = circle;
-    expect(problemOf(circle).message).toContain("nested more than 256 deep, or in a circle");
+    expect(problemOf(circle).message).toContain("nested more than 256 deep, or circular ones");
     let deep: unknown = 1;
     for (let level = 0; level < 256; level++) deep = [deep];
     expect(decode(encode(deep, "command", NO_LIMIT))).toEqual(deep);
@@ -202,16 +202,16 @@ describe("encode and decode", () => {
 
   test("bytes that encode no value are refused", () => {
     expect(() => decode(new Uint8Array([0xc1 + 6]))).toThrow(RaftError);
-    expect(() => decode(new Uint8Array([1, 2]))).toThrow("2 bytes that are no encoded value");
+    expect(() => decode(new Uint8Array([1, 2]))).toThrow("2 bytes are not a valid encoded value");
     // A list of four thousand million elements, a map with a number as a key, and a byte with which no value begins.
     for (const bytes of [[0xdd, 255, 255, 255, 255, 0], [0x81, 1, 1], [0xc1], [0xca, 0, 0, 0, 0], [0xc8, 0, 0, 0]]) {
-      expect(() => decode(new Uint8Array(bytes))).toThrow("that are no encoded value");
+      expect(() => decode(new Uint8Array(bytes))).toThrow("are not a valid encoded value");
     }
   });
 
   test("bytes in which __proto__ is a key are refused", () => {
     const bytes = Buffer.concat([Buffer.from([0x81, 0xa9]), Buffer.from("__proto__"), Buffer.from([0x80])]);
-    expect(() => decode(bytes)).toThrow("that are no encoded value");
+    expect(() => decode(bytes)).toThrow("are not a valid encoded value");
   });
 
   test("a value that is cut off anywhere is refused, although other bytes follow it in the same buffer", () => {
@@ -243,9 +243,9 @@ describe("encode and decode", () => {
     const [first = new Uint8Array()] = parts;
     expect(decode(whole.subarray(0, first.byteLength))).toBe("one");
     expect(decode(whole.subarray(first.byteLength))).toEqual([2, "zwei"]);
-    expect(() => decode(whole.subarray(0, 0))).toThrow("0 bytes that are no encoded value");
-    expect(() => decode(whole.subarray(0, first.byteLength - 1))).toThrow("3 bytes that are no encoded value");
-    expect(() => decode(whole)).toThrow("that are no encoded value");
+    expect(() => decode(whole.subarray(0, 0))).toThrow("0 bytes are not a valid encoded value");
+    expect(() => decode(whole.subarray(0, first.byteLength - 1))).toThrow("3 bytes are not a valid encoded value");
+    expect(() => decode(whole)).toThrow("are not a valid encoded value");
   });
 });
 
@@ -278,10 +278,10 @@ describe("encodeResults and decodeResults", () => {
     ];
     const [first, second, third] = decodeResults(encodeResults(all));
     expect([first?.result, third?.result]).toEqual([1, 3]);
-    expect(second?.threw?.message).toBe("it was carried out, but result.f: a function cannot be encoded");
+    expect(second?.threw?.message).toBe("it was applied, but result.f: a function cannot be encoded");
   });
 
-  test("the bytes lie in a buffer of their own", () => {
+  test("the bytes have a dedicated buffer", () => {
     const bytes = encodeResults([{ result: "x", threw: undefined }]);
     expect(bytes.buffer.byteLength).toBe(bytes.byteLength);
   });
@@ -295,7 +295,7 @@ test("pack is encode without the checks", () => {
   );
 });
 
-test("the room before each value can be filled without changing any value", () => {
+test("the headroom before each value can be filled without changing any value", () => {
   const long = fc.integer({ min: 100, max: 40_000 }).map((length) => "x".repeat(length));
   fc.assert(
     fc.property(fc.array(fc.oneof(values, long), { maxLength: 30 }), fc.integer({ min: 1, max: 40 }), (all, room) => {

@@ -41,7 +41,7 @@ function isSame(bytes: Uint8Array | undefined, expected: Uint8Array | undefined)
 }
 
 describe("the encoder", () => {
-  test("leaves the requested room between values that share a buffer", () => {
+  test("leaves the requested gap between values that share a buffer", () => {
     const encoder = new Encoder();
     fc.assert(
       fc.property(fc.array(values, { maxLength: 10 }), fc.nat(20), (all, apart) => {
@@ -85,7 +85,7 @@ describe("the encoder", () => {
   test.each<[string, unknown]>([
     ["a date", [new Date(0)]],
     ["a bigint", { n: 1n }],
-    ["half a surrogate pair", "a\ud800"],
+    ["a lone surrogate", "a\ud800"],
     ["half a pair in a key", { "\udfff": 1 }],
     ["half a pair in a long text", "x".repeat(500).concat("\ud800")],
     ["a class instance", new (class Point {})()],
@@ -158,7 +158,7 @@ describe("the encoder", () => {
     }
   });
 
-  test("returns undefined for bytes with a length of their own making", () => {
+  test("returns undefined for bytes with an overridden length", () => {
     const lying = Object.defineProperty(new Uint8Array(5), "length", { value: 2 });
     expect(new Encoder().encode(lying)).toBeUndefined();
   });

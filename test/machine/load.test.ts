@@ -70,7 +70,9 @@ describe("loadMachine", () => {
   );
 
   test("keeps what the constructor throws as the cause", async () => {
-    const error = await expectFailure(COUNTER.href, /cannot be made: cannot count from NaN$/, { from: Number.NaN });
+    const error = await expectFailure(COUNTER.href, /cannot be constructed: cannot count from NaN$/, {
+      from: Number.NaN,
+    });
     expect(error.cause).toBeInstanceOf(RangeError);
   });
 
@@ -89,7 +91,7 @@ describe("loadMachine", () => {
   });
 });
 
-// As in the published package: compiled JavaScript loads the user's TypeScript, in a thread of its own.
+// As in the published package: compiled JavaScript loads the user's TypeScript, in a dedicated thread.
 describe("loadMachine, compiled, in a thread", () => {
   const root = fileURLToPath(new URL("../..", import.meta.url));
   const nativeTypes = Boolean((process.features as { typescript?: unknown }).typescript);

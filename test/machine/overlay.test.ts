@@ -142,7 +142,7 @@ describe("an overlay", () => {
 
   it.each<[string, unknown, unknown, string]>([
     ["a key that is no string", 5, 1, "expected a string, got 5"],
-    ["half a surrogate pair", "\ud83d", 1, "holds half a surrogate pair"],
+    ["a lone surrogate", "\ud83d", 1, "contains a lone surrogate"],
     ["a key that is too long", "é".repeat(601), 1, "expected at most 1200 bytes, got 1202"],
     ["a value that is undefined", "k", undefined, "undefined cannot be stored; use delete"],
     ["a value that cannot be encoded", "k", () => 1, "a function cannot be encoded"],

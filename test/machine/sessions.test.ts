@@ -145,7 +145,7 @@ describe("a table of sessions", () => {
     expect(code(table.command(first, 2, "c"))).toBe("did c");
   });
 
-  test("skips the number of a command that was given up, without calling the machine", () => {
+  test("skips the number of a command that was abandoned, without calling the machine", () => {
     const table = new Table();
     const id = table.open();
     const skip = packSessionCommand({ session: id, sequence: 1, acknowledged: 1, owner: OWNER }, new Uint8Array());

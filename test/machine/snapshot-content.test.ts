@@ -22,7 +22,7 @@ describe("the content of a snapshot that arrives in parts", () => {
     );
   });
 
-  test("provides the sessions when all of them have arrived, and tells before how many bytes are missing", () => {
+  test("provides the sessions when all of them have arrived, and until then reports how many bytes are missing", () => {
     const whole = contentOf([new Uint8Array(5)], new Uint8Array());
     const reader = new ContentReader();
     reader.add(whole.subarray(0, -1));

@@ -7,40 +7,40 @@ import { describeApplied, type Replica } from "./replica.ts";
 import type { Replies } from "./replies.ts";
 
 /**
- * About how long a turn applies entries, in milliseconds. A restarted peer may have its whole log to apply, and must still reply to
- * messages meanwhile.
+ * The approximate time budget for applying entries in one loop iteration, in milliseconds. A restarted peer may have
+ * its whole log to apply, and must still reply to messages meanwhile.
  */
-const APPLY_MS_PER_TURN = 20;
-/** The same for a leader. All new commands wait for it. */
-const LEADER_APPLY_MS_PER_TURN = 5;
+const APPLY_MS_PER_ITERATION = 20;
+/** The budget of a leader, which is smaller because all new commands wait for it. */
+const LEADER_APPLY_MS_PER_ITERATION = 5;
 /** About how much of the log is read from the store at once. */
 const BYTES_PER_FETCH = 64 << 10;
-/** The most entries between two readings of the clock. */
+/** The maximum number of entries in a portion: those applied between two reads of the clock. */
 const MAX_ENTRIES_PER_PORTION = 64;
-/** There are fewer of them if they take longer than this, in milliseconds. */
+/** Portions shrink if they take longer than this, in milliseconds. */
 const MS_PER_PORTION = 0.25;
-/** The number of entries after which clients are told their results, so that they can go on while more are applied. */
+/** Results are sent after this many entries, so that clients can proceed while more are applied. */
 const ENTRIES_PER_REPLY = 256;
 
-/** Is told of applied entries, a portion at a time. */
+/** Notified of applied entries, one portion at a time. */
 export interface AppliedListener {
-  /** How many entries of a portion it wants to know, from the first on. Their commands have to be decoded for it. */
+  /** The maximum number of entries to report, from the start of each portion. Their commands have to be decoded. */
   readonly most: number;
   readonly tell: (entries: readonly AppliedEntry[], firstIndex: number, lastIndex: number) => void;
 }
 
-/** The surroundings of an applier. */
+/** The dependencies of an applier. */
 export interface ApplierOptions {
   readonly raft: Pick<Raft, "commitIndex" | "log" | "role">;
   readonly replica: Replica;
   readonly pending: PendingCommands<Applied>;
   readonly replies: Replies;
   readonly now: () => number;
-  /** Sends the replies that have gathered. */
+  /** Sends the accumulated replies. */
   readonly tell: () => void;
   /** Called with the bytes of a batch from the store once it is applied. Nothing else refers to them. */
   readonly passed: (bytes: Uint8Array) => void;
-  /** Who is to be told of the next portion. Undefined: nobody. */
+  /** The listener for the next portion, if any. */
   readonly listener: () => AppliedListener | undefined;
 }
 
@@ -48,8 +48,9 @@ export interface ApplierOptions {
 export class Applier {
   readonly #options: ApplierOptions;
   /**
-   * Batches that were fetched and not fully applied. One batch may take several turns, and reading it again for each would be
-   * expensive. The entries up to `#fetchedTo` were committed when they were fetched, so they cannot have changed since.
+   * Batches that were fetched and not fully applied. One batch may take several loop iterations, and rereading it each
+   * time would be expensive. The entries up to `#fetchedTo` were committed when they were fetched, so they cannot have
+   * changed since.
    */
   #fetched: readonly Batch[] = [];
   #fetchedTo = 0;
@@ -57,7 +58,7 @@ export class Applier {
   #isStored = false;
   /** How many entries are applied before the clock is read again. */
   #entriesPerPortion = MAX_ENTRIES_PER_PORTION;
-  /** When the clock was read last. */
+  /** The time of the last clock read. */
   #time = 0;
 
   constructor(options: ApplierOptions) {
@@ -69,7 +70,7 @@ export class Applier {
     const { raft, replica, now } = this.#options;
     if (replica.lastApplied >= raft.commitIndex && this.#fetched.length === 0) return true;
     this.#time = now();
-    const until = this.#time + (raft.role === "leader" ? LEADER_APPLY_MS_PER_TURN : APPLY_MS_PER_TURN);
+    const until = this.#time + (raft.role === "leader" ? LEADER_APPLY_MS_PER_ITERATION : APPLY_MS_PER_ITERATION);
     let isInTime = true;
     while (replica.lastApplied < raft.commitIndex && isInTime) {
       for (const batch of this.#fetch()) {
@@ -77,7 +78,7 @@ export class Applier {
         if (!isInTime || batch.lastIndex >= this.#fetchedTo) break;
       }
     }
-    if (isInTime) this.#letGo();
+    if (isInTime) this.#releaseFetched();
     return isInTime;
   }
 
@@ -89,14 +90,14 @@ export class Applier {
       const rest = this.#fetched.filter((batch) => batch.lastIndex >= next);
       if (rest.length > 0) return rest;
     }
-    this.#letGo();
+    this.#releaseFetched();
     this.#isStored = !raft.log.isCached(next);
     this.#fetched = raft.log.batchesFrom(next, BYTES_PER_FETCH);
     this.#fetchedTo = Math.min(this.#fetched.at(-1)?.lastIndex ?? 0, raft.commitIndex);
     return this.#fetched;
   }
 
-  #letGo(): void {
+  #releaseFetched(): void {
     if (this.#isStored) for (const { bytes } of this.#fetched) this.#options.passed(bytes);
     this.#fetched = [];
   }
@@ -105,21 +106,21 @@ export class Applier {
   #applyBatch(batch: Batch, last: number, until: number): boolean {
     const { replica, pending, replies, tell } = this.#options;
     const entries = new EntryReader(batch, replica.lastApplied + 1);
-    let untold = 0;
+    let unreported = 0;
     while (replica.lastApplied < last) {
       const before = replica.lastApplied;
       this.#applyPortion(entries, Math.min(last, before + this.#entriesPerPortion));
       if (this.#readClock() >= until) return false;
-      untold += replica.lastApplied - before;
-      if (untold < ENTRIES_PER_REPLY || replica.lastApplied === last) continue;
-      untold = 0;
+      unreported += replica.lastApplied - before;
+      if (unreported < ENTRIES_PER_REPLY || replica.lastApplied === last) continue;
+      unreported = 0;
       pending.takeResults(replies.ready);
       tell();
     }
     return true;
   }
 
-  /** Reads the clock after a portion, and decides how long the next one is. */
+  /** Reads the clock after a portion, and adjusts the size of the next one. */
   #readClock(): number {
     const before = this.#time;
     this.#time = this.#options.now();
@@ -140,8 +141,8 @@ export class Applier {
       entries,
       last,
       listener &&
-        ((wasAsked) => {
-          if (applied.length < listener.most) applied.push(describeApplied(entries, wasAsked));
+        ((wasExecuted) => {
+          if (applied.length < listener.most) applied.push(describeApplied(entries, wasExecuted));
         }),
     );
     pending.appliedAll(firstIndex, term, results, replies.ready);

@@ -55,10 +55,10 @@ export class Replica {
   #lastApplied = 0;
   #lastTime = 0;
   #steps = 0;
-  /** Whether a durable state machine has changes that are not saved. */
+  /** Whether a durable state machine has unsaved changes. */
   #hasChanged = false;
-  /** Whether the current entry was given to the state machine. */
-  #wasAsked = false;
+  /** Whether the current entry was passed to the state machine. */
+  #wasExecuted = false;
 
   /** @param id the peer's name, for errors. */
   constructor(id: PeerId, machine: StateMachine | DurableState, calls: Pick<MachineCalls, "enter" | "leave">) {
@@ -84,12 +84,12 @@ export class Replica {
     return this.#lastApplied;
   }
 
-  /** How much this thread has applied: the number of entries, and of the steps within them; see `beginStep`. */
+  /** This thread's progress: the number of entries applied, plus the steps within them; see `beginStep`. */
   get steps(): number {
     return this.#steps;
   }
 
-  /** The time stamp of the last applied entry. */
+  /** The timestamp of the last applied entry. */
   get lastTime(): number {
     return this.#lastTime;
   }
@@ -99,7 +99,7 @@ export class Replica {
     return this.#machine.version ?? 0;
   }
 
-  /** About how many bytes of changes a durable state machine has that are not saved. Undefined if there are none. */
+  /** The approximate size of a durable state machine's unsaved changes, in bytes. Undefined if there are none. */
   get unsavedBytes(): number | undefined {
     return this.#hasChanged ? this.#durable?.waitingBytes : undefined;
   }
@@ -120,12 +120,13 @@ export class Replica {
 
   /**
    * Applies the entries up to `last`.
-   * @param entries a cursor before the first entry that is not applied.
-   * @param onApplied called for each applied entry, while `entries` is at it. `wasAsked` says whether the state machine was given the command.
+   * @param entries a cursor before the first unapplied entry.
+   * @param onApplied called for each applied entry, while `entries` points to it. `wasExecuted` says whether the
+   * command reached the state machine.
    * @returns the result of each entry.
-   * @throws what the store of a durable state machine throws; so does `answer`.
+   * @throws whatever the store of a durable state machine throws; so does `answer`.
    */
-  apply(entries: EntryReader, last: number, onApplied?: (wasAsked: boolean) => void): Applied[] {
+  apply(entries: EntryReader, last: number, onApplied?: (wasExecuted: boolean) => void): Applied[] {
     const { term, time } = entries.batch;
     const results: Applied[] = [];
     this.#lastTime = time;
@@ -133,22 +134,22 @@ export class Replica {
     watchSteps(this.#beginStep);
     while (entries.index < last && entries.next()) {
       const { index } = entries;
-      this.#wasAsked = false;
+      this.#wasExecuted = false;
       results.push(this.#applyEntry(entries, { index, term, time }));
       this.#lastApplied = index;
       this.#steps++;
-      onApplied?.(this.#wasAsked);
+      onApplied?.(this.#wasExecuted);
     }
-    // The log has caught up with the snapshot, which is of no use now.
-    if (this.#incoming !== undefined && this.#incoming.info.index <= this.#lastApplied) this.#giveUpIncoming();
+    // The log has caught up with the incoming snapshot, which is now obsolete.
+    if (this.#incoming !== undefined && this.#incoming.info.index <= this.#lastApplied) this.#abandonIncoming();
     return results;
   }
 
   /**
-   * Asks the state machine in its present state.
-   * @param encoded the query. It is not kept.
-   * @param isPrepared whether the work that the query needs first was done.
-   * @returns the answer, or the work to do first.
+   * Runs a query against the current state.
+   * @param encoded the query. It is not retained.
+   * @param isPrepared whether the query's preparation has finished.
+   * @returns the answer, or the preparation to run first.
    */
   answer(encoded: Uint8Array, isPrepared: boolean): Applied | Preparation {
     let query: unknown;
@@ -166,7 +167,7 @@ export class Replica {
     return answer;
   }
 
-  /** Does one step of the work that a query needs first. @returns whether it was the last step. */
+  /** Runs one step of a query's preparation. @returns whether it was the last step. */
   doStep(work: Iterator<unknown>): boolean {
     this.#calls.enter("query", this.#lastApplied);
     try {
@@ -197,7 +198,7 @@ export class Replica {
     return joinContent(sessions, types.isUint8Array(view) ? [view] : view);
   }
 
-  /** The last view that `snapshot` returned will not be read further. */
+  /** Releases the view that `snapshot` last returned, which will not be read further. */
   releaseSnapshot(): void {
     this.#durable?.release();
   }
@@ -208,7 +209,7 @@ export class Replica {
    */
   prepare({ number, data, of: info }: SnapshotChunk): void {
     if (number === 0) {
-      this.#giveUpIncoming();
+      this.#abandonIncoming();
       this.#incoming = this.#begin(info);
     }
     const incoming = this.#incoming;
@@ -218,7 +219,7 @@ export class Replica {
       // A copy, since the state machine keeps it and the buffer of the message is freed.
       incoming.add(data.slice());
     } catch {
-      this.#giveUpIncoming();
+      this.#abandonIncoming();
     } finally {
       this.#calls.leave();
     }
@@ -238,15 +239,16 @@ export class Replica {
     }
   }
 
-  #giveUpIncoming(): void {
+  #abandonIncoming(): void {
     this.#incoming?.end();
     this.#incoming = undefined;
   }
 
   /**
-   * Replaces the state machine's state and the sessions by those of a snapshot (§7).
+   * Replaces the state machine's state and the sessions with those of a snapshot (§7).
    * @param chunks the whole snapshot. It is not read if the state was built while the chunks arrived.
-   * @throws RaftError ERR_MACHINE_MODULE if a newer version of the state machine wrote it, ERR_MACHINE_THREW if it cannot be restored.
+   * @throws RaftError ERR_MACHINE_MODULE if a newer version of the state machine wrote it, ERR_MACHINE_THREW if it
+   * cannot be restored.
    */
   restore(info: SnapshotInfo, chunks: Iterable<Uint8Array>): void {
     const { index, time, version } = info;
@@ -283,7 +285,7 @@ export class Replica {
   #open(machine: DurableState, applied: AppliedState): void {
     const { index, time, version } = applied;
     this.#checkVersion("the state", version);
-    this.#attempt(`begin with the state of entry ${index}`, index, (enter) => {
+    this.#attempt(`start from the state at entry ${index}`, index, (enter) => {
       this.#sessions = Sessions.restore(eachAfter(enter, machine.sessions()));
       this.#sessions.noteChanges("all");
       this.#hasChanged = machine.open(applied, enter);
@@ -299,9 +301,10 @@ export class Replica {
   }
 
   /**
-   * Runs the calls that build a state. They may read all its parts first and work on them afterwards, so their time grows with the parts.
+   * Runs the calls that build a state. They may read all its parts before processing any, so the time allowed grows
+   * with the number of parts.
    * @param begin calls `enter` for each part that it reads.
-   * @param given the parts that were read before.
+   * @param given the number of parts that were read earlier.
    */
   #attempt(what: string, index: number, begin: (enter: () => void) => void, given = 0): void {
     let parts = given;
@@ -328,15 +331,18 @@ export class Replica {
     }
   }
 
-  /** A command goes on with its next part. Each may take as long as a command before the peer counts as stuck. */
+  /**
+   * Called when a command starts its next step. Each step may take as long as a command before the peer counts as
+   * stuck.
+   */
   readonly #beginStep = (): void => {
     this.#steps++;
     this.#calls.enter("apply", this.#lastApplied + 1);
   };
 
-  /** Gives a command to the state machine. It is a property and not a method because the sessions take it as a callback. */
+  /** Passes a command to the state machine. An arrow function, because the sessions take it as a callback. */
   readonly #execute = (bytes: Uint8Array, start: number, end: number, at: ApplyContext): Applied => {
-    this.#wasAsked = true;
+    this.#wasExecuted = true;
     if (this.#encoded !== undefined) {
       this.#calls.enter("apply", at.index);
       const taken = applyEncoded(this.#encoded, bytes, start, end, at);
@@ -353,12 +359,12 @@ export class Replica {
 }
 
 /** Describes the entry at the cursor, for `applied` events. */
-export function describeApplied(entries: EntryReader, wasAsked: boolean): AppliedEntry {
+export function describeApplied(entries: EntryReader, wasExecuted: boolean): AppliedEntry {
   const { index, kind } = entries;
   const { term, bytes } = entries.batch;
   switch (kind) {
     case EntryKind.sessionCommand: {
-      if (!wasAsked) return { index, term, kind: "session" };
+      if (!wasExecuted) return { index, term, kind: "session" };
       const command = decodeWithin(bytes, entries.start + SESSION_HEADER_BYTES, entries.end);
       return { index, term, kind: "command", command };
     }

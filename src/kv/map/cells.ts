@@ -1,8 +1,8 @@
 import type { KeyValueEntry } from "./key-value-types.ts";
 
 /**
- * An entry of the key-value map, as the map keeps it: an object, or a view of encoded bytes that decodes a field when
- * it is read. A cell is never changed. It may only be read until the next change of the map, which may reuse its bytes.
+ * The map's internal form of an entry: an object, or a view of encoded bytes that decodes a field on access. A cell is
+ * immutable. It is valid only until the next change to the map, which may reuse its bytes.
  */
 export interface Cell extends KeyValueEntry {
   /** The entry as a plain object. Only for a cell that decodes its fields when they are read. */

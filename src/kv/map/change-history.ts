@@ -4,21 +4,21 @@ import { rowAt } from "./key-value-row.ts";
 import type { KeyValueChange, KeyValueChanges } from "./key-value-types.ts";
 import { Chunk } from "./row-arena.ts";
 
-/** The default limits of what is kept: some seconds of a busy map. */
+/** The default retention limits: a few seconds of a busy map. */
 const MAX_CHANGES = 10_000;
 const MAX_BYTES = 8 << 20;
-/** About how much memory a change takes in addition to its key and value. */
+/** The approximate memory overhead of a change, beyond its key and value. */
 const CHANGE_BYTES = 128;
-/** About the most bytes in an answer of `part`, unless a single change is larger. */
+/** The approximate size limit of a result of `part`, unless a single change is larger. */
 const MAX_PART_BYTES = 4 << 20;
-/** The most changes that `part` looks at for one answer, whether they match or not. This takes some milliseconds. */
+/** The maximum number of changes, matching or not, that one call of `part` examines. This takes a few milliseconds. */
 const MAX_PART_CHANGES = 1 << 15;
-/** The history may exceed its limits by this part while nobody reads it. To drop many changes together takes less time. */
+/** The fraction by which the history may exceed its limits between reads. Dropping changes in bulk is cheaper. */
 const EXCESS_PART = 1 / 16;
-/** A ring of up to this many places is never made smaller. */
+/** A ring buffer with at most this many slots never shrinks. */
 const SMALL_RING = 1 << 14;
 
-/** The new state of a key. It is never changed. */
+/** The new state of a key. Immutable. */
 interface Written {
   readonly key: string;
   readonly value: unknown;
@@ -26,31 +26,30 @@ interface Written {
 }
 
 /**
- * The latest changes of a key-value map, for watches. They are not part of the replicated state: a peer that has
+ * The most recent changes of a key-value map, for watches. They are not part of the replicated state: a peer that
  * started from a snapshot has no changes from before it.
  *
- * The history has either all changes of a log entry or none. It always keeps those of the latest entry, however many
+ * The history holds either all changes of a log entry or none. It always keeps those of the latest entry, however many
  * there are, since no watch could get past them otherwise. It keeps those of the oldest entry until the changes between
- * these two exceed the limits, because a watch that waits for an entry asks for its changes a moment after it was
+ * these two exceed the limits, because a watch that waits for an entry requests its changes shortly after it was
  * applied, and the peer may have applied others by then.
  *
- * The changes live through many collections of V8's young generation, each of which would copy every object of the
- * history. So the history has no objects of its own: it refers to those of the map, and keeps everything else as
- * numbers.
+ * Changes survive many collections of V8's young generation, each of which would copy every object in the history. So
+ * the history allocates no objects: it refers to those of the map, and stores everything else as numbers.
  */
 export class ChangeHistory {
   /** The history has all changes made after this log entry. */
   #completeAfter: number;
   /**
-   * Four rings of equal length, a power of two, with one place for each change. This one has what was written: an
-   * object, or the chunk that has its row. The other rings have the start of the row in its chunk, the index of the log
-   * entry, and the size of all changes up to and including this one.
+   * Four ring buffers of equal length, a power of two, with one slot per change. This one holds what was written: an
+   * object, or the chunk that contains its row. The others hold the row's offset in its chunk, the index of the log
+   * entry, and the cumulative size up to and including this change.
    */
   #written: (Written | Chunk | undefined)[] = [undefined];
   #starts = new Uint32Array(1);
   #indices = new Float64Array(1);
   #totals = new Float64Array(1);
-  /** The number of the oldest change that is kept. A change's number, modulo the length of the rings, is its place. */
+  /** The number of the oldest retained change. A change's slot is its number modulo the length of the ring buffers. */
   #first = 0;
   /** The number of the next change. */
   #next = 0;
@@ -59,10 +58,10 @@ export class ChangeHistory {
   #droppedBytes = 0;
   /** The chunk of the latest change, if it has one. Consecutive changes in a chunk count as one reader of it. */
   #chunk: Chunk | undefined;
-  /** Changes that exceed the limits are dropped when `#bytes` or the number of changes has come to this, and before a read. */
+  /** The history is trimmed when `#bytes` or the number of changes reaches these thresholds, and before each read. */
   #trimAtBytes = 0;
   #trimAtChanges = 0;
-  /** The latest log entry at the last trim. Further changes of the same entry make no others exceed the limits. */
+  /** The latest log entry at the last trim. More changes from that entry cannot push others over the limits. */
   #trimmedIndex = -1;
   readonly #maxChanges: number;
 
@@ -125,7 +124,7 @@ export class ChangeHistory {
     if (length > SMALL_RING && this.#next - this.#first < length / 8) this.#resize(length / 4);
   }
 
-  /** Drops the changes before the one of this number, which must exist. */
+  /** Drops the changes before change number `first`, which must exist. */
   #dropBefore(first: number): void {
     if (first === this.#first) return;
     this.#completeAfter = this.#indexOf(first - 1);
@@ -139,7 +138,7 @@ export class ChangeHistory {
     this.#first = first;
   }
 
-  /** Gives the rings another length. @param length a power of two, with room for all changes that are kept. */
+  /** Resizes the ring buffers. @param length a power of two, large enough for all retained changes. */
   #resize(length: number): void {
     const written = new Array<Written | Chunk | undefined>(length).fill(undefined);
     const starts = new Uint32Array(length);
@@ -162,8 +161,8 @@ export class ChangeHistory {
   }
 
   /**
-   * The changes after log entry `after` to keys for which `fits` returns true. There are about `limit` of them, since
-   * the answer has all changes of its last entry.
+   * The changes after log entry `after` to keys for which `fits` returns true. There may be more than `limit`, since
+   * the result includes all changes of its last entry.
    */
   since(after: number, fits: (key: string) => boolean, limit: number): KeyValueChanges {
     this.#trim();
@@ -181,8 +180,8 @@ export class ChangeHistory {
   }
 
   /**
-   * Like {@link since}, but without the first `told` changes of log entry `after + 1`. The answer has as many changes
-   * as fit into a message, and may end within a log entry.
+   * Like {@link since}, but skips the first `told` changes of log entry `after + 1`. The result has as many changes as
+   * fit into a message, and may end within a log entry.
    */
   part(after: number, told: number, fits: (key: string) => boolean): KeyValueChanges {
     this.#trim();
@@ -190,7 +189,7 @@ export class ChangeHistory {
     const places: number[] = [];
     const found = { changes, places, firstIndex: this.#completeAfter + 1, upTo: undefined };
     if (after < this.#completeAfter) return found;
-    // If entry `after + 1` has fewer than `told` changes, none of a later entry is left out.
+    // If entry `after + 1` has fewer than `told` changes, do not skip those of later entries.
     const first = Math.min(this.#firstAfter(after) + told, this.#firstAfter(after + 1));
     let entry = first < this.#next ? this.#firstOfEntry(first) : first;
     let bytes = 0;
@@ -213,7 +212,7 @@ export class ChangeHistory {
     return found;
   }
 
-  /** The change of this number; undefined if `fits` returns false for its key. */
+  /** The change with this number; undefined if `fits` returns false for its key. */
   #changeAt(number: number, fits: (key: string) => boolean): KeyValueChange | undefined {
     const place = this.#placeOf(number);
     const kept = this.#written[place];
@@ -223,7 +222,7 @@ export class ChangeHistory {
     return { index: this.#indexOf(number), key, value, version };
   }
 
-  /** The index of the log entry that made the change of this number. */
+  /** The index of the log entry that made the change with this number. */
   #indexOf(number: number): number {
     return this.#indices[this.#placeOf(number)] ?? 0;
   }
@@ -232,7 +231,7 @@ export class ChangeHistory {
     return number & (this.#written.length - 1);
   }
 
-  /** The size of all changes before the one of this number. */
+  /** The total size of the changes before the one with this number. */
   #bytesBefore(number: number): number {
     return number === this.#first ? this.#droppedBytes : (this.#totals[this.#placeOf(number - 1)] ?? 0);
   }
@@ -242,7 +241,7 @@ export class ChangeHistory {
     return search(this.#first, this.#next, (number) => this.#indexOf(number) > after);
   }
 
-  /** The number of the first change of the log entry that made the change of this number. */
+  /** The number of the first change that belongs to the same log entry as change `number`. */
   #firstOfEntry(number: number): number {
     // Most entries make one change.
     if (number === this.#first || this.#indexOf(number - 1) !== this.#indexOf(number)) return number;
@@ -250,7 +249,7 @@ export class ChangeHistory {
   }
 }
 
-/** The first number from `low` on that passes the test, or else `high`. All numbers after one that passes must pass too. */
+/** Binary search for the first number from `low` on that passes a monotonic test; `high` if none does. */
 function search(low: number, high: number, passes: (number: number) => boolean): number {
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
@@ -260,12 +259,12 @@ function search(low: number, high: number, passes: (number: number) => boolean):
   return low;
 }
 
-/** About the most memory that a value takes, in bytes. A string takes one or two bytes for each UTF-16 unit. */
+/** An approximate upper bound on a value's memory, in bytes. A string takes one or two bytes per UTF-16 unit. */
 function memoryOf(value: unknown): number {
   return typeof value === "string" ? 2 * value.length : sizeOf(value);
 }
 
-/** About how many bytes a value takes when it is encoded. */
+/** The approximate encoded size of a value, in bytes. */
 export function sizeOf(value: unknown): number {
   if (typeof value === "string") return value.length;
   if (value instanceof Uint8Array) return value.byteLength;

@@ -12,7 +12,7 @@ import type { KeyValueAnswer, KeyValueCommand, KeyValueQuery, KeyValueResult } f
  */
 export const durableKeyValueMap: URL = ownModule("kv/map/durable-key-value");
 
-/** Begins the keys of the entries in the durable state. Each has the entry's value and version. */
+/** The prefix of the entries' keys in the durable state. Each record holds an entry's value and version. */
 const ENTRY = "e";
 /** The key of the number of entries in the durable state. */
 const SIZE = "n";
@@ -34,7 +34,7 @@ export default class DurableKeyValueMap
     this.#history = new ChangeHistory(0, maxChanges);
   }
 
-  /** Begins an empty history, since the changes from before are not stored. */
+  /** Starts with an empty history, since earlier changes are not stored. */
   opened(_state: StateReader, index: number): void {
     this.#history = new ChangeHistory(index, this.#maxChanges);
   }
@@ -72,10 +72,10 @@ class StoredCells implements Cells {
   }
 }
 
-/** The same for a command, which may change them. */
+/** The entries of the map in a durable state, for a command that may change them. */
 class StoredWritableCells extends StoredCells implements WritableCells {
   readonly #writer: StateWriter;
-  /** The key that was last found. Most commands read a key and then write it, and need not look for it twice. */
+  /** The last key that was found. Most commands read a key and then write it, so this saves a second lookup. */
   #found: string | undefined;
 
   constructor(state: StateWriter) {

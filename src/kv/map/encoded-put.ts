@@ -33,13 +33,13 @@ const PUT = wordOf("\xa3put");
 const SET = wordOf("\xa3set");
 const KEY = wordOf("\xa3key");
 const BYTES_BEFORE_KEY = 12;
-/** The name of the field `value`, as two words that overlap. */
+/** The field name `value`, as two overlapping words. */
 const VALUE_BEGIN = wordOf("\xa5val");
 const VALUE_END = wordOf("alue");
 const BYTES_BEFORE_VALUE = 6;
 /** The fourth field that a `set` may have: `version: undefined`. */
 const NO_VERSION = Buffer.from("\xa7version\xd4\0\0", "latin1");
-/** The type of a string of up to 31 bytes, which has its length in the low bits, and that of a string of up to 255. */
+/** The type bytes of a string of up to 31 bytes (fixstr, with the length in the low bits) and of up to 255 (str 8). */
 const SHORT_TEXT = 0xa0;
 const TEXT = 0xd9;
 

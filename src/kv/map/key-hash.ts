@@ -1,8 +1,8 @@
 const NOT_ASCII = 0x80;
-/** Drawn at random, so that clients cannot choose keys whose hashes collide. */
+/** Random, so that clients cannot choose keys whose hashes collide. */
 const SEED = Math.floor(Math.random() * 2 ** 32);
 
-/** {@link hashOf} for a key that lies from `start` to `end` of `bytes`. Undefined if the key is not ASCII. */
+/** {@link hashOf} for a key in `bytes` from `start` to `end`. Undefined if the key is not ASCII. */
 export function hashOfText(bytes: Uint8Array, start: number, end: number): number | undefined {
   let hash = SEED;
   for (let at = start; at < end; at++) {
@@ -26,8 +26,8 @@ function mix(hash: number, unit: number): number {
 }
 
 /**
- * Mixes the high bits into the low ones. A hash table uses only the low bits, which the high bits of a unit have not
- * reached.
+ * Mixes the high bits into the low ones. A hash table uses only the low bits, which would otherwise not depend on the
+ * high bits of any code unit.
  */
 function spread(hash: number): number {
   return hash ^ (hash >>> 15);

@@ -62,10 +62,10 @@ export function packRow({ key, version, value }: KeyValueEntry): Uint8Array {
   return packBriefly([key, version, value]);
 }
 
-/** @throws Error if the bytes from `start` to `end` do not begin like a row. */
+/** @throws Error if the bytes from `start` to `end` do not begin with a valid row header. */
 export function checkRow(bytes: Uint8Array, start: number, end: number): void {
   const isRow = bytes[start] === ROW && textHead(bytes, start + 1) > 0 && versionAt(bytes, start) < end;
-  if (!isRow) throw new Error(`no record begins with ${inspect(bytes.subarray(start, Math.min(end, start + 8)))}`);
+  if (!isRow) throw new Error(`not a valid record: ${inspect(bytes.subarray(start, Math.min(end, start + 8)))}`);
 }
 
 /** The key of the row that begins at `start`. */
@@ -103,7 +103,7 @@ export function hasKey(bytes: Uint8Array, start: number, key: string): boolean {
   return end - begin === key.length;
 }
 
-/** {@link hasKey} for an ASCII key that lies from `from` to `to` of `source`. */
+/** {@link hasKey} for an ASCII key in `source` from `from` to `to`. */
 export function hasKeyText(bytes: Uint8Array, start: number, source: Uint8Array, from: number, to: number): boolean {
   const head = textHead(bytes, start + 1);
   if (textLength(bytes, start + 1, head) !== to - from) return false;

@@ -33,7 +33,7 @@ const PAGE_BYTES = 1 << 20;
 /**
  * Applies a command. If it throws, nothing was changed.
  * @param index the index of the command's log entry.
- * @param history gets the changes.
+ * @param history receives the changes.
  */
 export function execute(
   cells: WritableCells,
@@ -71,7 +71,7 @@ class TrackedCells implements WritableCells {
   }
 }
 
-/** Holds the changes of a transaction back until `release`. Its reads reflect them before that. */
+/** Buffers a transaction's changes until `release`. The transaction's own reads see them at once. */
 class StagedCells implements WritableCells {
   readonly #cells: WritableCells;
   readonly #written = new Map<string, Cell | undefined>();
@@ -88,7 +88,7 @@ class StagedCells implements WritableCells {
     this.#written.set(key, cell);
   }
 
-  /** Makes all changes. */
+  /** Applies the buffered changes. */
   release(): void {
     for (const [key, cell] of this.#written) {
       // A key that the transaction has both created and deleted has not changed.
@@ -134,7 +134,7 @@ export function needsOrder({ op }: KeyValueQuery): boolean {
   return op === "scan" || op === "keys" || op === "digest";
 }
 
-/** Applies a command about one key. The change is its last step, so a command that throws has changed nothing. */
+/** Applies a single-key command. The write is its last step, so a command that throws has changed nothing. */
 function write(cells: WritableCells, command: KeyValueWrite): KeyValueResult<KeyValueWrite> {
   const { key } = checkKey(command);
   const before = cells.get(key);
@@ -172,7 +172,7 @@ function write(cells: WritableCells, command: KeyValueWrite): KeyValueResult<Key
   }
 }
 
-/** Applies a transaction. `cells` must hold its changes back, since a later command may throw. */
+/** Applies a transaction. `cells` must buffer its changes, since a later command may throw. */
 function transact(cells: WritableCells, { checks = [], commands }: KeyValueTransaction): TransactionResult {
   if (!Array.isArray(commands)) throw new Error(`txn: commands: expected an array, got ${inspect(commands)}`);
   if (!Array.isArray(checks)) throw new Error(`txn: checks: expected an array, got ${inspect(checks)}`);
@@ -224,7 +224,7 @@ function put(cells: WritableCells, key: string, value: unknown, before: Cell | u
   cells.set(key, { key, value, version: (before?.version ?? 0) + 1 });
 }
 
-/** A hash of all entries. Each entry is encoded anew, so that the hash does not depend on how the map was built. */
+/** A hash of all entries. Each entry is re-encoded, so that the hash does not depend on how the map was built. */
 function digest(cells: Cells): string {
   const hash = createHash("sha256");
   const all = rows(cells.from(""), cells.size, 0, (cell) => packRow(entryOf(cell)));
@@ -236,8 +236,8 @@ function digest(cells: Cells): string {
 export const SNAPSHOT_FORMAT = 3;
 
 /**
- * The chunks of a snapshot. The first row is its head: the number of entries, the index of the last command, and the
- * format. Then comes a row for each entry.
+ * The chunks of a snapshot. The first row is the header: the number of entries, the index of the last command, and the
+ * format. One row per entry follows.
  */
 export function chunks(cells: Iterable<Cell>, count: number, index: number): Iterable<Uint8Array> {
   return joinRows(rows(cells, count, index, keptRow));
@@ -257,13 +257,13 @@ function* rows(
   for (const cell of cells) yield rowOf(cell);
 }
 
-/** Reads the head of a snapshot. @throws Error if the snapshot has another format. */
+/** Reads the header of a snapshot. @throws Error if the snapshot has a different format. */
 export function readHead({ bytes, start, end }: RowPlace): { readonly count: number; readonly index: number } {
   const head = decodeWithin(bytes, start, end);
   const [count, index, format] = Array.isArray(head) ? (head as number[]) : [];
   if (count === undefined || index === undefined || format !== SNAPSHOT_FORMAT) {
     throw new Error(
-      `a snapshot of the map of format ${inspect(format)}, expected ${SNAPSHOT_FORMAT}: its head is ${inspect(head)}`,
+      `a snapshot of the map of format ${inspect(format)}, expected ${SNAPSHOT_FORMAT}: its header is ${inspect(head)}`,
     );
   }
   return { count, index };
@@ -302,7 +302,8 @@ function definedValue({ op, value }: { readonly op: string; readonly value: unkn
 function joined(before: unknown, { key, value }: { readonly key: string; readonly value: unknown }): string {
   if (typeof value !== "string") throw new Error(`append: value: expected a string, got ${inspect(value)}`);
   if (before === undefined) return value;
-  if (typeof before !== "string") throw new Error(`append: ${inspect(key)} holds no string but ${inspect(before)}`);
+  if (typeof before !== "string")
+    throw new Error(`append: ${inspect(key)} does not hold a string but ${inspect(before)}`);
   if (before.length + value.length > MAX_STRING_LENGTH) {
     throw new Error(`append: ${inspect(key)} would hold more than ${MAX_STRING_LENGTH} characters`);
   }

@@ -1,14 +1,14 @@
 /**
- * A command about one key of the key-value map. A key is a string of 1 to {@link MAX_KEY_BYTES} bytes in UTF-8. A value
- * is anything that can be encoded, except undefined, which stands for an absent key.
+ * A single-key command of the key-value map. A key is a string of 1 to {@link MAX_KEY_BYTES} bytes in UTF-8. A value is
+ * anything that can be encoded, except undefined, which stands for an absent key.
  */
 export type KeyValueWrite =
   | { readonly op: "put"; readonly key: string; readonly value: unknown }
   /** Puts a value if the key has this version, 0 for an absent key. Without a version it always puts. */
   | { readonly op: "set"; readonly key: string; readonly value: unknown; readonly version?: number | undefined }
-  /** Reads a value in the order of the log, as a command. A query costs less. */
+  /** Reads a value through the log, as a command. A query is cheaper. */
   | { readonly op: "get"; readonly key: string }
-  /** Appends to the string at the key. An absent key gets `value`; a value that is no string is an error. */
+  /** Appends to the string at the key. An absent key is set to `value`; a non-string value is an error. */
   | { readonly op: "append"; readonly key: string; readonly value: string }
   | { readonly op: "delete"; readonly key: string }
   /**
@@ -17,10 +17,10 @@ export type KeyValueWrite =
    */
   | { readonly op: "cas"; readonly key: string; readonly expected: unknown; readonly value: unknown };
 
-/** Commands that are carried out all together or not at all. Each command sees the changes of those before it. */
+/** Commands that are applied atomically. Each command sees the changes of those before it. */
 export interface KeyValueTransaction {
   readonly op: "txn";
-  /** The commands are carried out only if each of these keys has its version. Default: no conditions. */
+  /** The commands are applied only if each of these keys has the given version. Default: no conditions. */
   readonly checks?: readonly VersionCheck[] | undefined;
   readonly commands: readonly KeyValueWrite[];
 }
@@ -51,7 +51,7 @@ interface KeyValueResults {
 
 /** The result of a `set`. */
 export interface SetResult {
-  /** False if the key had another version. Then nothing was changed. */
+  /** False if the key had a different version, in which case nothing was changed. */
   readonly ok: boolean;
   /** The version that the key has now. */
   readonly version: number;
@@ -71,7 +71,7 @@ export interface TransactionResult {
   readonly ok: boolean;
   /** The results of the commands, in order. Empty if a check failed. */
   readonly results: readonly unknown[];
-  /** The first check that failed, with the version that the key really has. */
+  /** The first check that failed, with the key's actual version. */
   readonly conflict: VersionCheck | undefined;
 }
 
@@ -91,9 +91,9 @@ export type KeyValueQuery =
   /**
    * The changes made by log entries after the index `after`, to one key or to all that begin with `prefix`.
    *
-   * With `told`, which may be 0, the answer leaves out the first `told` changes of log entry `after + 1`, and it may
-   * end within a log entry: the changes of a large transaction do not fit into one message. Without `told` it never
-   * ends within one.
+   * With `told`, which may be 0, the answer skips the first `told` changes of log entry `after + 1`, and may end within
+   * a log entry, since the changes of a large transaction do not fit into one message. Without `told` it always ends at
+   * an entry boundary.
    */
   | {
       readonly op: "changes";
@@ -115,7 +115,7 @@ export interface KeyValueRange {
   readonly from?: string | undefined;
   /** Only keys before this one. Default: all. */
   readonly to?: string | undefined;
-  /** The most entries of a page, from 1 to 1,000. Default 100. A page of more than about 1 MiB ends earlier. */
+  /** The maximum number of entries per page, from 1 to 1,000. Default 100. A page also ends after about 1 MiB. */
   readonly limit?: number | undefined;
 }
 
@@ -123,7 +123,7 @@ export interface KeyValueRange {
 export interface KeyValueEntry {
   readonly key: string;
   readonly value: unknown;
-  /** How often the key was written since it was created, so 1 at first. A key that was deleted begins again at 1. */
+  /** The number of writes to the key since it was created, starting at 1. A deleted key starts again at 1. */
   readonly version: number;
 }
 
@@ -156,13 +156,13 @@ export interface KeyValueChanges {
   /** The answer has all changes up to this index, and there may be later ones. Undefined if there are no later ones. */
   readonly upTo: number | undefined;
   /**
-   * How many changes of log entry `upTo + 1` the answer deals with, too. The query that continues passes it as its
-   * `told`. Only in answers to a query with `told`.
+   * How many changes of log entry `upTo + 1` the answer also covers. The next query passes this as its `told`. Present
+   * only if the query had `told`.
    */
   readonly told?: number;
   /**
-   * For each of `changes`, its place among all changes of its log entry, counted from 1; 0 if no later change of that
-   * entry matches the query. Only in answers to a query with `told`.
+   * For each of `changes`, its position among all changes of its log entry, counted from 1; 0 if no later change of
+   * that entry matches the query. Present only if the query had `told`.
    */
   readonly places?: readonly number[];
 }
@@ -186,5 +186,5 @@ export type KeyValueAnswer<Query extends KeyValueQuery = KeyValueQuery> = KeyVal
 /** The longest key, in bytes of UTF-8. */
 export const MAX_KEY_BYTES = 1_024;
 
-/** The longest string that `append` makes, in UTF-16 units. */
+/** The maximum length of a string that `append` produces, in UTF-16 units. */
 export const MAX_STRING_LENGTH = 16 << 20;

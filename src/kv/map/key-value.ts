@@ -45,7 +45,7 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
   }
 
   /**
-   * Applies a put, or a set without a version, if its key is ASCII and its value is no array, object, date or
+   * Applies a put, or a set without a version, if its key is ASCII and its value is not an array, object, date or
    * undefined. Most commands are of this kind.
    */
   applyEncoded(
@@ -71,7 +71,7 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
     return needsOrder(query) ? this.#cells.sort() : undefined;
   }
 
-  /** Takes 10 ms for a million keys. The chunks are made when they are read. */
+  /** Takes 10 ms for a million keys. The chunks are encoded lazily. */
   snapshot(): Iterable<Uint8Array> {
     return chunks(this.#cells.all(), this.#cells.size, this.#index);
   }
@@ -94,7 +94,7 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
             ({ count, index } = readHead(place));
             cells = new MemoryCells(count);
           } else if (cells.size < count) cells.restore(place);
-          else throw new Error(`a snapshot with more entries than the ${count} that its head announces`);
+          else throw new Error(`a snapshot with more entries than the ${count} that its header declares`);
         }
       },
       finish: () => {

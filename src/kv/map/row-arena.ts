@@ -1,19 +1,16 @@
-/** Each row comes after its length. */
+/** The size of the length prefix of each row. */
 const LENGTH_BYTES = 4;
-/**
- * The size of the first chunk, which is small because many maps are. Each chunk is twice as large as the one before it,
- * up to the largest size.
- */
+/** The size of the first chunk, which is small because many maps are. Chunk sizes double up to the maximum. */
 const FIRST_CHUNK_BYTES = 512;
 const MAX_CHUNK_BYTES = 128 << 10;
 /** The arena may hold this much memory in addition to twice the size of the used rows. */
 const SLACK_BYTES = 1 << 20;
-/** The most dropped chunks that a small arena keeps to be filled again. */
+/** The maximum number of dropped chunks that a small arena keeps for reuse. */
 const MAX_SPARE = 64;
-/** The dropped chunks that a large arena keeps may take this part of the memory that it holds. */
+/** The fraction of its memory that a large arena may keep in dropped chunks for reuse. */
 const MAX_SPARE_PART = 1 / 4;
 
-/** A byte array with rows, one after another. */
+/** A byte array of consecutive rows. */
 export class Chunk {
   readonly bytes: Uint8Array;
   readonly view: DataView;
@@ -31,8 +28,8 @@ export class Chunk {
   readonly #onUnread: ((chunk: Chunk) => void) | undefined;
 
   /**
-   * @param onUnread called when the last reader has released the chunk. Undefined if the bytes are not the arena's, and
-   * must not be written to.
+   * @param onUnread called when the last reader has released the chunk. Undefined if the arena does not own the bytes,
+   * which are then read-only.
    */
   constructor(bytes: Uint8Array, first: number, onUnread?: (chunk: Chunk) => void) {
     this.bytes = bytes;
@@ -41,7 +38,7 @@ export class Chunk {
     this.#onUnread = onUnread;
   }
 
-  /** Whether the bytes are the arena's, which may fill them again. */
+  /** Whether the arena owns the bytes, and so may reuse them. */
   get isOwn(): boolean {
     return this.#onUnread !== undefined;
   }
@@ -77,33 +74,29 @@ export class Chunk {
     }
   }
 
-  /** Adds a reader. While there is one, the rows of the chunk stay as they are. */
+  /** Adds a reader. The chunk's rows are not overwritten while it has one. */
   retain(): void {
     this.#readers++;
   }
 
-  /**
-   * Removes a reader. If a reader is never removed, the chunk is not filled again but left to the garbage collector.
-   */
+  /** Removes a reader. A chunk that is never released is not reused, but left to the garbage collector. */
   release(): void {
     if (--this.#readers === 0) this.#onUnread?.(this);
   }
 }
 
 /**
- * Memory for rows. Rows are appended to chunks and never changed. A chunk without used rows is dropped. The owner of
- * the arena moves the used rows out of the `sparsest` chunk, so that the arena holds at most about twice the size of
- * the used rows.
+ * Memory for rows. Rows are appended to chunks and never changed. A chunk without used rows is dropped. The arena's
+ * owner moves the used rows out of the `sparsest` chunk, so that the arena holds at most about twice their size.
  *
- * A dropped chunk is filled again as soon as nothing reads from it. When such chunks were left to the garbage
- * collector, V8 counted those of a busy peer as growth of its heap, and went through the whole heap four times a
- * second.
+ * A dropped chunk is reused as soon as it has no readers. If it were left to the garbage collector, V8 would count new
+ * chunks as heap growth, and run a full collection four times a second on a busy peer.
  */
 export class RowArena {
   readonly #chunks: (Chunk | undefined)[] = [];
-  /** The numbers of dropped chunks, which new chunks get. */
+  /** The numbers of dropped chunks, to be reused for new ones. */
   readonly #free: number[] = [];
-  /** Byte arrays to be filled again. All have the largest size. */
+  /** Byte arrays for reuse, all of the maximum size. */
   readonly #spare: Uint8Array[] = [];
   /** The size of all chunks, without the dropped ones. */
   #held = 0;
@@ -119,12 +112,12 @@ export class RowArena {
     return this.#held;
   }
 
-  /** The chunk of this number; undefined if there is none, as for a negative number. */
+  /** The chunk with this number; undefined if there is none, or if the number is negative. */
   chunk(number: number): Chunk | undefined {
     return number < 0 ? undefined : this.#chunks[number];
   }
 
-  /** All chunks, each at its number. */
+  /** All chunks, indexed by number. */
   all(): (Chunk | undefined)[] {
     return [...this.#chunks];
   }
@@ -139,7 +132,7 @@ export class RowArena {
     return this.#add(chunk);
   }
 
-  /** Makes room for a row, which counts as used. @returns its chunk, in which it is the last row. */
+  /** Allocates a row, which counts as used. @returns its chunk, in which it is the last row. */
   append(rowBytes: number): Chunk {
     const chunk = this.reserve(rowBytes);
     chunk.append(rowBytes);
@@ -178,7 +171,7 @@ export class RowArena {
     return this.#held > 2 * this.#used + SLACK_BYTES;
   }
 
-  /** The chunk with the smallest part of used rows, other than the one to which rows are appended. */
+  /** The chunk with the smallest fraction of used rows, other than the current one. */
   sparsest(): Chunk | undefined {
     let least = 1;
     let sparsest: Chunk | undefined;
@@ -192,9 +185,9 @@ export class RowArena {
     return sparsest;
   }
 
-  /** Adds a chunk that has room for this many bytes. */
+  /** Adds a chunk with at least `needed` bytes of capacity. */
   #chunkFor(needed: number): Chunk {
-    // A large row gets a chunk of its own. The rest of the current chunk is left for later rows.
+    // A large row gets a dedicated chunk, which leaves the rest of the current chunk for later rows.
     const isLarge = needed > this.#nextBytes / 2;
     const chunk = this.#add(this.#newChunk(isLarge ? needed : this.#nextBytes));
     if (!isLarge) {
@@ -226,7 +219,7 @@ export class RowArena {
     this.#keepSpare(chunk);
   }
 
-  /** Keeps the bytes of a chunk to be filled again, if it was dropped and nothing reads from it. */
+  /** Keeps the bytes of a chunk for reuse, if it was dropped and has no readers. */
   #keepSpare({ isDropped, isRead, isOwn, bytes }: Chunk): void {
     if (!isDropped || isRead || !isOwn || bytes.length !== MAX_CHUNK_BYTES) return;
     const most = Math.max(MAX_SPARE, (MAX_SPARE_PART * this.#held) / MAX_CHUNK_BYTES);

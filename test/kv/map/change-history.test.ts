@@ -223,7 +223,7 @@ describe("the history of changes", () => {
     );
   });
 
-  test("looks at a limited number of changes for an answer, and tells its position even if no change matched", () => {
+  test("examines a limited number of changes for an answer, and reports its position even if no change matched", () => {
     const history = new ChangeHistory(0);
     for (let at = 0; at < 100_000; at++) history.add(3, { key: at === 90_000 ? "wanted" : "k", value: at, version: 1 });
     const answers = [];

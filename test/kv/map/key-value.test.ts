@@ -242,7 +242,7 @@ describe.each(KINDS)("%s", (_, make) => {
     expect(other.query({ op: "digest" })).not.toBe(one.query({ op: "digest" }));
   });
 
-  test("keys can be asked for by prefix", () => {
+  test("keys can be queried by prefix", () => {
     const map = filled(
       { op: "put", key: "user/2", value: 1 },
       { op: "put", key: "item/1", value: 1 },
@@ -260,7 +260,7 @@ describe.each(KINDS)("%s", (_, make) => {
     [{ op: "get", key: "" }, "get: key: expected a string of at least one character, got ''"],
     [{ op: "put", key: "k" }, "put: value: expected anything but undefined, which means absent"],
     [{ op: "append", key: "k", value: 5 }, "append: value: expected a string, got 5"],
-    [{ op: "append", key: "list", value: "x" }, "append: 'list' holds no string but [ 1 ]"],
+    [{ op: "append", key: "list", value: "x" }, "append: 'list' does not hold a string but [ 1 ]"],
     [{ op: "cas", key: "k", value: 1 }, "cas: expected: not given; give undefined for an absent key"],
     [{ op: "cas", key: "k", expected: "v" }, "cas: value: expected anything but undefined, which means absent"],
   ])("the bad command %o throws and changes nothing", (command, message) => {
@@ -376,7 +376,7 @@ describe.each(KINDS)("%s", (_, make) => {
     expect(map.query({ op: "changes", after: 0 })).toMatchObject({ changes: [{ version: 1 }, { version: 0 }] });
   });
 
-  test("keeps a limited number of changes, and tells the first index from which it has all of them", () => {
+  test("keeps a limited number of changes, and reports the first index from which it has all of them", () => {
     const map = make({ maxChanges: 3 });
     for (let index = 1; index <= 20; index++) map.apply({ op: "put", key: "k", value: index }, { index });
     expect(map.query({ op: "changes", after: 16 })).toEqual({ changes: [], firstIndex: 18, upTo: undefined });
@@ -384,7 +384,7 @@ describe.each(KINDS)("%s", (_, make) => {
     expect(map.query({ op: "changes", after: 17 })).toEqual({ changes, firstIndex: 18, upTo: undefined });
   });
 
-  test("a restored map tells that it has no changes from before its snapshot", () => {
+  test("a restored map reports that it has no changes from before its snapshot", () => {
     const map = make();
     map.apply({ op: "put", key: "k", value: 1 }, { index: 9 });
     const restored = make();

@@ -177,16 +177,16 @@ describe("cells in memory", () => {
     expect(cells.get("set")?.row?.()).toBeUndefined();
   });
 
-  test("refuse two rows of one key, and bytes that are no row", () => {
+  test("refuse two rows of one key, and bytes that are not a row", () => {
     for (const key of ["a", "é", "a long key, of more bytes than 31 are"]) {
       const row = () => Buffer.from(packRow({ key, version: 1, value: 1 }));
-      expect(() => restored([row(), row()])).toThrow("two records with the key");
+      expect(() => restored([row(), row()])).toThrow("duplicate record for the key");
     }
     for (const bad of ["text", [1, 2, 3], ["key", 1], { key: 1 }]) {
-      expect(() => restored([pack(bad)])).toThrow("no record begins with");
+      expect(() => restored([pack(bad)])).toThrow("not a valid record:");
     }
     const cut = packRow({ key: "a key", version: 1, value: 1 }).slice(0, 5);
-    expect(() => restored([cut])).toThrow("no record begins with");
+    expect(() => restored([cut])).toThrow("not a valid record:");
   });
 });
 
