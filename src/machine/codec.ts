@@ -226,14 +226,9 @@ export function decode(bytes: Uint8Array): unknown {
  * Decodes the bytes from `start` to `end`, like {@link decode}.
  * @param isBorrowed whether the byte arrays in the value are views of these bytes, and not copies.
  */
-export function decodeWithin(
-  { buffer, byteOffset }: Uint8Array,
-  start: number,
-  end: number,
-  isBorrowed = false,
-): unknown {
+export function decodeWithin(bytes: Uint8Array, start: number, end: number, isBorrowed = false): unknown {
   try {
-    return decoder.decode(buffer, byteOffset + start, byteOffset + end, isBorrowed);
+    return decoder.decode(bytes, start, end, isBorrowed);
   } catch (cause) {
     throw new RaftError("ERR_INVALID_COMMAND", `${end - start} bytes are not a valid encoded value`, { cause });
   }

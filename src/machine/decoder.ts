@@ -33,12 +33,8 @@ const { utf8Slice } = Buffer.prototype as unknown as {
 
 /** Decodes one value after another. */
 export class Decoder {
-  /**
-   * The whole buffer of the last value, cached because many values share a buffer. It is not a Buffer, because `slice`
-   * would then return Buffers for the byte arrays in the value.
-   */
+  /** The bytes being decoded. Never a Buffer, because `slice` would then return Buffers for byte arrays. */
   #source: Uint8Array = new Uint8Array();
-  #buffer = this.#source.buffer;
   #isBorrowed = false;
   #at = 0;
   #end = 0;
@@ -49,23 +45,19 @@ export class Decoder {
   }
 
   /**
-   * Decodes the value in `buffer` from `start` to `end`.
-   * @param isBorrowed whether its byte arrays are views of the buffer. Otherwise the value shares no memory with it.
+   * Decodes the value in `bytes` from `start` to `end`.
+   * @param isBorrowed whether its byte arrays are views of `bytes`. Otherwise the value shares no memory with them.
    * @throws RangeError if the bytes are not exactly one value; also whatever `readDate` throws.
    */
-  decode(buffer: ArrayBufferLike, start: number, end: number, isBorrowed = false): unknown {
+  decode(bytes: Uint8Array, start: number, end: number, isBorrowed = false): unknown {
     this.#isBorrowed = isBorrowed;
-    this.#begin(buffer, start, end);
+    this.#source =
+      bytes.constructor === Uint8Array ? bytes : new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
+    this.#at = start;
+    this.#end = Math.min(end, bytes.length);
     const value = this.#value();
     if (this.#at !== end) throw new RangeError(`a value ends at ${this.#at}, and its bytes at ${end}`);
     return value;
-  }
-
-  #begin(buffer: ArrayBufferLike, start: number, end: number): void {
-    if (this.#buffer !== buffer) this.#source = new Uint8Array(buffer);
-    this.#buffer = buffer;
-    this.#at = start;
-    this.#end = end;
   }
 
   #value(): unknown {
@@ -183,7 +175,7 @@ export class Decoder {
 
   #bytes(length: number): Uint8Array {
     const start = this.#take(length);
-    return this.#isBorrowed ? new Uint8Array(this.#buffer, start, length) : this.#source.slice(start, this.#at);
+    return this.#isBorrowed ? this.#source.subarray(start, this.#at) : this.#source.slice(start, this.#at);
   }
 
   #float(): number {
