@@ -2,28 +2,27 @@ import { createRequire } from "node:module";
 import { isAbsolute } from "node:path";
 import { pathToFileURL } from "node:url";
 import { RaftError } from "../base/errors.ts";
-import { KeyValueMap } from "../kv/map/key-value.ts";
-import { construct, type FormerCluster, seedCommands, whileLoading } from "./command-clock.ts";
+import { construct, whileLoading } from "./command-clock.ts";
 import { replaceClocks } from "./replace-clocks.ts";
 import type { AnyStateMachine, DurableStateMachine, StateMachine, StateMachineClass } from "./state-machine.ts";
 
 /** The state machine that the peers of a cluster run. */
 export interface MachineSpec {
-  /** The URL of the module whose default export is the class. Undefined stands for the built-in {@link KeyValueMap}. */
+  /** The URL of the module whose default export is the class. Undefined stands for the built-in key-value map. */
   readonly module: string | undefined;
   /** The argument of the constructor. */
   readonly options?: unknown;
 }
 
 /**
- * The name of a static method of our own machines that need other modules. It is called once in a thread with the options and the flags
- * that were left out, and the constructor gets what it resolves with in the place of the options.
+ * The key of a static method of built-in machines that load other modules. It is called once per thread with the
+ * options and the omitted flags, and its result is passed to the constructor instead of the options.
  */
 export const LOAD = Symbol("load");
 
 /**
- * The property of a state machine with a hash of the code that carries out its commands. Without it, the version says
- * whether two hosts have the same code.
+ * The key of a state machine's property that holds a hash of the code that executes its commands. Without it, the
+ * version decides whether two hosts run the same code.
  */
 export const CODE = Symbol("code");
 
@@ -31,33 +30,18 @@ const METHODS = ["apply", "query", "snapshot", "restore"] as const satisfies rea
 const DURABLE_METHODS = ["apply", "query"] as const satisfies readonly (keyof DurableStateMachine)[];
 
 /**
- * Imports the module of a state machine into this thread and creates an instance.
+ * Imports a state machine's module into this thread.
  * @param leftOut the app's flags whose preloads did not run in this thread.
- * @param cluster the cluster's id. The machine's random numbers depend on it, and on those of `former`.
- * @throws RaftError `ERR_MACHINE_MODULE`, with the `cause` if there is one. The module is missing, throws, is
- * TypeScript that this Node.js cannot load, or has no class as its default export; or the constructor throws, or the
- * class lacks a method.
+ * @returns a function that creates an instance on each call.
+ * @throws RaftError `ERR_MACHINE_MODULE`, with the `cause` if there is one: the module is missing, throws, is
+ * TypeScript that this Node.js cannot load, or does not export a class by default. The returned function throws the
+ * same error if the constructor throws or the class lacks a method.
  */
-export async function loadMachine(
-  spec: MachineSpec,
-  leftOut?: readonly string[],
-  cluster = "",
-  former: readonly FormerCluster[] = [],
-): Promise<AnyStateMachine> {
-  seedCommands(cluster, former);
-  return (await loadFactory(spec, leftOut))();
-}
-
-/**
- * Like {@link loadMachine}, but returns a function that creates an instance each time. The function throws the errors
- * of the constructor.
- * @throws RaftError as `loadMachine` does.
- */
-export async function loadFactory(
-  { module: href, options }: MachineSpec,
-  leftOut: readonly string[] = [],
+export async function importFactory(
+  href: string,
+  options: unknown,
+  leftOut: readonly string[],
 ): Promise<() => AnyStateMachine> {
-  if (href === undefined) return () => new KeyValueMap();
   const Machine: StateMachineClass & { [LOAD]?: (...given: unknown[]) => Promise<unknown> } = await importClass(
     href,
     leftOut,
@@ -68,7 +52,7 @@ export async function loadFactory(
     try {
       machine = construct(() => new Machine(given));
     } catch (cause) {
-      throw failed(`the state machine of ${href} cannot be made: ${messageOf(cause)}`, cause);
+      throw failed(`the state machine of ${href} cannot be constructed: ${messageOf(cause)}`, cause);
     }
     const missing = isDurable(machine)
       ? DURABLE_METHODS.filter((method) => typeof machine[method] !== "function")
@@ -79,9 +63,9 @@ export async function loadFactory(
 }
 
 /**
- * Whether a state machine that could not be loaded may be loadable after the app's preloads have run in this thread.
- * This is so if Node.js does not find or cannot read a module, or if the code needs something that does not exist here.
- * Other errors that a module throws are no reason to try.
+ * Whether a state machine that failed to load might load once the app's preloads have run in this thread. That is
+ * possible if Node.js cannot find or parse a module, or if the code uses something that is not defined here. Other
+ * errors that a module throws do not justify a retry.
  */
 export function mayNeedPreloads(error: unknown): boolean {
   const cause = error instanceof RaftError ? error.cause : undefined;
@@ -96,7 +80,7 @@ export function isDurable(machine: AnyStateMachine): machine is DurableStateMach
 
 /**
  * Imports the module into this thread. @returns the class that it exports by default.
- * @throws RaftError as `loadMachine` does.
+ * @throws RaftError as `importFactory` does.
  */
 export async function importClass(href: string, leftOut: readonly string[]): Promise<StateMachineClass> {
   replaceClocks();
@@ -121,7 +105,7 @@ export async function importDefaultClass(
     }
     throw failed(`the state machine's module cannot be loaded: ${href}: ${messageOf(cause)}`, cause);
   }
-  // The default export of a module that was compiled to CommonJS is an object, which has the real one.
+  // The default export of a module that was compiled to CommonJS is an object that wraps the real one.
   const outer = exports.default;
   const found = typeof outer === "object" && outer !== null ? (outer as { default?: unknown }).default : outer;
   if (typeof found !== "function") throw failed(`${href} has no default export that is a class`);
@@ -147,9 +131,9 @@ function isTsx(flag: string): boolean {
 }
 
 /**
- * Makes this thread load TypeScript with the tsx that is installed beside the state machine's module, or else with the one
- * that the app runs under. This must happen before the first import, since Node.js remembers a failed one. Both halves of tsx are needed, since the module may be
- * CommonJS.
+ * Registers tsx in this thread: the copy installed beside the state machine's module, or else the one that the app runs
+ * under. This must happen before the first import, since Node.js caches a failed one. Both the ESM and the CommonJS
+ * hooks are needed, since the module may be either.
  * @returns the error if tsx cannot be used.
  */
 async function registerTsx(href: string, leftOut: readonly string[]): Promise<unknown> {

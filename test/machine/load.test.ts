@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { loadMachine } from "../../src/actors/shared/load-machine.ts";
 import { KeyValueMap } from "../../src/kv/map/key-value.ts";
-import { loadMachine } from "../../src/machine/load.ts";
 import type { StateMachine } from "../../src/machine/state-machine.ts";
 
 const run = promisify(execFile);
@@ -70,7 +70,9 @@ describe("loadMachine", () => {
   );
 
   test("keeps what the constructor throws as the cause", async () => {
-    const error = await expectFailure(COUNTER.href, /cannot be made: cannot count from NaN$/, { from: Number.NaN });
+    const error = await expectFailure(COUNTER.href, /cannot be constructed: cannot count from NaN$/, {
+      from: Number.NaN,
+    });
     expect(error.cause).toBeInstanceOf(RangeError);
   });
 
@@ -89,7 +91,7 @@ describe("loadMachine", () => {
   });
 });
 
-// As in the published package: compiled JavaScript loads the user's TypeScript, in a thread of its own.
+// As in the published package: compiled JavaScript loads the user's TypeScript, in a dedicated thread.
 describe("loadMachine, compiled, in a thread", () => {
   const root = fileURLToPath(new URL("../..", import.meta.url));
   const nativeTypes = Boolean((process.features as { typescript?: unknown }).typescript);
@@ -102,7 +104,7 @@ describe("loadMachine, compiled, in a thread", () => {
         rootDir: join(root, "src"),
         typeRoots: [join(root, "node_modules/@types")],
       },
-      files: [join(root, "src/machine/load.ts")],
+      files: [join(root, "src/actors/shared/load-machine.ts")],
       include: [],
     };
     await writeFile(join(folder, "tsconfig.json"), JSON.stringify(config));
@@ -112,7 +114,7 @@ describe("loadMachine, compiled, in a thread", () => {
     await writeFile(
       join(folder, "thread.mjs"),
       `import { parentPort, workerData } from "node:worker_threads";
-       import { loadMachine } from "./dist/machine/load.js";
+       import { loadMachine } from "./dist/actors/shared/load-machine.js";
        const machine = await loadMachine({ module: workerData, options: { from: 40 } }).catch((error) => error);
        parentPort.postMessage(machine.message ?? machine.apply(2));`,
     );

@@ -1,8 +1,8 @@
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { hashSeed, seededRandom } from "../../base/random.ts";
-import { encodeReply } from "../../machine/codec.ts";
+import { encodeResults } from "../../machine/codec.ts";
 import { watchProgress } from "../../machine/command-clock.ts";
-import { loadMachine, mayNeedPreloads } from "../../machine/load.ts";
+import { mayNeedPreloads } from "../../machine/load.ts";
 import { DEFAULT_LIMITS } from "../../raft/options.ts";
 import { heldGate } from "../../storage/gate.ts";
 import { LmdbStore } from "../../storage/lmdb.ts";
@@ -11,6 +11,7 @@ import { RecordFile, recordPath } from "../recording/record-file.ts";
 import { RecordedRaft } from "../recording/recorded-raft.ts";
 import { PeerEnd } from "../shared/channel-ends.ts";
 import { Fence } from "../shared/fence.ts";
+import { loadMachine } from "../shared/load-machine.ts";
 import { MachineCalls } from "../shared/machine-calls.ts";
 import { monotonicNow } from "../shared/monotonic.ts";
 import { fallAsleep, freezeIfAsked, isFrozen } from "../shared/pause.ts";
@@ -226,7 +227,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   driver.addClient(APP);
   watch();
   // The first call takes 2 ms, since it is compiled. Otherwise the first client after an election would wait for that.
-  encodeReply([{ result: true, threw: undefined }]);
+  encodeResults([{ result: true, threw: undefined }]);
   orTell(() => driver.turn());
   report({ kind: "up" });
   live();

@@ -1,9 +1,8 @@
-import type { CommandRun } from "../../machine/command-run.ts";
 import { endOfPlain } from "../../machine/msgpack.ts";
 import type { Source } from "../../machine/source.ts";
 import { hashOfText } from "./key-hash.ts";
 
-/** Where the key and the value of a put lie in the bytes of its encoded command. */
+/** The offsets of a put's key and value in the bytes of its encoded command. */
 export interface EncodedPut {
   /** Where the encoded key begins. */
   key: number;
@@ -34,13 +33,13 @@ const PUT = wordOf("\xa3put");
 const SET = wordOf("\xa3set");
 const KEY = wordOf("\xa3key");
 const BYTES_BEFORE_KEY = 12;
-/** The name of the field `value`, as two words that overlap. */
+/** The field name `value`, as two overlapping words. */
 const VALUE_BEGIN = wordOf("\xa5val");
 const VALUE_END = wordOf("alue");
 const BYTES_BEFORE_VALUE = 6;
 /** The fourth field that a `set` may have: `version: undefined`. */
 const NO_VERSION = Buffer.from("\xa7version\xd4\0\0", "latin1");
-/** The type of a string of up to 31 bytes, which has its length in the low bits, and that of a string of up to 255. */
+/** The type bytes of a string of up to 31 bytes (fixstr, with the length in the low bits) and of up to 255 (str 8). */
 const SHORT_TEXT = 0xa0;
 const TEXT = 0xd9;
 
@@ -50,22 +49,10 @@ export function emptyPut(): EncodedPut {
 }
 
 /**
- * Reads the puts with which a run begins; see {@link readPut}.
- * @param puts gets them. The objects in it are used again.
- * @returns their number.
- */
-export function readPuts({ source, starts, ends, count }: CommandRun, puts: EncodedPut[]): number {
-  while (puts.length < count) puts.push(emptyPut());
-  for (let nth = 0; nth < count; nth++) {
-    if (!readPut(source, starts[nth] as number, ends[nth] as number, puts[nth] as EncodedPut)) return nth;
-  }
-  return count;
-}
-
-/**
- * Finds the key and the value of the command that lies from `start` to `end`, and notes them in `put`.
- * @returns whether it is a put, or a set without a version, that can be applied without decoding it: its fields are in the order of
- * `KeyValueWrite`, its key is 1 to 255 characters of ASCII, and its value is no array, object, date or undefined.
+ * Locates the key and value of the command from `start` to `end`, and records them in `put`.
+ * @returns whether the command can be applied without decoding it: a put, or a set without a version, whose fields are
+ * in the order of `KeyValueWrite`, whose key is 1 to 255 ASCII characters, and whose value is not an array, object,
+ * date or undefined.
  */
 export function readPut({ bytes, view }: Source, start: number, end: number, put: EncodedPut): boolean {
   const key = start + BYTES_BEFORE_KEY;
