@@ -71,8 +71,8 @@ it("brings everything whole from one thread to another", async () => {
     const { workerData: memory } = require("node:worker_threads");
     (async () => {
       if (!("typescript" in process.features)) (await import(${JSON.stringify(import.meta.resolve("tsx/esm/api"))})).register();
-      const { QueueWriter } = await import(${JSON.stringify(module)});
-      const writer = new QueueWriter(memory, 0, ${ringBytes}, new Uint8Array(4));
+      const { RingWriter } = await import(${JSON.stringify(module)});
+      const writer = new RingWriter(memory, 0, ${ringBytes}, new Uint8Array(4));
       for (let number = 0; number < 5_000; ) {
         const at = writer.begin(number % 700);
         if (at === undefined) continue;
@@ -82,10 +82,15 @@ it("brings everything whole from one thread to another", async () => {
     })();`;
   const worker = new Worker(program, { eval: true, workerData: memory });
   onTestFinished(() => worker.terminate().then(() => {}));
+  let failure: unknown;
+  worker.once("error", (error) => {
+    failure = error;
+  });
   const from = new RingReader(memory, 0, ringBytes, new Uint8Array(4));
   for (let number = 0; number < 5_000; ) {
     const body = from.read();
     if (body === undefined) {
+      if (failure !== undefined) throw failure;
       await new Promise((resolve) => setImmediate(resolve));
       continue;
     }
