@@ -194,11 +194,6 @@ export class Driver {
     );
   }
 
-  /** Whether somebody waits for what this peer applies: a query, or a reader of its events. */
-  get isAwaited(): boolean {
-    return this.#queries.bytes > 0 || this.#watch !== undefined || this.#options.trace !== false;
-  }
-
   /** When `turn` must be called next, even if no message arrives. */
   get wakeAt(): number {
     return Math.min(

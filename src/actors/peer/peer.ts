@@ -26,7 +26,7 @@ import { Driver } from "./driver.ts";
 import { fencedStore } from "./fenced-store.ts";
 import { freeBuffer } from "./free-buffer.ts";
 import { rehearse } from "./rehearsal.ts";
-import { dozeTimesOf, timingOf } from "./timing.ts";
+import { timingOf } from "./timing.ts";
 
 // The thread of a peer: opens the store, loads the state machine, and then runs the shell in a loop.
 
@@ -86,7 +86,6 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     id,
     incarnation: store.state.incarnation,
     wakeups,
-    doze: dozeTimesOf(settings),
     now: monotonicNow,
     otherwise: new SupervisedLinks(data.rpc),
   });
@@ -167,13 +166,12 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
       if (isStopped) return;
       driver.turn();
       const now = monotonicNow();
-      const wakeAt = Math.min(driver.wakeAt, links.wakeDozing(now));
       if (now >= began + (calls.count === called ? IDLE_EVENT_LOOP_EVERY_MS : EVENT_LOOP_EVERY_MS)) return;
-      if (links.setAwaited(driver.isAwaited) || !isEmpty || driver.isBusy) continue;
+      if (!isEmpty || driver.isBusy) continue;
       if (now >= rehearseAt) {
         rehearseAt = Number.POSITIVE_INFINITY;
         if (driver.raft.role === "follower") rehearse();
-      } else fallAsleep(pauses, position, () => sleep(wakeups, position, heard, wakeAt - now));
+      } else fallAsleep(pauses, position, () => sleep(wakeups, position, heard, driver.wakeAt - now));
     }
   }
 

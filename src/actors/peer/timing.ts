@@ -1,12 +1,8 @@
 import type { RaftOptions } from "../../raft/options.ts";
 import type { Settings } from "../shared/settings.ts";
-import type { DozeTimes } from "./doze.ts";
 
 /** The part of a heartbeat interval for which news may wait for another message: short, and such messages are rare beside the others. */
 const NEWS_PART = 0.1;
-
-/** The longest doze in milliseconds, whatever the heartbeat interval. The follower's status may be that much older. */
-const MAX_DOZE_MS = 25;
 
 /** The part of the entries between two snapshots that stays in the log, for followers that missed a few rounds. */
 const SNAPSHOT_TAIL_PART = 0.1;
@@ -30,9 +26,4 @@ export function timingOf({ heartbeatMs, electionMs, maxClockDrift, snapshotEvery
     snapshotTailMax: snapshotEvery,
     snapshotTailBytes: SNAPSHOT_TAIL_BYTES,
   } satisfies Partial<RaftOptions>;
-}
-
-/** How long a follower may doze: at most half a heartbeat interval, and only until the next packet with news is overdue. */
-export function dozeTimesOf({ heartbeatMs }: Timing): DozeTimes {
-  return { longestMs: Math.min(MAX_DOZE_MS, heartbeatMs / 2), afterLastMs: 1.5 * heartbeatMs * NEWS_PART };
 }

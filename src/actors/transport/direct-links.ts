@@ -1,6 +1,5 @@
 import type { PeerId } from "../../raft/message.ts";
 import { isQuorum } from "../../raft/quorum.ts";
-import { Doze, type DozeTimes } from "../peer/doze.ts";
 import { type LinkMemory, LinkTable } from "./link-memory.ts";
 import type { Links } from "./links.ts";
 import { RingReader, RingWriter } from "./ring-buffer.ts";
@@ -45,7 +44,6 @@ export interface DirectLinksOptions {
   readonly incarnation: number;
   /** See wakeup.ts. */
   readonly wakeups: Int32Array;
-  readonly doze: DozeTimes;
   /** The clock that all threads share. */
   readonly now: () => number;
   /** Takes the messages that cannot go directly: the link is closed, or its queue is full. */
@@ -60,7 +58,6 @@ interface Neighbour {
   readonly linkFrom: number;
   readonly writer: RingWriter;
   readonly reader: RingReader;
-  readonly doze: Doze;
   /** The neighbour's link to itself; see `LinkMemory.receivers`. */
   readonly itself: number;
 }
@@ -74,7 +71,6 @@ export class DirectLinks implements Links {
   readonly #byId: ReadonlyMap<PeerId, Neighbour>;
   /** The neighbour whose queue is read next, so that none is left out when there is much to read. */
   #next = 0;
-  #isAwaited: boolean | undefined;
 
   constructor(options: DirectLinksOptions) {
     const { memory, peers, id } = options;
@@ -89,8 +85,7 @@ export class DirectLinks implements Links {
         const linkFrom = table.link(peer, id);
         const writer = new RingWriter(queues, table.queueAt(linkTo), ringBytes, bytes);
         const reader = new RingReader(queues, table.queueAt(linkFrom), ringBytes, bytes);
-        const doze = new Doze(options.doze);
-        return { id: peer, position, linkTo, linkFrom, writer, reader, doze, itself: table.link(peer, peer) };
+        return { id: peer, position, linkTo, linkFrom, writer, reader, itself: table.link(peer, peer) };
       })
       .filter((neighbour) => neighbour.id !== id);
     this.#byId = new Map(this.#neighbours.map((neighbour) => [neighbour.id, neighbour]));
@@ -99,28 +94,6 @@ export class DirectLinks implements Links {
   send(bundles: readonly Bundle[]): void {
     const others = bundles.filter((bundle) => !this.#pass(bundle));
     if (others.length > 0) this.#options.otherwise.send(others);
-  }
-
-  /** Wakes the followers that have dozed long enough. @returns when this must be called next. */
-  wakeDozing(now: number): number {
-    let next = Number.POSITIVE_INFINITY;
-    for (const neighbour of this.#neighbours) {
-      if (now >= neighbour.doze.wakeAt) this.#wake(neighbour, now);
-      next = Math.min(next, neighbour.doze.wakeAt);
-    }
-    return next;
-  }
-
-  /**
-   * Says whether somebody waits for what this peer applies. It does not doze then.
-   * @returns whether that has just begun. The caller must then look for packets once more before it sleeps.
-   */
-  setAwaited(isAwaited: boolean): boolean {
-    if (isAwaited === this.#isAwaited) return false;
-    const { peers, id } = this.#options;
-    this.#isAwaited = isAwaited;
-    this.#table.setAwaited(peers.indexOf(id), isAwaited);
-    return isAwaited;
   }
 
   /**
@@ -164,25 +137,18 @@ export class DirectLinks implements Links {
   #pass({ to, fromIncarnation, toIncarnation, isQuiet, messages }: Bundle): boolean {
     const neighbour = this.#byId.get(to);
     if (neighbour === undefined) return false;
-    const { linkTo, writer, position, doze } = neighbour;
+    const { linkTo, writer, position } = neighbour;
     const receiver = this.#table.receiver(linkTo);
     if (receiver === 0 || (toIncarnation !== 0 && toIncarnation !== receiver)) return false;
     const byteLength = framesBytes(messages);
-    const now = this.#options.now();
-    const mayWait = isQuiet || doze.admits(messages, byteLength, now);
-    this.#header.set(fromIncarnation, receiver, isQuiet, mayWait ? now : 0);
+    this.#header.set(fromIncarnation, receiver, isQuiet, isQuiet ? this.#options.now() : 0);
     const at = writer.begin(byteLength);
     if (at === undefined) return false;
     writeFrames(messages, writer.bytes, at);
     writer.commit();
-    if (!mayWait || (!isQuiet && this.#table.isAwaited(position))) this.#wake(neighbour, now);
+    if (!isQuiet) wake(this.#options.wakeups, position);
     for (const { type } of messages) this.#table.countMessage(linkTo, TYPE_CODES[type]);
     this.#table.countBytes(linkTo, byteLength);
     return true;
-  }
-
-  #wake({ position, doze }: Neighbour, now: number): void {
-    wake(this.#options.wakeups, position);
-    doze.woken(now);
   }
 }

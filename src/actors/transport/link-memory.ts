@@ -37,8 +37,6 @@ export interface LinkMemory {
    * itself has the incarnation of the peer that is up.
    */
   readonly receivers: SharedArrayBuffer;
-  /** An Int32 for each peer: 1 while somebody waits for what it applies; see doze.ts. */
-  readonly awaited: SharedArrayBuffer;
   /** BigInt64s, see `COUNTERS`. */
   readonly counters: SharedArrayBuffer;
   /** A queue for each link; see ring-buffer.ts. */
@@ -52,7 +50,6 @@ export function createLinks(peers: number): LinkMemory {
   const ringBytes = Math.min(MAX_QUEUE_BYTES, 2 ** Math.floor(Math.log2(MAX_TOTAL_BYTES / links)));
   return {
     receivers: new SharedArrayBuffer(links * Int32Array.BYTES_PER_ELEMENT),
-    awaited: new SharedArrayBuffer(peers * Int32Array.BYTES_PER_ELEMENT),
     counters: new SharedArrayBuffer(links * COUNTERS * BigInt64Array.BYTES_PER_ELEMENT),
     queues: new SharedArrayBuffer(links * queueBytes(ringBytes)),
     ringBytes,
@@ -63,15 +60,13 @@ export function createLinks(peers: number): LinkMemory {
 export class LinkTable {
   readonly #positions: ReadonlyMap<PeerId, number>;
   readonly #receivers: Int32Array;
-  readonly #awaited: Int32Array;
   readonly #counters: BigInt64Array;
   readonly #queueBytes: number;
 
   /** @param peers all peers, in an order that all threads share. */
-  constructor({ receivers, awaited, counters, ringBytes }: LinkMemory, peers: readonly PeerId[]) {
+  constructor({ receivers, counters, ringBytes }: LinkMemory, peers: readonly PeerId[]) {
     this.#positions = new Map(peers.map((peer, position) => [peer, position]));
     this.#receivers = new Int32Array(receivers);
-    this.#awaited = new Int32Array(awaited);
     this.#counters = new BigInt64Array(counters);
     this.#queueBytes = queueBytes(ringBytes);
   }
@@ -89,16 +84,6 @@ export class LinkTable {
   /** Opens a link to an incarnation of the receiver, or closes it with 0. For the supervisor's thread. */
   setReceiver(link: number, incarnation: number): void {
     Atomics.store(this.#receivers, link, incarnation);
-  }
-
-  /** Whether somebody waits for what the peer at this position applies. */
-  isAwaited(position: number): boolean {
-    return Atomics.load(this.#awaited, position) === 1;
-  }
-
-  /** For the thread of that peer. */
-  setAwaited(position: number, isAwaited: boolean): void {
-    Atomics.store(this.#awaited, position, isAwaited ? 1 : 0);
   }
 
   /** Where the queue of a link begins. */

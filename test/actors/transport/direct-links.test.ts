@@ -1,14 +1,12 @@
-import { describe, expect, it } from "vitest";
+import { expect, it } from "vitest";
 import { DirectLinks } from "../../../src/actors/transport/direct-links.ts";
 import { FaultTable } from "../../../src/actors/transport/faults.ts";
 import { createLinks, LinkTable } from "../../../src/actors/transport/link-memory.ts";
 import { Network } from "../../../src/actors/transport/network.ts";
 import { type Bundle, decodeFrames, packetOf } from "../../../src/actors/transport/wire.ts";
-import { EntryKind, packEntries, stampBatch } from "../../../src/raft/entry.ts";
 import type { Message } from "../../../src/raft/message.ts";
 
 const PEERS = ["a", "b", "c"];
-const DOZE = { longestMs: 25, afterLastMs: 8 };
 
 /** Peers whose first lives are up, and the network that the supervisor's thread has. */
 function setUp() {
@@ -35,7 +33,6 @@ function setUp() {
       incarnation,
       wakeups,
       otherwise,
-      doze: DOZE,
       now: () => clock.now,
     });
   };
@@ -149,81 +146,10 @@ it("what goes directly is counted as if it went through the supervisor", () => {
   expect(network.counters().bytes).toBe(direct.bytes + (direct.byPeer["a"]?.bytes ?? 0));
 });
 
-describe("a follower that commits do not wait for", () => {
-  /** A leader `a` that has just woken `b` for the entries up to 10, of which 9 are committed. */
-  function underLoad() {
-    const peers = setUp();
-    const { a, wakeups, clock } = peers;
-    const wakes = (step: () => void) => {
-      const before = wakeups[1];
-      step();
-      return wakeups[1] !== before;
-    };
-    /** Sends the entries after `prevLogIndex` up to `lastIndex`, some time later. @returns whether that wakes `b`. */
-    const send = (
-      afterMs: number,
-      prevLogIndex: number,
-      lastIndex: number,
-      leaderCommit: number,
-      { term = 1, bytes = 8 } = {},
-    ) => {
-      clock.now += afterMs;
-      const entries = Array.from({ length: lastIndex - prevLogIndex }, () => new Uint8Array(bytes));
-      const at = { firstIndex: prevLogIndex + 1, term, time: 0 };
-      const batches = entries.length === 0 ? [] : [stampBatch(packEntries(EntryKind.command, entries), at)];
-      const fields = { term, prevLogIndex, prevLogTerm: 1, leaderCommit, round: 1, isQuiet: false, batches };
-      return wakes(() => a.send([bundle("a", "b", term, { messages: [{ type: "AppendEntries", ...fields }] })]));
-    };
-    expect(send(0, 0, 10, 9)).toBe(true);
-    return { ...peers, send, wakes };
-  }
-
-  it("is woken once in a while as long as packets come, and then finds them all", () => {
-    const { b, send } = underLoad();
-    const woken = Array.from({ length: 10 }, (_, nth) => send(5, 10 * nth + 10, 10 * nth + 20, 10 * nth + 19));
-    expect(woken).toEqual([false, false, false, false, true, false, false, false, false, true]);
-    expect(received(b)).toHaveLength(11);
-  });
-
-  it("is woken when no further packet comes", () => {
-    const { a, clock, send, wakes } = underLoad();
-    expect(a.wakeDozing(clock.now)).toBe(Number.POSITIVE_INFINITY);
-    expect(send(5, 10, 20, 19)).toBe(false);
-    const due = clock.now + DOZE.afterLastMs;
-    expect(wakes(() => expect(a.wakeDozing(due - 1)).toBe(due))).toBe(false);
-    expect(wakes(() => expect(a.wakeDozing(due)).toBe(Number.POSITIVE_INFINITY))).toBe(true);
-  });
-
-  it.each([
-    ["entries that a commit waits for", 10, 20, 10, {}],
-    ["a heartbeat, which a read may wait for", 10, 10, 10, {}],
-    ["entries with which it catches up", 10, 20, 500, {}],
-    ["entries that are sent again", 5, 10, 9, {}],
-    ["the entries of a new term", 10, 20, 19, { term: 2 }],
-    ["a large packet", 10, 20, 19, { bytes: 60_000 }],
-  ])("is woken at once for %s", (_, prevLogIndex, lastIndex, leaderCommit, more) => {
-    expect(underLoad().send(5, prevLogIndex, lastIndex, leaderCommit, more)).toBe(true);
-  });
-
-  it("is woken at once while somebody waits for what it applies", () => {
-    const { b, send } = underLoad();
-    expect([b.setAwaited(true), b.setAwaited(true)]).toEqual([true, false]);
-    expect(send(5, 10, 20, 19)).toBe(true);
-    expect(b.setAwaited(false)).toBe(false);
-    expect(send(5, 20, 30, 29)).toBe(false);
-  });
-
-  it("dozes again in its next life, if it was awaited when it died", () => {
-    const { b, network, start, send } = underLoad();
-    b.setAwaited(true);
-    network.down("b", 1);
-    start("b", 2).setAwaited(false);
-    expect(send(5, 10, 20, 19)).toBe(false);
-  });
-
-  it("learns when a packet arrived, so that its election timer does not begin when it wakes up (§5.2)", () => {
-    const { b, clock, send } = underLoad();
-    send(5, 10, 20, 19);
-    expect([b.receive(), b.receive()]).toMatchObject([{ arrivedAt: undefined }, { arrivedAt: clock.now }]);
-  });
+it("stamps a quiet packet, so that the election timer restarts at its arrival and not when it is read (§5.2)", () => {
+  const { a, b, clock } = setUp();
+  a.send([bundle("a", "b", 1), bundle("a", "b", 1, { isQuiet: true })]);
+  const sentAt = clock.now;
+  clock.now += 20;
+  expect([b.receive(), b.receive()]).toMatchObject([{ arrivedAt: undefined }, { arrivedAt: sentAt }]);
 });
