@@ -1,6 +1,5 @@
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { hashSeed, seededRandom } from "../../base/random.ts";
-import { encodeReply } from "../../machine/codec.ts";
 import { watchProgress } from "../../machine/command-clock.ts";
 import { loadMachine, mayNeedPreloads } from "../../machine/load.ts";
 import { DEFAULT_LIMITS } from "../../raft/options.ts";
@@ -25,7 +24,6 @@ import type { Delivery } from "../transport/wire.ts";
 import { Driver } from "./driver.ts";
 import { fencedStore } from "./fenced-store.ts";
 import { freeBuffer } from "./free-buffer.ts";
-import { rehearse } from "./rehearsal.ts";
 import { timingOf } from "./timing.ts";
 
 // The thread of a peer: opens the store, loads the state machine, and then runs the shell in a loop.
@@ -36,10 +34,6 @@ import { timingOf } from "./timing.ts";
  */
 const EVENT_LOOP_EVERY_MS = 250;
 const IDLE_EVENT_LOOP_EVERY_MS = 1_000;
-
-/** How long after its start a peer rehearses how to lead, and the time between two peers that do. */
-const REHEARSE_AFTER_MS = 250;
-const REHEARSE_APART_MS = 50;
 
 /** The number of the only client, the app's thread. */
 const APP = 1;
@@ -143,7 +137,6 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     },
   ]);
   let isStopped = false;
-  let rehearseAt = monotonicNow() + REHEARSE_AFTER_MS + position * REHEARSE_APART_MS;
 
   const watch = () => driver.watch(Atomics.load(watchers, 0) > 0);
 
@@ -168,10 +161,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
       const now = monotonicNow();
       if (now >= began + (calls.count === called ? IDLE_EVENT_LOOP_EVERY_MS : EVENT_LOOP_EVERY_MS)) return;
       if (!isEmpty || driver.isBusy) continue;
-      if (now >= rehearseAt) {
-        rehearseAt = Number.POSITIVE_INFINITY;
-        if (driver.raft.role === "follower") rehearse();
-      } else fallAsleep(pauses, position, () => sleep(wakeups, position, heard, driver.wakeAt - now));
+      fallAsleep(pauses, position, () => sleep(wakeups, position, heard, driver.wakeAt - now));
     }
   }
 
@@ -223,8 +213,6 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   };
   driver.addClient(APP);
   watch();
-  // The first call takes 2 ms, since it is compiled. Otherwise the first client after an election would wait for that.
-  encodeReply([{ result: true, threw: undefined }]);
   orTell(() => driver.turn());
   report({ kind: "up" });
   live();
