@@ -38,8 +38,6 @@ export interface ApplierOptions {
   readonly now: () => number;
   /** Sends the replies that have gathered. */
   readonly tell: () => void;
-  /** Called with the bytes of a batch from the store once it is applied. Nothing else refers to them. */
-  readonly passed: (bytes: Uint8Array) => void;
   /** Who is to be told of the next portion. Undefined: nobody. */
   readonly listener: () => AppliedListener | undefined;
 }
@@ -53,8 +51,6 @@ export class Applier {
    */
   #fetched: readonly Batch[] = [];
   #fetchedTo = 0;
-  /** Whether the fetched batches came from the store. Otherwise the log's cache refers to them as well. */
-  #isStored = false;
   /** How many entries are applied before the clock is read again. */
   #entriesPerPortion = MAX_ENTRIES_PER_PORTION;
   /** When the clock was read last. */
@@ -77,7 +73,7 @@ export class Applier {
         if (!isInTime || batch.lastIndex >= this.#fetchedTo) break;
       }
     }
-    if (isInTime) this.#letGo();
+    if (isInTime) this.#fetched = [];
     return isInTime;
   }
 
@@ -89,16 +85,9 @@ export class Applier {
       const rest = this.#fetched.filter((batch) => batch.lastIndex >= next);
       if (rest.length > 0) return rest;
     }
-    this.#letGo();
-    this.#isStored = !raft.log.isCached(next);
     this.#fetched = raft.log.batchesFrom(next, BYTES_PER_FETCH);
     this.#fetchedTo = Math.min(this.#fetched.at(-1)?.lastIndex ?? 0, raft.commitIndex);
     return this.#fetched;
-  }
-
-  #letGo(): void {
-    if (this.#isStored) for (const { bytes } of this.#fetched) this.#options.passed(bytes);
-    this.#fetched = [];
   }
 
   /** Applies the rest of a batch, up to the entry `last`. @returns false if time ran out, possibly before all was applied. */

@@ -4,7 +4,7 @@ import { encodeReply } from "../../machine/codec.ts";
 import { isDurable } from "../../machine/load.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import { type Effects, EMPTY_SAVE, type Save } from "../../raft/effects.ts";
-import { BATCH_HEADER_BYTES, type Batch, ENTRY_HEADER_BYTES } from "../../raft/entry.ts";
+import { BATCH_HEADER_BYTES, ENTRY_HEADER_BYTES } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { RaftOptions } from "../../raft/options.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -38,7 +38,6 @@ import { PendingCommands } from "./pending.ts";
 import { Queries, type QueryBatch } from "./queries.ts";
 import { Replica } from "./replica.ts";
 import { Replies } from "./replies.ts";
-import { type ReleaseBuffer, UnusedBuffers } from "./unused-buffers.ts";
 
 /**
  * Every save removes some unused records. The store writes for that alone only after so many milliseconds without a save, since the next
@@ -68,8 +67,6 @@ export interface DriverOptions {
    * so that each needs a round of heartbeats.
    */
   readonly trustsLease?: () => boolean;
-  /** Frees a buffer in which entries or chunks arrived. Default: the garbage collector does. */
-  readonly release?: ReleaseBuffer;
   /** Sends replies to a client. */
   readonly reply: (client: number, replies: readonly ChannelReply[]) => void;
   /** Notes the beginning and end of each call of the state machine, so that a call that never returns can be named. */
@@ -115,7 +112,6 @@ export class Driver {
   /** When the store removes unused records without a save. Never, if it has none. */
   #sweepAt = Number.NEGATIVE_INFINITY;
   readonly #queries = new Queries();
-  readonly #unused: UnusedBuffers;
   readonly #chunkRequests: ChunkRequests;
   #announced: { readonly term: number; readonly leader: PeerId | undefined } | undefined;
   /** What may change without a save, as it was published last. Undefined after a save, or a change of the leader. */
@@ -140,9 +136,7 @@ export class Driver {
       readChunk: (index: number, chunk: number) => store.readChunk(index, chunk),
     };
     const tell = trace === true ? (step: TraceStep) => this.#steps.push(step) : undefined;
-    this.#unused = new UnusedBuffers(options.release ?? (() => {}));
-    const evicting = { ...raft, onEvicted: (batch: Batch) => this.#unused.evicted(batch) };
-    this.#raft = createRaft(evicting, store.state, reader, clock, tell);
+    this.#raft = createRaft(raft, store.state, reader, clock, tell);
     this.#driven = this.#raft;
     const serving = { replica: this.#replica, replies: this.#replies, now: this.#now };
     const tellApplied: AppliedListener["tell"] = (...applied) => this.#traceApplied(...applied);
@@ -153,7 +147,6 @@ export class Driver {
       raft: this.#raft,
       pending: this.#pending,
       tell: () => this.#tell(),
-      passed: (bytes) => this.#unused.passed(bytes),
       listener: () => {
         if (trace !== false) return tracing;
         return this.#watch?.thinning.isPassing ? watching : undefined;
@@ -248,13 +241,10 @@ export class Driver {
         this.#outbox.heard(delivery.from, delivery.fromIncarnation);
         // The election timer restarts when a heartbeat arrived, not when it is handled (§5.2).
         const at = delivery.arrivedAt ?? now;
-        const messages = decodeFrames(delivery.bytes);
-        for (const message of messages) {
+        for (const message of decodeFrames(delivery.bytes)) {
           if (message.type === "AppendEntries") message.batches.forEach(trustChecksum);
           this.#driven.step(delivery.from, delivery.fromIncarnation, message, at);
         }
-        // The log keeps the buffer of entries. Chunks of a snapshot are saved in this turn, and their buffer can be freed then.
-        if (messages.every(({ type }) => type === "InstallSnapshot")) this.#unused.passed(delivery.bytes);
         break;
       }
       case "down":
@@ -311,7 +301,6 @@ export class Driver {
       }
       this.#outbox.send(effects.after);
     }
-    this.#unused.release(this.#replica.lastApplied);
     this.#replies.saved();
     if (!isLate) this.#serve();
     this.#flushState();
@@ -330,7 +319,6 @@ export class Driver {
       if (message.type === "AppendEntries") for (const batch of message.batches) sealBatch(trustChecksum(batch));
     }
     this.#outbox.send(this.#chunkRequests.keep(before));
-    for (const { message } of before) if (message.type === "InstallSnapshot") this.#unused.passed(message.data);
   }
 
   #settleReads({ reads, refusedReads }: Effects): void {

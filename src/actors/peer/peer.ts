@@ -23,7 +23,6 @@ import { sleep, wakeupCount } from "../transport/wakeup.ts";
 import type { Delivery } from "../transport/wire.ts";
 import { Driver } from "./driver.ts";
 import { fencedStore } from "./fenced-store.ts";
-import { freeBuffer } from "./free-buffer.ts";
 import { timingOf } from "./timing.ts";
 
 // The thread of a peer: opens the store, loads the state machine, and then runs the shell in a loop.
@@ -100,7 +99,6 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     links,
     // The threads of a process share a clock. While no majority can be reached, a query has to wait, as the injected faults want it.
     trustsLease: () => links.reachesMajority((other) => !isFrozen(pauses, other)),
-    release: freeBuffer,
     reply: (_client, replies) => {
       pass();
       channel.send(replies);
