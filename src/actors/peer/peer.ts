@@ -18,7 +18,7 @@ import { StatusTable } from "../shared/status-table.ts";
 import { endWhenFailed } from "../threads/end-when-failed.ts";
 import { DirectLinks } from "../transport/direct-links.ts";
 import { SupervisedLinks } from "../transport/links.ts";
-import { Mailbox, messagesOf } from "../transport/mailbox.ts";
+import { Mailbox, messagesOf } from "../transport/inbox.ts";
 import { sleep, wakeupCount } from "../transport/wakeup.ts";
 import type { Delivery } from "../transport/wire.ts";
 import { Driver } from "./driver.ts";

@@ -1,6 +1,6 @@
 import { performance } from "node:perf_hooks";
 import type { Port } from "../../../actors/threads/task.ts";
-import { Mailbox, messagesOf } from "../../../actors/transport/mailbox.ts";
+import { Mailbox, messagesOf } from "../../../actors/transport/inbox.ts";
 import { sleep, wake, wakeupCount } from "../../../actors/transport/wakeup.ts";
 import { Latencies } from "../latencies.ts";
 

@@ -1,4 +1,4 @@
-import { Mailbox, messagesOf } from "../../../actors/transport/mailbox.ts";
+import { Mailbox, messagesOf } from "../../../actors/transport/inbox.ts";
 import { sleep, wake, wakeupCount } from "../../../actors/transport/wakeup.ts";
 import { type Batch, parseBatches, stampBatch } from "../../../raft/entry.ts";
 import { noGate } from "../../../storage/gate.ts";

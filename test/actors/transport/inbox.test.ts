@@ -1,6 +1,6 @@
 import { MessageChannel } from "node:worker_threads";
 import { expect, it, onTestFinished } from "vitest";
-import { Mailbox, messagesOf } from "../../../src/actors/transport/mailbox.ts";
+import { Mailbox, messagesOf } from "../../../src/actors/transport/inbox.ts";
 
 /** A mailbox of two ports that keeps what it hands over, and their other ends. */
 function setUp() {
