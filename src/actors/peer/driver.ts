@@ -24,8 +24,7 @@ import type {
   TraceStep,
 } from "../shared/protocol.ts";
 import type { Trace } from "../shared/settings.ts";
-import type { Links } from "../transport/links.ts";
-import { Outbox } from "../transport/outbox.ts";
+import { type Links, Outbox } from "../transport/outbox.ts";
 import { type Delivery, decodeFrames } from "../transport/wire.ts";
 import { Answerer } from "./answerer.ts";
 import { type AppliedListener, Applier } from "./applier.ts";
@@ -238,7 +237,7 @@ export class Driver {
     const now = this.#options.clock.now();
     switch (delivery.kind) {
       case "packet": {
-        this.#outbox.heard(delivery.from, delivery.fromIncarnation);
+        this.#outbox.receivedFrom(delivery.from, delivery.fromIncarnation);
         // The election timer restarts when a heartbeat arrived, not when it is handled (§5.2).
         const at = delivery.arrivedAt ?? now;
         for (const message of decodeFrames(delivery.bytes)) {

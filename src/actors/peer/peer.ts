@@ -16,11 +16,9 @@ import { fallAsleep, freezeIfAsked, isFrozen } from "../shared/pause.ts";
 import { type ChannelRequest, errorData, type PeerControl, type PeerData, type PeerEvent } from "../shared/protocol.ts";
 import { StatusTable } from "../shared/status-table.ts";
 import { endWhenFailed } from "../threads/end-when-failed.ts";
-import { DirectLinks } from "../transport/direct-links.ts";
-import { SupervisedLinks } from "../transport/links.ts";
-import { Mailbox, messagesOf } from "../transport/inbox.ts";
+import { deliverySources, Mailbox, messagesOf } from "../transport/inbox.ts";
+import { ThreadLinks } from "../transport/outbox.ts";
 import { sleep, wakeupCount } from "../transport/wakeup.ts";
-import type { Delivery } from "../transport/wire.ts";
 import { Driver } from "./driver.ts";
 import { fencedStore } from "./fenced-store.ts";
 import { timingOf } from "./timing.ts";
@@ -73,15 +71,8 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   const pauses = new Int32Array(shared.pauses);
   const wakeups = new Int32Array(shared.wakeups);
   const watchers = new Int32Array(shared.watchers);
-  const links = new DirectLinks({
-    memory: shared.links,
-    peers,
-    id,
-    incarnation: store.state.incarnation,
-    wakeups,
-    now: monotonicNow,
-    otherwise: new SupervisedLinks(data.rpc),
-  });
+  const endpoint = { memory: shared.links, peers, id, incarnation: store.state.incarnation, port: data.rpc };
+  const links = new ThreadLinks({ ...endpoint, wakeups, now: monotonicNow });
   const channel = new PeerEnd(data.channel, data.channelMemory);
   const driver = new Driver({
     raft: {
@@ -117,17 +108,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
 
   const mailbox = new Mailbox([
     { next: messagesOf(supervisor), receive: (order) => orders.take(order as PeerControl) },
-    // The news of a leader's death come before the question for a vote by a peer that has heard them already.
-    {
-      next: messagesOf(data.rpc),
-      receive: (message) => driver.deliver(message as Delivery),
-      weigh: (message) => bytesOf(message as Delivery),
-    },
-    {
-      next: () => links.receive(),
-      receive: (message) => driver.deliver(message as Delivery),
-      weigh: (message) => bytesOf(message as Delivery),
-    },
+    ...deliverySources(endpoint, (delivery) => driver.deliver(delivery)),
     {
       next: () => channel.receive(),
       receive: (message) => driver.request(APP, message as ChannelRequest),
@@ -216,8 +197,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   live();
 }
 
-function bytesOf(message: Delivery | ChannelRequest): number {
-  if ("bytes" in message) return message.bytes.byteLength;
+function bytesOf(message: ChannelRequest): number {
   return "packed" in message ? message.packed.byteLength : 0;
 }
 

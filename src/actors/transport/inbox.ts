@@ -1,38 +1,39 @@
 import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
+import type { PeerId } from "../../raft/message.ts";
+import { type Endpoint, LinkTable } from "./link-memory.ts";
+import type { RingReader } from "./ring-buffer.ts";
+import { type Delivery, PacketHeader } from "./wire.ts";
 
-/** The most messages that `drain` takes at a time, so that timers are looked at even when messages pour in. */
-const MOST_AT_ONCE = 8_192;
-/** The most bytes that `drain` takes at a time. One write saves them all, and must take less time than an election timeout. */
-const MOST_BYTES_AT_ONCE = 8 << 20;
+// The receiving end of a packet's path; see outbox.ts for an overview.
 
-/** A source of messages, and the function that handles them. */
+/** The most messages per `drain`, so that a flood of messages cannot starve the timers. */
+const MAX_DRAIN_MESSAGES = 8_192;
+/** The most bytes per `drain`. They are saved together, which must take less than an election timeout. */
+const MAX_DRAIN_BYTES = 8 << 20;
+
+/** A source of messages, and their handler. */
 export interface Slot {
-  /** Takes out the next message. Returns undefined if there is none. */
+  /** Dequeues the next message. Returns undefined if there is none. */
   readonly next: () => unknown;
   readonly receive: (message: unknown) => void;
-  /** About how many bytes a message has. Default 0. */
+  /** The approximate size of a message in bytes. Default 0. */
   readonly weigh?: (message: unknown) => number;
 }
 
-/** Makes a function for {@link Slot.next} that takes the messages of a port. */
-export function messagesOf(port: MessagePort): () => unknown {
-  return () => receiveMessageOnPort(port)?.message;
-}
-
-/** The inbox of an actor. One turn of the actor's loop handles all messages that wait in any of its sources. */
+/** A thread's inbox, which its loop drains at the start of each iteration. */
 export class Mailbox {
-  readonly #slots: readonly Slot[];
+  readonly #sources: readonly Slot[];
 
-  /** @param slots the sources, in the order in which they are read. */
-  constructor(slots: readonly Slot[]) {
-    this.#slots = slots;
+  /** @param sources in the order in which they are drained. */
+  constructor(sources: readonly Slot[]) {
+    this.#sources = sources;
   }
 
-  /** Handles the messages that wait. @returns false if there were so many that some are left. */
+  /** Handles the queued messages. @returns false if it stopped at a limit, so that some may remain. */
   drain(): boolean {
-    let left = MOST_AT_ONCE;
-    let bytesLeft = MOST_BYTES_AT_ONCE;
-    for (const { next, receive, weigh } of this.#slots) {
+    let left = MAX_DRAIN_MESSAGES;
+    let bytesLeft = MAX_DRAIN_BYTES;
+    for (const { next, receive, weigh } of this.#sources) {
       for (let message = next(); message !== undefined; message = next()) {
         if (weigh !== undefined) bytesLeft -= weigh(message);
         receive(message);
@@ -40,5 +41,81 @@ export class Mailbox {
       }
     }
     return true;
+  }
+}
+
+/** Returns a {@link Slot.next} that dequeues the messages of a port. */
+export function messagesOf(port: MessagePort): () => unknown {
+  return () => receiveMessageOnPort(port)?.message;
+}
+
+/**
+ * The two routes by which deliveries reach a peer. The supervisor's port comes first, so that a leader-down
+ * notification is processed before the RequestVotes that it triggers at other peers.
+ */
+export function deliverySources(endpoint: Endpoint, deliver: (delivery: Delivery) => void): Slot[] {
+  const rings = new IncomingRings(endpoint);
+  const receive = (message: unknown) => deliver(message as Delivery);
+  const weigh = (message: unknown) => {
+    const delivery = message as Delivery;
+    return delivery.kind === "packet" ? delivery.bytes.byteLength : 0;
+  };
+  return [
+    { next: messagesOf(endpoint.port), receive, weigh },
+    { next: () => rings.next(), receive, weigh },
+  ];
+}
+
+/** Another peer, and the ring buffer that it sends to this one through. */
+interface Sender {
+  readonly id: PeerId;
+  readonly reader: RingReader;
+  /** The sender's link to itself, which holds its live incarnation; see `LinkMemory.receivers`. */
+  readonly selfLink: number;
+}
+
+/** The ring buffers of the links that lead to a peer. */
+class IncomingRings {
+  readonly #endpoint: Endpoint;
+  readonly #table: LinkTable;
+  readonly #header = new PacketHeader();
+  readonly #senders: readonly Sender[];
+  /** The sender to poll next. Round robin keeps a busy one from starving the others. */
+  #cursor = 0;
+
+  constructor(endpoint: Endpoint) {
+    const { memory, peers, id } = endpoint;
+    const table = new LinkTable(memory, peers);
+    this.#endpoint = endpoint;
+    this.#table = table;
+    this.#senders = peers
+      .filter((peer) => peer !== id)
+      .map((peer) => ({
+        id: peer,
+        reader: table.reader(table.link(peer, id), this.#header.bytes),
+        selfLink: table.link(peer, peer),
+      }));
+  }
+
+  /** Dequeues the next packet. @returns undefined if all ring buffers are empty. */
+  next(): Delivery | undefined {
+    for (let tried = 0; tried < this.#senders.length; tried++) {
+      const sender = this.#senders[this.#cursor];
+      this.#cursor = (this.#cursor + 1) % this.#senders.length;
+      const delivery = sender && this.#nextFrom(sender);
+      if (delivery !== undefined) return delivery;
+    }
+    return undefined;
+  }
+
+  #nextFrom({ id: from, reader, selfLink }: Sender): Delivery | undefined {
+    const { id: to, incarnation } = this.#endpoint;
+    for (let bytes = reader.read(); bytes !== undefined; bytes = reader.read()) {
+      const { fromIncarnation, toIncarnation, isQuiet, sentAt: arrivedAt } = this.#header;
+      // Drop packets for an earlier incarnation of this peer, and those whose sender has died since.
+      if (toIncarnation !== incarnation || fromIncarnation !== this.#table.receiver(selfLink)) continue;
+      return { kind: "packet", from, to, fromIncarnation, toIncarnation, isQuiet, bytes, arrivedAt };
+    }
+    return undefined;
   }
 }

@@ -1,5 +1,6 @@
+import type { MessagePort } from "node:worker_threads";
 import type { PeerId } from "../../raft/message.ts";
-import { queueBytes } from "./ring-buffer.ts";
+import { queueBytes, RingReader, RingWriter } from "./ring-buffer.ts";
 
 /*
  * The shared memory of direct links, on which peers send each other packets without a stop in the supervisor's thread. A packet that
@@ -12,7 +13,7 @@ import { queueBytes } from "./ring-buffer.ts";
 /** The most memory that the queues of a cluster take together. The system provides only what is written to. */
 const MAX_TOTAL_BYTES = 64 << 20;
 /** Room for all entries that a leader sends a follower before it waits for a reply. */
-const MAX_QUEUE_BYTES = 4 << 20;
+const MAX_RING_BYTES = 4 << 20;
 /**
  * For each link: the bytes that went over it directly, and for each type of message, at its code, how many did. Then what the
  * supervisor's thread notes of the link: the fault that applies to it, the messages that were lost, and from `RELAYED` on, for
@@ -40,18 +41,28 @@ export interface LinkMemory {
   /** BigInt64s, see `COUNTERS`. */
   readonly counters: SharedArrayBuffer;
   /** A queue for each link; see ring-buffer.ts. */
-  readonly queues: SharedArrayBuffer;
+  readonly rings: SharedArrayBuffer;
   readonly ringBytes: number;
+}
+
+/** How one incarnation of a peer is connected to the others. */
+export interface Endpoint {
+  readonly memory: LinkMemory;
+  readonly peers: readonly PeerId[];
+  readonly id: PeerId;
+  readonly incarnation: number;
+  /** The port to the network in the supervisor's thread. */
+  readonly port: MessagePort;
 }
 
 /** Creates the memory of links that are all closed. */
 export function createLinks(peers: number): LinkMemory {
   const links = peers * peers;
-  const ringBytes = Math.min(MAX_QUEUE_BYTES, 2 ** Math.floor(Math.log2(MAX_TOTAL_BYTES / links)));
+  const ringBytes = Math.min(MAX_RING_BYTES, 2 ** Math.floor(Math.log2(MAX_TOTAL_BYTES / links)));
   return {
     receivers: new SharedArrayBuffer(links * Int32Array.BYTES_PER_ELEMENT),
     counters: new SharedArrayBuffer(links * COUNTERS * BigInt64Array.BYTES_PER_ELEMENT),
-    queues: new SharedArrayBuffer(links * queueBytes(ringBytes)),
+    rings: new SharedArrayBuffer(links * queueBytes(ringBytes)),
     ringBytes,
   };
 }
@@ -61,14 +72,16 @@ export class LinkTable {
   readonly #positions: ReadonlyMap<PeerId, number>;
   readonly #receivers: Int32Array;
   readonly #counters: BigInt64Array;
-  readonly #queueBytes: number;
+  readonly #rings: SharedArrayBuffer;
+  readonly #ringBytes: number;
 
   /** @param peers all peers, in an order that all threads share. */
-  constructor({ receivers, counters, ringBytes }: LinkMemory, peers: readonly PeerId[]) {
+  constructor({ receivers, counters, rings, ringBytes }: LinkMemory, peers: readonly PeerId[]) {
     this.#positions = new Map(peers.map((peer, position) => [peer, position]));
     this.#receivers = new Int32Array(receivers);
     this.#counters = new BigInt64Array(counters);
-    this.#queueBytes = queueBytes(ringBytes);
+    this.#rings = rings;
+    this.#ringBytes = ringBytes;
   }
 
   /** The number of a link. */
@@ -86,9 +99,14 @@ export class LinkTable {
     Atomics.store(this.#receivers, link, incarnation);
   }
 
-  /** Where the queue of a link begins. */
-  queueAt(link: number): number {
-    return link * this.#queueBytes;
+  /** The sender's end of a link's ring buffer. */
+  writer(link: number, header: Uint8Array): RingWriter {
+    return new RingWriter(this.#rings, link * queueBytes(this.#ringBytes), this.#ringBytes, header);
+  }
+
+  /** The receiver's end of a link's ring buffer. */
+  reader(link: number, header: Uint8Array): RingReader {
+    return new RingReader(this.#rings, link * queueBytes(this.#ringBytes), this.#ringBytes, header);
   }
 
   countMessage(link: number, type: number): void {

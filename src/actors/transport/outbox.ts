@@ -1,18 +1,47 @@
 import type { Outgoing } from "../../raft/effects.ts";
 import type { Message, PeerId } from "../../raft/message.ts";
-import type { Links } from "./links.ts";
-import type { Bundle } from "./wire.ts";
+import { isQuorum } from "../../raft/quorum.ts";
+import { type Endpoint, LinkTable } from "./link-memory.ts";
+import type { RingWriter } from "./ring-buffer.ts";
+import { wake } from "./wakeup.ts";
+import { type Bundle, framesBytes, PacketHeader, packetOf, TYPE_CODES, writeFrames } from "./wire.ts";
 
-/** The options of an outbox. */
+/*
+ * A packet's path between two peers begins here and ends in inbox.ts:
+ *
+ *     Outbox ─► ThreadLinks ─┬─► the link's ring buffer ───────────────────┬─► Inbox
+ *                            └─► network.ts, in the supervisor's thread ───┘
+ *
+ * The ring buffer is the normal route, as it wakes one thread instead of two. A packet goes through the supervisor's
+ * thread if a fault is injected into its link, the incarnation it is addressed to is down, or it does not fit.
+ */
+
+/**
+ * Carries a peer's messages to the other peers. It may lose, delay, duplicate and reorder packets, which Raft tolerates
+ * (§5.1). It must not corrupt them, and must not deliver a packet
+ * - from a dead incarnation, once the receiver has been notified of that death;
+ * - to any incarnation of the receiver other than the one the packet names.
+ */
+export interface Links {
+  /** Sends messages, at most one bundle to each peer. */
+  send(bundles: readonly Bundle[]): void;
+}
+
 export interface OutboxOptions {
   readonly from: PeerId;
   readonly incarnation: number;
   readonly links: Links;
 }
 
+/** A bundle that is still being filled. */
+interface OpenBundle extends Bundle {
+  isQuiet: boolean;
+  readonly messages: Message[];
+}
+
 /**
- * Gathers the messages that are sent together in one bundle for each receiver. A bundle names the incarnation of the receiver from
- * which this peer has heard last, so that no later one gets it.
+ * Groups outgoing messages into one bundle per receiver. A bundle is addressed to the incarnation that this peer last
+ * received a packet from, so that it cannot reach a later one.
  */
 export class Outbox {
   readonly #options: OutboxOptions;
@@ -22,12 +51,12 @@ export class Outbox {
     this.#options = options;
   }
 
-  /** A packet has arrived from this incarnation of the peer. */
-  heard(peer: PeerId, incarnation: number): void {
+  /** Records that a packet has arrived from this incarnation of `peer`. */
+  receivedFrom(peer: PeerId, incarnation: number): void {
     this.#incarnations.set(peer, incarnation);
   }
 
-  /** This incarnation of the peer has died. A later one may have been heard already. */
+  /** Forgets a dead incarnation of `peer`, unless a later one has already replaced it. */
   died(peer: PeerId, incarnation: number): void {
     if (this.#incarnations.get(peer) === incarnation) this.#incarnations.delete(peer);
   }
@@ -35,10 +64,10 @@ export class Outbox {
   send(outgoing: readonly Outgoing[]): void {
     if (outgoing.length === 0) return;
     const { from, incarnation: fromIncarnation, links } = this.#options;
-    const bundles: Gathered[] = [];
+    const bundles: OpenBundle[] = [];
     for (const { to, message } of outgoing) {
       const isQuiet = message.type === "AppendEntries" && message.isQuiet;
-      const bundle = bundles.find((begun) => begun.to === to);
+      const bundle = bundles.find((open) => open.to === to);
       if (bundle === undefined) {
         const toIncarnation = this.#incarnations.get(to) ?? 0;
         bundles.push({ from, to, fromIncarnation, toIncarnation, isQuiet, messages: [message] });
@@ -51,8 +80,84 @@ export class Outbox {
   }
 }
 
-/** A bundle to which more messages may be added. */
-interface Gathered extends Bundle {
-  isQuiet: boolean;
-  readonly messages: Message[];
+export interface ThreadLinksOptions extends Endpoint {
+  /** See wakeup.ts. */
+  readonly wakeups: Int32Array;
+  /** The clock that all threads share. */
+  readonly now: () => number;
+}
+
+/** Another peer, and the links to and from it. */
+interface Neighbour {
+  readonly position: number;
+  readonly linkTo: number;
+  readonly linkFrom: number;
+  readonly writer: RingWriter;
+}
+
+/** The links from a peer's thread to the threads of the other peers. */
+export class ThreadLinks implements Links {
+  readonly #options: ThreadLinksOptions;
+  readonly #table: LinkTable;
+  readonly #header = new PacketHeader();
+  readonly #neighbours = new Map<PeerId, Neighbour>();
+
+  constructor(options: ThreadLinksOptions) {
+    const { memory, peers, id } = options;
+    const table = new LinkTable(memory, peers);
+    this.#options = options;
+    this.#table = table;
+    for (const [position, peer] of peers.entries()) {
+      if (peer === id) continue;
+      const linkTo = table.link(id, peer);
+      const writer = table.writer(linkTo, this.#header.bytes);
+      this.#neighbours.set(peer, { position, linkTo, linkFrom: table.link(peer, id), writer });
+    }
+  }
+
+  send(bundles: readonly Bundle[]): void {
+    const relayed = bundles.filter((bundle) => !this.#sendDirectly(bundle));
+    if (relayed.length > 0) this.#sendThroughSupervisor(relayed);
+  }
+
+  /**
+   * Whether this peer has open links in both directions to enough running peers to form a majority with them.
+   * @param isRunning whether the peer at this position is not paused.
+   */
+  reachesMajority(isRunning: (position: number) => boolean): boolean {
+    const { peers, id, incarnation } = this.#options;
+    const table = this.#table;
+    return isQuorum(peers, (peer) => {
+      const neighbour = this.#neighbours.get(peer);
+      if (neighbour === undefined) return peer === id;
+      const { linkTo, linkFrom, position } = neighbour;
+      return table.receiver(linkTo) !== 0 && table.receiver(linkFrom) === incarnation && isRunning(position);
+    });
+  }
+
+  /** Encodes a bundle into its link's ring buffer. @returns false if the link is closed or the bundle does not fit. */
+  #sendDirectly({ to, fromIncarnation, toIncarnation, isQuiet, messages }: Bundle): boolean {
+    const neighbour = this.#neighbours.get(to);
+    if (neighbour === undefined) return false;
+    const { linkTo, writer, position } = neighbour;
+    const receiver = this.#table.receiver(linkTo);
+    if (receiver === 0 || (toIncarnation !== 0 && toIncarnation !== receiver)) return false;
+    const byteLength = framesBytes(messages);
+    this.#header.set(fromIncarnation, receiver, isQuiet, isQuiet ? this.#options.now() : 0);
+    const at = writer.begin(byteLength);
+    if (at === undefined) return false;
+    writeFrames(messages, writer.bytes, at);
+    writer.commit();
+    if (!isQuiet) wake(this.#options.wakeups, position);
+    for (const { type } of messages) this.#table.countMessage(linkTo, TYPE_CODES[type]);
+    this.#table.countBytes(linkTo, byteLength);
+    return true;
+  }
+
+  /** Transfers the packets to the supervisor's thread, which hands each to `Network.send`. */
+  #sendThroughSupervisor(bundles: readonly Bundle[]): void {
+    const packets = bundles.map(packetOf);
+    const buffers = packets.map(({ bytes }) => bytes.buffer);
+    this.#options.port.postMessage(packets, buffers);
+  }
 }

@@ -61,6 +61,36 @@ export function arrived(packet: Packet, arrivedAt: number): Delivery {
   return { kind, from, to, fromIncarnation, toIncarnation, isQuiet, bytes, arrivedAt };
 }
 
+/** The fields of a packet that precede its frames in a ring buffer. */
+export class PacketHeader {
+  readonly bytes = new Uint8Array(20);
+  readonly #view = new DataView(this.bytes.buffer);
+
+  set(fromIncarnation: number, toIncarnation: number, isQuiet: boolean, sentAt: number): void {
+    this.#view.setFloat64(0, sentAt);
+    this.#view.setInt32(8, fromIncarnation);
+    this.#view.setInt32(12, toIncarnation);
+    this.#view.setInt32(16, isQuiet ? 1 : 0);
+  }
+
+  /** When a quiet packet was sent. Undefined for other packets: they wake the receiver, which reads them at once. */
+  get sentAt(): number | undefined {
+    return this.#view.getFloat64(0) || undefined;
+  }
+
+  get fromIncarnation(): number {
+    return this.#view.getInt32(8);
+  }
+
+  get toIncarnation(): number {
+    return this.#view.getInt32(12);
+  }
+
+  get isQuiet(): boolean {
+    return this.#view.getInt32(16) === 1;
+  }
+}
+
 const FRAME_HEADER_BYTES = 5;
 const MAX_FRAME_BYTES = 2 ** 32 - 1;
 const NOTHING = new Uint8Array();

@@ -1,14 +1,16 @@
-import { expect, it } from "vitest";
-import { DirectLinks } from "../../../src/actors/transport/direct-links.ts";
+import { MessageChannel } from "node:worker_threads";
+import { expect, it, onTestFinished } from "vitest";
 import { FaultTable } from "../../../src/actors/transport/faults.ts";
+import { deliverySources, Mailbox, messagesOf } from "../../../src/actors/transport/inbox.ts";
 import { createLinks, LinkTable } from "../../../src/actors/transport/link-memory.ts";
 import { Network } from "../../../src/actors/transport/network.ts";
-import { type Bundle, decodeFrames, packetOf } from "../../../src/actors/transport/wire.ts";
+import { ThreadLinks } from "../../../src/actors/transport/outbox.ts";
+import { type Bundle, type Delivery, decodeFrames, type Packet, packetOf } from "../../../src/actors/transport/wire.ts";
 import type { Message } from "../../../src/raft/message.ts";
 
 const PEERS = ["a", "b", "c"];
 
-/** Peers whose first lives are up, and the network that the supervisor's thread has. */
+/** Peers a and b in their first incarnation, and the network of the supervisor's thread. */
 function setUp() {
   const memory = createLinks(PEERS.length);
   const faults = new FaultTable(PEERS);
@@ -21,26 +23,31 @@ function setUp() {
     deliver: () => {},
   });
   const wakeups = new Int32Array(new SharedArrayBuffer(12));
-  const supervised: Bundle[] = [];
-  const otherwise = { send: (bundles: readonly Bundle[]) => void supervised.push(...bundles) };
   const clock = { now: 1_000 };
   const start = (id: string, incarnation: number) => {
     network.up(id, incarnation);
-    return new DirectLinks({
-      memory,
-      peers: PEERS,
-      id,
-      incarnation,
-      wakeups,
-      otherwise,
-      now: () => clock.now,
-    });
+    const { port1: port, port2: supervisor } = new MessageChannel();
+    onTestFinished(() => port.close());
+    const endpoint = { memory, peers: PEERS, id, incarnation, port };
+    const links = new ThreadLinks({ ...endpoint, wakeups, now: () => clock.now });
+    const deliveries: Delivery[] = [];
+    const inbox = new Mailbox(deliverySources(endpoint, (delivery) => deliveries.push(delivery)));
+    return {
+      supervisor,
+      send: (bundles: readonly Bundle[]) => links.send(bundles),
+      /** The packets that the peer has just sent through the supervisor's thread. */
+      relayed: () => (messagesOf(supervisor)() ?? []) as Packet[],
+      drain() {
+        inbox.drain();
+        return deliveries.splice(0);
+      },
+    };
   };
   const change = (edit: (faults: FaultTable) => void) => {
     edit(faults);
     network.switchLinks();
   };
-  return { network, clock, change, wakeups, supervised, start, a: start("a", 1), b: start("b", 1) };
+  return { network, clock, change, wakeups, start, a: start("a", 1), b: start("b", 1) };
 }
 
 function bundle(from: string, to: string, term: number, more: Partial<Bundle> = {}): Bundle {
@@ -48,28 +55,28 @@ function bundle(from: string, to: string, term: number, more: Partial<Bundle> = 
   return { from, to, fromIncarnation: 1, toIncarnation: 0, isQuiet: false, messages, ...more };
 }
 
-/** The senders and terms of all that waits for a peer. */
-function received(links: DirectLinks): string[] {
+/** The senders and terms of all messages in a peer's inbox. */
+function received(peer: { drain(): Delivery[] }): string[] {
   const all: string[] = [];
-  for (let next = links.receive(); next !== undefined; next = links.receive()) {
+  for (const next of peer.drain()) {
     if (next.kind !== "packet") throw new Error(`a ${next.kind} on a direct link`);
     for (const { term } of decodeFrames(next.bytes)) all.push(`${next.from}${next.fromIncarnation} ${term}`);
   }
   return all;
 }
 
-it("brings packets to the peer that is up, and rings its bell unless they are quiet", () => {
-  const { a, b, wakeups, supervised } = setUp();
+it("delivers packets to a running peer, and wakes it unless they are quiet", () => {
+  const { a, b, wakeups } = setUp();
   a.send([bundle("a", "b", 1), bundle("a", "b", 2)]);
   expect([...wakeups]).toEqual([0, 2, 0]);
   a.send([bundle("a", "b", 3, { isQuiet: true })]);
   expect([...wakeups]).toEqual([0, 2, 0]);
   expect(received(b)).toEqual(["a1 1", "a1 2", "a1 3"]);
-  expect(supervised).toEqual([]);
+  expect(a.relayed()).toEqual([]);
 });
 
-it("leaves to the supervisor what is for a peer that is down, for another life, or has no room", () => {
-  const { a, b, supervised } = setUp();
+it("relays a packet through the supervisor if its receiver is down or another incarnation, or it does not fit", () => {
+  const { a, b } = setUp();
   const large: Message = {
     type: "InstallSnapshot",
     ...{ term: 1, round: 0, lastIncludedIndex: 1, lastIncludedTerm: 1, chunk: 0, info: undefined },
@@ -81,17 +88,19 @@ it("leaves to the supervisor what is for a peer that is down, for another life, 
     bundle("a", "b", 1, { messages: [large] }),
   ];
   a.send([...all, bundle("a", "b", 2)]);
-  expect(supervised).toEqual(all);
+  // Lengths stand in for the bytes: a deep comparison of 3 MiB takes seconds.
+  const summary = ({ bytes, ...fields }: Packet) => ({ ...fields, byteLength: bytes.byteLength });
+  expect(a.relayed().map(summary)).toEqual(all.map(packetOf).map(summary));
   expect(received(b)).toEqual(["a1 2"]);
 });
 
 it("a link with a fault is closed, from the next packet on, until the fault is gone", () => {
-  const { a, b, change, supervised } = setUp();
+  const { a, b, change } = setUp();
   const expectDirect = (isDirect: boolean) => {
     const sent = [bundle("a", "b", 1)];
     a.send(sent);
     expect(received(b)).toEqual(isDirect ? ["a1 1"] : []);
-    expect(supervised.splice(0)).toEqual(isDirect ? [] : sent);
+    expect(a.relayed()).toEqual(isDirect ? [] : sent.map(packetOf));
   };
   expectDirect(true);
   for (const edit of [
@@ -113,7 +122,7 @@ it("a link with a fault is closed, from the next packet on, until the fault is g
   expectDirect(true);
 });
 
-it("what a dead peer has sent does not arrive after the news of its death, nor what was sent to one", () => {
+it("drops packets from and to an incarnation that has died", () => {
   const { a, b, network, start } = setUp();
   a.send([bundle("a", "b", 1)]);
   b.send([bundle("b", "a", 1)]);
@@ -125,6 +134,13 @@ it("what a dead peer has sent does not arrive after the news of its death, nor w
   b.send([bundle("b", "a", 2)]);
   expect(received(b)).toEqual(["a2 2"]);
   expect(received(again)).toEqual(["b1 2"]);
+});
+
+it("delivers a death notification before packets that are already in a ring buffer", () => {
+  const { a, b } = setUp();
+  a.send([bundle("a", "b", 1)]);
+  b.supervisor.postMessage({ kind: "down", peer: "c", incarnation: 1 } satisfies Delivery);
+  expect(b.drain().map(({ kind }) => kind)).toEqual(["down", "packet"]);
 });
 
 it("what goes directly is counted as if it went through the supervisor", () => {
@@ -151,5 +167,5 @@ it("stamps a quiet packet, so that the election timer restarts at its arrival an
   a.send([bundle("a", "b", 1), bundle("a", "b", 1, { isQuiet: true })]);
   const sentAt = clock.now;
   clock.now += 20;
-  expect([b.receive(), b.receive()]).toMatchObject([{ arrivedAt: undefined }, { arrivedAt: sentAt }]);
+  expect(b.drain()).toMatchObject([{ arrivedAt: undefined }, { arrivedAt: sentAt }]);
 });
