@@ -1,36 +1,62 @@
+import { once } from "node:events";
 import { Worker } from "node:worker_threads";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { sleep, wake, wakeupCount } from "../../../src/actors/transport/wakeup.ts";
 
-const newBells = () => new Int32Array(new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT));
+const newWakeups = () => new Int32Array(new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT));
 
-it("does not sleep if the bell has rung since the ports were read", () => {
-  const wakeups = newBells();
-  const heard = wakeupCount(wakeups, 1);
+function spyOnAtomics(method: "wait" | "notify") {
+  const spy = vi.spyOn(Atomics, method);
+  onTestFinished(() => spy.mockRestore());
+  return spy;
+}
+
+it("does not sleep if a wake-up has arrived since the count was read", () => {
+  const wakeups = newWakeups();
+  const wait = spyOnAtomics("wait");
+  const count = wakeupCount(wakeups, 1);
   wake(wakeups, 1);
-  sleep(wakeups, 1, heard, Number.POSITIVE_INFINITY);
-  expect(wakeupCount(wakeups, 1)).not.toBe(heard);
+  sleep(wakeups, 1, count, 1);
+  expect(wait).toHaveReturnedWith("not-equal");
 });
 
-it("sleeps at most for the given time, and not at all if that has passed", () => {
-  const wakeups = newBells();
-  sleep(wakeups, 0, wakeupCount(wakeups, 0), 1);
-  sleep(wakeups, 0, wakeupCount(wakeups, 0), -1);
+it("sleeps until the timeout if only another peer was woken", () => {
+  const wakeups = newWakeups();
+  const wait = spyOnAtomics("wait");
+  const count = wakeupCount(wakeups, 1);
+  wake(wakeups, 0);
+  sleep(wakeups, 1, count, 3);
+  expect(wait.mock.calls).toEqual([[wakeups, 1, count, 3]]);
+  expect(wait).toHaveReturnedWith("timed-out");
 });
 
-it("wakes only the thread that it is for", async () => {
-  const wakeups = newBells();
+it.each([0, -1])("does not sleep with a timeout of %d ms", (ms) => {
+  const wait = spyOnAtomics("wait");
+  sleep(newWakeups(), 0, 0, ms);
+  expect(wait).not.toHaveBeenCalled();
+});
+
+it("wakes the sleeping thread of that peer, and no other", async () => {
+  const wakeups = newWakeups();
+  // Goes back to sleep if it sees a new count, so that only a notification ends it.
   const sleeper = new Worker(
-    `const { workerData: bells, parentPort } = require("node:worker_threads");
-     parentPort.postMessage(Atomics.wait(bells, 1, 0));`,
+    `const { workerData: wakeups } = require("node:worker_threads");
+     while (Atomics.wait(wakeups, 1, Atomics.load(wakeups, 1)) !== "ok");`,
     { eval: true, workerData: wakeups },
   );
   onTestFinished(async () => {
     await sleeper.terminate();
   });
-  const woken = new Promise((resolve) => sleeper.once("message", resolve));
-  // Rings the other bell until a thread sleeps at this one.
-  wake(wakeups, 0);
-  wake(wakeups, 1);
-  expect(["ok", "not-equal"]).toContain(await woken);
+  const exited = once(sleeper, "exit");
+  const notify = spyOnAtomics("notify");
+  // The thread's start cannot be observed from here, so repeat until a notification finds it asleep.
+  do {
+    await new Promise((resolve) => setTimeout(resolve, 1));
+    wake(wakeups, 0);
+    expect(notify).toHaveLastReturnedWith(0);
+    notify.mockClear();
+    wake(wakeups, 1);
+    expect(notify).toHaveBeenCalledOnce();
+  } while (notify.mock.results[0]?.value === 0);
+  expect(await exited).toEqual([0]);
 });
