@@ -6,18 +6,18 @@ import type { Replica } from "./replica.ts";
 import type { Replies } from "./replies.ts";
 
 /**
- * About how long a turn answers queries, in milliseconds. Thousands of scans may become ready at once, and a leader that answered
- * them all in one turn would be silent for seconds.
+ * The approximate time budget for queries per loop iteration, in milliseconds. Thousands of scans may become ready at
+ * once, and a leader that answered them all in one iteration would be silent for seconds.
  */
 const ANSWER_MS_PER_TURN = 5;
-/** The part of that time for work that some queries need first, so that the others do not wait for it. */
+/** The share of that budget for preparatory work, so that queries that need none are not held up. */
 const PREPARE_MS_PER_TURN = 2.5;
-/** After this long the answers of a batch so far are sent, which bounds how much is encoded at once. */
+/** A batch's answers so far are sent after this long, which bounds how much is encoded at once. */
 const MAX_MS_PER_REPLY = 1;
 /** Shorter answers are copied out of their reply. For longer ones, not copying saves a fifth of the time of etcd's large ranges. */
 const MIN_LENT_BYTES = 64 << 10;
 
-/** The surroundings of an answerer. */
+/** The dependencies of an answerer. */
 export interface AnswererOptions {
   readonly replica: Pick<Replica, "lastApplied" | "answer" | "doStep"> & { readonly borrowsBytes?: boolean };
   readonly queries: Queries;
@@ -35,13 +35,13 @@ export class Answerer {
     this.#options = options;
   }
 
-  /** Whether there are queries that can be answered, or work that some queries need first. */
+  /** Whether there are answerable queries, or preparatory work to do. */
   get isBusy(): boolean {
     const { queries, replica } = this.#options;
     return queries.firstReady(replica.lastApplied) !== undefined || queries.work !== undefined;
   }
 
-  /** The client has given up these queries. */
+  /** Cancels these queries of a client. */
   cancel(client: number, ids: readonly number[]): void {
     const { queries, replies } = this.#options;
     const error: ErrorData = { code: "ERR_ABORTED", message: "the query was cancelled", outcome: "not-applied" };
@@ -50,7 +50,7 @@ export class Answerer {
     }
   }
 
-  /** Answers the queries that can be answered. @returns false if time ran out before all were. */
+  /** Answers the queries that are ready. @returns false if time ran out first. */
   answer(): boolean {
     if (!this.isBusy) return true;
     const { replica, queries, now } = this.#options;
@@ -73,7 +73,7 @@ export class Answerer {
     }
   }
 
-  /** Answers queries of one batch until time is up, or until one needs work first. */
+  /** Answers queries of one batch until time is up, or until one needs preparatory work. */
   #answerSome(waiting: WaitingQueries): void {
     const { replica, queries, replies, now } = this.#options;
     const { cancelled, isPrepared } = waiting;

@@ -1,16 +1,16 @@
 import type { Thinning } from "../recording/step-reporter.ts";
 
-/** The time over which routine steps are counted, in milliseconds. The windows of all peers begin at the same moments. */
+/** The window over which routine steps are counted, in milliseconds. The windows of all peers are aligned. */
 const WINDOW_MS = 500;
-/** As long as a window has no more routine steps than this, all are told. One command takes about five at a peer. */
+/** All routine steps are reported while a window has at most this many. One command takes about five per peer. */
 const MAX_CALM = 60;
-/** So many are told at the beginning of each window, however many follow. */
+/** This many are reported at the start of each window, however many follow. */
 const SAMPLE = 15;
 
 /**
- * Lets all steps of a quiet cluster pass. Of a busy one it lets those pass that no command causes, and a sample of the others: the
- * first of each window. Since all peers begin their windows together, they tell of the same commands. So somebody can follow some
- * commands step by step, and thousands a second cost no more time.
+ * Reports every step of a quiet cluster. In a busy one it reports the steps that no command causes, and samples the
+ * others: the first few of each window. As the windows are aligned, all peers sample the same commands. A watcher can
+ * thus follow some commands step by step, and thousands per second add no cost.
  */
 export class BusyThinning implements Thinning {
   readonly #now: () => number;
@@ -24,26 +24,26 @@ export class BusyThinning implements Thinning {
     this.#now = now;
   }
 
-  /** Whether routine steps pass at present, and so the commands that are applied are to be told too. */
+  /** Whether routine steps are currently reported, and hence applied commands too. */
   get isPassing(): boolean {
     return this.#routine <= (this.#isBusy ? SAMPLE : MAX_CALM);
   }
 
   takesRoutine(): boolean {
-    this.#turn();
+    this.#advanceWindow();
     this.#routine++;
     return this.isPassing;
   }
 
   takesCommit(): boolean {
-    this.#turn();
+    this.#advanceWindow();
     if (!this.isPassing && this.#hasCommit) return false;
     this.#hasCommit = true;
     return true;
   }
 
-  /** Begins the next window when the last has ended. */
-  #turn(): void {
+  /** Starts the next window if the current one has ended. */
+  #advanceWindow(): void {
     const now = this.#now();
     if (now < this.#endsAt) return;
     this.#isBusy = this.#routine > MAX_CALM && now < this.#endsAt + WINDOW_MS;

@@ -1,26 +1,26 @@
 import type { Outgoing } from "../../raft/effects.ts";
 
-/** After a turn with chunks of the leader's snapshot the peer takes no more of them for this many times as long. */
-const REST_FACTOR = 1;
+/** After an iteration that handled snapshot chunks, the follower pauses for this multiple of its duration. */
+const PAUSE_FACTOR = 1;
 
 /**
- * The longest rest, as a part of a heartbeat interval. The leader sends chunks again when it has heard nothing of them for longer than
- * such an interval.
+ * The longest pause, as a fraction of the heartbeat interval. The leader resends chunks that stay unacknowledged for
+ * longer than one interval.
  */
-const MAX_REST_PART = 0.5;
+const MAX_PAUSE_FRACTION = 0.5;
 
 /**
- * Lets a follower rest between the steps in which it installs its leader's snapshot, since peers share processors and mostly a disk.
- * The reply to some chunks asks for the next ones, so it is sent only after the rest.
+ * Throttles the installation of the leader's snapshot, since peers share CPUs and usually a disk. The reply to a chunk
+ * requests the next ones, so holding it back applies backpressure to the leader.
  */
 export class ChunkRequests {
-  readonly #maxRestMs: number;
-  /** The latest reply. It says all that earlier ones would. */
+  readonly #maxPauseMs: number;
+  /** The latest reply, which supersedes earlier ones. */
   #waiting: Outgoing | undefined;
   #sendAt = Number.POSITIVE_INFINITY;
 
   constructor(heartbeatMs: number) {
-    this.#maxRestMs = MAX_REST_PART * heartbeatMs;
+    this.#maxPauseMs = MAX_PAUSE_FRACTION * heartbeatMs;
   }
 
   /** When `take` must be called next. */
@@ -28,7 +28,7 @@ export class ChunkRequests {
     return this.#sendAt;
   }
 
-  /** Keeps the replies that ask for chunks. @returns the other messages. */
+  /** Holds back the replies that request chunks. @returns the other messages. */
   keep(messages: readonly Outgoing[]): readonly Outgoing[] {
     const request = messages.findLast(isRequest);
     if (request === undefined) return messages;
@@ -37,10 +37,10 @@ export class ChunkRequests {
     return messages.filter((message) => !isRequest(message));
   }
 
-  /** To be called at the end of each turn, which took `tookMs`. @returns the reply that waits, once the rest is over. */
+  /** Call at the end of each iteration, with its duration. @returns the held reply, once the pause is over. */
   take(now: number, tookMs: number): readonly Outgoing[] {
     if (this.#waiting === undefined) return [];
-    if (this.#sendAt === Number.POSITIVE_INFINITY) this.#sendAt = now + Math.min(REST_FACTOR * tookMs, this.#maxRestMs);
+    if (this.#sendAt === Number.POSITIVE_INFINITY) this.#sendAt = now + Math.min(PAUSE_FACTOR * tookMs, this.#maxPauseMs);
     if (now < this.#sendAt) return [];
     const request = this.#waiting;
     this.#waiting = undefined;

@@ -11,8 +11,7 @@ import type { FrozenTable, KeyedRecord } from "../../storage/tables/records.ts";
 import { eachAfter } from "./each-after.ts";
 
 /*
- * The store keeps the state of a durable state machine and the client sessions in one table. The keys of each begin with a letter of
- * their own.
+ * The store keeps a durable state machine's state and the client sessions in one table, under different key prefixes.
  */
 const STATE = "k";
 const SESSION = "s";
@@ -21,8 +20,8 @@ const SESSION = "s";
 const RECORDS_PER_PAGE = 256;
 
 /**
- * The first row of a snapshot, by which it is told from those of state machines in memory. A row for each record of the state follows,
- * and then a row with their number.
+ * The first row of a snapshot, which distinguishes it from that of an in-memory state machine. One row per record
+ * follows, and then a row with their count.
  */
 const MARK = "flotilla/durable-state/1";
 
@@ -30,19 +29,19 @@ const MARK = "flotilla/durable-state/1";
 export interface StateRestoration {
   /** Adds the next chunk, without the sessions. @throws Error if it does not belong to such a state. */
   add(chunk: Uint8Array): void;
-  /** Makes the new state the present one, and the sessions with it. @throws Error if a part of the state is missing. */
+  /** Switches to the new state and its sessions. @throws Error if part of the state is missing. */
   finish(sessions: Sessions): void;
-  /** Gives up the new state, unless it was finished. Not needed for a state in memory. */
+  /** Discards the new state, unless it was finished. Not needed for an in-memory state. */
   end?(): void;
 }
 
-/** A durable state machine together with its state, so that a peer can treat it nearly like one in memory. */
+/** A durable state machine together with its state, so that a peer can treat it much like an in-memory one. */
 export class DurableState {
   readonly #machine: DurableStateMachine;
   readonly #table: GradualTable;
   readonly #overlay: Overlay;
   #frozen: FrozenTable | undefined;
-  /** The first error of the store while the state machine read from it. The state machine may have caught it. */
+  /** The first error that the store threw during a read by the state machine, which may have caught it. */
   #failure: unknown;
 
   /** @param table the state machine's table in the peer's store. */
@@ -68,7 +67,7 @@ export class DurableState {
     return BORROWS_BYTES in this.#machine;
   }
 
-  /** About how many bytes of changes are not saved yet. */
+  /** The approximate size of the unsaved changes in bytes. */
   get waitingBytes(): number {
     return this.#overlay.bytes;
   }
@@ -115,7 +114,7 @@ export class DurableState {
     for (const { value } of recordsOf(within(this.#table, SESSION))) yield value;
   }
 
-  /** Freezes the state that the store has now. Only one snapshot may be in use at a time; see `release`. */
+  /** Freezes the store's current state. Only one snapshot may be in use at a time; see `release`. */
   snapshot(): Iterable<Uint8Array> {
     this.release();
     const frozen = this.#table.freeze();
@@ -123,13 +122,13 @@ export class DurableState {
     return snapshotOf(recordsOf(within(frozen, STATE)));
   }
 
-  /** Ends the use of the snapshot. */
+  /** Releases the frozen state. */
   release(): void {
     this.#frozen?.release();
     this.#frozen = undefined;
   }
 
-  /** Replaces the state by the content of a snapshot, and the sessions by those that were in it. */
+  /** Replaces the state and the sessions with those of a snapshot. */
   restore(content: Iterable<Uint8Array>, sessions: Sessions, applied: AppliedState): void {
     this.release();
     const restoration = this.beginReplacement(applied);
@@ -141,7 +140,7 @@ export class DurableState {
     }
   }
 
-  /** Begins to write the state of a snapshot beside the present one, which stays in use until the new one is complete. */
+  /** Starts writing a snapshot's state alongside the current one, which stays in use until the new one is complete. */
   beginReplacement(applied: AppliedState): Required<StateRestoration> {
     const replacement = this.#table.beginReplacement();
     const finder = new RowFinder();
@@ -174,7 +173,7 @@ export class DurableState {
     const reader = reporting(this.#overlay.reader, () => isOpening && onProgress());
     if (isOlder) {
       if (machine.migrate === undefined) {
-        const message = `the state is of version ${version} of the state machine, this is ${this.version} and has no migrate`;
+        const message = `the state has version ${version}, but the state machine has version ${this.version} and no migrate method`;
         throw new RaftError("ERR_MACHINE_MODULE", message);
       }
       this.#overlay.change((state) => machine.migrate?.(version, { ...state, ...reader }), isSettled);
@@ -197,12 +196,12 @@ function reporting(reader: StateReader, onRead: () => void): StateReader {
   };
 }
 
-/** Whether a result is not a promise. Its value would not be the same on every peer. */
+/** Whether a result is not a promise, whose value could differ between peers. */
 function isSettled(result: unknown): boolean {
   return typeof (result as { then?: unknown } | null | undefined)?.then !== "function";
 }
 
-/** The part of a table whose keys begin with `prefix`. The prefix is left out of them. */
+/** The part of a table whose keys start with `prefix`, with the prefix stripped. */
 function within(table: Pick<StateTable, "page">, prefix: string): Pick<StateTable, "page"> {
   return {
     page: ({ from, to, limit }) =>
@@ -224,7 +223,9 @@ function* recordsOf(table: Pick<StateTable, "page">): Generator<KeyedRecord> {
   }
 }
 
-/** The chunks of the snapshot of a durable state. @param records in any order, with packed values. They are read when the chunks are. */
+/**
+ * Encodes a durable state as snapshot chunks. @param records in any order, with packed values. They are read lazily.
+ */
 export function snapshotOf(records: Iterable<KeyedRecord>): Iterable<Uint8Array> {
   function* rows(): Generator<Uint8Array> {
     yield packBriefly(MARK);
@@ -278,7 +279,7 @@ class RecordReader {
   /** Must be called after the last row. @returns the remaining records. @throws Error if records are missing. */
   end(): readonly KeyedRecord[] {
     if (this.#import !== undefined) return encodeRecords(this.#import.finish());
-    if (this.#end !== this.#count) throw new Error(`it ends after ${this.#count} records, before its end`);
+    if (this.#end !== this.#count) throw new Error(`it ends after ${this.#count} records and is incomplete`);
     return [];
   }
 }

@@ -1,4 +1,4 @@
-/** Yields the items, and calls `before` for each. */
+/** Yields the items, calling `before` ahead of each. */
 export function* eachAfter<Item>(before: () => void, items: Iterable<Item>): Iterable<Item> {
   for (const item of items) {
     before();

@@ -1,6 +1,10 @@
 import type { PeerStore } from "../../storage/store.ts";
+import { eachAfter } from "./each-after.ts";
 
-/** Wraps a store so that each write first calls `pass`, which waits until the directory certainly is this cluster's; see fence.ts. */
+/**
+ * Wraps a store so that each write first calls `pass`, which blocks until this cluster is certain to own the directory;
+ * see fence.ts.
+ */
 export function fencedStore(store: PeerStore, pass: () => void): PeerStore {
   const { machine } = store;
   return {
@@ -9,12 +13,13 @@ export function fencedStore(store: PeerStore, pass: () => void): PeerStore {
       get: (key) => machine.get(key),
       page: (range) => machine.page(range),
       freeze: () => machine.freeze(),
-      replace: (records, applied) => machine.replace(eachBehind(records, pass), applied),
+      // The store writes these records in many steps, so the fence is checked before each.
+      replace: (records, applied) => machine.replace(eachAfter(pass, records), applied),
       beginReplacement() {
         pass();
         const replacement = machine.beginReplacement();
         return {
-          add: (records) => replacement.add(eachBehind(records, pass)),
+          add: (records) => replacement.add(eachAfter(pass, records)),
           finish(applied) {
             pass();
             replacement.finish(applied);
@@ -39,12 +44,4 @@ export function fencedStore(store: PeerStore, pass: () => void): PeerStore {
       return store.close();
     },
   };
-}
-
-/** Calls `pass` before each item, since the store writes them in many steps. */
-function* eachBehind<Item>(items: Iterable<Item>, pass: () => void): Iterable<Item> {
-  for (const item of items) {
-    pass();
-    yield item;
-  }
 }

@@ -4,8 +4,8 @@ import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import type { StateRestoration } from "./durable-state.ts";
 
 /**
- * The state that is being built from the leader's snapshot while its chunks arrive (§7). The old state stays in use until the new one
- * is complete. If the peer restored a large snapshot at once, it would read no messages for a second or more.
+ * A state under construction from the chunks of the leader's snapshot (§7). The old state stays in use until the new
+ * one is complete. Restoring a large snapshot in one go would keep the peer from its inbox for a second or more.
  */
 export class IncomingState {
   readonly info: SnapshotInfo;
@@ -18,15 +18,19 @@ export class IncomingState {
   }
 
   /**
-   * Adds the next chunk, which must not be changed later.
-   * @throws what the state machine throws, or Error if the bytes are not a valid snapshot. This object is of no use then.
+   * Adds the next chunk, which must not be modified afterwards.
+   * @throws what the state machine throws, or Error if the bytes are not a valid snapshot. This object is then
+   * unusable.
    */
   add(chunk: Uint8Array): void {
     const part = this.#content.add(chunk);
     if (part.byteLength > 0) this.#state.add(part);
   }
 
-  /** Gives the state machine the new state. @returns the sessions in it. @throws as `add` does, and then nothing has changed. */
+  /**
+   * Installs the new state in the state machine. @returns its sessions. @throws as `add` does, leaving the old state
+   * intact.
+   */
   finish(): Sessions {
     const { sessions, lacks } = this.#content;
     if (sessions === undefined) throw new Error(`a snapshot that ends ${lacks} bytes too early`);
@@ -35,7 +39,7 @@ export class IncomingState {
     return restored;
   }
 
-  /** Gives up the new state, unless it was finished. */
+  /** Discards the new state, unless it was finished. */
   end(): void {
     this.#state.end?.();
   }

@@ -10,14 +10,14 @@ const LONG_LOG_BYTES = 64 << 20;
 const EXPANSION_FACTOR = 4;
 
 /**
- * A snapshot is not replaced while it is being sent to a follower, unless this many times `snapshotEvery` entries were applied since:
- * otherwise the log could grow without end.
+ * A snapshot is not replaced while it is being sent to a follower, unless this multiple of `snapshotEvery` entries has
+ * been applied since. The limit keeps the log bounded.
  */
 const MAX_POSTPONED = 10;
 /** The same for the size of the log, as a multiple of the size at which a snapshot is due. */
 const MAX_POSTPONED_SIZE = 3;
 
-/** The surroundings of a peer's own snapshots. */
+/** The dependencies and settings of {@link OwnSnapshots}. */
 export interface OwnSnapshotsOptions {
   /** The peer's name. Its position among the voters decides when its snapshots are due. */
   readonly id: PeerId;
@@ -34,9 +34,9 @@ export interface OwnSnapshotsOptions {
 }
 
 /**
- * Returns the entry at which the next snapshot is due: at most `every` entries after `last`, and at another place for each peer.
- * Peers apply the same entries at the same time, and share processors and mostly a disk. If all took their snapshots together, no
- * majority would be left that can commit at full speed.
+ * Returns the index at which the next snapshot is due: at most `every` entries after `last`, and staggered across
+ * peers. Peers apply the same entries at the same time, and share CPUs and usually a disk. If all took their snapshots
+ * together, no majority could commit at full speed.
  */
 export function nextSnapshot(last: number, every: number, position: number, peers: number): number {
   const shift = Math.floor((position * every) / peers);
@@ -48,15 +48,15 @@ export class OwnSnapshots {
   readonly #options: OwnSnapshotsOptions;
   #snapshotter: Snapshotter | undefined;
   #isWanted = false;
-  /** Whether the present snapshot was requested. */
+  /** Whether the snapshot in progress was requested. */
   #wasWanted = false;
-  /** The entry of the last attempt, so that after a failure the next attempt does not follow at the next entry. */
+  /** The index of the last attempt, so that a failed snapshot is not retried at the very next entry. */
   #lastAttempt = 0;
-  /** The entry of the latest snapshot or attempt, and `Replica.steps` when it was noticed. */
+  /** The index of the latest snapshot or attempt, and `Replica.steps` when it was first seen. */
   #latest = { index: 0, steps: 0 };
   /** Caches the log position of that entry, which may have to be read from the store. */
   #measuredFrom = { index: -1, position: 0 };
-  /** The last entry at which no snapshot was due. None is before another entry is applied. */
+  /** The last index at which no snapshot was due. None can be until another entry is applied. */
   #undueAt = -1;
 
   constructor(options: OwnSnapshotsOptions) {
@@ -70,7 +70,7 @@ export class OwnSnapshots {
 
   /** Requests a snapshot, however few entries were applied since the last one. @returns false if there were none. */
   want(): boolean {
-    this.#isWanted = this.#hasNews;
+    this.#isWanted = this.#hasNewEntries;
     return this.#isWanted;
   }
 
@@ -95,7 +95,7 @@ export class OwnSnapshots {
         bytes >= longBytes * stagger);
     if (!isDue) this.#undueAt = index;
     // A snapshot that was completed since the request may cover everything.
-    if (this.#isWanted) this.#isWanted = this.#hasNews;
+    if (this.#isWanted) this.#isWanted = this.#hasNewEntries;
     if (this.#snapshotter !== undefined || !(isDue || this.#isWanted)) return;
     if (raft.isReceivingSnapshot) return;
     const mayWait =
@@ -113,7 +113,7 @@ export class OwnSnapshots {
     });
   }
 
-  /** Works on the present snapshot for a short time. */
+  /** Works briefly on the snapshot in progress. */
   continue(now: () => number): void {
     const snapshotter = this.#snapshotter;
     if (snapshotter === undefined) return;
@@ -121,20 +121,20 @@ export class OwnSnapshots {
     const minBytes = (this.#bytesAppliedSince(snapshotter.index) - LONG_LOG_BYTES) / EXPANSION_FACTOR;
     this.#attempt(() => {
       if (!snapshotter.step(this.#options.raft, now, minBytes)) return;
-      // The leader's snapshot has taken its place, but may never be complete. The request must still be met.
+      // The leader's snapshot has superseded this one, but may never complete. The request must still be met.
       if (!snapshotter.isComplete) this.#isWanted ||= this.#wasWanted;
       this.end();
     });
   }
 
-  /** To be called at the end of a turn that began at `began`, so that the snapshot leaves time to other work. */
+  /** Call at the end of an iteration that started at `began`, so that the snapshot leaves time for other work. */
   rest(now: () => number, began: number): void {
     if (this.#snapshotter === undefined) return;
     const time = now();
     this.#snapshotter.rest(time, time - began);
   }
 
-  /** Ends the present snapshot, complete or not. */
+  /** Releases the snapshot in progress, complete or not. */
   end(): void {
     this.#snapshotter = undefined;
     this.#options.replica.releaseSnapshot();
@@ -151,12 +151,14 @@ export class OwnSnapshots {
     return raft.log.positionAfter(replica.lastApplied) - this.#measuredFrom.position;
   }
 
-  get #hasNews(): boolean {
+  get #hasNewEntries(): boolean {
     const { raft, replica } = this.#options;
     return replica.lastApplied > (raft.snapshot?.index ?? 0);
   }
 
-  /** Runs a step. If the state machine throws, the snapshot has failed, but the peer goes on: it still has the whole log. */
+  /**
+   * Runs a step. If the state machine throws, the snapshot fails but the peer continues: it still has the whole log.
+   */
   #attempt(step: () => void): void {
     const { calls, onFailed } = this.#options;
     try {

@@ -5,7 +5,7 @@ import type { ChannelReply, ErrorData } from "../shared/protocol.ts";
 /** Commands of one client that were appended together. */
 interface Waiting<Result> {
   readonly client: number;
-  /** The number of the first command without a reply. */
+  /** The id of the first command without a reply. */
   firstId: number;
   /** The index of the first command without a reply. */
   firstIndex: number;
@@ -16,22 +16,22 @@ interface Waiting<Result> {
   results: Result[];
 }
 
-/** A reply and the client that it is for. */
+/** A reply and its recipient. */
 export interface Answer {
   readonly client: number;
   readonly reply: ChannelReply;
 }
 
 /**
- * The commands that this peer appended as the leader and has not replied to. A command is answered when its entry is applied, or when
- * it is certain that this will never happen: another entry was applied at its index, or an entry of a later term was applied, which
- * all later leaders have (§5.4.3) and after which no log has entries of earlier terms. Losing the leadership settles nothing, since
- * the next leader may still commit the entry.
+ * The commands that this peer appended as leader and has not yet replied to. A command is answered when its entry is
+ * applied, or once that is certain never to happen: another entry was applied at its index, or an entry of a later term
+ * was applied, which all later leaders have (§5.4.3) and which no entry of an earlier term can follow. Losing
+ * leadership settles nothing, since the next leader may still commit the entry.
  */
 export class PendingCommands<Result> {
-  /** In the order of their indexes, without overlap. */
+  /** Sorted by index, without overlap. */
   readonly #queue = new Fifo<Waiting<Result>>();
-  /** Commands of this peer's earlier leaderships whose indexes were reused. */
+  /** Commands from this peer's earlier terms as leader, whose indexes have been reused. */
   #former: Waiting<Result>[] = [];
   #bytes = 0;
   /** The term of an applied entry. No waiting command is of an earlier term. */
@@ -57,7 +57,7 @@ export class PendingCommands<Result> {
     this.#queue.push({ client, firstId, firstIndex, lastIndex, term, bytes, results: [] });
   }
 
-  /** The entry at `index`, of `term`, was applied. Adds the replies that follow to `answers`. */
+  /** Records that the entry at `index`, of `term`, was applied. Appends the resulting replies to `answers`. */
   applied(index: number, term: number, result: Result, answers: Answer[]): void {
     if (term > this.#appliedTerm) this.#beginTerm(term, answers);
     const head = this.#queue.first;
@@ -73,62 +73,62 @@ export class PendingCommands<Result> {
 
   /** Like `applied`, for consecutive entries from `index` on. */
   appliedAll(index: number, term: number, results: readonly Result[], answers: Answer[]): void {
-    // Nothing waits at a follower.
+    // The usual case on a follower.
     if (this.#queue.length + this.#former.length === 0) return;
     for (let nth = 0; nth < results.length; nth++) this.applied(index + nth, term, results[nth] as Result, answers);
   }
 
-  /** Replies with the results so far to commands of which some are not applied yet. */
+  /** Replies with the results so far of a partly applied batch. */
   takeResults(answers: Answer[]): void {
     const head = this.#queue.first;
-    if (head !== undefined) this.#tellResults(head, answers);
+    if (head !== undefined) this.#replyWithResults(head, answers);
   }
 
   /** The state was replaced by the leader's snapshot. The outcome of the waiting commands that it covers is unknown. */
   coveredBySnapshot({ index, term }: { readonly index: number; readonly term: number }, answers: Answer[]): void {
-    this.#giveUpAll((waiting) => waiting.firstIndex <= index, covered, answers);
+    this.#failAll((waiting) => waiting.firstIndex <= index, covered, answers);
     if (term > this.#appliedTerm) this.#beginTerm(term, answers);
   }
 
   #beginTerm(term: number, answers: Answer[]): void {
     this.#appliedTerm = term;
     const error = (waiting: Waiting<Result>) => superseded(waiting, term);
-    this.#giveUpAll((waiting) => waiting.term < term, error, answers);
+    this.#failAll((waiting) => waiting.term < term, error, answers);
   }
 
-  /** Notes the result of one command. @returns whether all commands of `waiting` were answered. */
+  /** Records the result of one command. @returns whether all commands of `waiting` have been answered. */
   #settle(waiting: Waiting<Result>, index: number, term: number, result: Result, answers: Answer[]): boolean {
     if (waiting.term !== term) {
-      this.#giveUp(waiting, (left) => superseded(left, term), answers);
+      this.#fail(waiting, (left) => superseded(left, term), answers);
       return true;
     }
     waiting.results.push(result);
     if (index < waiting.lastIndex) return false;
     this.#bytes -= waiting.bytes;
-    this.#tellResults(waiting, answers);
+    this.#replyWithResults(waiting, answers);
     return true;
   }
 
-  #giveUpAll(
+  #failAll(
     which: (waiting: Waiting<Result>) => boolean,
     error: (left: Waiting<Result>) => ErrorData,
     answers: Answer[],
   ): void {
-    for (const waiting of [...this.#former, ...this.#queue].filter(which)) this.#giveUp(waiting, error, answers);
+    for (const waiting of [...this.#former, ...this.#queue].filter(which)) this.#fail(waiting, error, answers);
     this.#former = this.#former.filter((waiting) => !which(waiting));
     this.#queue.keep((waiting) => !which(waiting));
   }
 
   /** Replies to the applied commands with their results, and to the others with an error. */
-  #giveUp(waiting: Waiting<Result>, error: (left: Waiting<Result>) => ErrorData, answers: Answer[]): void {
+  #fail(waiting: Waiting<Result>, error: (left: Waiting<Result>) => ErrorData, answers: Answer[]): void {
     this.#bytes -= waiting.bytes;
-    this.#tellResults(waiting, answers);
+    this.#replyWithResults(waiting, answers);
     const { client, firstId, firstIndex, lastIndex } = waiting;
     const count = lastIndex - firstIndex + 1;
     answers.push({ client, reply: { kind: "refused", firstId, count, error: error(waiting) } });
   }
 
-  #tellResults(waiting: Waiting<Result>, answers: Answer[]): void {
+  #replyWithResults(waiting: Waiting<Result>, answers: Answer[]): void {
     const { client, firstId, firstIndex: index, term } = waiting;
     const count = waiting.results.length;
     if (count === 0) return;
@@ -141,11 +141,11 @@ export class PendingCommands<Result> {
 }
 
 function superseded({ firstIndex, term }: Waiting<unknown>, byTerm: number): ErrorData {
-  const message = `entry ${firstIndex} of term ${term} gave way to one of term ${byTerm}`;
+  const message = `entry ${firstIndex} of term ${term} was superseded by an entry of term ${byTerm}`;
   return { code: "ERR_SUPERSEDED", message, outcome: "not-applied" };
 }
 
 function covered({ firstIndex }: Waiting<unknown>): ErrorData {
-  const message = `entry ${firstIndex} is behind a snapshot; its command may or may not be applied`;
+  const message = `entry ${firstIndex} is covered by a snapshot; its command may or may not have been applied`;
   return { code: "ERR_UNKNOWN_OUTCOME", message, outcome: "unknown" };
 }

@@ -1,13 +1,13 @@
 import { Fifo } from "../../base/fifo.ts";
 import { type ByteRange, EntryKind, EntryReader, packRanges, parseBatch, wholeOf } from "../../raft/entry.ts";
 
-/** About how many bytes of memory a waiting query takes beside its own. */
+/** The approximate memory overhead of a waiting query in bytes. */
 export const QUERY_OVERHEAD_BYTES = 256;
 
 /** Queries of one client that arrived together, still encoded. */
 export interface QueryBatch {
   readonly client: number;
-  /** The number of the first query. The others follow. */
+  /** The id of the first query. The others are consecutive. */
   readonly firstId: number;
   readonly count: number;
   /** See {@link packQueries}. */
@@ -32,46 +32,46 @@ export interface WaitingQueries {
   readonly batch: QueryBatch;
   /** How many queries, from the first one on, were answered. */
   answered: number;
-  /** The numbers of the unanswered queries that the client has given up. */
+  /** The ids of the unanswered queries that the client has cancelled. */
   readonly cancelled: Set<number>;
-  /** Whether the work that the queries need first was done. */
+  /** Whether the preparatory work for these queries is done. */
   readonly isPrepared: boolean;
 }
 
-/** Work that the state machine must do first, and the query that waits for it. */
+/** Preparatory work of the state machine, and the query that waits for it. */
 interface Unprepared {
   readonly work: Iterator<unknown>;
   readonly waiting: WaitingQueries;
 }
 
 /**
- * The queries that wait at a peer: first until the algorithm releases them at an index, then until that index is applied, and then
- * until there is time to answer them.
+ * The queries waiting at a peer: first for Raft to confirm their read index, then for that index to be applied, and
+ * finally for time to answer them.
  */
 export class Queries {
   #nextReadId = 1;
   #bytes = 0;
   readonly #reads = new Map<number, WaitingQueries>();
-  /** Queries that wait for an index to be applied, in the order of their indexes. */
+  /** Queries waiting for an index to be applied, sorted by that index. */
   #released: { readonly index: number; readonly waiting: WaitingQueries }[] = [];
-  /** Queries that wait for work to be done first, in order. */
+  /** Queries waiting for preparatory work, in order. */
   readonly #unprepared = new Fifo<Unprepared>();
   /** Queries that may be answered, in order. */
   readonly #ready = new Fifo<WaitingQueries>();
 
-  /** About how much memory the waiting queries take, in bytes. */
+  /** The approximate memory use of the waiting queries in bytes. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Adds queries that need the algorithm's consent. @returns the number for `Raft.read`. */
+  /** Adds queries that need a read index. @returns the id to pass to `Raft.read`. */
   add(batch: QueryBatch): number {
     const readId = this.#nextReadId++;
     this.#reads.set(readId, this.#begin(batch));
     return readId;
   }
 
-  /** The algorithm has released a read: it may be answered once `index` is applied. */
+  /** Records that Raft has confirmed a read: it may be answered once `index` is applied. */
   release(readId: number, index: number): void {
     const waiting = this.#reads.get(readId);
     this.#reads.delete(readId);
@@ -88,7 +88,7 @@ export class Queries {
     this.#ready.push(this.#begin(batch));
   }
 
-  /** The algorithm has refused a read. @returns its queries. */
+  /** Removes a read that Raft has refused. @returns its queries. */
   refuse(readId: number): QueryBatch | undefined {
     const waiting = this.#reads.get(readId);
     if (waiting === undefined) return undefined;
@@ -98,8 +98,8 @@ export class Queries {
   }
 
   /**
-   * The client has given up these queries. A batch is removed when all its queries were given up.
-   * @returns the numbers of those that were not answered yet.
+   * Cancels these queries of a client. A batch is removed once all its queries are cancelled.
+   * @returns the ids of those that were still unanswered.
    */
   cancel(client: number, ids: ReadonlySet<number>): number[] {
     const cancelled: number[] = [];
@@ -125,13 +125,13 @@ export class Queries {
     return this.#ready.first;
   }
 
-  /** Removes the first batch that may be answered: all its queries were. */
+  /** Removes the first ready batch, once it is fully answered. */
   done(): void {
     const waiting = this.#ready.shift();
     if (waiting !== undefined) this.#end(waiting);
   }
 
-  /** Lets a query wait until `work` is done. */
+  /** Defers a query until `work` is done. */
   setAside(client: number, id: number, query: Uint8Array, work: Iterator<unknown>): void {
     const batch = { client, firstId: id, count: 1, packed: packQueries([wholeOf(query)]), minIndex: 0 };
     this.#unprepared.push({ work, waiting: this.#begin(batch, true) });
@@ -142,7 +142,7 @@ export class Queries {
     return this.#unprepared.first?.work;
   }
 
-  /** The current work is done, and its query may be answered. */
+  /** Marks the current work as done, which makes its query ready. */
   workDone(): void {
     const done = this.#unprepared.shift();
     if (done !== undefined) this.#ready.push(done.waiting);
@@ -165,7 +165,7 @@ export class Queries {
 }
 
 /**
- * Cancels the unanswered queries of a batch that are among `ids`, and adds their numbers to `found`.
+ * Cancels the unanswered queries of a batch that are among `ids`, and appends their ids to `found`.
  * @returns whether no query of the batch is left.
  */
 function cancelIn({ batch, cancelled, answered }: WaitingQueries, ids: ReadonlySet<number>, found: number[]): boolean {

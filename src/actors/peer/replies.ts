@@ -1,7 +1,7 @@
 import type { ChannelReply } from "../shared/protocol.ts";
 import type { Answer } from "./pending.ts";
 
-/** Gathers the replies to clients, and sends each client one message with all of them. */
+/** Collects the replies to clients, and sends them as one message per client. */
 export class Replies {
   readonly #send: (client: number, replies: readonly ChannelReply[]) => void;
   readonly #clients = new Set<number>();
@@ -12,7 +12,7 @@ export class Replies {
     this.#send = send;
   }
 
-  /** Adds a client, which from now on gets what is sent to all. */
+  /** Registers a client for `addForAll`. */
   addClient(client: number): void {
     this.#clients.add(client);
   }
@@ -26,7 +26,7 @@ export class Replies {
     this.#ready.push({ client, reply });
   }
 
-  /** Adds a reply that must not be sent before the entries of this turn are durable; see `saved`. */
+  /** Adds a reply that must not be sent before this iteration's entries are durable; see `saved`. */
   addAfterSave(client: number, reply: ChannelReply): void {
     this.#afterSave.push({ client, reply });
   }
@@ -35,14 +35,14 @@ export class Replies {
     for (const client of this.#clients) this.#ready.push({ client, reply });
   }
 
-  /** The entries of this turn are durable: releases the replies that waited for that. */
+  /** Releases the replies that waited for this iteration's entries to become durable. */
   saved(): void {
     if (this.#afterSave.length === 0) return;
     this.#ready.push(...this.#afterSave);
     this.#afterSave = [];
   }
 
-  /** Sends the gathered replies. */
+  /** Sends the replies that are ready. */
   tell(): void {
     if (this.#ready.length === 0) return;
     const byClient = new Map<number, ChannelReply[]>();

@@ -3,42 +3,45 @@ import { RaftError } from "../../base/errors.ts";
 import type { StateMachine } from "../../machine/state-machine.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 
-/** The default size of a chunk in bytes. A disk writes far more within a heartbeat, and a record's overhead is small beside it. */
+/**
+ * The default chunk size in bytes: far less than a disk writes within a heartbeat, far more than a record's overhead.
+ */
 const CHUNK_BYTES = 128 << 10;
 
-/** How long a turn may encode the state, in milliseconds. Commits wait for no longer than that. */
+/** The time budget for encoding per loop iteration, in milliseconds. Commits are delayed by no more than that. */
 const BUDGET_MS = 2;
 
 /**
- * After a turn with a part of the snapshot, the next turns for this many times as long have none. A snapshot that is complete early is
- * worth less than commands that need not wait.
+ * After an iteration that worked on the snapshot, it pauses for this multiple of that iteration's duration. Low command
+ * latency matters more than finishing early.
  */
-const REST_FACTOR = 4;
+const PAUSE_FACTOR = 4;
 
 const NOTHING = new Uint8Array();
-/** The memory that the first chunk gets at first: enough for a small state. */
+/** The initial capacity of the first chunk: enough for a small state. */
 const FIRST_BYTES = 512;
 
-/** The part of a {@link SnapshotInfo} that is known before the chunks are made. */
+/** The part of a {@link SnapshotInfo} that is known before the chunks are encoded. */
 type Head = Omit<SnapshotInfo, "chunks" | "bytes">;
 
-/** Takes the chunks of a peer's own snapshot; see Raft. */
+/** Receives the chunks of a peer's own snapshot; see Raft. */
 export interface ChunkTaker {
-  /** Stages a chunk. Its bytes must be saved before the next `step`. @returns false if the snapshot has become useless. */
+  /** Stages a chunk. Its bytes must be saved before the next `step`. @returns false if the snapshot is obsolete. */
   stageChunk(number: number, data: Uint8Array): boolean;
   completeSnapshot(info: SnapshotInfo, now: number): void;
 }
 
 /**
- * Encodes the state machine's frozen view in chunks of equal size, a little in each turn of the peer's loop, so that neither commits
- * nor elections wait for it.
+ * Encodes the state machine's frozen view into chunks of equal size, a little in each iteration of the peer's loop, so
+ * that it blocks neither commits nor elections.
  */
 export class Snapshotter {
   readonly #head: Head;
   readonly #pieces: Iterator<Uint8Array>;
   /**
-   * The chunk that is being filled. All chunks use the same memory, since a staged chunk is saved in the same turn. New memory for each
-   * would cost more than filling it: the garbage collector would go through the whole state as often.
+   * The chunk being filled. All chunks reuse this buffer, since a staged chunk is saved in the same iteration.
+   * Allocating one per chunk would cost more than filling it, by triggering garbage collections that traverse the whole
+   * state.
    */
   #chunk: Uint8Array;
   readonly #chunkBytes: number;
@@ -50,13 +53,13 @@ export class Snapshotter {
   /** Whether the last `step` did something. */
   #hasWorked = false;
   #isComplete = false;
-  /** No step does anything before this time. */
-  #restsUntil = Number.NEGATIVE_INFINITY;
+  /** `step` does nothing before this time. */
+  #pausedUntil = Number.NEGATIVE_INFINITY;
 
   /**
    * Freezes the present state.
    * @param chunkBytes the size of a chunk. Default 128 KiB.
-   * @throws RaftError `ERR_MACHINE_THREW` if the state machine throws, or returns something else than bytes.
+   * @throws RaftError `ERR_MACHINE_THREW` if the state machine throws, or returns something other than bytes.
    */
   constructor(machine: Pick<StateMachine, "snapshot">, head: Head, chunkBytes = CHUNK_BYTES) {
     this.#head = head;
@@ -82,18 +85,18 @@ export class Snapshotter {
 
   /** When `step` should be called next. */
   get wakeAt(): number {
-    return this.#restsUntil;
+    return this.#pausedUntil;
   }
 
-  /** The turn of the last `step`, with its save, is over, and took `tookMs`. */
+  /** Starts the pause after the iteration of the last `step`, which took `tookMs` including its save. */
   rest(now: number, tookMs: number): void {
-    if (this.#hasWorked) this.#restsUntil = now + REST_FACTOR * tookMs;
+    if (this.#hasWorked) this.#pausedUntil = now + PAUSE_FACTOR * tookMs;
   }
 
   /**
    * Encodes a part of the state, unless it is too early. Stages at most one chunk, so that the save stays short.
    * @param minBytes the size that the snapshot must have reached after this step, however long that takes and however many chunks.
-   * @returns whether the snapshot has ended: it is complete, or a snapshot of the leader has replaced it.
+   * @returns whether the snapshot is over: complete, or superseded by one from the leader.
    * @throws RaftError `ERR_MACHINE_THREW` if the state machine's iterator throws. The previous snapshot stays.
    */
   step(taker: ChunkTaker, now: () => number, minBytes = 0): boolean {
@@ -103,7 +106,7 @@ export class Snapshotter {
       this.#chunk = new Uint8Array(this.#chunkBytes);
     }
     const start = now();
-    this.#hasWorked = start >= this.#restsUntil;
+    this.#hasWorked = start >= this.#pausedUntil;
     return this.#hasWorked && this.#encodeChunk(taker, now, start + BUDGET_MS);
   }
 
@@ -131,7 +134,7 @@ export class Snapshotter {
       if (piece === undefined) return true;
       this.#rest = piece;
     }
-    this.#makeRoom(this.#filled + this.#rest.byteLength);
+    this.#grow(this.#filled + this.#rest.byteLength);
     const fits = this.#rest.subarray(0, this.#chunk.byteLength - this.#filled);
     this.#chunk.set(fits, this.#filled);
     this.#filled += fits.byteLength;
@@ -139,8 +142,8 @@ export class Snapshotter {
     return false;
   }
 
-  /** Enlarges the chunk. A state that does not fit into the first chunk's memory is mostly far larger, so it grows in large steps. */
-  #makeRoom(byteLength: number): void {
+  /** Grows the chunk. A state that exceeds the initial capacity is usually far larger, so the steps are large. */
+  #grow(byteLength: number): void {
     const before = this.#chunk;
     if (byteLength <= before.byteLength || before.byteLength === this.#chunkBytes) return;
     this.#chunk = new Uint8Array(Math.min(this.#chunkBytes, Math.max(byteLength, 16 * before.byteLength)));
@@ -152,7 +155,7 @@ export class Snapshotter {
     try {
       const next = this.#pieces.next();
       if (next.done) return undefined;
-      if (!types.isUint8Array(next.value)) throw new TypeError(`snapshot() gave ${typeof next.value}, not bytes`);
+      if (!types.isUint8Array(next.value)) throw new TypeError(`snapshot() yielded ${typeof next.value}, not bytes`);
       return next.value;
     } catch (cause) {
       throw failed(this.#head.index, cause);
@@ -164,9 +167,7 @@ function failed(index: number, cause: unknown): RaftError {
   const message = cause instanceof Error ? cause.message : String(cause);
   return new RaftError(
     "ERR_MACHINE_THREW",
-    `the state after entry ${index} cannot be taken as a snapshot: ${message}`,
-    {
-      cause,
-    },
+    `cannot snapshot the state after entry ${index}: ${message}`,
+    { cause },
   );
 }

@@ -1,28 +1,31 @@
 import type { RaftOptions } from "../../raft/options.ts";
 import type { Settings } from "../shared/settings.ts";
 
-/** The part of a heartbeat interval for which news may wait for another message: short, and such messages are rare beside the others. */
-const NEWS_PART = 0.1;
+/**
+ * How long a message that is not urgent may wait to ride on another, as a fraction of the heartbeat interval. Short,
+ * yet long enough that it rarely has to be sent alone.
+ */
+const PIGGYBACK_FRACTION = 0.1;
 
-/** The part of the entries between two snapshots that stays in the log, for followers that missed a few rounds. */
-const SNAPSHOT_TAIL_PART = 0.1;
+/** The fraction of the entries between two snapshots that stays in the log, for followers that missed a few rounds. */
+const SNAPSHOT_TAIL_FRACTION = 0.1;
 
-/** The most bytes of those entries, unless the snapshot is larger. */
+/** The size limit of those entries in bytes, unless the snapshot is larger. */
 const SNAPSHOT_TAIL_BYTES = 16 << 20;
 
-/** The settings that decide the timing of the algorithm. */
+/** The settings that determine Raft's timing. */
 type Timing = Pick<Settings, "heartbeatMs" | "electionMs" | "maxClockDrift" | "snapshotEvery">;
 
-/** The options of the algorithm that follow from a cluster's timing. */
+/** Derives Raft's options from a cluster's timing. */
 export function timingOf({ heartbeatMs, electionMs, maxClockDrift, snapshotEvery }: Timing) {
   return {
     heartbeatMs,
     electionMs,
-    // Followers vote for nobody else for the shortest election timeout, which may be shorter by the leader's clock.
+    // Followers refuse other candidates for the minimum election timeout, which may be shorter by the leader's clock.
     leaseMs: (electionMs[0] * (1 - maxClockDrift)) / (1 + maxClockDrift),
-    commitNewsMs: heartbeatMs * NEWS_PART,
-    majorityFirstMs: heartbeatMs * NEWS_PART,
-    snapshotTail: Math.floor(snapshotEvery * SNAPSHOT_TAIL_PART),
+    commitNewsMs: heartbeatMs * PIGGYBACK_FRACTION,
+    majorityFirstMs: heartbeatMs * PIGGYBACK_FRACTION,
+    snapshotTail: Math.floor(snapshotEvery * SNAPSHOT_TAIL_FRACTION),
     snapshotTailMax: snapshotEvery,
     snapshotTailBytes: SNAPSHOT_TAIL_BYTES,
   } satisfies Partial<RaftOptions>;

@@ -3,13 +3,13 @@ import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { checkLabrpcProfile, type LabrpcProfile } from "./labrpc.ts";
 
-/** The faults of a link. Each message meets them at random and independently. A fault that is left out does not happen. */
+/** The faults of a link. They apply to each message independently and at random. An omitted fault does not occur. */
 export interface LinkRule {
   /** Probability, 0 to 1, that a message is lost. */
   readonly drop?: number;
-  /** How long a message takes, in milliseconds, drawn evenly from `[min, max]`. Messages may overtake each other. */
+  /** The delay of a message in milliseconds, drawn uniformly from `[min, max]`. Messages may overtake each other. */
   readonly delayMs?: readonly [min: number, max: number];
-  /** Probability that a message arrives twice. With `delayMs` the copy has a delay of its own. */
+  /** Probability that a message arrives twice. With `delayMs`, the copy's delay is drawn separately. */
   readonly duplicate?: number;
   /** Probability that a message is held back for 1 to 20 ms, so that later ones overtake it. */
   readonly reorder?: number;
@@ -25,7 +25,7 @@ const FIELDS = ["drop", "delayMs", "duplicate", "reorder", "blocked"] as const s
 const MAX_DELAY_MS = 2 ** 31 - 1;
 const BLOCKED: LinkRule = { blocked: true };
 
-/** The faults between a client and the peers: it reaches only these peers, or a rule applies to all. */
+/** The faults between a client and the peers: either the only peers it can reach, or a rule for all of them. */
 type Reach = { readonly peers: ReadonlySet<PeerId> } | { readonly rule: LinkRule };
 
 /**
@@ -48,7 +48,7 @@ export class FaultTable {
     this.#peers = [...peers];
   }
 
-  /** How the network of the lab is imitated. Undefined if it is not. */
+  /** How the lab's network is emulated. Undefined if it is not. */
   get profile(): LabrpcProfile | undefined {
     return this.#profile;
   }
@@ -73,14 +73,14 @@ export class FaultTable {
   }
 
   /**
-   * Undoes `isolate`. The peer reaches all others again that are not isolated themselves. A partition stays.
+   * Undoes `isolate`: the peer can again reach all peers that are not isolated. A partition stays in force.
    * @throws RaftError `ERR_UNKNOWN_PEER`
    */
   connect(id: PeerId): void {
     this.#isolated.delete(this.#checkPeer(id));
   }
 
-  /** Ends the partition, all isolations and all rules, also those of clients. The `labrpc` profile stays. */
+  /** Removes the partition, all isolations and all rules, including those of clients. The `labrpc` profile stays. */
   heal(): void {
     this.#groups = undefined;
     this.#isolated.clear();
@@ -115,8 +115,8 @@ export class FaultTable {
   }
 
   /**
-   * Sets which peers a client reaches, or the rule that applies between it and all peers. `[]` cuts the client off, and `{}` ends its
-   * faults.
+   * Sets which peers a client can reach, or the rule between it and all peers. `[]` cuts the client off, and `{}`
+   * removes its faults.
    * @throws RaftError `ERR_UNKNOWN_PEER`, `ERR_INVALID_OPTION`
    */
   client(name: string, reach: readonly PeerId[] | LinkRule): void {
@@ -133,7 +133,7 @@ export class FaultTable {
   }
 
   /**
-   * Imitates the network of the lab, in addition to all rules. Undefined ends that.
+   * Emulates the lab's network, in addition to all rules. Undefined turns that off.
    * @throws RaftError `ERR_INVALID_OPTION`
    */
   labrpc(profile: LabrpcProfile | undefined): void {
@@ -175,7 +175,7 @@ export class FaultTable {
   }
 }
 
-/** `Array.isArray`, whose type does not know read-only arrays. */
+/** `Array.isArray`, which does not narrow read-only arrays. */
 function isList(value: readonly PeerId[] | LinkRule): value is readonly PeerId[] {
   return Array.isArray(value);
 }
@@ -199,7 +199,7 @@ function checkRule(rule: LinkRule): LinkRule {
       throw new RaftError("ERR_INVALID_OPTION", `No rule is named "${name}"; there are ${FIELDS.join(", ")}.`);
     }
     if (value === undefined) continue;
-    const expected = whatIsWrong(name, value);
+    const expected = expectationFor(name, value);
     if (expected !== undefined) {
       throw new RaftError(
         "ERR_INVALID_OPTION",
@@ -211,8 +211,8 @@ function checkRule(rule: LinkRule): LinkRule {
   return checked;
 }
 
-/** Says what the value of a field must be. Undefined if the value is valid. */
-function whatIsWrong(name: keyof LinkRule, value: unknown): string | undefined {
+/** Describes the values that a field accepts. Undefined if `value` is one of them. */
+function expectationFor(name: keyof LinkRule, value: unknown): string | undefined {
   switch (name) {
     case "drop":
     case "duplicate":

@@ -3,19 +3,19 @@ import { RaftError } from "../../base/errors.ts";
 import type { Random } from "../../base/random.ts";
 
 /**
- * The network of the 6.5840 lab, with the lab's numbers. Every request is a call, and the caller is told that a call has failed: at
- * once if the request or its reply was dropped, and later if the other peer could not be reached.
+ * The network of the 6.5840 lab, with the lab's parameters. Every request is a call, and the caller is notified if it
+ * fails: at once if the request or its reply was dropped, and after a delay if the other peer was unreachable.
  */
 export interface LabrpcProfile {
   /** Requests take 0 to 26 ms, and one in ten requests and one in ten replies is dropped. Default false. */
   readonly unreliable?: boolean;
-  /** Whether a call that cannot be delivered fails after up to 7 s, and not after up to 100 ms. Default false. */
+  /** Whether an undeliverable call fails after up to 7 s instead of up to 100 ms. Default false. */
   readonly longDelays?: boolean;
   /** Two of three replies that are not dropped take 200 to 2199 ms. Default false. */
   readonly longReordering?: boolean;
 }
 
-/** What happens to a message: after `delayMs` it arrives, or its loss is noticed. */
+/** After `delayMs` the message arrives, or its loss is reported. */
 interface LabrpcPlan {
   readonly delayMs: number;
   readonly drop: boolean;
@@ -41,7 +41,7 @@ export function labrpcPlan(kind: "request" | "reply", random: Random, profile: L
   return AT_ONCE;
 }
 
-/** Draws after how many milliseconds a call fails that could not be delivered. */
+/** Draws the time in milliseconds after which an undeliverable call fails. */
 export function labrpcFailureMs(random: Random, profile: LabrpcProfile): number {
   return below(profile.longDelays ? 7000 : 100, random);
 }

@@ -3,21 +3,20 @@ import type { PeerId } from "../../raft/message.ts";
 import { queueBytes, RingReader, RingWriter } from "./ring-buffer.ts";
 
 /*
- * The shared memory of direct links, on which peers send each other packets without a stop in the supervisor's thread. A packet that
- * goes through that thread wakes two threads, and one that goes directly wakes one.
+ * The shared memory of the links between peers: for each link a ring buffer, its state and its counters.
  *
- * The supervisor's thread opens a link while both its peers are up and no fault applies to it. A peer looks at this before each
- * packet: see `direct-links.ts` for the peers' side, and `network.ts` for the supervisor's.
+ * The supervisor's thread keeps a link open while both peers are up and no fault applies to it (network.ts). The sender
+ * checks this for every packet (outbox.ts).
  */
 
-/** The most memory that the queues of a cluster take together. The system provides only what is written to. */
+/** The upper bound for all ring buffers of a cluster together. The OS commits only the pages that are written. */
 const MAX_TOTAL_BYTES = 64 << 20;
-/** Room for all entries that a leader sends a follower before it waits for a reply. */
+/** Enough for all entries that a leader may have in flight to one follower. */
 const MAX_RING_BYTES = 4 << 20;
 /**
- * For each link: the bytes that went over it directly, and for each type of message, at its code, how many did. Then what the
- * supervisor's thread notes of the link: the fault that applies to it, the messages that were lost, and from `RELAYED` on, for
- * each type, how many messages it passed on.
+ * The counters of each link. The sender writes the first ones: the bytes sent directly, then the number of messages,
+ * indexed by type code. The supervisor's thread writes the rest: the link's fault, the number of lost messages, and
+ * from `RELAYED` on the number of relayed messages, by type code.
  */
 const COUNTERS = 32;
 const FAULT = 14;
@@ -25,8 +24,8 @@ const LOST = 15;
 const RELAYED = 16;
 
 /**
- * What the injected faults do to a link: nothing, some messages are lost, late or doubled, or all are lost. See
- * `Supervisor.faults`.
+ * The effect of the injected faults on a link: none; some messages are lost, delayed or duplicated; or all are lost.
+ * See `Supervisor.faults`.
  */
 export type LinkFault = "none" | "disturbed" | "blocked";
 const LINK_FAULTS: readonly LinkFault[] = ["none", "disturbed", "blocked"];
@@ -34,13 +33,13 @@ const LINK_FAULTS: readonly LinkFault[] = ["none", "disturbed", "blocked"];
 /** The memory of the links between the peers of a cluster, one link for each direction. */
 export interface LinkMemory {
   /**
-   * An Int32 for each link: the incarnation of the receiver to which packets may go; 0 if the link is closed. The link of a peer to
-   * itself has the incarnation of the peer that is up.
+   * An Int32 per link: the receiver's incarnation, or 0 if the link is closed. A peer's link to itself holds its live
+   * incarnation.
    */
   readonly receivers: SharedArrayBuffer;
   /** BigInt64s, see `COUNTERS`. */
   readonly counters: SharedArrayBuffer;
-  /** A queue for each link; see ring-buffer.ts. */
+  /** One per link; see ring-buffer.ts. */
   readonly rings: SharedArrayBuffer;
   readonly ringBytes: number;
 }
@@ -55,7 +54,7 @@ export interface Endpoint {
   readonly port: MessagePort;
 }
 
-/** Creates the memory of links that are all closed. */
+/** Allocates the memory, with all links closed. */
 export function createLinks(peers: number): LinkMemory {
   const links = peers * peers;
   const ringBytes = Math.min(MAX_RING_BYTES, 2 ** Math.floor(Math.log2(MAX_TOTAL_BYTES / links)));
@@ -67,7 +66,7 @@ export function createLinks(peers: number): LinkMemory {
   };
 }
 
-/** The links of a cluster, in the memory that all threads share. */
+/** A view of a cluster's {@link LinkMemory}. */
 export class LinkTable {
   readonly #positions: ReadonlyMap<PeerId, number>;
   readonly #receivers: Int32Array;
@@ -84,7 +83,7 @@ export class LinkTable {
     this.#ringBytes = ringBytes;
   }
 
-  /** The number of a link. */
+  /** The index of a link. */
   link(from: PeerId, to: PeerId): number {
     return (this.#positions.get(from) ?? 0) * this.#positions.size + (this.#positions.get(to) ?? 0);
   }
@@ -94,7 +93,7 @@ export class LinkTable {
     return Atomics.load(this.#receivers, link);
   }
 
-  /** Opens a link to an incarnation of the receiver, or closes it with 0. For the supervisor's thread. */
+  /** Opens a link to an incarnation of the receiver, or closes it with 0. Only the supervisor's thread calls this. */
   setReceiver(link: number, incarnation: number): void {
     Atomics.store(this.#receivers, link, incarnation);
   }
@@ -117,7 +116,7 @@ export class LinkTable {
     Atomics.add(this.#counters, link * COUNTERS, BigInt(bytes));
   }
 
-  /** Notes which fault applies to a link. For the supervisor's thread, like the next two methods. */
+  /** Records a link's fault. Only the supervisor's thread calls this and the next two methods. */
   setFault(link: number, fault: LinkFault): void {
     Atomics.store(this.#counters, link * COUNTERS + FAULT, BigInt(LINK_FAULTS.indexOf(fault)));
   }
@@ -144,7 +143,7 @@ export class LinkTable {
     return Number(Atomics.load(this.#counters, at) + Atomics.load(this.#counters, at + RELAYED));
   }
 
-  /** The bytes that went over a link directly, and behind them, at its code, the number of messages of each type. */
+  /** The bytes sent directly over a link, followed by the number of messages, indexed by type code. */
   counts(link: number): number[] {
     const at = link * COUNTERS;
     return Array.from({ length: FAULT }, (_, counter) => Number(Atomics.load(this.#counters, at + counter)));

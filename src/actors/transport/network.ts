@@ -19,7 +19,7 @@ export interface NetworkOptions {
   /** Each link has its own sequence of random numbers, which follows from this seed. */
   readonly seed: number;
   readonly schedule: Schedule;
-  /** The links on which peers send packets without this network while no fault applies to them. Default: there are none. */
+  /** The ring buffers through which peers bypass this network on links without faults. Default: none. */
   readonly direct?: LinkTable;
   /** Puts a delivery into a peer's inbox. The network may call this before `send` or `down` has returned. */
   readonly deliver: (to: PeerId, delivery: Delivery) => void;
@@ -36,7 +36,8 @@ export interface PeerCounters {
 }
 
 /**
- * What went over the network since the cluster was started. Requests count when they are sent, and replies when they are delivered.
+ * The network's traffic since the cluster was started. Requests count when they are sent, replies when they are
+ * delivered.
  */
 export interface Counters {
   /** The number of requests that were sent, delivered or not. */
@@ -49,7 +50,7 @@ export interface Counters {
 
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
-/** What the network knows of a peer. */
+/** The network's view of a peer. */
 interface End {
   incarnation: number;
   isUp: boolean;
@@ -59,8 +60,9 @@ interface End {
 type Range = readonly [start: number, end: number];
 
 /**
- * Carries packets between peers, subject to the injected faults. A packet is lost if its sender or its receiver dies before it
- * arrives. On a link without a rule a packet is passed on whole and at once. On others the faults apply to each message in it.
+ * Relays packets between peers, and applies the injected faults; see outbox.ts for which packets come here. A packet is
+ * lost if its sender or receiver dies before it arrives. On a link without a rule it is forwarded whole and at once;
+ * otherwise the faults apply to each message in it.
  */
 export class Network {
   readonly #options: NetworkOptions;
@@ -79,7 +81,7 @@ export class Network {
     ReadIndex: 0,
     ReadIndexReply: 0,
   };
-  /** Functions that cancel the deliveries that are under way. */
+  /** Each function cancels one delayed delivery. */
   readonly #inFlight = new Set<() => void>();
   #closed = false;
 
@@ -90,19 +92,22 @@ export class Network {
     }
   }
 
-  /** A peer has started. Each incarnation of a peer has a higher number than the one before. */
+  /** Records that a peer has started. Its incarnations must increase. */
   up(peer: PeerId, incarnation: number): void {
     const end = this.#end(peer);
     invariant(
       incarnation > end.incarnation && !end.isUp,
-      () => `"${peer}" starts as ${incarnation}, and its incarnation ${end.incarnation} was there before`,
+      () => `"${peer}" cannot start as incarnation ${incarnation}: incarnation ${end.incarnation} is still up or not older`,
     );
     end.incarnation = incarnation;
     end.isUp = true;
     this.switchLinks();
   }
 
-  /** Opens the direct links between peers that are up, where no fault applies, and closes all others. Call it when the faults change. */
+  /**
+   * Opens the direct links that join running peers and have no fault, and closes the others. Call it when the faults
+   * change.
+   */
   switchLinks(): void {
     const { direct, faults } = this.#options;
     if (direct === undefined) return;
@@ -119,14 +124,14 @@ export class Network {
   }
 
   /**
-   * An incarnation of a peer has died. The other peers are told over the links from that peer, and the faults of these links apply
-   * as they do to requests. The news are not counted.
+   * Records that an incarnation of a peer has died, and notifies the other peers. The notifications travel over the
+   * dead peer's links and suffer their faults as requests do, but are not counted.
    */
   down(peer: PeerId, incarnation: number): void {
     const end = this.#end(peer);
     if (this.#closed || !end.isUp || end.incarnation !== incarnation) return;
     end.isUp = false;
-    // The dead peer's packets must not arrive after the news of its death.
+    // The dead peer's packets must not arrive after the notification.
     this.switchLinks();
     for (const [to, { isUp, incarnation: toIncarnation }] of this.#ends) {
       if (!isUp) continue;
@@ -140,8 +145,8 @@ export class Network {
   }
 
   /**
-   * Sends a packet. The network may transfer or change its buffer. A packet from an incarnation that is not up is ignored. A packet to
-   * an incarnation that has died is lost, and the sender is told of that death.
+   * Sends a packet, whose buffer the network may transfer or modify. A packet from an incarnation that is not up is
+   * ignored. A packet to a dead incarnation is lost; if the peer has restarted, the sender is notified of the death.
    */
   send(sent: Packet): void {
     if (this.#closed || !this.#isUp(sent.from, sent.fromIncarnation)) return;
@@ -150,7 +155,7 @@ export class Network {
     const packet = sent.toIncarnation === 0 ? { ...sent, toIncarnation: this.#end(to).incarnation } : sent;
     if (!this.#isPassable(packet)) {
       this.#countLost(packet);
-      this.#tellOfSuccessor(packet);
+      this.#notifyOfRestart(packet);
       this.#failAll(packet, (random, profile) => labrpcFailureMs(random, profile));
       return;
     }
@@ -192,7 +197,7 @@ export class Network {
     return { ...total, byType, byPeer };
   }
 
-  /** Adds what went over direct links. */
+  /** Adds the traffic of the direct links. */
   #countDirect(byType: Record<MessageType, number>, byPeer: Record<PeerId, Writable<PeerCounters>>): void {
     const { direct } = this.#options;
     if (direct === undefined) return;
@@ -212,7 +217,7 @@ export class Network {
     }
   }
 
-  /** Cancels the deliveries that are under way, and ignores packets from now on. */
+  /** Cancels the deliveries in flight, and ignores all further packets. */
   close(): void {
     this.#closed = true;
     for (const cancel of this.#inFlight) cancel();
@@ -290,7 +295,7 @@ export class Network {
     });
   }
 
-  /** Notes that no message of a packet has arrived. */
+  /** Counts every message of a packet as lost. */
   #countLost({ from, to, bytes }: Packet): void {
     const { direct } = this.#options;
     if (direct === undefined) return;
@@ -299,15 +304,15 @@ export class Network {
   }
 
   /**
-   * Tells the sender of a packet that the receiver has been restarted. The sender has missed that, perhaps because of a partition, and
-   * addressed an earlier incarnation.
+   * Notifies a sender that the incarnation it addressed is dead and has a successor. It has missed the first
+   * notification, perhaps because of a partition.
    */
-  #tellOfSuccessor({ from, to, toIncarnation: incarnation }: Packet): void {
+  #notifyOfRestart({ from, to, toIncarnation: incarnation }: Packet): void {
     if (!this.#end(to).isUp || incarnation === this.#end(to).incarnation || this.#isBlocked(to, from)) return;
     this.#options.deliver(from, { kind: "down", peer: to, incarnation });
   }
 
-  /** All messages of a packet are lost. The caller of a request is told after `waitMs`, and that of a reply at once. */
+  /** Fails the calls of all messages in a lost packet: after `waitMs` for a request, at once for a reply. */
   #failAll(packet: Packet, waitMs: (random: Random, profile: LabrpcProfile) => number): void {
     const { profile } = this.#options.faults;
     if (profile === undefined) return;
@@ -317,7 +322,7 @@ export class Network {
     });
   }
 
-  /** In the lab's network, tells the caller that the call to which a message belongs has failed. */
+  /** With a labrpc profile, notifies the caller that the call a message belongs to has failed. */
   #fail({ from, fromIncarnation, to, toIncarnation }: Packet, type: MessageType, delayMs: number): void {
     if (this.#options.faults.profile === undefined) return;
     const [caller, incarnation, callee] = isRequest(type) ? [from, fromIncarnation, to] : [to, toIncarnation, from];
@@ -340,7 +345,7 @@ export class Network {
   }
 }
 
-/** What happens to a message: when it and its duplicate arrive, or when its loss is noticed, in milliseconds from now. */
+/** When a message and its duplicate arrive, or when its loss is reported, in milliseconds from now. */
 interface Fate {
   readonly arrivals: readonly number[];
   readonly lostAfter: number | undefined;

@@ -2,17 +2,17 @@ import { copyShared } from "../../base/bytes.ts";
 import { unfilledBytes } from "../../base/unfilled-bytes.ts";
 
 /*
- * A queue of messages in shared memory, from one thread to one other. The memory begins with two words, each in a cache line of its
- * own, and goes on with a ring of bytes:
+ * A single-producer, single-consumer ring buffer of messages in shared memory. Two offsets, each in a separate cache
+ * line, precede the ring:
  *
- *     0 i32 read      how far the reader has come, in bytes since the beginning, modulo 2^32
- *    64 i32 written   how far the writer has come
- *   128     messages  each of them:  0 i32 length of the body; SKIP: the next message is at the beginning of the ring
+ *     0 i32 read      the bytes consumed so far, modulo 2^32
+ *    64 i32 written   the bytes produced so far
+ *   128     messages  each of them:  0 i32 length of the body; SKIP: the next message is at the start of the ring
  *                                    4     header, of a length that writer and reader agree on
- *                                          body, and up to 7 bytes of nothing
+ *                                          body, and up to 7 bytes of padding
  *
- * The writer moves `written` after it has written a whole message, and the reader moves `read` after it has copied one. So a thread
- * that is killed at any point leaves a queue that its successor can go on with.
+ * The writer advances `written` after writing a whole message, and the reader advances `read` after copying one. A
+ * thread can therefore be killed at any point, and its successor can continue with the same ring.
  */
 
 const READ = 0;
@@ -21,19 +21,21 @@ const RING_AT = 128;
 const LENGTH_BYTES = 4;
 const SKIP = -1;
 
-/** The memory that a queue takes with a ring of `ringBytes`, a power of 2. */
+/** The total size of a ring buffer with a capacity of `ringBytes`, a power of 2. */
 export function queueBytes(ringBytes: number): number {
   return RING_AT + ringBytes;
 }
 
-/** What both ends of a queue share. */
+/** What the writer and the reader have in common. */
 class End {
   protected readonly words: Int32Array;
   protected readonly ring: Uint8Array;
   protected readonly ringWords: Int32Array;
   protected readonly header: Uint8Array;
 
-  /** @param header the memory from which headers are taken, and into which they are put. Its length is a multiple of 4. */
+  /**
+   * @param header scratch memory that the writer copies headers from, and the reader to. Its length is a multiple of 4.
+   */
   constructor(memory: SharedArrayBuffer, at: number, ringBytes: number, header: Uint8Array) {
     this.words = new Int32Array(memory, at, RING_AT / Int32Array.BYTES_PER_ELEMENT);
     this.ring = new Uint8Array(memory, at + RING_AT, ringBytes);
@@ -41,15 +43,15 @@ class End {
     this.header = header;
   }
 
-  /** The space that a message takes. */
+  /** The size of a message in the ring, including padding. */
   protected spaceFor(bodyBytes: number): number {
     return (LENGTH_BYTES + this.header.byteLength + bodyBytes + 7) & ~7;
   }
 }
 
-/** The end of a queue that puts messages in. One thread at a time may have it. */
+/** The producer. Only one thread at a time may use it. */
 export class RingWriter extends End {
-  /** Where `written` will stand after the message that is being written. */
+  /** The value of `written` once the current message is committed. */
   #end = 0;
 
   /** The memory into which bodies are written. */
@@ -58,14 +60,14 @@ export class RingWriter extends End {
   }
 
   /**
-   * Begins a message with the present header. The caller then writes the body, and calls `commit`.
-   * @returns where the body begins in `bytes`; undefined if there is no room for the message.
+   * Reserves space for a message and copies the header into it. The caller then writes the body and calls `commit`.
+   * @returns the offset of the body in `bytes`; undefined if the message does not fit.
    */
   begin(bodyBytes: number): number | undefined {
     const { words, ring, ringWords, header } = this;
     const size = ring.byteLength;
     const needed = this.spaceFor(bodyBytes);
-    // A message of more than half of the ring might not fit even when the ring is empty, since it lies in one piece.
+    // Messages are contiguous, so one larger than half the ring might not fit even when the ring is empty.
     if (needed > size / 2) return undefined;
     let written = Atomics.load(words, WRITTEN);
     const used = (written - Atomics.load(words, READ)) | 0;
@@ -83,17 +85,17 @@ export class RingWriter extends End {
     return at + LENGTH_BYTES + header.byteLength;
   }
 
-  /** The message that was begun is complete: the reader may take it. */
+  /** Makes the message visible to the reader. */
   commit(): void {
     Atomics.store(this.words, WRITTEN, this.#end);
   }
 }
 
-/** The end of a queue that takes messages out. One thread at a time may have it. */
+/** The consumer. Only one thread at a time may use it. */
 export class RingReader extends End {
   /**
-   * Takes the next message out, and puts its header in place.
-   * @returns the body; undefined when the queue is empty.
+   * Dequeues the next message, and copies its header to `header`.
+   * @returns a copy of the body; undefined if the ring is empty.
    */
   read(): Uint8Array<ArrayBuffer> | undefined {
     const { words, ring, ringWords, header } = this;
@@ -114,7 +116,7 @@ export class RingReader extends End {
   }
 }
 
-/** Allocates memory for a body. V8 keeps short ones in its heap, which takes less time than memory outside of it. */
+/** Allocates a body. V8 keeps small ones on its heap, which is faster than an off-heap allocation. */
 function newBody(byteLength: number): Uint8Array<ArrayBuffer> {
   return byteLength <= 64 ? new Uint8Array(byteLength) : unfilledBytes(byteLength);
 }

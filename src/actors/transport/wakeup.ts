@@ -1,22 +1,23 @@
 /**
- * Wakes a peer's thread after a message was posted to one of its ports.
+ * Wakes a peer's thread after a message was queued for it.
  *
- * The bells are shared memory with one word for each peer, on which the peer's thread sleeps. This wakes it in a
- * quarter of the time that the event loop takes to wake up and read a port. No message is overlooked: the sender posts
- * first and then rings, and the peer reads its word first, then its ports, and then sleeps only if the word is still
- * the same.
+ * `wakeups` is shared memory with one counter per peer, on which that peer's thread sleeps. This is four times as fast
+ * as waking its event loop to read a port. No wake-up is lost: the sender enqueues and then increments the counter; the
+ * peer reads the counter, drains its inbox, and sleeps only if the counter is unchanged.
  */
 export function wake(wakeups: Int32Array, peer: number): void {
   Atomics.add(wakeups, peer, 1);
   Atomics.notify(wakeups, peer);
 }
 
-/** The number of times the bell has rung. Read it before the ports, and pass it to {@link sleep}. */
+/** The number of wake-ups so far. Read it before draining the inbox, and pass it to {@link sleep}. */
 export function wakeupCount(wakeups: Int32Array, peer: number): number {
   return Atomics.load(wakeups, peer);
 }
 
-/** Sleeps for up to `ms` milliseconds, until the bell rings. Returns at once if it has rung since `heard` was read. */
-export function sleep(wakeups: Int32Array, peer: number, heard: number, ms: number): void {
-  if (ms > 0) Atomics.wait(wakeups, peer, heard, ms);
+/**
+ * Sleeps until woken, for at most `ms` milliseconds. Returns at once if a wake-up has arrived since `count` was read.
+ */
+export function sleep(wakeups: Int32Array, peer: number, count: number, ms: number): void {
+  if (ms > 0) Atomics.wait(wakeups, peer, count, ms);
 }

@@ -6,7 +6,7 @@ import type { InstallSnapshot, Message, MessageType, PeerId } from "../../raft/m
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 
 /**
- * The messages that one peer sends another at a time. `bytes` has a frame for each message:
+ * The messages that one peer sends to another together. `bytes` holds one frame per message:
  *
  *     frame  0 u32 length   of the whole frame
  *            4 u8  type
@@ -22,31 +22,33 @@ export interface Packet {
   readonly to: PeerId;
   /** The sender's incarnation. */
   readonly fromIncarnation: number;
-  /** The receiver's incarnation, as far as the sender knows. 0 if it does not: then the packet goes to the one that is up. */
+  /** The receiver's incarnation, or 0 if the sender does not know it: the packet then goes to the live one. */
   readonly toIncarnation: number;
-  /** Whether all messages in it are quiet. Then it does not wake the receiver, which reads it at its next turn. */
+  /**
+   * Whether all its messages are quiet. Such a packet does not wake the receiver, which reads it in its next iteration.
+   */
   readonly isQuiet: boolean;
   /** The packet owns this buffer: it is transferred on the way, and the receiver may write to the batches in it. */
   readonly bytes: Uint8Array<ArrayBuffer>;
 }
 
-/** The messages that one peer sends another at a time, before they are packed. */
+/** The contents of a packet before encoding. */
 export interface Bundle extends Omit<Packet, "kind" | "bytes"> {
   readonly messages: readonly Message[];
 }
 
-/** Packs a bundle. */
+/** Encodes a bundle. */
 export function packetOf({ from, to, fromIncarnation, toIncarnation, isQuiet, messages }: Bundle): Packet {
   return { kind: "packet", from, to, fromIncarnation, toIncarnation, isQuiet, bytes: encodeFrames(messages) };
 }
 
 /** What the network delivers to a peer. */
 export type Delivery =
-  /** `arrivedAt`: when a packet that did not wake the peer arrived in its inbox, by the clock of the peer's timers. */
+  /** `arrivedAt`: when a quiet packet reached the inbox, by the clock of the peer's timers. */
   | (Packet & { readonly arrivedAt?: number | undefined })
   /** That incarnation of `peer` has died. */
   | { readonly kind: "down"; readonly peer: PeerId; readonly incarnation: number }
-  /** A call to `peer` failed, since the request or its reply was lost. Only the network of the lab says so. */
+  /** A call to `peer` failed because the request or its reply was lost. Reported only with a labrpc profile. */
   | { readonly kind: "unreachable"; readonly peer: PeerId };
 
 /** Copies a packet, with other bytes. */
@@ -55,7 +57,7 @@ export function packetWith(packet: Packet, bytes: Packet["bytes"]): Packet {
   return { kind, from, to, fromIncarnation, toIncarnation, isQuiet, bytes };
 }
 
-/** Makes the delivery of a quiet packet. */
+/** Stamps a quiet packet with its time of arrival. */
 export function arrived(packet: Packet, arrivedAt: number): Delivery {
   const { kind, from, to, fromIncarnation, toIncarnation, isQuiet, bytes } = packet;
   return { kind, from, to, fromIncarnation, toIncarnation, isQuiet, bytes, arrivedAt };
@@ -95,7 +97,7 @@ const FRAME_HEADER_BYTES = 5;
 const MAX_FRAME_BYTES = 2 ** 32 - 1;
 const NOTHING = new Uint8Array();
 
-/** The numbers that stand for the types of messages in frames. */
+/** The code of each message type in a frame. */
 export const TYPE_CODES: Readonly<Record<MessageType, number>> = {
   PreVote: 1,
   PreVoteReply: 2,
@@ -109,7 +111,7 @@ export const TYPE_CODES: Readonly<Record<MessageType, number>> = {
   ReadIndexReply: 10,
 };
 
-/** The types of messages by the numbers that stand for them in frames. */
+/** The inverse of {@link TYPE_CODES}. */
 export const TYPES: readonly (MessageType | undefined)[] = Object.entries(TYPE_CODES).reduce<
   (MessageType | undefined)[]
 >((types, [type, code]) => {
@@ -150,14 +152,14 @@ export function isRequest(type: MessageType): boolean {
 }
 
 /**
- * A copy of the present frame's fixed part, and a position that moves on with each field that is written or read. To copy these
- * bytes takes less time than to make a view of each packet, or to handle each number byte by byte.
+ * A scratch copy of the current frame's fixed part, and an offset that advances with each field written or read.
+ * Copying these bytes is faster than creating a DataView per packet, or coding each number byte by byte.
  */
 class Cursor {
   readonly #bytes = new Uint8Array(Math.max(...Object.values(FIXED_BYTES)));
   readonly #view = new DataView(this.#bytes.buffer);
-  /** A view of the first bytes for each length, so that none is made for a frame. */
-  readonly #beginnings = Array.from({ length: this.#bytes.length + 1 }, (_, end) => this.#bytes.subarray(0, end));
+  /** A prefix view for every length, so that none is allocated per frame. */
+  readonly #prefixes = Array.from({ length: this.#bytes.length + 1 }, (_, end) => this.#bytes.subarray(0, end));
   #offset = 0;
 
   /** Begins to write a frame. */
@@ -177,7 +179,7 @@ class Cursor {
   }
 
   get written(): Uint8Array {
-    return this.#beginnings[this.#offset] as Uint8Array;
+    return this.#prefixes[this.#offset] as Uint8Array;
   }
 
   /** Begins to read the frame whose fixed part lies from `start` to `end`. */
@@ -215,7 +217,7 @@ function frameBytes(message: Message): number {
   let length = FIXED_BYTES[message.type];
   if (message.type === "AppendEntries") for (const batch of message.batches) length += batch.bytes.byteLength;
   if (message.type === "InstallSnapshot") length += infoBytes(message).byteLength + message.data.byteLength;
-  invariant(length <= MAX_FRAME_BYTES, () => `a message of ${length} bytes, at most ${MAX_FRAME_BYTES} fit a frame`);
+  invariant(length <= MAX_FRAME_BYTES, () => `a message of ${length} bytes exceeds the frame limit of ${MAX_FRAME_BYTES}`);
   return length;
 }
 
@@ -284,10 +286,10 @@ function writeFields(message: Message): void {
 }
 
 function unknownMessage(message: never): InvariantError {
-  return new InvariantError(`no frame for a message like ${JSON.stringify(message)}`);
+  return new InvariantError(`cannot encode the unknown message ${JSON.stringify(message)}`);
 }
 
-/** Unpacks the message in a frame that `forEachFrame` has found. An object literal evaluates its fields in the order in which they are written. */
+/** Decodes a frame found by `forEachFrame`. Relies on object literals evaluating their fields in source order. */
 export function decodeFrame(bytes: Uint8Array, type: MessageType, start: number, end: number): Message {
   const rest = start + FIXED_BYTES[type];
   cursor.load(bytes, start, rest);
@@ -372,21 +374,21 @@ function readInfo(bytes: Uint8Array): SnapshotInfo | undefined {
   }
 }
 
-/** Packs messages into frames, in a buffer of exactly their size. Batches are copied. */
+/** Encodes messages as frames, in a buffer of exactly their size. Batches are copied. */
 export function encodeFrames(messages: readonly Message[]): Uint8Array<ArrayBuffer> {
   const bytes = unfilledBytes(framesBytes(messages));
   writeFrames(messages, bytes, 0);
   return bytes;
 }
 
-/** The length of the frames of messages. */
+/** The encoded size of messages in bytes. */
 export function framesBytes(messages: readonly Message[]): number {
   let byteLength = 0;
   for (const message of messages) byteLength += frameBytes(message);
   return byteLength;
 }
 
-/** Packs messages into frames, from `at` on. */
+/** Encodes messages as frames, starting at offset `at`. */
 export function writeFrames(messages: readonly Message[], bytes: Uint8Array, at: number): void {
   let end = at;
   for (const message of messages) {
@@ -398,14 +400,14 @@ export function writeFrames(messages: readonly Message[], bytes: Uint8Array, at:
   }
 }
 
-/** Copies a part of a frame. @returns where it ends. */
+/** Copies part of a frame. @returns the offset after it. */
 function put(part: Uint8Array, bytes: Uint8Array, at: number): number {
   copyShared(part, bytes, at);
   return at + part.length;
 }
 
 /**
- * Unpacks the messages in frames. Batches are views of `bytes`, and not copies.
+ * Decodes frames. Batches are views of `bytes`, not copies.
  * @throws InvariantError if the bytes are not valid frames.
  */
 export function decodeFrames(bytes: Uint8Array): Message[] {
@@ -421,16 +423,16 @@ export function decodeFrames(bytes: Uint8Array): Message[] {
 export function forEachFrame(bytes: Uint8Array, visit: (type: MessageType, start: number, end: number) => void): void {
   let start = 0;
   while (start < bytes.byteLength) {
-    const room = bytes.byteLength - start;
-    invariant(room >= FRAME_HEADER_BYTES, () => `a frame needs ${FRAME_HEADER_BYTES} bytes, got ${room}`);
+    const remaining = bytes.byteLength - start;
+    invariant(remaining >= FRAME_HEADER_BYTES, () => `a frame needs ${FRAME_HEADER_BYTES} bytes, got ${remaining}`);
     const length = getUint32(bytes, start);
     const code = bytes[start + 4] ?? 0;
     const type = TYPES[code];
     invariant(type !== undefined, () => `no message has the type ${code}`);
     const fixed = FIXED_BYTES[type];
     invariant(
-      length <= room && (length === fixed || (isOpenEnded(type) && length > fixed)),
-      () => `a frame of ${length} bytes for ${type}, whose fixed fields take ${fixed}, and ${room} are there`,
+      length <= remaining && (length === fixed || (isOpenEnded(type) && length > fixed)),
+      () => `a frame of ${length} bytes for ${type}, whose fixed fields take ${fixed}; ${remaining} bytes remain`,
     );
     visit(type, start, start + length);
     start += length;

@@ -20,22 +20,22 @@ function installing(ms: number) {
     configuration: { voters: ["a", "b", "c"] },
   };
   const leading = { term: 5, round: 1, lastIncludedIndex: 9, lastIncludedTerm: 4 };
-  const hear = (chunk: number) => {
+  const receive = (chunk: number) => {
     const message = { type: "InstallSnapshot", ...leading, chunk, info: chunk === 0 ? info : undefined } as const;
     peer.deliver("b", { ...message, data: new Uint8Array(100) } satisfies InstallSnapshot);
     peer.driver.turn();
   };
   /** What the peer has sent since the last call. */
   const sent = () => peer.take().map(({ message }) => message.type);
-  return { peer, hear, sent };
+  return { peer, receive, sent };
 }
 
-it("a peer that installs a snapshot rests before it asks for more, and answers its leader meanwhile", () => {
-  const { peer, hear, sent } = installing(10);
-  hear(0);
+it("a peer that installs a snapshot pauses before it requests more, and answers its leader meanwhile", () => {
+  const { peer, receive, sent } = installing(10);
+  receive(0);
   // The first message in a new term has to wait for the save, as it always does.
   sent();
-  hear(1);
+  receive(1);
   expect(sent()).toEqual([]);
   const until = peer.driver.wakeAt;
   expect(until).toBe(peer.time.now + 10);
@@ -49,11 +49,11 @@ it("a peer that installs a snapshot rests before it asks for more, and answers i
   expect(peer.driver.wakeAt).toBeGreaterThan(until);
 });
 
-it("a peer on a slow disk asks for more of a snapshot before its leader would send the same again", () => {
-  const { peer, hear, sent } = installing(400);
-  hear(0);
+it("a peer on a slow disk requests more of a snapshot before its leader would send the same again", () => {
+  const { peer, receive, sent } = installing(400);
+  receive(0);
   sent();
-  hear(1);
+  receive(1);
   expect(sent()).toEqual([]);
   peer.time.now += 25;
   peer.driver.turn();

@@ -33,7 +33,7 @@ function setUp(peers: readonly string[], disk?: MemoryDisk, snapshotEvery?: numb
   return onePeer(new Recorder(), peers, disk, snapshotEvery, maxPendingBytes);
 }
 
-describe("a turn of the shell", () => {
+describe("an iteration of the driver", () => {
   it("handles all that waited with one write and one message to each other peer", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.elect();
@@ -93,10 +93,10 @@ describe("a turn of the shell", () => {
     peer.driver.turn();
     peer.acknowledge("b");
     peer.driver.turn();
-    const told = peer.replies.map((reply) =>
+    const reported = peer.replies.map((reply) =>
       reply.kind === "results" ? [reply.firstId, reply.count, reply.index] : [],
     );
-    expect(told).toEqual([
+    expect(reported).toEqual([
       [1, 256, 3],
       [257, 256, 259],
       [513, 88, 515],
@@ -116,7 +116,7 @@ describe("a turn of the shell", () => {
     expect(peer.driver.raft).toMatchObject({ role: "follower", leader: "c", wakeAt: 250 });
   });
 
-  it("tells a client who the leader is before it refuses a command", () => {
+  it("notifies a client of the leader before it refuses a command", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.driver.turn();
     peer.replies.length = 0;
@@ -220,7 +220,7 @@ describe("a turn of the shell", () => {
     ]);
   });
 
-  it("answers queries for a few milliseconds a turn, and is busy until all have their answers", () => {
+  it("answers queries for a few milliseconds per iteration, and is busy until all have their answers", () => {
     const asked: unknown[] = [];
     const slow = Object.assign(new Recorder(), {
       query(query: unknown): readonly string[] {
@@ -328,7 +328,7 @@ describe("a turn of the shell", () => {
 });
 
 describe("snapshots", () => {
-  /** A cluster of one peer that has applied these commands, each in a turn of its own. */
+  /** A cluster of one peer that has applied these commands, each in a separate iteration. */
   function applying(commands: readonly string[], snapshotEvery: number, disk = new MemoryDisk()) {
     const peer = setUp(["a"], disk, snapshotEvery);
     peer.driver.turn();
@@ -364,7 +364,7 @@ describe("snapshots", () => {
   it.each([
     { peers: ["a", "b"], at: 6 },
     { peers: ["b", "a"], at: 3 },
-  ])("are taken in turns: of $peers, a takes its first of entry $at", ({ peers, at }) => {
+  ])("are staggered: of $peers, a takes its first of entry $at", ({ peers, at }) => {
     const peer = setUp(peers, new MemoryDisk(), 6);
     peer.elect();
     for (let command = 1; command <= 6; command++) {
@@ -455,7 +455,7 @@ describe("snapshots", () => {
 
   it("are reported if the machine throws, and the log is kept", () => {
     const peer = applying(["no snapshots", "b", "c", "d"], 3);
-    expect(peer.journal).toContain("the state after entry 3 cannot be taken as a snapshot: not now");
+    expect(peer.journal).toContain("cannot snapshot the state after entry 3: not now");
     expect(peer.driver.raft.snapshot).toBeUndefined();
     expect(peer.driver.raft.log.firstIndex).toBe(1);
   });
@@ -515,7 +515,7 @@ describe("a cluster of one", () => {
     expect(after.machine.commands).toEqual(["x", "y"]);
   });
 
-  it("reads a long log once, in parts, however little a turn has time to apply", () => {
+  it("reads a long log once, in parts, however little an iteration has time to apply", () => {
     const disk = new MemoryDisk();
     const before = setUp(["a"], disk);
     for (let id = 1; id <= 2_000; id++) {
@@ -530,7 +530,7 @@ describe("a cluster of one", () => {
     expect(machine.commands.length).toBeGreaterThan(5);
   });
 
-  it("applies fewer commands in a turn when they take long, since other peers wait for it", () => {
+  it("applies fewer commands per iteration when they take long, since other peers wait for it", () => {
     const disk = new MemoryDisk();
     const before = setUp(["a"], disk);
     before.driver.turn();
@@ -544,7 +544,7 @@ describe("a cluster of one", () => {
     expect(machine.commands).toHaveLength(length + 1);
   });
 
-  it("does not read a batch again in each turn that applies a part of it", () => {
+  it("does not read a batch again in each iteration that applies a part of it", () => {
     const disk = new MemoryDisk();
     const before = setUp(["a"], disk);
     before.driver.turn();
@@ -559,7 +559,7 @@ describe("a cluster of one", () => {
   });
 });
 
-/** Makes each command take longer to apply than a turn should last. */
+/** Makes each command take longer to apply than an iteration should last. */
 function takesLong(machine: Recorder, time: { now: number }): void {
   const apply = machine.apply.bind(machine);
   machine.apply = (command) => {

@@ -43,7 +43,7 @@ class WordCount implements DurableStateMachine<string, number, string, unknown> 
 function setUp(disk = new MemoryDisk(), machine: WordCount = new WordCount(), snapshotEvery = 0) {
   const peer = onePeer(machine, ["a"], disk, snapshotEvery);
   let id = 0;
-  /** Runs turns until there is nothing left to do at this time. */
+  /** Runs iterations until there is nothing left to do at this time. */
   const settle = () => {
     do peer.driver.turn();
     while (peer.driver.isBusy);
@@ -52,7 +52,7 @@ function setUp(disk = new MemoryDisk(), machine: WordCount = new WordCount(), sn
   return {
     ...peer,
     settle,
-    tell(...words: string[]): void {
+    commit(...words: string[]): void {
       peer.driver.request(CLIENT, propose(++id, ...words));
       settle();
     },
@@ -70,19 +70,19 @@ function savedOn(disk: MemoryDisk, voters = ["a"]): unknown {
 describe("the state of a durable machine", () => {
   it("is written with the save at which it is due, and needs no save of its own while there are others", () => {
     const peer = setUp();
-    peer.tell("a");
+    peer.commit("a");
     peer.saves.length = 0;
-    for (const word of ["b", "a"]) peer.tell(word);
+    for (const word of ["b", "a"]) peer.commit(word);
     expect(peer.saved()).toEqual({});
     peer.time.now += 100;
-    peer.tell("c");
+    peer.commit("c");
     expect(peer.saves).toHaveLength(3);
     expect(peer.saved()).toEqual({ a: 2, b: 1 });
   });
 
   it("is saved on its own when there is no other save for a while", () => {
     const peer = setUp();
-    peer.tell("a", "b", "a");
+    peer.commit("a", "b", "a");
     expect(peer.saved()).toEqual({});
     expect(peer.driver.wakeAt).toBeLessThanOrEqual(peer.time.now + 100);
     peer.saves.length = 0;
@@ -102,14 +102,14 @@ describe("the state of a durable machine", () => {
   ])("waits longer after a large and slow save: after %i kB in %i ms for %i ms", (length, tookMs, waitMs) => {
     const disk = new MemoryDisk();
     const peer = setUp(disk);
-    peer.tell(...Array.from({ length }, (_, at) => String(at).padEnd(1_000)));
+    peer.commit(...Array.from({ length }, (_, at) => String(at).padEnd(1_000)));
     disk.latencyMs = () => tookMs;
     disk.onDelay = (ms) => {
       peer.time.now += ms;
     };
     peer.driver.saveState();
     disk.latencyMs = () => 0;
-    peer.tell("b");
+    peer.commit("b");
     peer.time.now += waitMs - 1;
     peer.settle();
     expect(peer.saved()).not.toHaveProperty("b");
@@ -120,23 +120,23 @@ describe("the state of a durable machine", () => {
 
   it("is saved at once when the changes are large", () => {
     const peer = setUp();
-    peer.tell(...Array.from({ length: 5 }, (_, at) => String(at).repeat(1_100)));
+    peer.commit(...Array.from({ length: 5 }, (_, at) => String(at).repeat(1_100)));
     expect(peer.saved()).toEqual({});
-    peer.tell(...Array.from({ length: 4_000 }, (_, at) => String(at).padEnd(1_100)));
+    peer.commit(...Array.from({ length: 4_000 }, (_, at) => String(at).padEnd(1_100)));
     expect(Object.keys(peer.saved() as object)).toHaveLength(4_005);
   });
 
   it("is restored after a crash, and only the commands after the last save are applied again", () => {
     const disk = new MemoryDisk();
     const peer = setUp(disk);
-    peer.tell("a", "b");
+    peer.commit("a", "b");
     peer.time.now += 100;
-    peer.tell("a");
+    peer.commit("a");
     const machine = new WordCount();
     const next = setUp(disk, machine);
     expect(machine.openedAt).toEqual([peer.driver.lastApplied - 1]);
     expect(machine.applied).toEqual(["a"]);
-    next.tell("b");
+    next.commit("b");
     next.time.now += 1_000;
     next.settle();
     expect(next.saved()).toEqual({ a: 2, b: 2 });
@@ -144,7 +144,7 @@ describe("the state of a durable machine", () => {
 
   it("keeps no changes of a command that throws or returns a promise, and the error is its result", () => {
     const peer = setUp();
-    peer.tell("a", "refuse", "promise", "a");
+    peer.commit("a", "refuse", "promise", "a");
     peer.time.now += 1_000;
     peer.settle();
     expect(peer.saved()).toEqual({ a: 2 });
@@ -161,7 +161,7 @@ describe("the state of a durable machine", () => {
   it("stops the peer if it cannot be read, and the error is not returned as the result of a command or query", () => {
     const disk = new MemoryDisk();
     const peer = setUp(disk);
-    peer.tell("a", "b");
+    peer.commit("a", "b");
     peer.time.now += 1_000;
     peer.settle();
     disk.flipBit("machine", "aka", 32);
@@ -172,17 +172,17 @@ describe("the state of a durable machine", () => {
     expect(() => next.driver.turn()).toThrow(corrupt);
     const last = setUp(disk);
     last.replies.length = 0;
-    expect(() => last.tell("a")).toThrow(corrupt);
+    expect(() => last.commit("a")).toThrow(corrupt);
     expect([...next.replies, ...last.replies]).toEqual([]);
   });
 
   it("can change while a snapshot of it is taken, and a peer that receives the snapshot starts from it", () => {
     const disk = new MemoryDisk();
     const peer = setUp(disk, new WordCount(), 10);
-    peer.tell(...Array.from({ length: 30 }, (_, at) => `word ${at % 7}`));
+    peer.commit(...Array.from({ length: 30 }, (_, at) => `word ${at % 7}`));
     while (peer.driver.raft.snapshot === undefined) {
       peer.time.now += 50;
-      peer.tell("later");
+      peer.commit("later");
     }
     const { snapshot } = peer.driver.raft;
     const fresh = new MemoryDisk();
@@ -212,7 +212,7 @@ describe("the state of a durable machine", () => {
   it("lets its peer sleep after a snapshot has replaced changes that were not saved", () => {
     const leader = setUp();
     const batches = leader.store.read(2, 1);
-    leader.tell("a", "b");
+    leader.commit("a", "b");
     leader.driver.wantSnapshot();
     while (leader.driver.raft.snapshot === undefined) leader.settle();
     const info = leader.driver.raft.snapshot;
@@ -247,7 +247,7 @@ describe("the state of a durable machine", () => {
     expect(follower.driver.wakeAt).toBeGreaterThan(follower.time.now);
   });
 
-  it("is built while the chunks of a snapshot arrive, so that no turn writes all of it", () => {
+  it("is built while the chunks of a snapshot arrive, so that no iteration writes all of it", () => {
     const words = 6_000;
     function* rows() {
       yield packBriefly("flotilla/durable-state/1");
@@ -301,11 +301,11 @@ describe("the state of a durable machine", () => {
     }
     const disk = new MemoryDisk();
     const peer = setUp(disk);
-    peer.tell("a", "b");
+    peer.commit("a", "b");
     peer.time.now += 1_000;
     peer.settle();
     expect(() => setUp(disk, new Stubborn())).toThrow(
-      "the state is of version 0 of the state machine, this is 3 and has no migrate",
+      "the state has version 0, but the state machine has version 3 and no migrate method",
     );
     const machine = new Newer();
     const migrated = setUp(disk, machine);
@@ -314,7 +314,7 @@ describe("the state of a durable machine", () => {
     expect(machine.migrations).toEqual([0]);
     const again = new Newer();
     const next = setUp(disk, again);
-    next.tell("C");
+    next.commit("C");
     next.time.now += 1_000;
     next.settle();
     expect(again.migrations).toEqual([]);

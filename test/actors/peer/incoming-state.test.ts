@@ -72,41 +72,41 @@ function snapshotOf(parts: readonly string[], { term = 5, version = 0 } = {}): I
 
 function setUp(machine = new Text()) {
   const peer = onePeer(machine, ["a", "b", "c"]);
-  const hear = (from: string, chunk: InstallSnapshot | undefined) => {
+  const receive = (from: string, chunk: InstallSnapshot | undefined) => {
     if (chunk === undefined) throw new Error("no such chunk");
     peer.deliver(from, chunk);
     peer.driver.turn();
   };
-  return { peer, machine, hear };
+  return { peer, machine, receive };
 }
 
 describe("a snapshot that arrives from the leader", () => {
   it("is given to the machine chunk by chunk, and replaces the state only after the last one", () => {
-    const { machine, hear } = setUp();
+    const { machine, receive } = setUp();
     const chunks = snapshotOf(["one ", "two ", "three"]);
-    hear("b", chunks[0]);
-    hear("b", chunks[1]);
+    receive("b", chunks[0]);
+    receive("b", chunks[1]);
     expect(machine.steps).toEqual(["begin", "add one ", "add two "]);
     expect(machine.state).toBe("old");
-    hear("b", chunks[2]);
+    receive("b", chunks[2]);
     expect(machine.steps.slice(3)).toEqual(["add three", "finish"]);
     expect(machine.state).toBe("one two three");
   });
 
   it("starts again when another leader sends its own, whose chunks differ", () => {
-    const { machine, hear } = setUp();
+    const { machine, receive } = setUp();
     const [first, second] = snapshotOf(["one ", "two ", "three"]);
-    hear("b", first);
-    hear("b", second);
-    for (const chunk of snapshotOf(["uno", " due ", "tre"], { term: 6 })) hear("c", chunk);
+    receive("b", first);
+    receive("b", second);
+    for (const chunk of snapshotOf(["uno", " due ", "tre"], { term: 6 })) receive("c", chunk);
     expect(machine.steps.slice(3)).toEqual(["begin", "add uno", "add  due ", "add tre", "finish"]);
     expect(machine.state).toBe("uno due tre");
   });
 
   it("is restored from the store if the machine threw an error at one of its chunks", () => {
-    const { machine, hear } = setUp();
+    const { machine, receive } = setUp();
     machine.indigestible = "two";
-    for (const chunk of snapshotOf(["one ", "two ", "three"])) hear("b", chunk);
+    for (const chunk of snapshotOf(["one ", "two ", "three"])) receive("b", chunk);
     expect(machine.steps).toEqual(["begin", "add one ", "restore"]);
     expect(machine.state).toBe("one two three");
   });
@@ -118,24 +118,24 @@ describe("a snapshot that arrives from the leader", () => {
         this.state = this.state.toUpperCase();
       }
     }
-    const { machine, hear } = setUp(new Loud());
-    for (const chunk of snapshotOf(["one ", "two"])) hear("b", chunk);
+    const { machine, receive } = setUp(new Loud());
+    for (const chunk of snapshotOf(["one ", "two"])) receive("b", chunk);
     expect(machine.steps).toEqual(["restore"]);
     expect(machine.state).toBe("ONE TWO");
   });
 
   it("is not given to the machine if a newer version of it wrote the snapshot", () => {
-    const { machine, hear } = setUp();
+    const { machine, receive } = setUp();
     const [first, last] = snapshotOf(["one ", "two"], { version: 1 });
-    hear("b", first);
-    expect(() => hear("b", last)).toThrow(expect.objectContaining({ code: "ERR_MACHINE_MODULE" }));
+    receive("b", first);
+    expect(() => receive("b", last)).toThrow(expect.objectContaining({ code: "ERR_MACHINE_MODULE" }));
     expect(machine.steps).toEqual([]);
   });
 
   it("is dropped when log entries brought the peer past it", async () => {
-    const { peer, machine, hear } = setUp();
+    const { peer, machine, receive } = setUp();
     const [first] = snapshotOf(["one ", "two"]);
-    hear("b", first);
+    receive("b", first);
     const batches = [stampBatch(entries(8), { firstIndex: 2, term: 5, time: 1 })];
     const leading = { term: 5, prevLogIndex: 1, prevLogTerm: 0, leaderCommit: 9, round: 1, isQuiet: false };
     expect(machine.begun?.deref()).toBeDefined();

@@ -26,7 +26,7 @@ function setUp(machine: StateMachine<string> | DurableStateMachine, { snapshotEv
   return {
     ...peer,
     snapshots: () => peer.journal.filter((step) => step.startsWith("took")).length,
-    /** Proposes `mib` commands of 1 MiB, one in each turn. @returns the largest size of the log in MiB. */
+    /** Proposes `mib` commands of 1 MiB, one per iteration. @returns the largest size of the log in MiB. */
     write(mib: number, afterEach = () => {}): number {
       let largest = 0;
       for (let count = 0; count < mib; count++) {
@@ -67,7 +67,7 @@ describe("a log of few large entries", () => {
   });
 
   it("does not outrun a snapshot in progress", () => {
-    // At one chunk in each turn, this snapshot would take 160 turns.
+    // At one chunk per iteration, this snapshot would take 160 iterations.
     const peer = setUp(machineOf(20));
     peer.write(64 + 64 + 4 * 20 + 3);
     expect(peer.snapshots()).toBe(1);

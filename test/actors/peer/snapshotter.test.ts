@@ -46,7 +46,7 @@ it("cuts pieces of any size into chunks of one size, with nothing lost or repeat
   );
 });
 
-it("pauses four times as long as a working turn took, and turns during the pause do not prolong it", () => {
+it("pauses four times as long as a working iteration took, and iterations during the pause do not prolong it", () => {
   const to = taker();
   const pieces = Array.from({ length: 3 }, () => new Uint8Array(128 << 10));
   const snapshotter = new Snapshotter(machineOf(pieces), HEAD);

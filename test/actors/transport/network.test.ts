@@ -173,7 +173,7 @@ describe("incarnations", () => {
     expect(terms(take())).toEqual([2]);
   });
 
-  test("a sender is told that it has addressed an old incarnation, unless the way back is blocked", () => {
+  test("a sender is notified that it has addressed an old incarnation, unless the way back is blocked", () => {
     const { faults, network, packet, restart, take } = setUp();
     faults.isolate("a");
     restart("b");
@@ -186,7 +186,7 @@ describe("incarnations", () => {
     expect(take()).toEqual([]);
   });
 
-  test("messages to a peer that are under way are lost when it restarts", () => {
+  test("messages to a peer that are in flight are lost when it restarts", () => {
     const { faults, network, packet, restart, take, time } = setUp();
     faults.all({ delayMs: [10, 10] });
     network.send(packet("ab", [request(1)]));
@@ -196,7 +196,7 @@ describe("incarnations", () => {
     expect(terms(take())).toEqual([]);
   });
 
-  test("messages from a peer that are under way are lost when it restarts", () => {
+  test("messages from a peer that are in flight are lost when it restarts", () => {
     const { faults, network, send, take, time } = setUp();
     faults.link("a", "b", { delayMs: [10, 10] });
     send("ab", request(1), reply(2));
@@ -594,7 +594,7 @@ describe("chance", () => {
   });
 });
 
-describe("messages under way", () => {
+describe("messages in flight", () => {
   test("are forgotten as soon as they have arrived or are lost", () => {
     const { faults, restart, send, time } = setUp();
     faults.all({ delayMs: [1, 10], duplicate: 0.5 });

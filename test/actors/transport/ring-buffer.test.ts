@@ -19,7 +19,7 @@ function write(to: RingWriter, body: Uint8Array): boolean {
   return true;
 }
 
-it("brings messages of all lengths in their order, with their headers, however often the ring is gone round", () => {
+it("delivers messages of all lengths in order, with their headers, however often the ring wraps around", () => {
   const { writer, reader, sent, received } = ends(1 << 10);
   const [to, from] = [writer(), reader()];
   const random = seededRandom(1);
@@ -43,7 +43,7 @@ it("brings messages of all lengths in their order, with their headers, however o
   expect(written).toBeGreaterThan(1_000);
 });
 
-it("refuses what has no room, and takes it when there is some", () => {
+it("refuses a message that does not fit, and accepts it once there is space", () => {
   const { writer, reader } = ends(256);
   const [to, from] = [writer(), reader()];
   expect(write(to, new Uint8Array(121))).toBe(false);
@@ -55,7 +55,7 @@ it("refuses what has no room, and takes it when there is some", () => {
   expect([from.read()?.byteLength, from.read()?.byteLength, from.read()]).toEqual([120, 0, undefined]);
 });
 
-it("goes on after its writer or its reader was replaced", () => {
+it("continues after its writer or its reader was replaced", () => {
   const { writer, reader } = ends(256);
   write(writer(), Uint8Array.of(1));
   write(writer(), Uint8Array.of(2));
@@ -63,7 +63,7 @@ it("goes on after its writer or its reader was replaced", () => {
   expect([...(reader().read() ?? [])]).toEqual([2]);
 });
 
-it("brings everything whole from one thread to another", async () => {
+it("delivers every message intact from one thread to another", async () => {
   const ringBytes = 1 << 12;
   const memory = new SharedArrayBuffer(queueBytes(ringBytes));
   const module = new URL("../../../src/actors/transport/ring-buffer.ts", import.meta.url).href;
