@@ -40,7 +40,8 @@ export class ChunkRequests {
   /** Call at the end of each iteration, with its duration. @returns the held reply, once the pause is over. */
   take(now: number, tookMs: number): readonly Outgoing[] {
     if (this.#waiting === undefined) return [];
-    if (this.#sendAt === Number.POSITIVE_INFINITY) this.#sendAt = now + Math.min(PAUSE_FACTOR * tookMs, this.#maxPauseMs);
+    if (this.#sendAt === Number.POSITIVE_INFINITY)
+      this.#sendAt = now + Math.min(PAUSE_FACTOR * tookMs, this.#maxPauseMs);
     if (now < this.#sendAt) return [];
     const request = this.#waiting;
     this.#waiting = undefined;

@@ -39,48 +39,48 @@ import { Replica } from "./replica.ts";
 import { Replies } from "./replies.ts";
 
 /**
- * Every save removes some unused records. The store writes for that alone only after so many milliseconds without a save, since the next
- * command would have to wait for it.
+ * Every save deletes some obsolete records. A write only for that purpose waits until there has been no save for this
+ * many milliseconds, since it would delay the next command.
  */
 const SWEEP_AFTER_MS = 20;
 
-/** How many commands of a portion are told to somebody who watches. Nobody can read more, and each must be decoded. */
+/** How many commands of each portion are reported to a watcher. Nobody can read more, and each must be decoded. */
 const WATCHED_COMMANDS = 3;
 
-/** Two clocks: `now` for timers, in milliseconds, never going back; `wall` for the time stamps of entries. */
+/** Two clocks: `now` is monotonic, in milliseconds, for timers; `wall` is for the timestamps of entries. */
 export interface Clock {
   now(): number;
   wall(): number;
 }
 
-/** The surroundings of a shell: threads and ports, or a simulator. */
+/** A driver's environment, provided by a peer's thread or by the simulator. */
 export interface DriverOptions {
   readonly raft: RaftOptions;
   readonly store: PeerStore;
   readonly machine: AnyStateMachine;
   readonly clock: Clock;
-  /** Take the messages to other peers. */
+  /** Carries messages to the other peers. */
   readonly links: Links;
   /**
-   * Whether a linearizable query that arrives now may be answered by the lease. All peers must read the same clock then. Default: never,
-   * so that each needs a round of heartbeats.
+   * Whether a linearizable query that arrives now may be answered under the lease, which requires that all peers read
+   * the same clock. Default: never, so that each needs a round of heartbeats.
    */
   readonly trustsLease?: () => boolean;
   /** Sends replies to a client. */
   readonly reply: (client: number, replies: readonly ChannelReply[]) => void;
-  /** Notes the beginning and end of each call of the state machine, so that a call that never returns can be named. */
+  /** Records entry to and exit from the state machine, so that a call that never returns can be identified. */
   readonly calls: Pick<MachineCalls, "enter" | "leave">;
-  /** Publishes the peer's state. Called before clients are told of what has changed. */
+  /** Publishes the peer's state. Called before clients are notified of a change. */
   readonly publish: () => void;
-  /** What clients are told besides the replies to their calls. */
+  /** What is reported to clients besides the replies to their calls. */
   readonly trace: Trace;
-  /** The most bytes of commands, and of queries, that may wait here. More are refused. Default: no limit. */
+  /** The limit in bytes on pending commands, and on pending queries. Further ones are refused. Default: no limit. */
   readonly maxPendingBytes?: number;
   /** The number of entries between snapshots. 0: only on request. */
   readonly snapshotEvery: number;
   /** The size of a snapshot's chunks in bytes. Default: see Snapshotter. */
   readonly chunkBytes?: number;
-  /** Creates the instance of the algorithm. Default: a plain one, or one that reports its steps if `trace` is true. */
+  /** Creates the Raft instance. Default: a plain one, which reports its steps if `trace` is true. */
   readonly createRaft?: RaftFactory | undefined;
   /** Called when a new snapshot is durable, taken by this peer or installed from the leader. */
   readonly onSnapshot: (info: SnapshotInfo, installed: boolean) => void;
@@ -89,15 +89,18 @@ export interface DriverOptions {
 }
 
 /**
- * The loop of a peer around the algorithm. The caller passes in all waiting messages; then `turn` saves, sends, applies and replies.
- * A turn makes one write and one packet for each other peer, however many messages there were. Threads and the simulator run the
- * same shell.
+ * Drives one Raft instance. The caller passes in all queued messages; then `iterate` saves, sends, applies and replies.
+ * Threads and the simulator run the same driver.
+ *
+ * Whatever those messages require to be durable goes into one save. An iteration may write more than once, though: a
+ * save can lead to further effects, and a durable state machine, a snapshot or a sweep may need separate writes.
+ * Likewise a peer may get one packet before each save and another after it.
  */
 export class Driver {
   readonly #options: DriverOptions;
   readonly #raft: Raft;
   readonly #now = () => this.#options.clock.now();
-  /** The algorithm, or what reports its steps and calls it while somebody watches. */
+  /** The Raft instance, or a wrapper that reports its steps while a watcher is attached. */
   #driven: Driven;
   #watch: { readonly reporter: StepReporter; readonly thinning: BusyThinning } | undefined;
   readonly #pending = new PendingCommands<Applied>(encodeReply);
@@ -108,14 +111,14 @@ export class Driver {
   readonly #answerer: Answerer;
   readonly #flushes = new FlushSchedule();
   readonly #snapshots: OwnSnapshots;
-  /** When the store removes unused records without a save. Never, if it has none. */
+  /** When the store should delete obsolete records without waiting for a save. Infinity if it has none. */
   #sweepAt = Number.NEGATIVE_INFINITY;
   readonly #queries = new Queries();
   readonly #chunkRequests: ChunkRequests;
   #announced: { readonly term: number; readonly leader: PeerId | undefined } | undefined;
-  /** What may change without a save, as it was published last. Undefined after a save, or a change of the leader. */
+  /** The last published values of what can change without a save. Undefined after a save or a change of leader. */
   #published: (Pick<Raft, "role" | "commitIndex"> & { readonly lastApplied: number }) | undefined;
-  /** Steps of the algorithm that clients were not told yet. Empty unless the option `trace` is true, or somebody watches. */
+  /** Raft's steps that are not yet reported to clients. Empty unless `trace` is true or a watcher is attached. */
   #steps: TraceStep[] = [];
 
   constructor(options: DriverOptions) {
@@ -134,18 +137,18 @@ export class Driver {
       read: (from: number, maxBytes: number) => store.read(from, maxBytes),
       readChunk: (index: number, chunk: number) => store.readChunk(index, chunk),
     };
-    const tell = trace === true ? (step: TraceStep) => this.#steps.push(step) : undefined;
-    this.#raft = createRaft(raft, store.state, reader, clock, tell);
+    const onStep = trace === true ? (step: TraceStep) => this.#steps.push(step) : undefined;
+    this.#raft = createRaft(raft, store.state, reader, clock, onStep);
     this.#driven = this.#raft;
     const serving = { replica: this.#replica, replies: this.#replies, now: this.#now };
-    const tellApplied: AppliedListener["tell"] = (...applied) => this.#traceApplied(...applied);
-    const tracing: AppliedListener = { most: Number.POSITIVE_INFINITY, tell: tellApplied };
-    const watching: AppliedListener = { most: WATCHED_COMMANDS, tell: tellApplied };
+    const onApplied: AppliedListener["tell"] = (...applied) => this.#traceApplied(...applied);
+    const tracing: AppliedListener = { most: Number.POSITIVE_INFINITY, tell: onApplied };
+    const watching: AppliedListener = { most: WATCHED_COMMANDS, tell: onApplied };
     this.#applier = new Applier({
       ...serving,
       raft: this.#raft,
       pending: this.#pending,
-      tell: () => this.#tell(),
+      tell: () => this.#flushReplies(),
       listener: () => {
         if (trace !== false) return tracing;
         return this.#watch?.thinning.isPassing ? watching : undefined;
@@ -165,7 +168,7 @@ export class Driver {
     this.#replica.start(store.state, () => store.readSnapshot());
   }
 
-  /** The state of the algorithm, for status reports. */
+  /** Raft's state, for status reports. */
   get raft(): Pick<
     Raft,
     "role" | "currentTerm" | "votedFor" | "leader" | "commitIndex" | "log" | "snapshot" | "wakeAt" | "leaseIndex"
@@ -186,7 +189,7 @@ export class Driver {
     );
   }
 
-  /** When `turn` must be called next, even if no message arrives. */
+  /** When `iterate` must be called next, even if no message arrives. */
   get wakeAt(): number {
     return Math.min(
       this.#raft.wakeAt,
@@ -198,8 +201,8 @@ export class Driver {
   }
 
   /**
-   * Begins or ends to tell clients the steps of the algorithm: all of elections, and the others as long as there are few. With the
-   * option `trace: true` they are told anyway.
+   * Starts or stops reporting Raft's steps to clients: all steps of elections, and the others while they are few. With
+   * `trace: true` they are always reported.
    */
   watch(isWanted: boolean): void {
     if (isWanted === (this.#watch !== undefined) || this.#options.trace === true) return;
@@ -210,7 +213,7 @@ export class Driver {
     }
     const thinning = new BusyThinning(this.#now);
     const reporter = new StepReporter(this.#raft, this.#now, (step) => this.#steps.push(step), thinning);
-    // Before the first turn the peer is new. Otherwise its state is on the board.
+    // Before its first iteration the peer has just started. Later, its state is in the status table.
     if (this.#announced === undefined) reporter.started();
     this.#watch = { reporter, thinning };
     this.#driven = new WatchedRaft(this.#raft, reporter);
@@ -218,7 +221,7 @@ export class Driver {
 
   /** Requests a snapshot, however few entries were applied since the last one. @returns false if there were none. */
   wantSnapshot(): boolean {
-    return this.#snapshots.want();
+    return this.#snapshots.request();
   }
 
   /** Saves the changes of a durable state machine now, if there are any. */
@@ -226,19 +229,19 @@ export class Driver {
     if (this.#replica.unsavedBytes !== undefined) this.#save(EMPTY_SAVE);
   }
 
-  /** Adds a client. It is told the leader, now and whenever that changes. */
+  /** Adds a client. It is notified of the leader now and at every change. */
   addClient(client: number): void {
     this.#replies.addClient(client);
-    this.#replies.add(client, this.#leaderNews());
+    this.#replies.add(client, this.#leaderNotification());
   }
 
-  /** Handles a delivery of the network. */
+  /** Handles a delivery from the network. */
   deliver(delivery: Delivery): void {
     const now = this.#options.clock.now();
     switch (delivery.kind) {
       case "packet": {
         this.#outbox.receivedFrom(delivery.from, delivery.fromIncarnation);
-        // The election timer restarts when a heartbeat arrived, not when it is handled (§5.2).
+        // The election timer restarts from a heartbeat's arrival, not from when it is handled (§5.2).
         const at = delivery.arrivedAt ?? now;
         for (const message of decodeFrames(delivery.bytes)) {
           if (message.type === "AppendEntries") message.batches.forEach(trustChecksum);
@@ -276,8 +279,8 @@ export class Driver {
   }
 
   /**
-   * Does everything that follows from the messages and the time. An error ends the peer's thread, which then starts again from its
-   * store.
+   * Runs one loop iteration: everything that follows from the messages and the clock. An error terminates the peer's
+   * thread, which then restarts from its store.
    */
   turn(): void {
     const { store, clock } = this.#options;
@@ -294,7 +297,7 @@ export class Driver {
         // since the leader waits for its reply.
         if (this.#raft.role === "leader" && !isLate) {
           isLate = !this.#serve();
-          this.#tell();
+          this.#flushReplies();
         }
         this.#persist(effects.save, effects.restore);
       }
@@ -304,7 +307,7 @@ export class Driver {
     if (!isLate) this.#serve();
     this.#flushState();
     this.#snapshots.begin(began);
-    this.#tell();
+    this.#flushReplies();
     if (began >= this.#sweepAt) this.#sweepAt = store.sweep() ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
     this.#snapshots.rest(this.#now, began);
     const ended = clock.now();
@@ -325,32 +328,32 @@ export class Driver {
     for (const id of refusedReads) this.#refuseRead(id);
   }
 
-  /** Makes a save of the algorithm durable, and does what had to wait for that. */
+  /** Makes one of Raft's saves durable, and then does what depended on it. */
   #persist(save: Save, restore: Effects["restore"]): void {
     this.#save(save);
     const now = this.#now();
     this.#driven.saved(now);
     this.#published = undefined;
     const { snapshot, compactTo, chunks } = save;
-    const leavesUnused = snapshot !== undefined || compactTo !== undefined || chunks.length > 0;
-    if (leavesUnused || this.#sweepAt !== Number.POSITIVE_INFINITY) this.#sweepAt = now + SWEEP_AFTER_MS;
+    const leavesObsolete = snapshot !== undefined || compactTo !== undefined || chunks.length > 0;
+    if (leavesObsolete || this.#sweepAt !== Number.POSITIVE_INFINITY) this.#sweepAt = now + SWEEP_AFTER_MS;
     for (const chunk of chunks) this.#replica.prepare(chunk);
     if (restore !== undefined) this.#restore(restore);
     if (snapshot !== undefined) this.#options.onSnapshot(snapshot, restore !== undefined);
     this.#announceLeader();
   }
 
-  /** Applies committed entries, and answers the queries that can be answered. @returns false if time ran out before all was done. */
+  /** Applies committed entries and answers the queries that are ready. @returns false if time ran out first. */
   #serve(): boolean {
     const hasApplied = this.#applier.apply();
     return this.#answerer.answer() && hasApplied;
   }
 
-  /** Saves, and with it the changes of a durable state machine if they are due. `EMPTY_SAVE` is for them alone. */
+  /** Saves, including a durable state machine's changes if they are due. Pass `EMPTY_SAVE` to save only those. */
   #save(save: Save): void {
     const bytes = this.#replica.unsavedBytes;
-    const isCarried = bytes !== undefined && (save === EMPTY_SAVE || this.#flushes.isDue(bytes, this.#now()));
-    if (!isCarried) {
+    const includesChanges = bytes !== undefined && (save === EMPTY_SAVE || this.#flushes.isDue(bytes, this.#now()));
+    if (!includesChanges) {
       this.#options.store.save(save);
       return;
     }
@@ -394,7 +397,7 @@ export class Driver {
 
   #overloaded(client: number, firstId: number, count: number, bytes: number): void {
     const { raft, maxPendingBytes } = this.#options;
-    const message = `${bytes} bytes wait at ${raft.id} already, of ${maxPendingBytes} allowed`;
+    const message = `${raft.id} already has ${bytes} bytes pending; the limit is ${maxPendingBytes}`;
     const error: ErrorData = { code: "ERR_OVERLOADED", message, outcome: "not-applied" };
     this.#replies.add(client, { kind: "refused", firstId, count, error });
   }
@@ -429,8 +432,8 @@ export class Driver {
     this.#announceLeader();
     const { id } = this.#options.raft;
     const { leader, currentTerm } = this.#raft;
-    const hint = leader === undefined ? "no leader is known" : `${leader} does`;
-    const message = `${id} does not lead in term ${currentTerm}; ${hint}`;
+    const hint = leader === undefined ? "no leader is known" : `the leader is ${leader}`;
+    const message = `${id} is not the leader in term ${currentTerm}; ${hint}`;
     const error: ErrorData = { code: "ERR_NOT_LEADER", message, outcome: "not-applied", leader };
     this.#replies.add(client, { kind: "refused", firstId, count, error });
   }
@@ -442,7 +445,7 @@ export class Driver {
     else this.#watch?.reporter.applied(firstIndex, lastIndex);
   }
 
-  /** Replaces the state by that of a snapshot (§7). */
+  /** Replaces the state with that of a snapshot (§7). */
   #restore(snapshot: SnapshotInfo): void {
     this.#snapshots.end();
     this.#replica.restore(snapshot, this.#options.store.readSnapshot());
@@ -450,7 +453,7 @@ export class Driver {
     this.#pending.coveredBySnapshot(snapshot, this.#replies.ready);
   }
 
-  #leaderNews(): ChannelReply {
+  #leaderNotification(): ChannelReply {
     return { kind: "leader", term: this.#raft.currentTerm, leader: this.#raft.leader };
   }
 
@@ -459,7 +462,7 @@ export class Driver {
     if (this.#announced?.term === currentTerm && this.#announced.leader === leader) return;
     this.#announced = { term: currentTerm, leader };
     this.#published = undefined;
-    this.#replies.addForAll(this.#leaderNews());
+    this.#replies.addForAll(this.#leaderNotification());
   }
 
   /** Publishes the peer's state, if it has changed or a client is about to get a reply. */
@@ -473,8 +476,8 @@ export class Driver {
     this.#options.publish();
   }
 
-  /** Publishes the peer's state, and sends the replies that have gathered. */
-  #tell(): void {
+  /** Publishes the peer's state, and sends the replies that are ready. */
+  #flushReplies(): void {
     this.#publish();
     if (this.#steps.length > 0) {
       this.#replies.addForAll({

@@ -47,9 +47,9 @@ export function nextSnapshot(last: number, every: number, position: number, peer
 export class OwnSnapshots {
   readonly #options: OwnSnapshotsOptions;
   #snapshotter: Snapshotter | undefined;
-  #isWanted = false;
+  #isRequested = false;
   /** Whether the snapshot in progress was requested. */
-  #wasWanted = false;
+  #wasRequested = false;
   /** The index of the last attempt, so that a failed snapshot is not retried at the very next entry. */
   #lastAttempt = 0;
   /** The index of the latest snapshot or attempt, and `Replica.steps` when it was first seen. */
@@ -69,14 +69,14 @@ export class OwnSnapshots {
   }
 
   /** Requests a snapshot, however few entries were applied since the last one. @returns false if there were none. */
-  want(): boolean {
-    this.#isWanted = this.#hasNewEntries;
-    return this.#isWanted;
+  request(): boolean {
+    this.#isRequested = this.#hasNewEntries;
+    return this.#isRequested;
   }
 
   /** Begins a snapshot if one is due or requested. */
   begin(now: number): void {
-    if (!this.#isWanted && this.#options.replica.lastApplied === this.#undueAt) return;
+    if (!this.#isRequested && this.#options.replica.lastApplied === this.#undueAt) return;
     const { id, raft, replica, snapshotEvery, chunkBytes, saveState } = this.#options;
     const { lastApplied: index, lastTime: time, version } = replica;
     const last = Math.max(raft.snapshot?.index ?? 0, this.#lastAttempt);
@@ -95,16 +95,16 @@ export class OwnSnapshots {
         bytes >= longBytes * stagger);
     if (!isDue) this.#undueAt = index;
     // A snapshot that was completed since the request may cover everything.
-    if (this.#isWanted) this.#isWanted = this.#hasNewEntries;
-    if (this.#snapshotter !== undefined || !(isDue || this.#isWanted)) return;
+    if (this.#isRequested) this.#isRequested = this.#hasNewEntries;
+    if (this.#snapshotter !== undefined || !(isDue || this.#isRequested)) return;
     if (raft.isReceivingSnapshot) return;
     const mayWait =
       Math.max(index - last, steps) < MAX_POSTPONED * snapshotEvery && bytes < MAX_POSTPONED_SIZE * longBytes;
     if (mayWait && raft.isSendingSnapshot(now)) return;
     const term = raft.log.termAt(index);
     if (term === undefined) return;
-    this.#wasWanted = this.#isWanted;
-    this.#isWanted = false;
+    this.#wasRequested = this.#isRequested;
+    this.#isRequested = false;
     this.#lastAttempt = index;
     const head = { index, term, time, configuration: raft.configuration, version };
     this.#attempt(() => {
@@ -122,7 +122,7 @@ export class OwnSnapshots {
     this.#attempt(() => {
       if (!snapshotter.step(this.#options.raft, now, minBytes)) return;
       // The leader's snapshot has superseded this one, but may never complete. The request must still be met.
-      if (!snapshotter.isComplete) this.#isWanted ||= this.#wasWanted;
+      if (!snapshotter.isComplete) this.#isRequested ||= this.#wasRequested;
       this.end();
     });
   }

@@ -23,21 +23,21 @@ import { Driver } from "./driver.ts";
 import { fencedStore } from "./fenced-store.ts";
 import { timingOf } from "./timing.ts";
 
-// The thread of a peer: opens the store, loads the state machine, and then runs the shell in a loop.
+// A peer's thread: opens the store, loads the state machine, and then runs the driver in a loop.
 
 /**
- * The peer's loop lets the event loop turn once in this time. Only what a state machine prints waits for that, and a turn costs more
- * than a heartbeat. So an idle peer, whose state machine was not called meanwhile, does it less often.
+ * How often the peer's loop yields to the event loop. Only the state machine's console output depends on that, and
+ * yielding costs more than a heartbeat, so a peer whose state machine was not called in the meantime yields less often.
  */
 const EVENT_LOOP_EVERY_MS = 250;
 const IDLE_EVENT_LOOP_EVERY_MS = 1_000;
 
-/** The number of the only client, the app's thread. */
+/** The id of the only client, the app's thread. */
 const APP = 1;
 
 async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   const report = (message: PeerEvent) => supervisor.postMessage(message);
-  const orders = listen(supervisor);
+  const control = listen(supervisor);
   const { id, peers, path, identity, configuration, born, settings, shared } = data;
   const { durability, snapshotEvery, maxPendingBytes, cacheBytes, seed, trace } = settings;
   const gate = heldGate(new Int32Array(shared.gates), data.gate);
@@ -52,20 +52,20 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   const calls = new MachineCalls(shared.calls, position);
   watchProgress(() => calls.progress());
   calls.enter("load", 0);
-  const closed = async (error: unknown) => {
+  const closeAndThrow = async (error: unknown) => {
     await store.close();
     throw error;
   };
   const machine = await loadMachine(settings.machine, data.leftOut, identity.cluster, data.former).catch(
     (error: unknown) => {
       if (data.leftOut.length > 0 && mayNeedPreloads(error)) report({ kind: "needs-preloads" });
-      return closed(error);
+      return closeAndThrow(error);
     },
   );
   calls.leave();
-  const record = await beginRecord(data, store.state.incarnation).catch(closed);
+  const record = await beginRecord(data, store.state.incarnation).catch(closeAndThrow);
   report({ kind: "opened", incarnation: store.state.incarnation });
-  await orders.speak;
+  await control.started;
 
   const statusTable = new StatusTable(shared.statusTable, peers);
   const pauses = new Int32Array(shared.pauses);
@@ -88,7 +88,8 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     machine,
     clock: { now: monotonicNow, wall: wallNow },
     links,
-    // The threads of a process share a clock. While no majority can be reached, a query has to wait, as the injected faults want it.
+    // The threads of a process share a clock. Without a reachable majority the lease is not used, so that queries feel
+    // the injected faults.
     trustsLease: () => links.reachesMajority((other) => !isFrozen(pauses, other)),
     reply: (_client, replies) => {
       pass();
@@ -106,8 +107,8 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
       ((raft, stored, reader, clock, tell) => new RecordedRaft(raft, stored, reader, clock, { sink: record, tell })),
   });
 
-  const mailbox = new Mailbox([
-    { next: messagesOf(supervisor), receive: (order) => orders.take(order as PeerControl) },
+  const inbox = new Mailbox([
+    { next: messagesOf(supervisor), receive: (message) => control.handle(message as PeerControl) },
     ...deliverySources(endpoint, (delivery) => driver.deliver(delivery)),
     {
       next: () => channel.receive(),
@@ -120,35 +121,35 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   const watch = () => driver.watch(Atomics.load(watchers, 0) > 0);
 
   /** Runs the peer until it is stopped. */
-  function live(): void {
-    orTell(loop);
-    if (!isStopped) setImmediate(live);
+  function run(): void {
+    reportingFailure(loop);
+    if (!isStopped) setImmediate(run);
   }
 
-  /** Runs the peer until it is stopped, or the event loop is to turn. */
+  /** Runs the peer until it is stopped, or it is time to yield to the event loop. */
   function loop(): void {
     const began = monotonicNow();
     const called = calls.count;
     for (;;) {
       freezeIfAsked(pauses, position);
-      const heard = wakeupCount(wakeups, position);
+      const seenWakeups = wakeupCount(wakeups, position);
       watch();
       // Messages come before timers. After a pause, a heartbeat may be waiting that shows that the leader is alive.
-      const isEmpty = mailbox.drain();
+      const isEmpty = inbox.drain();
       if (isStopped) return;
       driver.turn();
       const now = monotonicNow();
       if (now >= began + (calls.count === called ? IDLE_EVENT_LOOP_EVERY_MS : EVENT_LOOP_EVERY_MS)) return;
       if (!isEmpty || driver.isBusy) continue;
-      fallAsleep(pauses, position, () => sleep(wakeups, position, heard, driver.wakeAt - now));
+      fallAsleep(pauses, position, () => sleep(wakeups, position, seenWakeups, driver.wakeAt - now));
     }
   }
 
-  function orTell<T>(step: () => T): T {
+  function reportingFailure<T>(step: () => T): T {
     try {
       return step();
     } catch (error) {
-      // The uncaught error ends the thread. The supervisor would only see its message.
+      // The uncaught error terminates the thread, but the supervisor would see only its message.
       report({ kind: "failed", error: errorData(error, "ERR_STOPPED") });
       throw error;
     }
@@ -174,16 +175,16 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     });
   }
 
-  orders.onSnapshot = () => {
+  control.onSnapshot = () => {
     if (!driver.wantSnapshot()) report({ kind: "snapshot-kept", index: driver.raft.snapshot?.index ?? 0 });
   };
-  orders.onStop = () => {
+  control.onStop = () => {
     isStopped = true;
     record?.close();
     try {
       driver.saveState();
     } catch {
-      // The next start makes these changes again, from the log.
+      // The next start replays these changes from the log.
     }
     store.close().then(
       () => report({ kind: "stopped" }),
@@ -192,9 +193,9 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   };
   driver.addClient(APP);
   watch();
-  orTell(() => driver.turn());
+  reportingFailure(() => driver.turn());
   report({ kind: "up" });
-  live();
+  run();
 }
 
 function bytesOf(message: ChannelRequest): number {
@@ -208,33 +209,33 @@ async function beginRecord(
   return record === undefined ? undefined : new RecordFile(recordPath(record, id, incarnation));
 }
 
-/** Receives the supervisor's orders. Until the peer's loop runs they come through the event loop. */
+/** Receives the supervisor's control messages. Until the peer's loop runs, they arrive through the event loop. */
 function listen(supervisor: MessagePort) {
-  let speak = () => {};
-  const orders = {
-    speak: new Promise<void>((resolve) => {
-      speak = resolve;
+  let onStart = () => {};
+  const control = {
+    started: new Promise<void>((resolve) => {
+      onStart = resolve;
     }),
     onSnapshot: () => {},
     onStop: () => {},
-    take(order: PeerControl): void {
-      switch (order.kind) {
+    handle(message: PeerControl): void {
+      switch (message.kind) {
         case "speak":
-          speak();
+          onStart();
           break;
         case "snapshot":
-          orders.onSnapshot();
+          control.onSnapshot();
           break;
         case "stop":
-          orders.onStop();
+          control.onStop();
           break;
         default:
-          order satisfies never;
+          message satisfies never;
       }
     },
   };
-  supervisor.on("message", orders.take);
-  return orders;
+  supervisor.on("message", control.handle);
+  return control;
 }
 
 if (parentPort !== null) {
@@ -242,7 +243,7 @@ if (parentPort !== null) {
   const supervisor = parentPort;
   main(workerData as PeerData, supervisor).catch((error: unknown) => {
     supervisor.postMessage({ kind: "failed", error: errorData(error, "ERR_STORAGE_FAILED") } satisfies PeerEvent);
-    // Ends the thread.
+    // Terminates the thread.
     throw error;
   });
 }

@@ -165,9 +165,5 @@ export class Snapshotter {
 
 function failed(index: number, cause: unknown): RaftError {
   const message = cause instanceof Error ? cause.message : String(cause);
-  return new RaftError(
-    "ERR_MACHINE_THREW",
-    `cannot snapshot the state after entry ${index}: ${message}`,
-    { cause },
-  );
+  return new RaftError("ERR_MACHINE_THREW", `cannot snapshot the state after entry ${index}: ${message}`, { cause });
 }

@@ -97,7 +97,8 @@ export class Network {
     const end = this.#end(peer);
     invariant(
       incarnation > end.incarnation && !end.isUp,
-      () => `"${peer}" cannot start as incarnation ${incarnation}: incarnation ${end.incarnation} is still up or not older`,
+      () =>
+        `"${peer}" cannot start as incarnation ${incarnation}: incarnation ${end.incarnation} is still up or not older`,
     );
     end.incarnation = incarnation;
     end.isUp = true;

@@ -217,7 +217,10 @@ function frameBytes(message: Message): number {
   let length = FIXED_BYTES[message.type];
   if (message.type === "AppendEntries") for (const batch of message.batches) length += batch.bytes.byteLength;
   if (message.type === "InstallSnapshot") length += infoBytes(message).byteLength + message.data.byteLength;
-  invariant(length <= MAX_FRAME_BYTES, () => `a message of ${length} bytes exceeds the frame limit of ${MAX_FRAME_BYTES}`);
+  invariant(
+    length <= MAX_FRAME_BYTES,
+    () => `a message of ${length} bytes exceeds the frame limit of ${MAX_FRAME_BYTES}`,
+  );
   return length;
 }
 

@@ -1,10 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { decodeResults, pack } from "../../../src/machine/codec.ts";
+import { decodeResults } from "../../../src/machine/codec.ts";
 import { beginStep } from "../../../src/machine/command-clock.ts";
 import { Sessions } from "../../../src/machine/sessions.ts";
 import { joinContent } from "../../../src/machine/snapshot-content.ts";
 import type { StateMachine } from "../../../src/machine/state-machine.ts";
-import { EntryKind, packEntries, stampBatch } from "../../../src/raft/entry.ts";
 import { MemoryDisk } from "../../../src/storage/memory.ts";
 import { CLIENT, onePeer, propose, query } from "../fixtures/one-peer.ts";
 
@@ -169,18 +168,6 @@ describe("an iteration of the driver", () => {
     peer.driver.turn();
     const refused = peer.replies.filter(({ kind }) => kind === "refused");
     expect(refused).toMatchObject([1, 2, 3].map((firstId) => ({ firstId, error: { code: "ERR_ABORTED" } })));
-  });
-
-  it("is awaited while a query waits for an entry, and while somebody watches its steps", () => {
-    const { driver } = setUp(["a", "b", "c"]);
-    expect(driver.isAwaited).toBe(false);
-    driver.request(CLIENT, query(1, ["all"], { consistency: "local", minIndex: 99 }));
-    driver.turn();
-    expect(driver.isAwaited).toBe(true);
-    driver.request(CLIENT, { kind: "cancel", ids: [1] });
-    expect(driver.isAwaited).toBe(false);
-    driver.watch(true);
-    expect(driver.isAwaited).toBe(true);
   });
 
   it("answers a linearizable query after a round of heartbeats, and a local one at once", () => {

@@ -207,9 +207,9 @@ describe("incarnations", () => {
 
   test("must increase with each start", () => {
     const { network } = setUp();
-    expect(() => network.up("a", 2)).toThrow('"a" starts as 2');
+    expect(() => network.up("a", 2)).toThrow('"a" cannot start as incarnation 2');
     network.down("a", 1);
-    expect(() => network.up("a", 1)).toThrow('"a" starts as 1');
+    expect(() => network.up("a", 1)).toThrow('"a" cannot start as incarnation 1');
   });
 });
 
