@@ -225,7 +225,7 @@ export interface SharedWords {
   readonly wakeups: SharedArrayBuffer;
   /** See fence.ts. */
   readonly fence: SharedArrayBuffer;
-  /** See direct-links.ts. */
+  /** See link-memory.ts. */
   readonly links: LinkMemory;
   /** One Int32: how many readers of events have asked for the peers' steps. Peers look at it before they read their messages. */
   readonly watchers: SharedArrayBuffer;
