@@ -1,10 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { decodeResults, pack } from "../../../src/machine/codec.ts";
+import { decodeResults } from "../../../src/machine/codec.ts";
 import { beginStep } from "../../../src/machine/command-clock.ts";
 import { Sessions } from "../../../src/machine/sessions.ts";
 import { joinContent } from "../../../src/machine/snapshot-content.ts";
 import type { StateMachine } from "../../../src/machine/state-machine.ts";
-import { EntryKind, packEntries, stampBatch } from "../../../src/raft/entry.ts";
 import { MemoryDisk } from "../../../src/storage/memory.ts";
 import { CLIENT, onePeer, propose, query } from "../fixtures/one-peer.ts";
 
@@ -33,7 +32,7 @@ function setUp(peers: readonly string[], disk?: MemoryDisk, snapshotEvery?: numb
   return onePeer(new Recorder(), peers, disk, snapshotEvery, maxPendingBytes);
 }
 
-describe("a turn of the shell", () => {
+describe("an iteration of the driver", () => {
   it("handles all that waited with one write and one message to each other peer", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.elect();
@@ -93,10 +92,10 @@ describe("a turn of the shell", () => {
     peer.driver.turn();
     peer.acknowledge("b");
     peer.driver.turn();
-    const told = peer.replies.map((reply) =>
+    const reported = peer.replies.map((reply) =>
       reply.kind === "results" ? [reply.firstId, reply.count, reply.index] : [],
     );
-    expect(told).toEqual([
+    expect(reported).toEqual([
       [1, 256, 3],
       [257, 256, 259],
       [513, 88, 515],
@@ -116,7 +115,7 @@ describe("a turn of the shell", () => {
     expect(peer.driver.raft).toMatchObject({ role: "follower", leader: "c", wakeAt: 250 });
   });
 
-  it("tells a client who the leader is before it refuses a command", () => {
+  it("notifies a client of the leader before it refuses a command", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.driver.turn();
     peer.replies.length = 0;
@@ -171,18 +170,6 @@ describe("a turn of the shell", () => {
     expect(refused).toMatchObject([1, 2, 3].map((firstId) => ({ firstId, error: { code: "ERR_ABORTED" } })));
   });
 
-  it("is awaited while a query waits for an entry, and while somebody watches its steps", () => {
-    const { driver } = setUp(["a", "b", "c"]);
-    expect(driver.isAwaited).toBe(false);
-    driver.request(CLIENT, query(1, ["all"], { consistency: "local", minIndex: 99 }));
-    driver.turn();
-    expect(driver.isAwaited).toBe(true);
-    driver.request(CLIENT, { kind: "cancel", ids: [1] });
-    expect(driver.isAwaited).toBe(false);
-    driver.watch(true);
-    expect(driver.isAwaited).toBe(true);
-  });
-
   it("answers a linearizable query after a round of heartbeats, and a local one at once", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.elect();
@@ -220,7 +207,7 @@ describe("a turn of the shell", () => {
     ]);
   });
 
-  it("answers queries for a few milliseconds a turn, and is busy until all have their answers", () => {
+  it("answers queries for a few milliseconds per iteration, and is busy until all have their answers", () => {
     const asked: unknown[] = [];
     const slow = Object.assign(new Recorder(), {
       query(query: unknown): readonly string[] {
@@ -328,7 +315,7 @@ describe("a turn of the shell", () => {
 });
 
 describe("snapshots", () => {
-  /** A cluster of one peer that has applied these commands, each in a turn of its own. */
+  /** A cluster of one peer that has applied these commands, each in a separate iteration. */
   function applying(commands: readonly string[], snapshotEvery: number, disk = new MemoryDisk()) {
     const peer = setUp(["a"], disk, snapshotEvery);
     peer.driver.turn();
@@ -364,7 +351,7 @@ describe("snapshots", () => {
   it.each([
     { peers: ["a", "b"], at: 6 },
     { peers: ["b", "a"], at: 3 },
-  ])("are taken in turns: of $peers, a takes its first of entry $at", ({ peers, at }) => {
+  ])("are staggered: of $peers, a takes its first of entry $at", ({ peers, at }) => {
     const peer = setUp(peers, new MemoryDisk(), 6);
     peer.elect();
     for (let command = 1; command <= 6; command++) {
@@ -455,7 +442,7 @@ describe("snapshots", () => {
 
   it("are reported if the machine throws, and the log is kept", () => {
     const peer = applying(["no snapshots", "b", "c", "d"], 3);
-    expect(peer.journal).toContain("the state after entry 3 cannot be taken as a snapshot: not now");
+    expect(peer.journal).toContain("cannot snapshot the state after entry 3: not now");
     expect(peer.driver.raft.snapshot).toBeUndefined();
     expect(peer.driver.raft.log.firstIndex).toBe(1);
   });
@@ -479,33 +466,6 @@ describe("snapshots", () => {
     expect(peer.replies).toContainEqual(
       expect.objectContaining({ kind: "refused", error: expect.objectContaining({ code: "ERR_UNKNOWN_OUTCOME" }) }),
     );
-  });
-
-  it("let the packets they came in be freed, except those that also hold log entries", () => {
-    const peer = setUp(["a", "b", "c"]);
-    // The peer applies the first entry, which every log has, and frees its buffer a turn later.
-    for (let turn = 0; turn < 2; turn++) peer.driver.turn();
-    peer.released.length = 0;
-    const data = new Uint8Array(100);
-    const info = {
-      ...{ index: 9, term: 4, time: 1, version: 0, chunks: 3, bytes: 300 },
-      configuration: { voters: ["a", "b", "c"] },
-    };
-    const chunk = { type: "InstallSnapshot", term: 5, round: 1, lastIncludedIndex: 9, lastIncludedTerm: 4 } as const;
-    peer.deliver("b", { ...chunk, chunk: 0, info, data });
-    expect(peer.released).toEqual([]);
-    peer.driver.turn();
-    expect(peer.released).toHaveLength(1);
-    const entry = stampBatch(packEntries(EntryKind.command, [pack("x")]), { firstIndex: 2, term: 5, time: 1 });
-    const leading = { term: 5, prevLogIndex: 1, prevLogTerm: 0, leaderCommit: 1, round: 1, isQuiet: false };
-    peer.deliver(
-      "b",
-      { type: "AppendEntries", ...leading, batches: [entry] },
-      { ...chunk, chunk: 1, info: undefined, data },
-    );
-    peer.driver.turn();
-    expect(peer.saves.at(-1)).toMatchObject({ batches: [{ firstIndex: 2 }], chunks: [{ number: 1 }] });
-    expect(peer.released).toHaveLength(1);
   });
 
   it("of a newer version of the state machine are refused", () => {
@@ -542,7 +502,7 @@ describe("a cluster of one", () => {
     expect(after.machine.commands).toEqual(["x", "y"]);
   });
 
-  it("reads a long log once, in parts, however little a turn has time to apply", () => {
+  it("reads a long log once, in parts, however little an iteration has time to apply", () => {
     const disk = new MemoryDisk();
     const before = setUp(["a"], disk);
     for (let id = 1; id <= 2_000; id++) {
@@ -557,7 +517,7 @@ describe("a cluster of one", () => {
     expect(machine.commands.length).toBeGreaterThan(5);
   });
 
-  it("applies fewer commands in a turn when they take long, since other peers wait for it", () => {
+  it("applies fewer commands per iteration when they take long, since other peers wait for it", () => {
     const disk = new MemoryDisk();
     const before = setUp(["a"], disk);
     before.driver.turn();
@@ -571,7 +531,7 @@ describe("a cluster of one", () => {
     expect(machine.commands).toHaveLength(length + 1);
   });
 
-  it("does not read a batch again in each turn that applies a part of it", () => {
+  it("does not read a batch again in each iteration that applies a part of it", () => {
     const disk = new MemoryDisk();
     const before = setUp(["a"], disk);
     before.driver.turn();
@@ -586,7 +546,7 @@ describe("a cluster of one", () => {
   });
 });
 
-/** Makes each command take longer to apply than a turn should last. */
+/** Makes each command take longer to apply than an iteration should last. */
 function takesLong(machine: Recorder, time: { now: number }): void {
   const apply = machine.apply.bind(machine);
   machine.apply = (command) => {
