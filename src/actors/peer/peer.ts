@@ -13,7 +13,7 @@ import { PeerEnd } from "../shared/channel-ends.ts";
 import { Fence } from "../shared/fence.ts";
 import { MachineCalls } from "../shared/machine-calls.ts";
 import { monotonicNow } from "../shared/monotonic.ts";
-import { fallAsleep, freezeIfAsked, isFrozen } from "../shared/pause.ts";
+import { freezeIfAsked, isFrozen } from "../shared/pause.ts";
 import { type ChannelRequest, errorData, type PeerControl, type PeerData, type PeerEvent } from "../shared/protocol.ts";
 import { StatusTable } from "../shared/status-table.ts";
 import { endWhenFailed } from "../threads/end-when-failed.ts";
@@ -159,8 +159,9 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     const began = monotonicNow();
     const called = calls.count;
     for (;;) {
-      freezeIfAsked(pauses, position);
       const heard = wakeupCount(wakeups, position);
+      // After the count was read, so that the wake-up for a later pause request is not lost.
+      freezeIfAsked(pauses, position);
       watch();
       // Messages come before timers. After a pause, a heartbeat may be waiting that shows that the leader is alive.
       const isEmpty = mailbox.drain();
@@ -173,7 +174,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
       if (now >= rehearseAt) {
         rehearseAt = Number.POSITIVE_INFINITY;
         if (driver.raft.role === "follower") rehearse();
-      } else fallAsleep(pauses, position, () => sleep(wakeups, position, heard, wakeAt - now));
+      } else sleep(wakeups, position, heard, wakeAt - now);
     }
   }
 

@@ -7,7 +7,7 @@ import { performance, setTimeout } from "../../timers.ts";
 import { nextGate, retireGate } from "../shared/gates.ts";
 import { type CurrentCall, describeCall, type MachineCalls } from "../shared/machine-calls.ts";
 import { monotonicNow } from "../shared/monotonic.ts";
-import { askToFreeze, freezeAsleep, isFrozen, thaw } from "../shared/pause.ts";
+import { askToFreeze, isFrozen, thaw } from "../shared/pause.ts";
 import {
   type EventData,
   errorData,
@@ -126,30 +126,12 @@ export class PeerLifecycle {
     await this.#process?.up;
   }
 
-  /**
-   * Kills the thread, wherever it is in its work, but not inside native code. The restart policy decides what happens next. If the
-   * thread is that of a leader and asleep, it is only frozen at first, which is as good.
-   */
+  /** Kills the thread at any point outside native code. The restart policy decides what happens next. */
   async crash(): Promise<void> {
     const process = this.#process;
-    if (process === undefined || process.isGone) return;
+    if (process === undefined) return;
     process.ending ??= "crash";
-    const { id, pauses, position, network } = this.#options;
-    if (process.ending !== "crash" || !this.#leads() || !freezeAsleep(pauses, position)) {
-      await this.#kill(process);
-      return;
-    }
-    process.isGone = true;
-    network.down(id, process.incarnation);
-    this.#setState("down");
-    this.#tellCrash(process, undefined);
-    // The end of a thread takes CPU time, which the others need to elect a leader.
-    this.#restarter.afterElection(() => void this.#kill(process).catch(() => {}));
-  }
-
-  #leads(): boolean {
-    const { state, role } = this.#options.statusTable.status(this.#options.id);
-    return state === "up" && role === "leader";
+    await this.#kill(process);
   }
 
   #tellCrash(process: PeerThread, error: RaftError | undefined): void {
@@ -411,10 +393,10 @@ export class PeerLifecycle {
     // This has no effect if the peer was up. A thread that was ended while it started has never reported that it was.
     process.settleUp(error ?? new RaftError("ERR_PEER_DOWN", `${id} was ended while it started`));
     if (process.ending === "stop") {
-      if (!process.isGone) tell({ type: "down", peer: id });
+      tell({ type: "down", peer: id });
       return;
     }
-    if (!process.isGone && !this.#restarter.knows(error)) this.#tellCrash(process, error);
+    if (!this.#restarter.knows(error)) this.#tellCrash(process, error);
     // A state machine that must not carry out a command will not do so after another start either.
     const isFinal = !process.isUp || error?.code === "ERR_MACHINE_MODULE";
     if (isFinal && error !== undefined && isFatal(error)) this.#giveUp(error);

@@ -24,8 +24,6 @@ export interface PeerThread {
   ending: "crash" | "stop" | undefined;
   /** Whether the thread ends because it could not load the state machine without the app's preloads. */
   needsPreloads: boolean;
-  /** Whether everybody was told that the peer has died. The thread may still exist, and does nothing any more. */
-  isGone: boolean;
   error: RaftError | undefined;
   onStopped: () => void;
   /** The calls that wait for the peer's next snapshot. */
@@ -84,7 +82,6 @@ export function startProcess(options: PeerProcessOptions): PeerThread {
     isUp: false,
     ending: undefined,
     needsPreloads: false,
-    isGone: false,
     error: undefined,
     onStopped: () => {},
     onSnapshot: [],

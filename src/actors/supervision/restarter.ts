@@ -13,7 +13,7 @@ import { type RestartDecision, RestartPolicy } from "./restart.ts";
 const MAX_ELECTION_MS = 100;
 /** How long the new leader is left alone for its first commits. */
 const FIRST_COMMITS_MS = 20;
-const LOOK_EVERY_MS = 5;
+const POLL_MS = 5;
 
 /** What a {@link Restarter} needs from its `PeerLifecycle`. */
 export interface RestarterOptions {
@@ -50,7 +50,7 @@ export class Restarter {
     this.#policy = restart === false ? undefined : new RestartPolicy(id, restart);
   }
 
-  /** Cancels what waits: a restart, or the act of `afterElection`. */
+  /** Cancels a scheduled restart. */
   cancel(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
@@ -109,31 +109,20 @@ export class Restarter {
     this.#launchIn(decision.delayMs);
   }
 
+  /** Starts the thread after `delayMs`. If an election is in progress, also waits for the new leader's first commits. */
   #launchIn(delayMs: number): void {
-    this.afterElection(this.#options.launch, delayMs);
-  }
-
-  /**
-   * Calls `act` after `delayMs`, but if the others elect a leader meanwhile, not before the first commits of that one. `cancel` prevents
-   * it, and so does the next call.
-   */
-  afterElection(act: () => void, delayMs = 0): void {
-    const { isElecting } = this.#options;
+    const { isElecting, launch } = this.#options;
     this.cancel();
-    const begin = () => {
-      this.#timer = undefined;
-      act();
+    let sawElection = isElecting();
+    const deadline = performance.now() + delayMs + MAX_ELECTION_MS;
+    const poll = () => {
+      if (isElecting() && performance.now() < deadline) {
+        sawElection = true;
+        this.#timer = setTimeout(poll, POLL_MS);
+      } else if (sawElection) this.#timer = setTimeout(launch, FIRST_COMMITS_MS);
+      else launch();
     };
-    let isAwaited = isElecting();
-    const lastLook = performance.now() + delayMs + MAX_ELECTION_MS;
-    const look = () => {
-      if (isElecting() && performance.now() < lastLook) {
-        isAwaited = true;
-        this.#timer = setTimeout(look, LOOK_EVERY_MS);
-      } else if (isAwaited) this.#timer = setTimeout(begin, FIRST_COMMITS_MS);
-      else begin();
-    };
-    this.#timer = setTimeout(look, delayMs);
+    this.#timer = setTimeout(poll, delayMs);
   }
 }
 

@@ -1,6 +1,6 @@
 import { afterEach, beforeAll, describe, expect, it } from "vitest";
 import type { Peer } from "../../../src/actors/peer-handle.ts";
-import { askToFreeze, fallAsleep, freezeAsleep, isFrozen, thaw } from "../../../src/actors/shared/pause.ts";
+import { askToFreeze, freezeIfAsked, isFrozen, thaw } from "../../../src/actors/shared/pause.ts";
 import type { Supervisor } from "../../../src/actors/supervisor.ts";
 import { until } from "../../soak/load.ts";
 import { allUp, applied, othersOf, Recorder, raftError, startCluster, startPatient } from "../fixtures/cluster.ts";
@@ -20,17 +20,12 @@ async function paused(supervisor: Supervisor, role: "leader" | "follower"): Prom
   }
 }
 
-it("freezes a thread without its help only while it is asleep", () => {
+it("does not count a requested pause as in force, and does not block once the request is withdrawn", () => {
   const words = new Int32Array(new SharedArrayBuffer(4));
-  expect(freezeAsleep(words, 0)).toBe(false);
-  fallAsleep(words, 0, () => {
-    expect(freezeAsleep(words, 0)).toBe(true);
-    expect(isFrozen(words, 0)).toBe(true);
-    expect(freezeAsleep(words, 0)).toBe(false);
-    thaw(words, 0);
-  });
-  expect(freezeAsleep(words, 0)).toBe(false);
   askToFreeze(words, 0);
+  expect(isFrozen(words, 0)).toBe(false);
+  thaw(words, 0);
+  freezeIfAsked(words, 0);
   expect(isFrozen(words, 0)).toBe(false);
 });
 

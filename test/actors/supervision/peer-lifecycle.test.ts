@@ -36,7 +36,7 @@ vi.mock("../../../src/actors/supervision/peer-thread.ts", () => ({
     return {
       ...{ worker: { postMessage() {} } as unknown as Worker, gate: 0, rpc: port1, up: Promise.resolve() },
       ...{ exited: new Promise(() => {}), wedged, onWedged, settleUp() {}, incarnation: 1, isUp: false },
-      ...{ ending: undefined, needsPreloads: false, isGone: false, error: undefined, onStopped() {}, onSnapshot: [] },
+      ...{ ending: undefined, needsPreloads: false, error: undefined, onStopped() {}, onSnapshot: [] },
     };
   },
 }));
