@@ -30,7 +30,7 @@ import {
   type ClusterEvent,
   eventOf,
   fromErrorData,
-  type News,
+  type Notification,
   type SharedWords,
   type SupervisorData,
 } from "./shared/protocol.ts";
@@ -66,7 +66,7 @@ export class Supervisor implements Engine {
   readonly #directory: ClusterDirectory;
   readonly #worker: Worker;
   readonly #control: Control<SupervisorApi>;
-  readonly #news: MessagePort;
+  readonly #notifications: MessagePort;
   readonly #machineCalls: readonly MachineCalls[];
   readonly #statusTable: StatusTable;
   readonly #fence: Fence;
@@ -94,7 +94,7 @@ export class Supervisor implements Engine {
     checkHome();
     const parsed = parseOptions(options);
     const directory = await openDirectory({ ...parsed, prepare });
-    const supervisor = await Supervisor.#make(parsed, directory);
+    const supervisor = await Supervisor.#create(parsed, directory);
     try {
       await supervisor.#control.call("start");
     } catch (error) {
@@ -110,7 +110,7 @@ export class Supervisor implements Engine {
   }
 
   /** @throws RaftError `ERR_STOPPED` if the system cannot start another thread. The directory is released then. */
-  static async #make(options: ParsedOptions, directory: ClusterDirectory): Promise<Supervisor> {
+  static async #create(options: ParsedOptions, directory: ClusterDirectory): Promise<Supervisor> {
     try {
       return new Supervisor(options, directory);
     } catch (cause) {
@@ -160,7 +160,7 @@ export class Supervisor implements Engine {
       checkPeer: (id) => this.peer(id),
     });
     const control = new MessageChannel();
-    const news = new MessageChannel();
+    const notifications = new MessageChannel();
     const data: SupervisorData = {
       peers: directory.peers,
       directory: directory.path,
@@ -171,17 +171,17 @@ export class Supervisor implements Engine {
       shared,
       preloads: appFlags().preloads,
       control: control.port2,
-      news: news.port2,
+      notifications: notifications.port2,
     };
     this.#worker = spawnThread("supervision/supervisor-thread", {
       name: "flotilla supervisor",
       workerData: data,
-      transferList: [control.port2, news.port2],
+      transferList: [control.port2, notifications.port2],
     });
     this.#endExitGuard = guardExit(new Int32Array(shared.gates));
     this.#control = new Control(control.port1, this.#worker);
-    this.#news = news.port1;
-    this.#news.on("message", (message: News) => this.#onNews(message));
+    this.#notifications = notifications.port1;
+    this.#notifications.on("message", (message: Notification) => this.#onNotification(message));
     // If the thread ends by itself, all waiting calls are settled and the directory is released. `exit` follows every
     // `error`.
     this.#worker.on("error", () => {});
@@ -354,20 +354,26 @@ export class Supervisor implements Engine {
     return tracePropose(() => this.#calls.propose(command, options, to), { supervisor: this, command, peer: to });
   }
 
-  #onNews(news: News): void {
-    switch (news.kind) {
+  #onNotification(notification: Notification): void {
+    switch (notification.kind) {
       case "channel": {
-        const position = this.#directory.peers.findIndex(({ id }) => id === news.peer);
-        this.#proposer.addChannel(news.peer, news.port, () => wake(this.#wakeups, position), news.memory);
+        const position = this.#directory.peers.findIndex(({ id }) => id === notification.peer);
+        this.#proposer.addChannel(
+          notification.peer,
+          notification.port,
+          () => wake(this.#wakeups, position),
+          notification.memory,
+        );
         break;
       }
       case "event":
         // A reader of the event finds that the calls of the ended thread have ended too.
-        if (news.event.type === "crash" || news.event.type === "down") this.#proposer.endChannel(news.event.peer);
-        this.#publish(eventOf(news.event));
+        if (notification.event.type === "crash" || notification.event.type === "down")
+          this.#proposer.endChannel(notification.event.peer);
+        this.#publish(eventOf(notification.event));
         break;
       case "lost": {
-        const cause = fromErrorData(news.error);
+        const cause = fromErrorData(notification.error);
         const error = new RaftError("ERR_STOPPED", `the cluster has ended: ${cause.message}`, { cause });
         if (this.#options.logger !== undefined) logEnd(this.#options.logger, error);
         this.#stopped ??= this.#stop(error);
@@ -376,7 +382,7 @@ export class Supervisor implements Engine {
         break;
       }
       default:
-        news satisfies never;
+        notification satisfies never;
     }
   }
 
@@ -410,7 +416,7 @@ export class Supervisor implements Engine {
 
   async #close(error: RaftError): Promise<void> {
     this.#proposer.end(error);
-    this.#news.close();
+    this.#notifications.close();
     this.#control.close();
     this.#endExitGuard();
     this.#events.end();

@@ -75,7 +75,7 @@ export class ReplicaRunner {
     this.#restarter = new Restarter({
       id: options.name,
       restart: options.restart,
-      tell: options.tell,
+      emit: options.tell,
       isElecting: () => false,
       giveUp: (error) => this.#giveUp(error),
       launch: () => this.#launch(),

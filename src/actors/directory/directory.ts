@@ -187,7 +187,7 @@ export async function removeAll(path: string, lock: DirectoryLock, peers: readon
  * @throws RaftError `ERR_UNKNOWN_PEER`, `ERR_STORAGE_LOST`, `ERR_STORAGE_CORRUPT`, `ERR_STORAGE_FULL` or
  * `ERR_STORAGE_FAILED`.
  */
-export function markBorn(directory: string, peer: string): void {
+export function markInitialized(directory: string, peer: string): void {
   try {
     const identity = readIdentity(directory);
     const known = peerOf(directory, identity, peer);

@@ -275,8 +275,8 @@ export interface SupervisorData {
   readonly lock: HeldLock;
   /** The port for calls from the app's thread. */
   readonly control: MessagePort;
-  /** The port for {@link News}. */
-  readonly news: MessagePort;
+  /** The port for {@link Notification}. */
+  readonly notifications: MessagePort;
 }
 
 /**
@@ -389,7 +389,7 @@ export function eventOf(event: EventData): ClusterEvent {
 }
 
 /** A message from the supervisor's thread to the app's. */
-export type News =
+export type Notification =
   /** A peer's thread was started. `port` and `memory` are the app's end of its lane. */
   | { readonly kind: "channel"; readonly peer: PeerId; readonly port: MessagePort; readonly memory: SharedArrayBuffer }
   | { readonly kind: "event"; readonly event: EventData }

@@ -1,7 +1,6 @@
 import type { MessagePort } from "node:worker_threads";
 import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { isPermanent } from "../../storage/files/permanent-errors.ts";
 import { takeGate } from "../../storage/gate.ts";
 import { performance, setTimeout } from "../../timers.ts";
 import { nextGate, retireGate } from "../shared/gates.ts";
@@ -23,25 +22,17 @@ import type { Preloads } from "../threads/preloads.ts";
 import type { Network } from "../transport/network.ts";
 import { wake } from "../transport/wakeup.ts";
 import { arrived, type Delivery } from "../transport/wire.ts";
-import { type PeerThread, startProcess } from "./peer-thread.ts";
+import { INITIAL, isFatal, type LifecycleInput, type LifecycleState, transition } from "./lifecycle-state.ts";
+import { type PeerThread, type PeerThreadOptions, type SnapshotOutcome, startPeerThread } from "./peer-thread.ts";
 import { Restarter } from "./restarter.ts";
 import { VerifyOnce } from "./verify-once.ts";
 import { watchCalls } from "./watchdog.ts";
 
 /** How long a thread may stay in native code before it counts as wedged. A write to a busy disk can take seconds. */
 const GATE_TIMEOUT_MS = 10_000;
-/** How long a peer may take to close its store. After that its thread is killed. */
+/** How long a peer may take to close its store before its thread is killed. */
 const STOP_TIMEOUT_MS = 5_000;
 const FREEZE_TIMEOUT_MS = 10_000;
-
-/** Errors at the start that would be the same at the next start. */
-const FATAL: ReadonlySet<string> = new Set([
-  "ERR_STORAGE_LOST",
-  "ERR_STORAGE_CORRUPT",
-  "ERR_INVALID_OPTION",
-  "ERR_MACHINE_MODULE",
-  "ERR_MACHINE_THREW",
-] satisfies RaftError["code"][]);
 
 /** The options of a {@link PeerLifecycle}. */
 export interface PeerLifecycleOptions {
@@ -50,11 +41,11 @@ export interface PeerLifecycleOptions {
   readonly position: number;
   readonly restart: RestartSettings | false;
   /**
-   * Resolves when the store may be opened. Called before the first thread is started, and again if that failed.
-   * Undefined if there is nothing to verify.
+   * Resolves once the store is safe to open. Called before the first thread starts, and again if it failed. Undefined
+   * if there is nothing to verify.
    */
   readonly verify: ((signal: AbortSignal) => Promise<void>) | undefined;
-  /** The data for a new thread, except for what the host adds. */
+  /** The `workerData` for a new thread, without the fields that differ from thread to thread. */
   readonly data: () => Omit<PeerData, "gate" | "coldStart" | "leftOut" | "rpc" | "channel" | "channelMemory">;
   readonly preloads: Preloads;
   readonly gates: Int32Array;
@@ -65,138 +56,135 @@ export interface PeerLifecycleOptions {
   /** See `SupervisorOptions.stuckMs`. */
   readonly stuckMs: number;
   readonly network: Network;
-  /** Called when the store is open. It notes on disk that the store exists, before the peer sends anything. */
-  readonly born: () => void;
-  /** Called with the app's end of a new thread's lane. */
+  /** Records on disk that the store exists. Called when the store is open, before the peer sends anything. */
+  readonly markInitialized: () => void;
+  /** Called with the app's end of a new thread's client channel. */
   readonly channel: (port: MessagePort, memory: SharedArrayBuffer) => void;
-  readonly tell: (event: EventData) => void;
+  readonly emit: (event: EventData) => void;
 }
 
-/** Starts the thread of one peer, ends it safely, and starts it again when it has died. */
+/**
+ * Starts, terminates and restarts the thread of one peer. It performs the side effects of the state machine in
+ * lifecycle-state.ts; `#onExit` is where a crash is handled.
+ */
 export class PeerLifecycle {
   readonly #options: PeerLifecycleOptions;
-  #process: PeerThread | undefined;
-  /** Whether any thread of the peer was allowed to send messages to the others. */
-  #hasSpoken = false;
+  #state: LifecycleState = INITIAL;
+  /** Set exactly while the state is `running`, `crashing` or `stopping`. */
+  #thread: PeerThread | undefined;
+  /** Whether any thread of this peer has been allowed to send to the other peers. */
+  #hasJoined = false;
   readonly #restarter: Restarter;
   readonly #verification: VerifyOnce;
   /** Set while a start waits for the verification. */
   #launching: Promise<void> | undefined;
-  /** The number of calls of `stop`. A start that was waiting when it increased is cancelled. */
+  /** The number of `stop` calls so far. A pending start is cancelled if this changes while it waits. */
   #stops = 0;
 
   constructor(options: PeerLifecycleOptions) {
     this.#options = options;
     this.#verification = new VerifyOnce(options.verify);
-    const { id, restart, tell, statusTable } = options;
+    const { id, restart, emit, statusTable } = options;
     this.#restarter = new Restarter({
       id,
       restart,
-      tell,
+      emit,
       isElecting: () => statusTable.isElecting(id),
       giveUp: (error) => this.#giveUp(error),
-      launch: () => this.#launchAgain(),
+      // `#launch` has already reported the error as an event.
+      launch: () => void this.#launch().catch(() => {}),
     });
   }
 
   /** Delivers messages from the network. They are lost if the peer has no thread. */
   deliver(delivery: Delivery, transfer: readonly ArrayBuffer[]): void {
-    if (this.#process === undefined) return;
+    if (this.#thread === undefined) return;
     const isQuiet = delivery.kind === "packet" && delivery.isQuiet;
-    this.#process.rpc.postMessage(isQuiet ? arrived(delivery, monotonicNow()) : delivery, transfer);
+    this.#thread.rpc.postMessage(isQuiet ? arrived(delivery, monotonicNow()) : delivery, transfer);
     if (!isQuiet) this.#wake();
   }
 
   /**
-   * Resolves when the peer takes part in the cluster, at once if it does already. @throws RaftError if its thread ends
-   * before that.
+   * Resolves once the peer takes part in the cluster, immediately if it already does.
+   * @throws RaftError if its thread exits first.
    */
   async start(): Promise<void> {
     const stops = this.#stops;
-    while (this.#process?.ending !== undefined) {
+    while (this.#thread !== undefined && this.#state.kind !== "running") {
       if (this.#isWedged()) throw wedged(this.#options.id);
-      await Promise.race([this.#process.exited, this.#process.wedged]);
+      await Promise.race([this.#thread.exited, this.#thread.wedged]);
     }
     if (this.#stops !== stops)
       throw new RaftError("ERR_PEER_DOWN", `${this.#options.id} was stopped before it started`);
-    if (this.#process === undefined) {
+    if (this.#thread === undefined) {
       this.#restarter.renew();
       await this.#launch();
     }
-    await this.#process?.up;
+    await this.#thread?.up;
   }
 
   /** Kills the thread at any point outside native code. The restart policy decides what happens next. */
   async crash(): Promise<void> {
-    const process = this.#process;
-    if (process === undefined) return;
-    process.ending ??= "crash";
-    await this.#kill(process);
+    const thread = this.#thread;
+    if (thread === undefined) return;
+    this.#step({ kind: "crash" });
+    await this.#kill(thread);
   }
 
-  #tellCrash(process: PeerThread, error: RaftError | undefined): void {
-    this.#options.tell({
-      type: "crash",
-      peer: this.#options.id,
-      incarnation: process.incarnation,
-      requested: process.ending === "crash",
-      error: error === undefined ? undefined : errorData(error, "ERR_STOPPED"),
-    });
-  }
-
-  /** Ends the thread and keeps the peer down. If `orderly`, the peer closes its store first. */
+  /** Shuts the thread down and keeps the peer down. If `orderly`, the peer closes its store first. */
   async stop(orderly = true): Promise<void> {
     this.#stops++;
     this.#restarter.cancel();
-    const process = this.#process;
-    if (process === undefined) {
+    const thread = this.#thread;
+    if (thread === undefined) {
       await this.#verification.abort();
       await this.#launching?.catch(() => {});
-      if (this.#options.statusTable.status(this.#options.id).state !== "given-up") this.#setState("down");
+      if (this.#options.statusTable.status(this.#options.id).state !== "given-up") this.#setStatus("down");
       return;
     }
-    process.ending = "stop";
-    if (orderly && process.isUp && !isFrozen(this.#options.pauses, this.#options.position)) {
+    this.#step({ kind: "stop" });
+    const isUp = this.#state.kind === "stopping" && this.#state.phase === "up";
+    if (orderly && isUp && !isFrozen(this.#options.pauses, this.#options.position)) {
       const stopped = new Promise<void>((resolve) => {
-        process.onStopped = resolve;
+        thread.onStopped = resolve;
       });
-      this.#order(process, { kind: "stop" });
-      await withTimeout(Promise.race([stopped, process.exited]), STOP_TIMEOUT_MS);
+      this.#send(thread, { kind: "stop" });
+      await withTimeout(Promise.race([stopped, thread.exited]), STOP_TIMEOUT_MS);
     }
-    await this.#kill(process);
+    await this.#kill(thread);
   }
 
-  /** Freezes the peer's loop. Messages to it wait. Resolves when it stands still. */
+  /** Freezes the peer's loop, so that messages to it queue up. Resolves once it is frozen. */
   async pause(): Promise<void> {
     const { id, pauses, position } = this.#options;
-    const process = await this.#whenUp();
+    const thread = await this.#whenUp();
     askToFreeze(pauses, position);
     this.#wake();
     const deadline = performance.now() + FREEZE_TIMEOUT_MS;
     while (!isFrozen(pauses, position)) {
       await new Promise((resolve) => setTimeout(resolve, 1));
-      if (this.#process !== process) throw new RaftError("ERR_PEER_DOWN", `${id} ended before it was paused`);
+      if (this.#thread !== thread) throw new RaftError("ERR_PEER_DOWN", `${id} exited before it was paused`);
       if (performance.now() > deadline) {
         thaw(pauses, position);
-        throw new RaftError("ERR_WEDGED", `${id} did not come to the end of its turn in ${FREEZE_TIMEOUT_MS} ms`);
+        throw new RaftError("ERR_WEDGED", `${id} did not finish its loop iteration within ${FREEZE_TIMEOUT_MS} ms`);
       }
     }
-    this.#setState("paused");
-    this.#options.tell({ type: "paused", peer: id });
+    this.#setStatus("paused");
+    this.#options.emit({ type: "paused", peer: id });
   }
 
   /**
-   * Makes the peer take a snapshot. @returns the index of the last entry that the snapshot covers. If nothing was
-   * applied since the last snapshot, that one stays.
+   * Makes the peer take a snapshot. If nothing was applied since the last one, that one is kept.
+   * @returns the index of the last entry that the snapshot covers.
    */
   async snapshot(): Promise<number> {
-    const process = await this.#whenUp();
-    const outcome = new Promise<{ readonly index: number } | { readonly error: RaftError }>((resolve) => {
-      process.onSnapshot.push(resolve);
+    const thread = await this.#whenUp();
+    const outcome = new Promise<SnapshotOutcome>((resolve) => {
+      thread.onSnapshot.push(resolve);
     });
-    this.#order(process, { kind: "snapshot" });
-    const gone = process.exited.then(() => ({
-      error: new RaftError("ERR_PEER_DOWN", `${this.#options.id} ended before its snapshot was complete`),
+    this.#send(thread, { kind: "snapshot" });
+    const gone = thread.exited.then(() => ({
+      error: new RaftError("ERR_PEER_DOWN", `${this.#options.id} exited before its snapshot was complete`),
     }));
     const settled = await Promise.race([outcome, gone]);
     if ("error" in settled) throw settled.error;
@@ -205,14 +193,14 @@ export class PeerLifecycle {
 
   /** Lets a frozen peer continue. Does nothing for any other peer. */
   resume(): void {
-    const { id, pauses, position, tell } = this.#options;
-    if (!isFrozen(pauses, position) || this.#process?.ending !== undefined) return;
+    const { id, pauses, position, emit } = this.#options;
+    if (!isFrozen(pauses, position) || this.#state.kind !== "running") return;
     thaw(pauses, position);
-    this.#setState("up");
-    tell({ type: "resumed", peer: id });
+    this.#setStatus("up");
+    emit({ type: "resumed", peer: id });
   }
 
-  /** Starts the thread. Before the first start it verifies the store. */
+  /** Starts the thread, after verifying the store if this is the first start. */
   async #launch(): Promise<void> {
     if (this.#verification.isDone) this.#spawn();
     else {
@@ -221,12 +209,6 @@ export class PeerLifecycle {
       });
       await this.#launching;
     }
-  }
-
-  /** Starts the thread again, as the restart policy has decided. */
-  #launchAgain(): void {
-    // `#launch` has reported the error where it occurred.
-    this.#launch().catch(() => {});
   }
 
   async #verifyAndSpawn(): Promise<void> {
@@ -250,22 +232,23 @@ export class PeerLifecycle {
       throw error;
     }
     thaw(pauses, position);
-    const options: Parameters<typeof startProcess>[0] = {
-      // Only one supervisor has the directory, so no thread of an earlier one is left. Until a thread of this peer has
-      // spoken, its start is a cold one.
-      data: { ...data(), gate, coldStart: !this.#hasSpoken, leftOut: preloads.leftOut },
+    const options: PeerThreadOptions = {
+      // The directory lock rules out surviving threads of an earlier supervisor, so every start is a cold start until a
+      // thread of this peer has been allowed to send.
+      data: { ...data(), gate, coldStart: !this.#hasJoined, leftOut: preloads.leftOut },
       flags: preloads.flags,
       channel,
       onPackets: (packets) => {
         for (const packet of packets) network.send(packet);
       },
-      onNotice: (notice) => this.#onNotice(process, notice),
-      onExit: (code) => this.#onExit(process, code),
-      watch: () => watchCalls(calls, stuckMs, (call) => this.#onStuck(process, call)),
+      onEvent: (event) => this.#onEvent(thread, event),
+      onError: (error) => this.#onError(thread, error),
+      onExit: (code) => this.#onExit(thread, code),
+      watch: () => watchCalls(calls, stuckMs, (call) => this.#onStuck(thread, call)),
     };
-    let process: PeerThread;
+    let thread: PeerThread;
     try {
-      process = startProcess(options);
+      thread = startPeerThread(options);
     } catch (cause) {
       // The system cannot start another thread, or is out of memory.
       retireGate(gates, gate);
@@ -274,142 +257,169 @@ export class PeerLifecycle {
       this.#failedToStart(error);
       throw error;
     }
-    this.#process = process;
+    this.#thread = thread;
+    this.#step({ kind: "spawn" });
   }
 
-  /**
-   * Starts another thread, which runs the app's preloads. The calls that wait for the first one now wait for this one.
-   */
-  #spawnWithPreloads(process: PeerThread): void {
-    this.#options.preloads.need(process.error);
+  /** Replaces an exited thread with one that runs the app's preloads. Pending starts now wait for the new thread. */
+  #spawnWithPreloads(thread: PeerThread): void {
+    this.#options.preloads.need(thread.error);
     try {
       this.#spawn();
     } catch (error) {
-      process.settleUp(asRaftError(error));
+      thread.settleUp(asRaftError(error));
     }
-    this.#process?.up.then(() => process.settleUp(), process.settleUp);
+    this.#thread?.up.then(() => thread.settleUp(), thread.settleUp);
   }
 
   /** Handles the error of a thread that could not be started. */
   #failedToStart(error: RaftError): void {
-    if (isFatal(error)) this.#giveUp(error);
+    if (isFatal(error, "opening")) this.#giveUp(error);
     else this.#restarter.onFailedStart(error);
   }
 
-  #onNotice(process: PeerThread, notice: PeerEvent): void {
-    const { id, network, born, preloads, tell } = this.#options;
-    switch (notice.kind) {
+  #onEvent(thread: PeerThread, event: PeerEvent): void {
+    const { id, network, markInitialized, preloads, emit } = this.#options;
+    switch (event.kind) {
       case "opened":
-        process.incarnation = notice.incarnation;
+        this.#step({ kind: "progress", phase: "opened" });
+        thread.incarnation = event.incarnation;
         try {
-          born();
+          markInitialized();
         } catch (error) {
-          process.error =
+          thread.error =
             error instanceof RaftError ? error : new RaftError("ERR_STORAGE_FAILED", String(error), { cause: error });
-          this.#kill(process).catch(() => {});
+          this.#kill(thread).catch(() => {});
           break;
         }
-        network.up(id, notice.incarnation);
-        this.#hasSpoken = true;
+        network.up(id, event.incarnation);
+        this.#hasJoined = true;
         preloads.haveWorked();
-        this.#order(process, { kind: "speak" });
+        this.#send(thread, { kind: "speak" });
         break;
       case "up":
-        process.isUp = true;
+        this.#step({ kind: "progress", phase: "up" });
         this.#restarter.onUp();
-        if (process.ending !== undefined) break;
-        this.#setState("up");
-        tell({ type: "up", peer: id, incarnation: process.incarnation });
-        process.settleUp();
+        if (this.#state.kind !== "running") break;
+        this.#setStatus("up");
+        emit({ type: "up", peer: id, incarnation: thread.incarnation });
+        thread.settleUp();
         break;
       case "needs-preloads":
-        process.needsPreloads = true;
+        this.#step({ kind: "progress", phase: "needs-preloads" });
         break;
       case "failed":
-        process.error = fromErrorData(notice.error);
+        thread.error = fromErrorData(event.error);
         break;
       case "snapshot": {
-        const { index, bytes, installed } = notice;
-        tell({ type: "snapshot", peer: id, index, bytes, installed });
-        for (const settle of process.onSnapshot.splice(0)) settle({ index });
+        const { index, bytes, installed } = event;
+        emit({ type: "snapshot", peer: id, index, bytes, installed });
+        for (const settle of thread.onSnapshot.splice(0)) settle({ index });
         break;
       }
       case "snapshot-kept":
-        for (const settle of process.onSnapshot.splice(0)) settle({ index: notice.index });
+        for (const settle of thread.onSnapshot.splice(0)) settle({ index: event.index });
         break;
       case "snapshot-failed":
-        tell({ type: "snapshot-failed", peer: id, error: notice.error });
-        for (const settle of process.onSnapshot.splice(0)) settle({ error: fromErrorData(notice.error) });
+        emit({ type: "snapshot-failed", peer: id, error: event.error });
+        for (const settle of thread.onSnapshot.splice(0)) settle({ error: fromErrorData(event.error) });
         break;
       case "stopped":
-        process.onStopped();
+        thread.onStopped();
         break;
       default:
-        notice satisfies never;
+        event satisfies never;
     }
   }
 
-  async #kill(process: PeerThread): Promise<void> {
-    const { id, gates, tell } = this.#options;
-    if (await takeGate(gates, process.gate, GATE_TIMEOUT_MS)) {
-      await process.worker.terminate();
-      await process.exited;
-    } else if (this.#process === process) {
-      this.#setState("wedged");
-      process.onWedged();
-      tell({ type: "wedged", peer: id });
+  async #kill(thread: PeerThread): Promise<void> {
+    const { id, gates, emit } = this.#options;
+    if (await takeGate(gates, thread.gate, GATE_TIMEOUT_MS)) {
+      await thread.worker.terminate();
+      await thread.exited;
+    } else if (this.#thread === thread) {
+      this.#setStatus("wedged");
+      thread.onWedged();
+      emit({ type: "wedged", peer: id });
       throw wedged(id);
     }
   }
 
-  /** Ends the thread of a state machine that does not return. That works unless it is in native code. */
-  #onStuck(process: PeerThread, call: CurrentCall): void {
+  /** Terminates the thread of a state machine that does not return, which is possible unless it is in native code. */
+  #onStuck(thread: PeerThread, call: CurrentCall): void {
     const { id, stuckMs } = this.#options;
-    const message = `${id} was ended: it was ${describeCall(call)}, and that took longer than ${stuckMs} ms`;
-    process.error ??= new RaftError("ERR_MACHINE_STUCK", message);
-    // If the thread cannot be ended, there is an event `wedged`.
-    this.#kill(process).catch(() => {});
+    const message = `${id} was terminated: it was ${describeCall(call)}, and that took longer than ${stuckMs} ms`;
+    thread.error ??= new RaftError("ERR_MACHINE_STUCK", message);
+    // If the thread cannot be terminated, `#kill` emits a `wedged` event.
+    this.#kill(thread).catch(() => {});
   }
 
-  #onExit(process: PeerThread, code: number): void {
-    const { id, gates, pauses, position, calls, network, preloads, tell } = this.#options;
+  /** Records an uncaught exception, which the exit follows. A state machine's module may throw any value. */
+  #onError(thread: PeerThread, cause: unknown): void {
+    const message = cause instanceof Error ? cause.message : String(cause);
+    thread.error ??= new RaftError("ERR_STOPPED", `${this.#options.id} ended: ${message}`, { cause });
+  }
+
+  #onExit(thread: PeerThread, code: number): void {
+    const { id, calls, preloads, emit } = this.#options;
     const call = calls.current;
+    const blame = (error: RaftError) => preloads.blame(error);
+    const state = transition(this.#state, { kind: "exit", peer: id, code, error: thread.error, blame });
+    this.#state = state;
+    this.#release(thread);
+    switch (state.kind) {
+      case "reloading":
+        this.#spawnWithPreloads(thread);
+        return;
+      case "stopped":
+        emit({ type: "down", peer: id });
+        break;
+      case "crashed":
+        if (!this.#restarter.isStillFull(state.error)) this.#emitCrash(thread, state);
+        // A requested crash says nothing about the state machine call that it interrupted.
+        this.#restarter.onExit(state.error, state.requested ? undefined : call);
+        break;
+      case "failed":
+        this.#emitCrash(thread, state);
+        this.#giveUp(state.error);
+        break;
+      default:
+        state satisfies never;
+    }
+    // Rejects pending starts. This has no effect if the peer was already up.
+    thread.settleUp(state.error ?? new RaftError("ERR_PEER_DOWN", `${id} was terminated while it was starting`));
+  }
+
+  /** Resets the shared memory of an exited thread, and notifies the other peers that it is down. */
+  #release(thread: PeerThread): void {
+    const { id, gates, pauses, position, calls, network } = this.#options;
+    this.#thread = undefined;
     calls.leave();
-    this.#process = undefined;
-    retireGate(gates, process.gate);
+    retireGate(gates, thread.gate);
     thaw(pauses, position);
-    network.down(id, process.incarnation);
-    this.#setState("down");
-    if (process.needsPreloads && process.ending === undefined) {
-      this.#spawnWithPreloads(process);
-      return;
-    }
-    const requested = process.ending === "crash";
-    let error =
-      process.error ??
-      (process.ending === undefined ? new RaftError("ERR_STOPPED", `${id} ended with exit code ${code}`) : undefined);
-    const isOpened = process.incarnation !== 0;
-    if (!isOpened && error?.code === "ERR_STOPPED") error = preloads.blame(error);
-    // This has no effect if the peer was up. A thread that was ended while it started has never reported that it was.
-    process.settleUp(error ?? new RaftError("ERR_PEER_DOWN", `${id} was ended while it started`));
-    if (process.ending === "stop") {
-      tell({ type: "down", peer: id });
-      return;
-    }
-    if (!this.#restarter.knows(error)) this.#tellCrash(process, error);
-    // A state machine that must not carry out a command will not do so after another start either.
-    const isFinal = !process.isUp || error?.code === "ERR_MACHINE_MODULE";
-    if (isFinal && error !== undefined && isFatal(error)) this.#giveUp(error);
-    else this.#restarter.onExit(error, requested ? undefined : call);
+    network.down(id, thread.incarnation);
+    this.#setStatus("down");
+  }
+
+  #emitCrash(
+    { incarnation }: PeerThread,
+    { error, requested }: { error: RaftError | undefined; requested: boolean },
+  ): void {
+    const { id, emit } = this.#options;
+    emit({ type: "crash", peer: id, incarnation, requested, error: error && errorData(error, "ERR_STOPPED") });
+  }
+
+  #step(input: LifecycleInput): void {
+    this.#state = transition(this.#state, input);
   }
 
   #giveUp(error: RaftError): void {
-    this.#setState("given-up");
-    this.#options.tell({ type: "given-up", peer: this.#options.id, error: errorData(error, "ERR_GIVEN_UP") });
+    this.#setStatus("given-up");
+    this.#options.emit({ type: "given-up", peer: this.#options.id, error: errorData(error, "ERR_GIVEN_UP") });
   }
 
-  #order(process: PeerThread, order: PeerControl): void {
-    process.worker.postMessage(order);
+  #send(thread: PeerThread, message: PeerControl): void {
+    thread.worker.postMessage(message);
     this.#wake();
   }
 
@@ -424,29 +434,28 @@ export class PeerLifecycle {
   }
 
   /**
-   * The thread of the peer, once it is up. A peer that is starting may have answered clients before this thread has
-   * heard that it is up.
+   * Resolves with the peer's thread once it is up. A starting peer may answer clients before its `up` message reaches
+   * this thread.
    */
   async #whenUp(): Promise<PeerThread> {
-    const process = this.#process;
-    if (process === undefined || process.ending !== undefined) {
+    const thread = this.#thread;
+    if (thread === undefined || this.#state.kind !== "running") {
       throw new RaftError("ERR_PEER_DOWN", `${this.#options.id} is not up`);
     }
-    await process.up;
-    return this.#process ?? process;
+    await thread.up;
+    return this.#thread ?? thread;
   }
 
-  #setState(state: Parameters<StatusTable["setState"]>[1]): void {
+  #setStatus(state: Parameters<StatusTable["setState"]>[1]): void {
     this.#options.statusTable.setState(this.#options.id, state);
   }
 }
 
-function isFatal(error: RaftError): boolean {
-  return FATAL.has(error.code) || (error.code === "ERR_STORAGE_FAILED" && isPermanent(error));
-}
-
 function wedged(id: PeerId): RaftError {
-  return new RaftError("ERR_WEDGED", `${id} has been in native code for ${GATE_TIMEOUT_MS} ms and cannot be ended`);
+  return new RaftError(
+    "ERR_WEDGED",
+    `${id} has been in native code for ${GATE_TIMEOUT_MS} ms and cannot be terminated`,
+  );
 }
 
 function asRaftError(error: unknown): RaftError {

@@ -1,55 +1,52 @@
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
-import { RaftError } from "../../base/errors.ts";
+import type { RaftError } from "../../base/errors.ts";
 import { createChannelMemory } from "../shared/channel-ends.ts";
 import type { PeerData, PeerEvent } from "../shared/protocol.ts";
 import { spawnThread } from "../threads/thread.ts";
 import type { Packet } from "../transport/wire.ts";
 
-/** A started thread of a peer, and what its `PeerLifecycle` knows about it. */
+export type SnapshotOutcome = { readonly index: number } | { readonly error: RaftError };
+
+/** A handle on one thread of a peer: its ports, and the promises that callers wait on. */
 export interface PeerThread {
   readonly worker: Worker;
   readonly gate: number;
-  /** The port to the peer for messages of other peers. */
+  /** The port that carries messages from other peers. */
   readonly rpc: MessagePort;
-  /** Resolves when the peer is up. Rejects if its thread ends before that. */
+  /** Resolves when the peer is up. Rejects if its thread exits first. */
   readonly up: Promise<void>;
   readonly exited: Promise<void>;
-  /** Resolves when it has turned out that the thread hangs in native code and cannot be ended. */
+  /** Resolves if the thread turns out to hang in native code, where it cannot be terminated. */
   readonly wedged: Promise<void>;
   readonly onWedged: () => void;
   readonly settleUp: (error?: RaftError) => void;
+  /** 0 until the store is open. */
   incarnation: number;
-  isUp: boolean;
-  /** The method of `Peer` that ends the thread. Undefined if none does. */
-  ending: "crash" | "stop" | undefined;
-  /** Whether the thread ends because it could not load the state machine without the app's preloads. */
-  needsPreloads: boolean;
+  /** Why the thread is exiting, if that is known. */
   error: RaftError | undefined;
   onStopped: () => void;
   /** The calls that wait for the peer's next snapshot. */
-  onSnapshot: ((outcome: { readonly index: number } | { readonly error: RaftError }) => void)[];
+  onSnapshot: ((outcome: SnapshotOutcome) => void)[];
 }
 
-interface PeerProcessOptions {
+export interface PeerThreadOptions {
   readonly data: Omit<PeerData, "rpc" | "channel" | "channelMemory">;
-  /** Flags of Node for the thread. */
+  /** Node flags for the thread. */
   readonly flags: readonly string[];
-  /** Called with the app's end of the thread's lane. */
+  /** Called with the app's end of the thread's client channel. */
   readonly channel: (port: MessagePort, memory: SharedArrayBuffer) => void;
   readonly onPackets: (packets: readonly Packet[]) => void;
-  readonly onNotice: (notice: PeerEvent) => void;
-  /** Called when the thread has ended, before `exited` resolves. */
+  readonly onEvent: (event: PeerEvent) => void;
+  readonly onError: (error: unknown) => void;
+  /** Called when the thread has exited, before `exited` resolves. */
   readonly onExit: (code: number) => void;
-  /**
-   * Starts to watch the calls of the state machine. @returns a function that ends this, called when the thread has
-   * ended.
-   */
+  /** Starts the watchdog. @returns a function that stops it, which is called when the thread exits. */
   readonly watch: () => () => void;
 }
 
-/** Starts the thread of a peer. It sends nothing to other peers until it gets the order `speak`. */
-export function startProcess(options: PeerProcessOptions): PeerThread {
-  const { data, flags, channel: announce, onPackets, onNotice, onExit, watch } = options;
+/** Starts the thread of a peer. It sends nothing to other peers until it receives the control message `speak`. */
+export function startPeerThread(options: PeerThreadOptions): PeerThread {
+  const { data, flags, channel: announce, onPackets, onEvent, onError, onExit, watch } = options;
   const rpc = new MessageChannel();
   const channel = new MessageChannel();
   const channelMemory = createChannelMemory();
@@ -69,7 +66,7 @@ export function startProcess(options: PeerProcessOptions): PeerThread {
   up.promise.catch(() => {});
   const exited = deferred<void>();
   const wedged = deferred<void>();
-  const process: PeerThread = {
+  const thread: PeerThread = {
     worker,
     gate: data.gate,
     rpc: rpc.port1,
@@ -79,27 +76,20 @@ export function startProcess(options: PeerProcessOptions): PeerThread {
     onWedged: () => wedged.resolve(),
     settleUp: (error) => (error === undefined ? up.resolve() : up.reject(error)),
     incarnation: 0,
-    isUp: false,
-    ending: undefined,
-    needsPreloads: false,
     error: undefined,
     onStopped: () => {},
     onSnapshot: [],
   };
   rpc.port1.on("message", onPackets);
-  worker.on("message", onNotice);
-  // The module of a state machine may throw values that are not errors.
-  worker.on("error", (error: unknown) => {
-    const message = error instanceof Error ? error.message : String(error);
-    process.error ??= new RaftError("ERR_STOPPED", `${data.id} ended: ${message}`, { cause: error });
-  });
+  worker.on("message", onEvent);
+  worker.on("error", onError);
   worker.on("exit", (code) => {
     unwatch();
     rpc.port1.close();
     onExit(code);
     exited.resolve();
   });
-  return process;
+  return thread;
 }
 
 function deferred<Value>() {

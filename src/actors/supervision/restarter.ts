@@ -1,10 +1,9 @@
-import type { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { clearTimeout, performance, setTimeout } from "../../timers.ts";
-import type { CurrentCall } from "../shared/machine-calls.ts";
+import { type CurrentCall, describeCall } from "../shared/machine-calls.ts";
 import { type ErrorData, type EventData, errorData } from "../shared/protocol.ts";
 import type { RestartSettings } from "../shared/settings.ts";
-import { type RestartDecision, RestartPolicy } from "./restart.ts";
 
 /**
  * The longest wait for a new leader before a dead peer is started again. A thread that starts takes most of a core,
@@ -25,7 +24,7 @@ export interface RestarterOptions {
   /** Starts the thread. */
   readonly launch: () => void;
   readonly giveUp: (error: RaftError) => void;
-  readonly tell: (event: EventData) => void;
+  readonly emit: (event: EventData) => void;
 }
 
 /**
@@ -62,7 +61,7 @@ export class Restarter {
   }
 
   /** Whether the error only says that the disk is still full. Then the peer has not died again, since it was not up. */
-  knows(error: RaftError | undefined): boolean {
+  isStillFull(error: RaftError | undefined): boolean {
     return this.#isFull && isFull(error);
   }
 
@@ -72,40 +71,40 @@ export class Restarter {
    */
   onExit(error: RaftError | undefined, call: CurrentCall | undefined): void {
     if (this.#policy === undefined) return;
-    if (error !== undefined && isFull(error)) this.#waitForRoom(this.#policy, error);
-    else this.#startAgain(this.#policy.onExit(performance.now(), call, error));
+    if (error !== undefined && isFull(error)) this.#waitForSpace(this.#policy, error);
+    else this.#execute(this.#policy.onExit(performance.now(), call, error));
   }
 
   /** Call it instead of `onExit` if the exit is not the peer's fault. It does not count towards giving the peer up. */
   onBlamelessExit(): void {
     if (this.#policy !== undefined)
-      this.#startAgain({ action: "restart", delayMs: this.#policy.delayMs(performance.now()) });
+      this.#execute({ action: "restart", delayMs: this.#policy.delayMs(performance.now()) });
   }
 
   /** Call it when the thread could not be started. The event `restart` or `given-up` then has the error. */
   onFailedStart(error: RaftError): void {
     if (this.#policy === undefined) this.#options.giveUp(error);
-    else if (isFull(error)) this.#waitForRoom(this.#policy, error);
-    else this.#startAgain(this.#policy.onExit(performance.now(), undefined, error), errorData(error, "ERR_STOPPED"));
+    else if (isFull(error)) this.#waitForSpace(this.#policy, error);
+    else this.#execute(this.#policy.onExit(performance.now(), undefined, error), errorData(error, "ERR_STOPPED"));
   }
 
   /** Tries again until the disk has room. A full disk is not the peer's fault, so the peer is never given up for it. */
-  #waitForRoom(policy: RestartPolicy, error: RaftError): void {
-    const { id, tell } = this.#options;
+  #waitForSpace(policy: RestartPolicy, error: RaftError): void {
+    const { id, emit } = this.#options;
     if (!this.#isFull) {
       this.#isFull = true;
-      tell({ type: "disk-full", peer: id, error: errorData(error, "ERR_STORAGE_FULL") });
+      emit({ type: "disk-full", peer: id, error: errorData(error, "ERR_STORAGE_FULL") });
     }
     this.#launchIn(policy.delayMs(performance.now()));
   }
 
-  #startAgain(decision: RestartDecision, error?: ErrorData): void {
-    const { id, tell, giveUp } = this.#options;
+  #execute(decision: RestartDecision, error?: ErrorData): void {
+    const { id, emit, giveUp } = this.#options;
     if (decision.action === "give-up") {
       giveUp(decision.error);
       return;
     }
-    tell({ type: "restart", peer: id, delayMs: decision.delayMs, error });
+    emit({ type: "restart", peer: id, delayMs: decision.delayMs, error });
     this.#launchIn(decision.delayMs);
   }
 
@@ -123,6 +122,97 @@ export class Restarter {
       else launch();
     };
     this.#timer = setTimeout(poll, delayMs);
+  }
+}
+
+/** What happens to a peer that has died. */
+type RestartDecision =
+  | { readonly action: "restart"; readonly delayMs: number }
+  | { readonly action: "give-up"; readonly error: RaftError };
+
+/** After this many deaths in a row in the same call, the state machine is to blame. */
+const MAX_DEATHS_IN_CALL = 3;
+
+/** Decides for one peer whether and when it is started again. After `start()` by hand, the peer gets a new policy. */
+export class RestartPolicy {
+  readonly #peer: PeerId;
+  readonly #options: RestartSettings;
+  /** The times of the exits within the last period, in ascending order. */
+  #exits: number[] = [];
+  /** The number of exits since the peer last ran for a whole period. */
+  #streak = 0;
+  /** When the peer was last due to start again. */
+  #startedAt = Number.NEGATIVE_INFINITY;
+  /** The call of the state machine in which the peer last died. */
+  #lastCall = "";
+  #deathsInCall = 0;
+
+  constructor(peer: PeerId, options: RestartSettings) {
+    this.#peer = peer;
+    this.#options = options;
+  }
+
+  /**
+   * Decides what happens after the peer's thread has ended, by itself or by `crash()`.
+   * @param now the time in milliseconds, on any clock that never goes back.
+   * @param call the call of the state machine in which it ended. Undefined if the exit says nothing about the state
+   * machine, such as one by `crash()`.
+   * @param reason the error with which it ended.
+   */
+  onExit(now: number, call?: CurrentCall, reason?: RaftError): RestartDecision {
+    const { intensity, periodMs } = this.#options;
+    this.#exits = [...this.#exits.filter((at) => now - at <= periodMs), now];
+    if (call !== undefined && this.#diesInSameCall(call)) {
+      const repeats = call.call === "apply" ? "The entry is committed, so each" : "Each";
+      return this.#giveUp(
+        `died ${MAX_DEATHS_IN_CALL} times in a row while it was ${describeCall(call)}. ` +
+          `${repeats} start repeats that: change the state machine so that it survives it.`,
+        reason,
+      );
+    }
+    if (this.#exits.length > intensity) {
+      return this.#giveUp(
+        `died ${this.#exits.length} times within ${periodMs} ms, and no more than ${intensity} are allowed. ` +
+          "Its store is kept: remove the cause, and start the peer with start().",
+        reason,
+      );
+    }
+    return { action: "restart", delayMs: this.delayMs(now) };
+  }
+
+  /**
+   * The delay before the next restart. It grows with each exit. Call this alone, without `onExit`, if the exit is not
+   * the peer's fault, as on a full disk: such exits have no limit.
+   * @param now as for `onExit`.
+   */
+  delayMs(now: number): number {
+    const { periodMs, backoffMs } = this.#options;
+    if (now - this.#startedAt >= periodMs) this.#streak = 0;
+    const delayMs = Math.min(backoffMs[1], backoffMs[0] * 2 ** this.#streak);
+    this.#streak++;
+    this.#startedAt = now + delayMs;
+    return delayMs;
+  }
+
+  /**
+   * Counts the deaths in a row in one call that repeats at every start. @returns whether there were too many. Queries
+   * do not count, and do not end the row: they come from clients, and do not repeat.
+   */
+  #diesInSameCall({ call, index }: CurrentCall): boolean {
+    if (call === "query") return false;
+    // The next snapshot has a later index, but the same code takes it.
+    const name = call === "apply" ? `${call} ${index}` : call;
+    this.#deathsInCall = name === this.#lastCall ? this.#deathsInCall + 1 : 1;
+    this.#lastCall = name;
+    return call !== "none" && this.#deathsInCall >= MAX_DEATHS_IN_CALL;
+  }
+
+  #giveUp(
+    why: string,
+    reason: RaftError = new RaftError("ERR_PEER_DOWN", "it was crashed, as asked"),
+  ): RestartDecision {
+    const message = `Peer "${this.#peer}" is not started again: it ${why} The last time: ${reason.message}`;
+    return { action: "give-up", error: new RaftError("ERR_GIVEN_UP", message, { cause: reason }) };
   }
 }
 

@@ -1,14 +1,14 @@
-import { workerData } from "node:worker_threads";
+import { type MessagePort, workerData } from "node:worker_threads";
 import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
-import { markBorn } from "../directory/directory.ts";
+import { markInitialized } from "../directory/directory.ts";
 import { LockKeeper } from "../directory/lock-keeper.ts";
 import { removeAbandoned } from "../directory/temporary-folders.ts";
 import { Fence } from "../shared/fence.ts";
 import { closeGates, guardExit } from "../shared/gates.ts";
 import { MachineCalls } from "../shared/machine-calls.ts";
-import { type EventData, errorData, type News, type SupervisorData } from "../shared/protocol.ts";
+import { type EventData, errorData, type Notification, type SupervisorData } from "../shared/protocol.ts";
 import { StatusTable } from "../shared/status-table.ts";
 import { withTimeout } from "../shared/with-timeout.ts";
 import { Preloads } from "../threads/preloads.ts";
@@ -27,21 +27,21 @@ import { Verification } from "./verification.ts";
 /**
  * The abandoned folders of other clusters are removed this long after the start, when the cluster needs the disk less.
  */
-const TIDY_AFTER_MS = 1_000;
+const CLEANUP_AFTER_MS = 1_000;
 /** How long the end of a cluster may wait for that. */
-const TIDY_MS = 1_000;
+const CLEANUP_TIMEOUT_MS = 1_000;
 
 /** The peers and the network between them. */
-class Ward {
+class Supervision {
   readonly #data: SupervisorData;
-  readonly #hosts = new Map<PeerId, PeerLifecycle>();
+  readonly #peers = new Map<PeerId, PeerLifecycle>();
   readonly #faults: FaultTable;
   readonly #network: Network;
   readonly #gates: Int32Array;
   readonly #firstStart: FirstStart;
   #isLost = false;
-  #tidyTimer: NodeJS.Timeout | undefined;
-  #tidied: Promise<void> | undefined;
+  #cleanupTimer: NodeJS.Timeout | undefined;
+  #cleanup: Promise<void> | undefined;
 
   constructor(data: SupervisorData) {
     this.#data = data;
@@ -61,11 +61,11 @@ class Ward {
       },
       deliver: (to, delivery) => {
         const transfer = delivery.kind === "packet" ? [delivery.bytes.buffer] : [];
-        this.#hosts.get(to)?.deliver(delivery, transfer);
+        this.#peers.get(to)?.deliver(delivery, transfer);
       },
     });
     const { shared } = data;
-    this.#keep(new Fence(shared.fence));
+    this.#renewLock(new Fence(shared.fence));
     const statusTable = new StatusTable(shared.statusTable, ids);
     const gates = new Int32Array(shared.gates);
     this.#gates = gates;
@@ -76,10 +76,10 @@ class Ward {
     const { verify, durability } = settings;
     const preloads = new Preloads(data.preloads);
     const verification =
-      verify === false ? undefined : new Verification({ verify, durability, tell: (event) => this.#tell(event) });
+      verify === false ? undefined : new Verification({ verify, durability, emit: (event) => this.#emit(event) });
     data.peers.forEach(({ id, path, store, born }, position) => {
-      let isBorn = born;
-      const host = new PeerLifecycle({
+      let isInitialized = born;
+      const peer = new PeerLifecycle({
         id,
         position,
         restart: settings.restart,
@@ -92,7 +92,7 @@ class Ward {
           identity: { cluster, peer: id, store },
           configuration: { voters: ids },
           former,
-          born: isBorn,
+          born: isInitialized,
           settings,
           shared,
         }),
@@ -104,31 +104,31 @@ class Ward {
         calls: new MachineCalls(shared.calls, position),
         stuckMs: settings.stuckMs,
         network: this.#network,
-        born: () => {
-          if (!isBorn) markBorn(data.directory, id);
-          isBorn = true;
+        markInitialized: () => {
+          if (!isInitialized) markInitialized(data.directory, id);
+          isInitialized = true;
         },
         channel: (port, memory) => this.#publish({ kind: "channel", peer: id, port, memory }, [port]),
-        tell: (event) => this.#tell(event),
+        emit: (event) => this.#emit(event),
       });
-      this.#hosts.set(id, host);
+      this.#peers.set(id, peer);
     });
   }
 
   /** Starts all peers. Resolves when a majority is up, and rejects when that has become impossible. */
   async start(): Promise<void> {
     // The events of each peer tell what happens to it.
-    for (const host of this.#hosts.values()) host.start().catch(() => {});
+    for (const peer of this.#peers.values()) peer.start().catch(() => {});
     await this.#firstStart.settled;
-    this.#tidyTimer = setTimeout(() => this.#tidy(), TIDY_AFTER_MS);
+    this.#cleanupTimer = setTimeout(() => this.#cleanUp(), CLEANUP_AFTER_MS);
   }
 
-  host(id: PeerId): PeerLifecycle {
-    const host = this.#hosts.get(id);
-    if (host !== undefined) return host;
+  peer(id: PeerId): PeerLifecycle {
+    const peer = this.#peers.get(id);
+    if (peer !== undefined) return peer;
     throw new RaftError(
       "ERR_UNKNOWN_PEER",
-      `no peer is named "${id}"; there are ${[...this.#hosts.keys()].join(", ")}`,
+      `no peer is named "${id}"; there are ${[...this.#peers.keys()].join(", ")}`,
     );
   }
 
@@ -138,12 +138,12 @@ class Ward {
     change(this.#faults);
     this.#network.switchLinks();
     for (const [peer, peers] of this.#reach()) {
-      if (before.get(peer)?.join() !== peers.join()) this.#tell({ type: "reach", peer, peers });
+      if (before.get(peer)?.join() !== peers.join()) this.#emit({ type: "reach", peer, peers });
     }
   }
 
   #reach(): Map<PeerId, readonly PeerId[]> {
-    const ids = [...this.#hosts.keys()];
+    const ids = [...this.#peers.keys()];
     const isOpen = (from: PeerId, to: PeerId) => from !== to && this.#faults.rule(from, to)?.blocked !== true;
     return new Map(ids.map((from) => [from, ids.filter((to) => isOpen(from, to))]));
   }
@@ -158,23 +158,23 @@ class Ward {
    */
   async stop(): Promise<void> {
     closeGates(this.#gates);
-    clearTimeout(this.#tidyTimer);
+    clearTimeout(this.#cleanupTimer);
     const [stops] = await Promise.all([
-      Promise.allSettled([...this.#hosts.values()].map((host) => host.stop(!this.#isLost))),
-      withTimeout(this.#tidy(), TIDY_MS),
+      Promise.allSettled([...this.#peers.values()].map((peer) => peer.stop(!this.#isLost))),
+      withTimeout(this.#cleanUp(), CLEANUP_TIMEOUT_MS),
     ]);
     this.#network.close();
     for (const stop of stops) if (stop.status === "rejected") throw stop.reason;
   }
 
   /** Removes the abandoned folders of other clusters among the system's temporary files, once. */
-  #tidy(): Promise<void> {
-    this.#tidied ??= removeAbandoned();
-    return this.#tidied;
+  #cleanUp(): Promise<void> {
+    this.#cleanup ??= removeAbandoned();
+    return this.#cleanup;
   }
 
   /** Renews the directory's lock. While the lock is uncertain, the fence stops the peers. */
-  #keep(fence: Fence): void {
+  #renewLock(fence: Fence): void {
     const keeper = new LockKeeper(this.#data.lock, {
       onSure: (at) => fence.open(at),
       onLost: (error) => {
@@ -186,38 +186,39 @@ class Ward {
     keeper.start();
   }
 
-  #tell(event: EventData): void {
+  #emit(event: EventData): void {
     this.#publish({ kind: "event", event }, []);
     this.#firstStart.take(event);
   }
 
-  #publish(news: News, transfer: readonly (ArrayBuffer | import("node:worker_threads").MessagePort)[]): void {
-    this.#data.news.postMessage(news, transfer);
+  #publish(notification: Notification, transfer: readonly (ArrayBuffer | MessagePort)[]): void {
+    this.#data.notifications.postMessage(notification, transfer);
   }
 }
 
 /** The functions that the app's thread can call. */
-function api(ward: Ward) {
+function api(supervision: Supervision) {
   return {
-    start: () => ward.start(),
-    stop: () => ward.stop(),
-    startPeer: (id: PeerId) => ward.host(id).start(),
-    stopPeer: (id: PeerId) => ward.host(id).stop(),
-    crash: (id: PeerId) => ward.host(id).crash(),
-    pause: (id: PeerId) => ward.host(id).pause(),
-    resume: (id: PeerId) => ward.host(id).resume(),
-    snapshot: (id: PeerId) => ward.host(id).snapshot(),
-    counters: () => ward.counters(),
-    partition: (...groups: (readonly PeerId[])[]) => ward.changeFaults((faults) => faults.partition(...groups)),
-    isolate: (id: PeerId) => ward.changeFaults((faults) => faults.isolate(id)),
-    connect: (id: PeerId) => ward.changeFaults((faults) => faults.connect(id)),
-    heal: () => ward.changeFaults((faults) => faults.heal()),
-    link: (from: PeerId, to: PeerId, rule: LinkRule) => ward.changeFaults((faults) => faults.link(from, to, rule)),
-    all: (rule: LinkRule) => ward.changeFaults((faults) => faults.all(rule)),
-    labrpc: (profile: LabrpcProfile | undefined) => ward.changeFaults((faults) => faults.labrpc(profile)),
+    start: () => supervision.start(),
+    stop: () => supervision.stop(),
+    startPeer: (id: PeerId) => supervision.peer(id).start(),
+    stopPeer: (id: PeerId) => supervision.peer(id).stop(),
+    crash: (id: PeerId) => supervision.peer(id).crash(),
+    pause: (id: PeerId) => supervision.peer(id).pause(),
+    resume: (id: PeerId) => supervision.peer(id).resume(),
+    snapshot: (id: PeerId) => supervision.peer(id).snapshot(),
+    counters: () => supervision.counters(),
+    partition: (...groups: (readonly PeerId[])[]) => supervision.changeFaults((faults) => faults.partition(...groups)),
+    isolate: (id: PeerId) => supervision.changeFaults((faults) => faults.isolate(id)),
+    connect: (id: PeerId) => supervision.changeFaults((faults) => faults.connect(id)),
+    heal: () => supervision.changeFaults((faults) => faults.heal()),
+    link: (from: PeerId, to: PeerId, rule: LinkRule) =>
+      supervision.changeFaults((faults) => faults.link(from, to, rule)),
+    all: (rule: LinkRule) => supervision.changeFaults((faults) => faults.all(rule)),
+    labrpc: (profile: LabrpcProfile | undefined) => supervision.changeFaults((faults) => faults.labrpc(profile)),
   } satisfies ControlApi;
 }
 export type SupervisorApi = ReturnType<typeof api>;
 
 const data = workerData as SupervisorData;
-serve(api(new Ward(data)), data.control);
+serve(api(new Supervision(data)), data.control);

@@ -6,12 +6,12 @@ import type { EventData } from "../shared/protocol.ts";
 import type { Verify } from "../shared/settings.ts";
 
 /** How many stores are read at the same time. More would only compete for one disk. */
-const MAX_AT_ONCE = 2;
+const MAX_CONCURRENT = 2;
 
 export interface VerificationOptions {
   readonly verify: Exclude<Verify, false>;
   readonly durability: Durability;
-  readonly tell: (event: EventData) => void;
+  readonly emit: (event: EventData) => void;
 }
 
 /**
@@ -44,15 +44,15 @@ export class Verification {
   }
 
   async #read(peer: PeerId, path: string, signal: AbortSignal): Promise<void> {
-    const { verify, durability, tell } = this.#options;
+    const { verify, durability, emit } = this.#options;
     const depth = verify === "full" ? "all" : "ends";
-    let isTold = false;
+    let hasReported = false;
     const onProgress = (fraction: number) => {
-      isTold = true;
-      tell({ type: "verify", peer, fraction });
+      hasReported = true;
+      emit({ type: "verify", peer, fraction });
     };
     const { problems } = await readStore({ path, depth, write: durability }, { signal, onProgress });
-    if (isTold) tell({ type: "verify", peer, fraction: 1 });
+    if (hasReported) emit({ type: "verify", peer, fraction: 1 });
     const [first, ...others] = problems;
     if (first === undefined) return;
     const more = others.length === 0 ? "" : `, and ${others.length} more`;
@@ -60,7 +60,7 @@ export class Verification {
   }
 
   async #enter(signal: AbortSignal): Promise<void> {
-    if (this.#running < MAX_AT_ONCE) {
+    if (this.#running < MAX_CONCURRENT) {
       this.#running++;
       return;
     }

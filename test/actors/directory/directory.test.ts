@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import {
   type ClusterDirectory,
   type DirectoryOptions,
-  markBorn,
+  markInitialized,
   openDirectory,
 } from "../../../src/actors/directory/directory.ts";
 import { watchHandles } from "../../storage/fixtures/failing-flush.ts";
@@ -84,8 +84,8 @@ describe("openDirectory", () => {
 
   test("reads cluster.json again, including which stores were born", async () => {
     const first = await open();
-    markBorn(first.path, "b");
-    markBorn(first.path, "b");
+    markInitialized(first.path, "b");
+    markInitialized(first.path, "b");
     await first.release();
     const second = await open({ peers: ["c", "b", "a"] });
     expect(second.cluster).toBe(first.cluster);
@@ -206,10 +206,10 @@ describe("openDirectory", () => {
   });
 });
 
-describe("markBorn", () => {
+describe("markInitialized", () => {
   test("has marked that peer alone on disk when it returns", async () => {
     const directory = await open();
-    markBorn(directory.path, "c");
+    markInitialized(directory.path, "c");
     expect(await identityOf(directory)).toMatchObject({
       peers: { a: { born: false }, b: { born: false }, c: { born: true } },
     });
@@ -217,26 +217,28 @@ describe("markBorn", () => {
 
   test("writes the file again if the peer is marked already, as the flush before may have failed", async () => {
     const directory = await open();
-    markBorn(directory.path, "c");
+    markInitialized(directory.path, "c");
     const file = join(directory.path, "cluster.json");
     const { ino } = statSync(file);
-    markBorn(directory.path, "c");
+    markInitialized(directory.path, "c");
     expect(statSync(file).ino).not.toBe(ino);
   });
 
   test("refuses names that are no peers of the cluster", async () => {
     const directory = await open();
     for (const name of ["d", "toString"]) {
-      expect(() => markBorn(directory.path, name)).toThrow(expect.objectContaining({ code: "ERR_UNKNOWN_PEER" }));
+      expect(() => markInitialized(directory.path, name)).toThrow(
+        expect.objectContaining({ code: "ERR_UNKNOWN_PEER" }),
+      );
     }
   });
 
   test("reports a missing cluster.json or store folder", async () => {
     const directory = await open();
     await rm(join(directory.path, "a"), { recursive: true });
-    expect(() => markBorn(directory.path, "a")).toThrow(expect.objectContaining({ code: "ERR_STORAGE_FAILED" }));
+    expect(() => markInitialized(directory.path, "a")).toThrow(expect.objectContaining({ code: "ERR_STORAGE_FAILED" }));
     await rm(join(directory.path, "cluster.json"));
-    expect(() => markBorn(directory.path, "b")).toThrow(expect.objectContaining({ code: "ERR_STORAGE_LOST" }));
+    expect(() => markInitialized(directory.path, "b")).toThrow(expect.objectContaining({ code: "ERR_STORAGE_LOST" }));
   });
 });
 
@@ -254,7 +256,7 @@ describe.runIf(hasBoots)('with durability "process"', () => {
 
   test("a marker holds the id of the boot while the directory is open, but not after a clean stop", async () => {
     const directory = await open(process_);
-    markBorn(directory.path, "a");
+    markInitialized(directory.path, "a");
     expect(await readFile(markerOf(directory), "utf8")).toBe(await thisBoot());
     await directory.release();
     expect(existsSync(markerOf(directory))).toBe(false);

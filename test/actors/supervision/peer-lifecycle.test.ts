@@ -25,7 +25,7 @@ vi.mock("../../../src/storage/gate.ts", async (original) => ({
 let noThread: Error | undefined;
 
 vi.mock("../../../src/actors/supervision/peer-thread.ts", () => ({
-  startProcess(): PeerThread {
+  startPeerThread(): PeerThread {
     if (noThread !== undefined) throw noThread;
     const { port1, port2 } = new MessageChannel();
     onTestFinished(() => port2.close());
@@ -35,16 +35,16 @@ vi.mock("../../../src/actors/supervision/peer-thread.ts", () => ({
     });
     return {
       ...{ worker: { postMessage() {} } as unknown as Worker, gate: 0, rpc: port1, up: Promise.resolve() },
-      ...{ exited: new Promise(() => {}), wedged, onWedged, settleUp() {}, incarnation: 1, isUp: false },
-      ...{ ending: undefined, needsPreloads: false, error: undefined, onStopped() {}, onSnapshot: [] },
+      ...{ exited: new Promise(() => {}), wedged, onWedged, settleUp() {}, incarnation: 1 },
+      ...{ error: undefined, onStopped() {}, onSnapshot: [] },
     };
   },
 }));
 
-function host(tell: (event: EventData) => void, restart: PeerLifecycleOptions["restart"] = false): PeerLifecycle {
+function lifecycle(emit: (event: EventData) => void, restart: PeerLifecycleOptions["restart"] = false): PeerLifecycle {
   const words = () => new Int32Array(new SharedArrayBuffer(4));
   return new PeerLifecycle({
-    ...{ id: "p1", position: 0, restart, verify: undefined, stuckMs: 0, born() {}, channel() {}, tell },
+    ...{ id: "p1", position: 0, restart, verify: undefined, stuckMs: 0, markInitialized() {}, channel() {}, emit },
     ...{ gates: new Int32Array(createGates()), pauses: words(), wakeups: words() },
     statusTable: new StatusTable(createStatusTable(["p1"]), ["p1"]),
     calls: new MachineCalls(createMachineCalls(1), 0),
@@ -56,7 +56,7 @@ function host(tell: (event: EventData) => void, restart: PeerLifecycleOptions["r
 
 it("a start that waits for the old thread fails if that hangs in native code", async () => {
   const events: EventData[] = [];
-  const peer = host((event) => void events.push(event));
+  const peer = lifecycle((event) => void events.push(event));
   await peer.start();
   const crash = raftError(peer.crash());
   const start = raftError(peer.start());
@@ -69,17 +69,20 @@ it("a start that waits for the old thread fails if that hangs in native code", a
 });
 
 it.each([
-  ["given up when nothing is started again", false, "given-up"],
-  ["tried again as the policy says", { intensity: 1, periodMs: 1_000, backoffMs: [60_000, 60_000] }, "restart"],
-] as const)("a peer for which the system has no thread is %s, and it is said why", async (_what, restart, type) => {
-  noThread = new Error("ERR_WORKER_INIT_FAILED: EAGAIN");
-  onTestFinished(() => {
-    noThread = undefined;
-  });
-  const events: EventData[] = [];
-  const peer = host((event) => void events.push(event), restart);
-  expect(await raftError(peer.start())).toMatchObject({ code: "ERR_STOPPED", cause: noThread });
-  const error = expect.objectContaining({ message: expect.stringContaining("EAGAIN") });
-  expect(events).toEqual([expect.objectContaining({ type, peer: "p1", error })]);
-  await peer.stop();
-});
+  ["marked as failed if restarts are disabled", false, "given-up"],
+  ["retried according to the policy", { intensity: 1, periodMs: 1_000, backoffMs: [60_000, 60_000] }, "restart"],
+] as const)(
+  "a peer for which the system has no thread is %s, and the event gives the reason",
+  async (_what, restart, type) => {
+    noThread = new Error("ERR_WORKER_INIT_FAILED: EAGAIN");
+    onTestFinished(() => {
+      noThread = undefined;
+    });
+    const events: EventData[] = [];
+    const peer = lifecycle((event) => void events.push(event), restart);
+    expect(await raftError(peer.start())).toMatchObject({ code: "ERR_STOPPED", cause: noThread });
+    const error = expect.objectContaining({ message: expect.stringContaining("EAGAIN") });
+    expect(events).toEqual([expect.objectContaining({ type, peer: "p1", error })]);
+    await peer.stop();
+  },
+);

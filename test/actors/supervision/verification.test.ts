@@ -125,7 +125,7 @@ describe("a verification", () => {
   function verification(verify: "full" | "ends"): { verification: Verification; events: EventData[] } {
     const events: EventData[] = [];
     return {
-      verification: new Verification({ verify, durability: "disk", tell: (event) => events.push(event) }),
+      verification: new Verification({ verify, durability: "disk", emit: (event) => events.push(event) }),
       events,
     };
   }

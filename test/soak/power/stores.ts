@@ -1,4 +1,4 @@
-import { markBorn, openDirectory, type PeerDirectory } from "../../../src/actors/directory/directory.ts";
+import { markInitialized, openDirectory, type PeerDirectory } from "../../../src/actors/directory/directory.ts";
 import { Replica } from "../../../src/actors/peer/replica.ts";
 import { KeyValueMap } from "../../../src/kv/map/key-value.ts";
 import { EntryReader } from "../../../src/raft/entry.ts";
@@ -53,7 +53,7 @@ async function replay(
   const options = { path, identity, configuration: { voters }, born, durability: "disk", gate: noGate } as const;
   const opened = await LmdbStore.open(options);
   try {
-    markBorn(directory, id);
+    markInitialized(directory, id);
     const { lastIndex, terms } = opened.state;
     const map = new KeyValueMap();
     const replica = new Replica(id, map, NO_CALLS);

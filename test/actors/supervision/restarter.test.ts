@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { type CurrentCall, describeCall } from "../../../src/actors/shared/machine-calls.ts";
-import { RestartPolicy } from "../../../src/actors/supervision/restart.ts";
+import { RestartPolicy } from "../../../src/actors/supervision/restarter.ts";
 import { RaftError } from "../../../src/base/errors.ts";
 
 const OPTIONS = { intensity: 3, periodMs: 1_000, backoffMs: [10, 100] } as const;
