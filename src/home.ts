@@ -4,8 +4,8 @@ import { pathToFileURL } from "node:url";
 import { RaftError } from "./base/errors.ts";
 import { VERSION } from "./version.ts";
 
-// Where flotilla's own files are, from which its threads and processes start. A bundler that makes flotilla part of an app's file
-// leaves them behind; then those of the installed package are used.
+// Locates flotilla's own files, from which its threads and processes start. A bundler that inlines flotilla into an app
+// leaves those files behind, and the installed package's files are used instead.
 
 /** The URL of this module, or of the bundle that it is part of. A bundle in CommonJS has no `import.meta.url`. */
 const here: string = (import.meta.url as string | undefined) ?? pathToFileURL(__filename).href;
@@ -13,27 +13,29 @@ const here: string = (import.meta.url as string | undefined) ?? pathToFileURL(__
 /** Whether this is the source, and not the built package. */
 export const isSource: boolean = here.endsWith(".ts");
 
-/** The folder of all modules, `dist` or `src`, when this module is in its place there. */
+/** The root folder of the modules, `dist` or `src`, provided that this module has not been bundled. */
 const own = new URL("./", here);
 const isBundled = !hasThreads(own);
 
 /**
- * The folder of all modules; undefined in a bundle that runs where the package is not installed. The program that was started is
- * looked at too, since webpack writes into a bundle where this module was when it was bundled.
+ * The root folder of the modules, or undefined in a bundle that runs where the package is not installed. The entry
+ * script's location is tried too, since webpack hard-codes this module's build-time location into the bundle.
  */
 const home = isBundled ? [here, process.argv[1]].map(installedNear).find(hasThreads) : own;
 
-/** The URL of one of flotilla's modules, by its path below `src` without the ending. See {@link checkHome}. */
+/** The URL of one of flotilla's modules, given its path below `src` without the extension. See {@link checkHome}. */
 export function ownModule(path: string): URL {
   return moduleIn(home ?? own, path);
 }
 
-/** The URL of a package that the source needs. A bundler looks for packages whose names stand in the call to Node itself. */
+/**
+ * The URL of a package that the source needs. The indirection hides the name from bundlers, which follow literal names.
+ */
 export function resolvePackage(name: string): string {
   return import.meta.resolve(name);
 }
 
-/** @throws RaftError `ERR_BUNDLED` when flotilla's own files are missing, or are of another version. */
+/** @throws RaftError `ERR_BUNDLED` if flotilla's own files are missing or belong to another version. */
 export function checkHome(): void {
   if (!isBundled) return;
   const found = home && JSON.parse(readFileSync(new URL("../package.json", home), "utf8")).version;
@@ -54,7 +56,7 @@ function hasThreads(folder: URL | undefined): boolean {
   return folder !== undefined && existsSync(moduleIn(folder, "actors/supervision/supervisor-thread"));
 }
 
-/** The package's folder of modules, as a program in `file` finds it. */
+/** The installed package's module folder, as resolved from `file`. */
 function installedNear(file: string | undefined): URL | undefined {
   try {
     return file === undefined ? undefined : new URL("./", pathToFileURL(createRequire(file).resolve("flotilla")));

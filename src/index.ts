@@ -1,4 +1,4 @@
-/** `flotilla`: a cluster of Raft peers inside this process, each an actor in a thread of its own. */
+/** `flotilla`: a cluster of Raft peers inside this process, each an actor on a dedicated thread. */
 
 export type { BackupOptions, BackupResult } from "./actors/backup/make-backup.ts";
 export type { RestoreResult } from "./actors/backup/make-cluster.ts";

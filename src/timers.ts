@@ -2,21 +2,22 @@ import { performance as nodePerformance } from "node:perf_hooks";
 import * as timers from "node:timers";
 import * as promises from "node:timers/promises";
 
-// Node's timers and clocks as they were when flotilla was loaded. Tests of apps put fake ones in their place, whose time
-// stands still while the peers' threads go on. So the rest of the library takes them from here; biome.json sees to it.
+// Node's timers and clocks, captured when flotilla is loaded. An app's tests may install fake timers, whose time stops
+// while the peers' threads keep running. The rest of the library therefore imports them from here, which biome.json
+// enforces.
 
-// Of the modules, not the globals: a test runner may have replaced these before it loads anything.
+// Taken from the modules, because a test runner may replace the globals before it loads anything.
 export const { clearImmediate, clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } = timers;
 
-/** Resolves after so many milliseconds; rejects when its signal comes. */
+/** Resolves after the given number of milliseconds, or rejects when its signal is aborted. */
 export const delay = promises.setTimeout;
 
-/** Resolves in the next turn of the event loop. */
+/** Resolves in the next iteration of the event loop. */
 export const nextTurn = promises.setImmediate;
 
 const settled = Promise.resolve();
 
-/** Calls `task` when what runs now has come to its end. What it throws is an uncaught exception. */
+/** Runs `task` as a microtask. Anything it throws becomes an uncaught exception. */
 export function queueMicrotask(task: () => void): void {
   settled.then(task).catch((error: unknown) => {
     setImmediate(() => {
@@ -31,8 +32,8 @@ export const performance = {
   timeOrigin: nodePerformance.timeOrigin,
 } as const;
 
-/** Milliseconds since 1970, by a clock that may be set. */
+/** Milliseconds since the Unix epoch, on a clock that may jump. */
 export const wallNow = Date.now;
 
-/** Nanoseconds of a clock that never goes back, and that all threads of a process share. */
+/** Nanoseconds on a monotonic clock that all threads of a process share. */
 export const monotonicNanoseconds = process.hrtime.bigint;

@@ -3,7 +3,7 @@ import type { BackupOptions, BackupResult } from "./backup/make-backup.ts";
 import type { RestoreResult } from "./backup/make-cluster.ts";
 import { parseOptions } from "./options.ts";
 
-// These functions load their modules when they are called, so that an app starts without them.
+// These functions import their implementations lazily, to keep them out of an app's startup.
 
 /** The options of `restore`. All are optional. */
 export interface RestoreOptions {
@@ -12,22 +12,24 @@ export interface RestoreOptions {
    * those of the old cluster. Default: the peers of the backup.
    */
   readonly peers?: number | readonly string[] | undefined;
-  /** Ends the restore with `ERR_ABORTED` when it is aborted. Nothing of the new cluster is left then. */
+  /** Cancels the restore with `ERR_ABORTED`. Nothing of the new cluster is left behind. */
   readonly signal?: AbortSignal | undefined;
 }
 
 /**
- * Writes a backup of a cluster, which may be stopped or running, in this process or in another one. It contains every
- * command that was acknowledged before the call. It may also contain later commands, and some whose outcome is unknown.
+ * Writes a backup of a cluster, which may be stopped or running, in this process or another. The backup contains every
+ * command that was acknowledged before the call. It may also contain later commands, and commands whose outcome is
+ * unknown.
  * @param directory the cluster's folder.
- * @param target the path of a file, or a stream. The stream is ended after the backup, and destroyed if the backup
- * fails. What it got until then has no end mark, so `restore` refuses it.
+ * @param target a file path or a stream. A stream is ended after the backup, and destroyed if the backup fails. Partial
+ * output has no end marker, so `restore` rejects it.
  * @throws RaftError
  * - `ERR_INVALID_OPTION` if the file exists and `overwrite` is not set,
  * - `ERR_STORAGE_LOST` if there is no cluster in the directory, or its stores are lost,
- * - `ERR_DIRECTORY_IN_USE` if the cluster runs on another machine. Make the backup there,
- * - `ERR_STORAGE_CORRUPT` if the stores of a majority cannot be read, or no peer has ever run,
- * - `ERR_STORAGE_FULL` or `ERR_STORAGE_FAILED` if the file cannot be written.
+ * - `ERR_DIRECTORY_IN_USE` if the cluster is running on another machine; take the backup there,
+ * - `ERR_STORAGE_CORRUPT` if a majority of the stores cannot be read, or no peer has ever run,
+ * - `ERR_STORAGE_FULL` or `ERR_STORAGE_FAILED` if the file cannot be written,
+ * - `ERR_ABORTED` if the signal is aborted.
  */
 export async function backup(
   directory: string,
@@ -39,17 +41,18 @@ export async function backup(
 }
 
 /**
- * Makes a new cluster from a backup. `Supervisor.start` can then open its directory.
+ * Creates a new cluster from a backup. `Supervisor.start` can then open its directory.
  *
- * The new cluster has the state and the log of the old one. It has its own id, stores and voters, and starts in a term
- * in which no peer has voted. So the old cluster may continue to run: neither accepts the peers, messages and clients
- * of the other.
+ * The new cluster has the state and the log of the old one, but its own id, stores and voters, and it starts in a term
+ * in which no peer has voted. The old cluster may therefore keep running: neither accepts the other's peers, messages
+ * or clients.
  * @param source the path of a backup, or its bytes.
  * @param directory a folder that is empty or does not exist. The remains of an interrupted restore are removed.
  * @throws RaftError
- * - `ERR_INVALID_OPTION` if the directory is not empty,
- * - `ERR_STORAGE_CORRUPT` if the backup is damaged or incomplete. The message says where,
+ * - `ERR_INVALID_OPTION` if the directory is not empty or `peers` is invalid,
+ * - `ERR_STORAGE_CORRUPT` if the backup is damaged or incomplete; the message says where,
  * - `ERR_STORAGE_LOST` if a later version of flotilla wrote it in another format,
+ * - `ERR_ABORTED` if the signal is aborted,
  * - `ERR_DIRECTORY_IN_USE`, `ERR_STORAGE_FULL`, `ERR_STORAGE_FAILED`.
  */
 export async function restore(

@@ -10,14 +10,15 @@ export interface EventDiagnostic {
 }
 
 /**
- * The message of the channels of `tracingChannel("flotilla:propose")`. Each call of `propose`, of a supervisor or a peer, has one
- * object, to which the tracing channel adds `result` or `error` at the end. A command that cannot be encoded has none.
+ * The message on the channels of `tracingChannel("flotilla:propose")`. Each `propose` call on a supervisor or a peer
+ * has one such object, to which the tracing channel adds `result` or `error` when the call settles. A command that
+ * cannot be encoded is not traced.
  */
 export interface ProposeDiagnostic {
   readonly supervisor: Supervisor;
-  /** The command as it was given to `propose`. */
+  /** The command as it was passed to `propose`. */
   readonly command: unknown;
-  /** The peer whose `propose` was called. Undefined for `Supervisor.propose`, which asks the leader. */
+  /** The peer whose `propose` was called. Undefined for `Supervisor.propose`, which sends to the leader. */
   readonly peer: PeerId | undefined;
   readonly result?: Proposed;
   /** A RaftError, unless the call was given invalid arguments. */

@@ -6,23 +6,24 @@ import type { ClusterEvents, EventsOptions } from "./event-feed.ts";
 import type { Metric } from "./metrics.ts";
 
 /**
- * What an app uses of a replicated state machine, wherever its replicas are: in this process (`Supervisor`), or on
- * several hosts that share an etcd cluster (`Host`).
+ * The interface of a replicated state machine, whether its replicas run in this process (`Supervisor`) or on several
+ * hosts that share an etcd cluster (`Host`).
  */
 export interface Engine extends AsyncDisposable {
-  /** The id of the replicated state machine. It was drawn at random when that was created. */
+  /** The id of the replicated state machine, generated at random when it was created. */
   readonly cluster: string;
-  /** The replicas that this process may ask. */
+  /** The replicas that this process can query. */
   readonly peers: readonly { readonly id: PeerId }[];
-  /** Has a command carried out at most once. See `Supervisor.propose`. */
+  /** Proposes a command, which is applied at most once. See `Supervisor.propose`. */
   propose<Result = unknown>(command: unknown, options?: ProposeOptions): Promise<Proposed<Result>>;
-  /** Asks the state machine. See `Supervisor.query`. */
+  /** Queries the state machine. See `Supervisor.query`. */
   query<Answer = unknown>(query: unknown, options?: QueryOptions): Promise<Answer>;
-  /** Returns a client session, whose commands are carried out exactly once and in order. */
+  /** Returns a client session, whose commands are applied exactly once and in order. */
   session(options?: SessionOptions): Session;
-  /** Returns an iterator over the events from now on. */
+  /** Returns an iterator over all future events. */
   events(options?: EventsOptions): ClusterEvents;
+  /** Returns counters and gauges as plain data. See `Supervisor.metrics`. */
   metrics(): Promise<readonly Metric[]>;
-  /** Ends this process's part of the cluster, and settles all waiting calls. */
+  /** Shuts down this process's part of the cluster, and settles all pending calls. */
   stop(): Promise<void>;
 }

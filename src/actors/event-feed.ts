@@ -6,7 +6,7 @@ import { EventMeter } from "./client/meter.ts";
 import { forgetAbort, whenAborted } from "./shared/abort.ts";
 import type { ClusterEvent } from "./shared/protocol.ts";
 
-/** The default of `maxUnread`. Without `trace`, a cluster takes hours for that many events. */
+/** The default of `maxUnread`. Without `trace`, a cluster takes hours to produce that many events. */
 const DEFAULT_MAX_UNREAD = 10_000;
 
 /** The options of `Supervisor.events`. */
@@ -14,33 +14,34 @@ export interface EventsOptions {
   /** Ends the iterator when it is aborted. */
   readonly signal?: AbortSignal;
   /**
-   * How many unread events are kept for this reader, 1 or more. When there are more, the oldest are dropped. Infinity
-   * keeps all. Default 10,000.
+   * How many unread events are buffered for this reader: 1 or more, or Infinity. Beyond that, the oldest are dropped.
+   * Default 10,000.
    */
   readonly maxUnread?: number;
   /**
-   * Whether this reader also gets `trace` and `applied` events of a cluster that was started without the option `trace`: all steps of
-   * elections, and those of commands as long as there are few, or else a sample, with the first commands of each batch. The peers
-   * tell them only while there is such a reader. Default false.
+   * Whether this reader also receives `trace` and `applied` events from a cluster that was started without the `trace`
+   * option. All steps of elections are included. The steps of commands are complete under light load and sampled
+   * otherwise, with the first commands of each batch. Peers report steps only while such a reader exists. Default
+   * false.
    */
   readonly trace?: boolean;
 }
 
 /** An iterator over the events of a cluster; see `Supervisor.events`. */
 export interface ClusterEvents extends AsyncIterableIterator<ClusterEvent> {
-  /** How many events this reader has missed, because it had more than `maxUnread` unread ones. */
+  /** How many events this reader has missed because its buffer exceeded `maxUnread`. */
   readonly dropped: number;
 }
 
-/** Gives each event to all readers, and counts it. */
+/** Delivers each event to all readers, and counts it. */
 export class EventFeed {
   readonly meter: EventMeter;
   readonly #readers = new Set<AsyncQueue<ClusterEvent>>();
-  /** The readers that have asked for the peers' steps. */
+  /** The readers that have subscribed to the peers' steps. */
   readonly #watchers = new Set<AsyncQueue<ClusterEvent>>();
   readonly #onWatchers: (count: number) => void;
 
-  /** @param onWatchers is told how many readers want the peers' steps, whenever that changes. */
+  /** @param onWatchers called with the number of readers subscribed to the peers' steps, whenever it changes. */
   constructor(peers: readonly PeerId[], onWatchers: (count: number) => void = () => {}) {
     this.meter = new EventMeter(peers);
     this.#onWatchers = onWatchers;
@@ -51,14 +52,14 @@ export class EventFeed {
     for (const reader of this.#readers) this.meter.dropped += reader.push(event);
   }
 
-  /** Gives an event to those only that have asked for the peers' steps. */
+  /** Delivers an event only to the readers that have subscribed to the peers' steps. */
   pushToWatchers(event: ClusterEvent): void {
     for (const reader of this.#watchers) this.meter.dropped += reader.push(event);
   }
 
   /**
-   * An iterator over the events from now on.
-   * @param isOver whether the cluster has ended. The iterator then ends at once.
+   * Returns an iterator over all future events.
+   * @param isOver whether the cluster has stopped, in which case the iterator ends immediately.
    * @throws RaftError `ERR_INVALID_OPTION`
    */
   read({ signal, maxUnread = DEFAULT_MAX_UNREAD, trace = false }: EventsOptions, isOver: boolean): ClusterEvents {
@@ -84,7 +85,7 @@ export class EventFeed {
     return queue;
   }
 
-  /** Ends all iterators. Readers first get the events that they have not read yet. */
+  /** Ends all iterators, after their readers have consumed the buffered events. */
   end(): void {
     for (const reader of [...this.#readers]) reader.end();
   }

@@ -2,15 +2,15 @@ import type { MessageType, PeerId } from "../raft/message.ts";
 import type { LinkFault, LinkTable } from "./transport/link-memory.ts";
 import { TYPE_CODES } from "./transport/wire.ts";
 
-/** One direction between two peers: what went over it since the cluster was started, and what disturbs it now. */
+/** One direction of the link between two peers: its traffic since the cluster started, and its current fault. */
 export interface LinkStatus {
   readonly from: PeerId;
   readonly to: PeerId;
   /** How many messages of each type have arrived. */
   readonly byType: Readonly<Record<MessageType, number>>;
-  /** How many messages were lost: by a fault, or because one of the peers was down. */
+  /** How many messages were lost, to an injected fault or because one of the peers was down. */
   readonly lost: number;
-  /** What the injected faults do here: nothing, some messages are lost, late or doubled, or all are lost. */
+  /** The effect of the injected faults: none; some messages are lost, delayed or duplicated; or all are lost. */
   readonly fault: LinkFault;
 }
 

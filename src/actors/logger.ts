@@ -3,11 +3,11 @@ import { queueMicrotask } from "../timers.ts";
 import type { ClusterEvent } from "./shared/protocol.ts";
 
 /**
- * Takes log lines; see the option `logger`. The message is complete by itself. `fields` has the same facts as data,
- * with errors as objects.
+ * Receives log lines; see `SupervisorOptions.logger`. Each message is self-contained, and `fields` has the same facts
+ * as structured data, with errors as objects.
  *
- * `console` is a logger, and so are those of winston and log4js. Pino takes the fields first; docs/guides/operations.md shows
- * how to use it.
+ * `console` and the loggers of winston and log4js fit this interface. Pino expects the fields first;
+ * docs/guides/operations.md shows an adapter.
  */
 export interface Logger {
   debug(message: string, fields?: object): void;
@@ -21,18 +21,18 @@ interface Line {
   readonly message: string;
 }
 
-/** Logs an event. Those that do not concern an operator are left out. */
+/** Logs an event, unless it is of no interest to an operator. */
 export function logEvent(logger: Logger, event: ClusterEvent): void {
   const line = toLine(event);
   if (line !== undefined) log(logger, line, event);
 }
 
-/** Logs the reason for which the cluster has ended by itself. */
+/** Logs why the cluster has shut itself down. */
 export function logEnd(logger: Logger, error: RaftError): void {
   log(logger, { level: "error", message: error.message }, { error });
 }
 
-/** Logs a problem that flotilla recovers from by itself. */
+/** Logs a problem that flotilla recovers from automatically. */
 export function logWarning(logger: Logger, error: RaftError): void {
   log(logger, { level: "warn", message: error.message }, { error });
 }
@@ -42,7 +42,7 @@ export function logText(logger: Logger, level: keyof Logger, message: string): v
   log(logger, { level, message }, {});
 }
 
-/** An error of the logger becomes an uncaught exception of its own, so that it does not interrupt the caller. */
+/** An error thrown by the logger is rethrown as an uncaught exception, so that it does not interrupt the caller. */
 function log(logger: Logger, { level, message }: Line, fields: object): void {
   try {
     logger[level](message, fields);
@@ -59,33 +59,36 @@ function toLine(event: ClusterEvent): Line | undefined {
       return { level: "info", message: `${event.peer} is up, incarnation ${event.incarnation}` };
     case "verify": {
       const percent = Math.floor(event.fraction * 100);
-      return { level: "debug", message: `${event.peer} has ${percent} % of its store verified` };
+      return { level: "debug", message: `${event.peer} has verified ${percent} % of its store` };
     }
     case "leader":
       return { level: "info", message: `${event.peer} leads in term ${event.term}` };
     case "crash":
       return event.requested
-        ? { level: "info", message: `${event.peer} was crashed, as asked` }
+        ? { level: "info", message: `${event.peer} was crashed on request` }
         : { level: "warn", message: `${event.peer} died: ${event.error?.message ?? "the reason is unknown"}` };
     case "disk-full":
-      return { level: "error", message: `${event.peer} waits until its storage has room: ${event.error.message}` };
+      return { level: "error", message: `${event.peer} is waiting for free disk space: ${event.error.message}` };
     case "restart":
       return event.error === undefined
-        ? { level: "info", message: `${event.peer} starts again in ${event.delayMs} ms` }
+        ? { level: "info", message: `${event.peer} restarts in ${event.delayMs} ms` }
         : {
             level: "warn",
-            message: `${event.peer} could not be started, and is tried again in ${event.delayMs} ms: ${event.error.message}`,
+            message: `${event.peer} could not be started; retrying in ${event.delayMs} ms: ${event.error.message}`,
           };
     case "given-up":
-      return { level: "error", message: `${event.peer} is given up: ${event.error.code}: ${event.error.message}` };
+      return {
+        level: "error",
+        message: `${event.peer} has failed and will not be restarted: ${event.error.code}: ${event.error.message}`,
+      };
     case "wedged":
-      return { level: "error", message: `${event.peer} hangs in native code and cannot be ended` };
+      return { level: "error", message: `${event.peer} hangs in native code and cannot be terminated` };
     case "down":
       return { level: "info", message: `${event.peer} was stopped` };
     case "paused":
       return { level: "info", message: `${event.peer} is paused` };
     case "resumed":
-      return { level: "info", message: `${event.peer} goes on` };
+      return { level: "info", message: `${event.peer} has resumed` };
     case "snapshot": {
       const did = event.installed ? "installed the leader's snapshot" : "took a snapshot";
       return { level: "debug", message: `${event.peer} ${did} of entry ${event.index}, ${event.bytes} bytes` };

@@ -4,7 +4,7 @@ import { type CallMeter, DURATION_BOUNDS, type Durations, type EventMeter, type 
 import type { PeerState, PeerStatus } from "./shared/status-table.ts";
 import type { Counters } from "./transport/network.ts";
 
-/** What all kinds of metrics have. Names and labels are valid in Prometheus and in OpenTelemetry. */
+/** The fields common to all metrics. Names and labels are valid in both Prometheus and OpenTelemetry. */
 interface MetricHead {
   /** Begins with `flotilla_`. The name of a counter ends with `_total`. */
   readonly name: string;
@@ -33,9 +33,8 @@ export interface HistogramValue {
 }
 
 /**
- * A metric as plain data. A counter starts at 0 with the supervisor and never decreases. A gauge is the present value.
- * A state with names, such as `flotilla_peer_role`, is one gauge for each name: 1 for the present state, and 0 for the
- * others.
+ * A metric as plain data. A counter starts at 0 with the supervisor and never decreases. A gauge is a current value. An
+ * enumeration such as `flotilla_peer_role` is one gauge per name: 1 for the current state and 0 for the others.
  */
 export type Metric =
   | (MetricHead & { readonly kind: "counter" | "gauge"; readonly values: readonly MetricValue[] })
@@ -113,12 +112,12 @@ function peerMetrics({ statuses }: MetricSources): Metric[] {
     ),
     gauge(
       "flotilla_peer_snapshot_index",
-      "The last entry that the peer's snapshot stands for.",
+      "The last entry that the peer's snapshot covers.",
       each(({ snapshotIndex }) => snapshotIndex),
     ),
     gauge(
       "flotilla_peer_incarnation",
-      "How often the peer's store was opened.",
+      "How many times the peer's store was opened.",
       each(({ incarnation }) => incarnation),
     ),
     gauge(
@@ -139,22 +138,22 @@ function eventMetrics({ events }: AppMetricSources): Metric[] {
       Object.entries(parts).map(([part, value]) => ({ labels: { peer, [label]: part }, value: value(tally) })),
     );
   return [
-    counter("flotilla_elections_total", "Leaders that were elected, as far as this process heard of them.", [
+    counter("flotilla_elections_total", "Leader elections that this process observed.", [
       { labels: {}, value: events.elections },
     ]),
     counter(
       "flotilla_crashes_total",
-      "Times the peer's thread ended, by crash() or for another reason.",
+      "Times the peer's thread exited, through crash() or for another reason.",
       split("requested", { true: (tally) => tally.requestedCrashes, false: (tally) => tally.crashes }),
     ),
     counter(
       "flotilla_restarts_total",
-      "Times the restart policy started the peer again.",
+      "Times the restart policy restarted the peer.",
       each(({ restarts }) => restarts),
     ),
     counter(
       "flotilla_given_up_total",
-      "Times the peer was given up.",
+      "Times the peer was marked as failed.",
       each(({ givenUp }) => givenUp),
     ),
     counter(
@@ -167,7 +166,7 @@ function eventMetrics({ events }: AppMetricSources): Metric[] {
     ),
     counter(
       "flotilla_snapshot_failures_total",
-      "Snapshots that the peer's state machine failed to give.",
+      "Snapshots that the peer's state machine failed to produce.",
       each(({ snapshotFailures }) => snapshotFailures),
     ),
     gauge(
@@ -216,13 +215,11 @@ function callMetrics({ calls, waitingCalls, waitingBytes }: AppMetricSources): M
     Object.entries(calls.counts(kind)).map(([outcome, value]) => ({ labels: { outcome }, value }));
   return [
     counter("flotilla_proposals_total", "Commands that this process proposed, by outcome.", outcomes("propose")),
-    counter("flotilla_queries_total", "Queries that this process asked, by outcome.", outcomes("query")),
-    gauge("flotilla_waiting_calls", "Commands and queries that wait for an answer.", [
-      { labels: {}, value: waitingCalls },
-    ]),
+    counter("flotilla_queries_total", "Queries that this process issued, by outcome.", outcomes("query")),
+    gauge("flotilla_waiting_calls", "Commands and queries in flight.", [{ labels: {}, value: waitingCalls }]),
     gauge(
       "flotilla_waiting_bytes",
-      "Bytes of the commands and queries that wait; see maxPendingBytes.",
+      "Bytes of the commands and queries in flight; see maxPendingBytes.",
       [{ labels: {}, value: waitingBytes }],
       "bytes",
     ),

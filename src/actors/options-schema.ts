@@ -8,17 +8,17 @@ import type { RestartSettings, Trace, Verify } from "./shared/settings.ts";
 
 const MAX_PEERS = 64;
 const MAX_COMMAND_BYTES = 64 << 20;
-/** The longest delay that a timer of Node accepts. */
+/** The longest delay that Node's timers accept. */
 const MAX_MS = 2 ** 31 - 1;
 
-/** The names that a peer may have. They are valid names of folders on every system. */
+/** Valid peer names, which are also valid folder names on every system. */
 const PEER_NAME = /^[A-Za-z0-9_-][A-Za-z0-9_.-]{0,63}$/;
 /** Names of files beside the peers' folders, and keys that are unsafe in an object. */
 const RESERVED_NAMES = ["lock", "cluster.json", "__proto__", "constructor", "prototype"];
 /** The URLs from which a thread can import a module. */
 const IMPORTABLE = /^(file|data):/;
 
-/** A check whose error message is what was expected. `parseOptions` makes a sentence of it. */
+/** A check whose message describes the expected value. `parseOptions` turns it into a sentence. */
 function where<Input>(holds: (input: Input) => boolean, expected: string) {
   return v.check<Input, string>(holds, expected);
 }
@@ -49,7 +49,7 @@ function bounds(min: number) {
 
 const peerName = v.pipe(
   v.string("a name"),
-  where((name) => PEER_NAME.test(name), "a name of up to 64 letters, digits, _, - and ., not a dot first"),
+  where((name) => PEER_NAME.test(name), "a name of up to 64 letters, digits, _, - and ., not starting with a dot"),
   where((name) => !RESERVED_NAMES.includes(name.toLowerCase()), `a name other than ${RESERVED_NAMES.join(", ")}`),
 );
 
@@ -64,15 +64,14 @@ const peerNames = v.pipe(
   v.array(peerName, EXPECTED_PEERS),
   where((names) => names.length >= 1 && names.length <= MAX_PEERS, EXPECTED_PEERS),
   where(
-    // Some file systems take "a" and "A" for the same folder.
+    // Some file systems treat "a" and "A" as the same folder.
     (names) => new Set(names.map((name) => name.toLowerCase())).size === names.length,
     "names that differ, and not only by case",
   ),
 );
 
 /**
- * Whether the value is a URL. `instanceof` would not do, since test environments such as jsdom have a class `URL` of
- * their own.
+ * Whether the value is a URL. `instanceof` is not enough, since test environments such as jsdom define their own `URL`.
  */
 export function isUrl(input: unknown): input is URL {
   return typeof input === "object" && input !== null && "href" in input && typeof input.href === "string";
@@ -84,7 +83,7 @@ export const machineModule = v.pipe(
   v.custom<URL | string>((input) => isUrl(input) || (typeof input === "string" && input !== ""), EXPECTED_MODULE),
   v.transform((module) => {
     if (isUrl(module)) return module.href;
-    // A single letter before the colon is a drive of Windows, and not a scheme.
+    // A single letter before the colon is a Windows drive, not a scheme.
     return /^[a-z][a-z\d+.-]+:/i.test(module) ? module : pathToFileURL(resolve(module)).href;
   }),
   where((href) => IMPORTABLE.test(href), EXPECTED_MODULE),
@@ -105,7 +104,7 @@ const machineWithOptions = v.strictObject(
   EXPECTED_MODULE,
 );
 
-const EXPECTED_INTENSITY = "how many crashes, a whole number or Infinity";
+const EXPECTED_INTENSITY = "a whole number of crashes or Infinity";
 
 const restartPolicy = v.strictObject(
   {

@@ -8,157 +8,167 @@ import type { Settings, Trace, Verify } from "./shared/settings.ts";
 export interface MachineOptions {
   /** The module whose default export is the class of the state machine: a `file:` or `data:` URL, or a path. */
   readonly module: URL | string;
-  /** The argument for the constructor of the class, in each peer's thread. It is copied as by `structuredClone`. */
+  /** The constructor's argument. Each peer's thread gets a copy, as by `structuredClone`. Default undefined. */
   readonly options?: unknown;
 }
 
-/** When a crashed peer is started again, in the manner of OTP's supervisors. */
+/** When a crashed peer is restarted, modelled on OTP supervisors. */
 export interface RestartOptions {
   /**
-   * How many crashes within `periodMs` are tolerated. After one more the peer is given up, so that a peer that always
-   * crashes does not slow down the others for ever. 0 gives it up after the first crash, and Infinity never. Default
+   * How many crashes are tolerated within `periodMs`. One more marks the peer as failed (`given-up`), so that a crash
+   * loop does not slow the other peers down forever. With 0 the first crash does so; Infinity sets no limit. Default
    * 10.
    */
   readonly intensity?: number | undefined;
-  /** The time over which crashes are counted, in milliseconds. Default 10,000. */
+  /** The window in which crashes are counted, in milliseconds. Default 10,000. */
   readonly periodMs?: number | undefined;
   /**
-   * The shortest and the longest delay before a restart, in milliseconds. The delay doubles with each crash in the
-   * period. Default [10, 1000].
+   * The minimum and maximum delay before a restart, in milliseconds. The delay doubles with each crash, and resets once
+   * the peer has run for `periodMs`. Default [10, 1000].
    */
   readonly backoffMs?: readonly [number, number] | undefined;
 }
 
-/** The options of `Supervisor.start`. All are optional. */
+/** The options of `Supervisor.start`. All are optional. An unknown or invalid one causes `ERR_INVALID_OPTION`. */
 export interface SupervisorOptions {
   /**
-   * The number of peers, from 1 to 64, or their names. Numbered peers are called p1, p2, and so on.
+   * The number of peers, from 1 to 64, or their names. Numbered peers are named p1, p2, and so on.
    *
-   * A cluster works as long as a majority of its peers does: 3 tolerate the loss of one, 5 of two. Every peer writes
-   * every command. A name is also the name of a folder: up to 64 letters, digits, `_`, `-` and `.`, with no dot at the
-   * beginning. A directory that holds a cluster must be opened with the same peers. Default 3.
+   * A cluster is available as long as a majority of its peers is: 3 peers tolerate one failure, and 5 tolerate two.
+   * Every peer writes every command. A name is also used as a folder name: up to 64 letters, digits, `_`, `-` and `.`,
+   * not starting with a dot. An existing cluster must be opened with the same peers. Default 3.
    */
   readonly peers?: number | readonly string[] | undefined;
   /**
-   * The folder of the cluster, in which each peer has a folder of its own. It is created if it does not exist. A
-   * relative path starts at the working directory. One supervisor at a time can have it open. Default: a temporary
+   * The cluster's folder, with a subfolder for each peer. It is created if it does not exist. A relative path is
+   * resolved against the working directory. Only one supervisor can have it open at a time. Default: a temporary
    * folder, which `stop()` removes.
    */
   readonly directory?: string | undefined;
   /**
-   * The state machine of the peers: the module whose default export is a {@link StateMachineClass}, as a `file:` or
-   * `data:` URL or as a path. A relative path starts at the working directory. It is a module and not a class because
-   * each peer's thread loads it for itself. Default: the key-value map.
+   * The state machine: a module whose default export is a {@link StateMachineClass}, given as a `file:` or `data:` URL
+   * or as a path. A relative path is resolved against the working directory. It is a module rather than a class because
+   * each peer's thread loads it separately. Default: the key-value map.
    */
   readonly machine?: URL | string | MachineOptions | undefined;
   /**
-   * What an acknowledged command survives. "disk": a power failure, since peers wait until the disk has the data.
-   * "process": the end of the process, but not that of the machine, since peers do not wait for the disk. Default
-   * "disk".
+   * What an acknowledged command survives.
+   * - "disk": a power failure, because peers flush to disk before they acknowledge.
+   * - "process": a crash of the process but not of the machine, because peers do not flush.
+   *
+   * Default "disk".
    */
   readonly durability?: Durability | undefined;
   /**
-   * The time between two heartbeats of a leader, in milliseconds. At most half of the shortest election timeout, so
-   * that one late heartbeat causes no election. Default 50.
+   * The interval between a leader's heartbeats, in milliseconds. At most half the minimum election timeout, so that one
+   * late heartbeat does not trigger an election. Default 50.
    */
   readonly heartbeatMs?: number | undefined;
   /**
-   * The bounds of the random election timeout (§5.2), in milliseconds. The lower bound is the shortest time after which
-   * followers replace a silent leader. Choose it longer than any stall of a thread or of the disk. A wider range makes
-   * split votes rarer. Default [150, 300].
+   * The bounds of the randomized election timeout (§5.2), in milliseconds. The lower bound is the earliest that
+   * followers replace a silent leader; set it above the longest expected stall of a thread or the disk. A wider range
+   * makes split votes rarer. Default [150, 300].
    */
   readonly electionMs?: readonly [number, number] | undefined;
   /**
-   * How far the clocks of two peers may drift apart, as a part of the time that passes: 0 or more, and less than 1. It
-   * shortens the lease by which a leader answers queries. The peers read the clock of one machine, which does not drift.
-   * Choose a larger value only if you doubt that. Default 0.05.
+   * The maximum drift between two peers' clocks, as a fraction of elapsed time: at least 0 and less than 1. It shortens
+   * the lease under which a leader answers queries. All peers read the same machine's clock, so raise it only if you
+   * distrust that clock. Default 0.05.
    */
   readonly maxClockDrift?: number | undefined;
-  /** When crashed peers are started again. false: only by `peer.start()`. */
+  /**
+   * When crashed peers are restarted. With false, only `peer.start()` restarts them. Default: the defaults of
+   * {@link RestartOptions}.
+   */
   readonly restart?: RestartOptions | false | undefined;
   /**
-   * The seed of the random timeouts and faults, an integer. The same seed gives the same random numbers, but not the
-   * same run, since threads and disks take varying time. Default: a random one.
+   * An integer seed for the random timeouts and faults. The same seed gives the same random numbers but not the same
+   * run, since thread and disk timing varies. Default: random.
    */
   readonly seed?: number | undefined;
   /**
-   * The largest encoded command or query in bytes, up to 64 MiB. Others wait behind a large one, since it is written
-   * and sent as a whole. Default 1 MiB.
+   * The maximum encoded size of a command or query in bytes, up to 64 MiB. A large command delays the ones after it,
+   * since it is written and sent in one piece. Default 1 MiB.
    */
   readonly maxCommandBytes?: number | undefined;
   /**
-   * How many bytes of calls may wait for their answers in the app. Each call counts with its encoded size and 256 bytes
-   * more. Further calls are rejected with `ERR_OVERLOADED`. This bounds memory when commands come faster than a
-   * majority can write them. A waiting call takes 1 to 2 KB of the heap beside its data.
+   * The backpressure limit: how many bytes of calls the app may have in flight. Each call counts as its encoded size
+   * plus 256 bytes, and calls beyond the limit are rejected with `ERR_OVERLOADED`. This bounds memory when commands
+   * arrive faster than a majority can write them. A pending call uses 1 to 2 KB of heap in addition to its data.
    *
-   * The same limit holds at each peer, separately for commands, for queries, and for calls that the app gave up and the
-   * peer has not answered. At least `maxCommandBytes`. Default 64 MiB.
+   * The same limit applies at each peer, separately to commands, to queries, and to calls that the app has abandoned
+   * and the peer has not yet answered. Must be at least `maxCommandBytes`. Default 64 MiB.
    */
   readonly maxPendingBytes?: number | undefined;
   /**
-   * The most entries that a peer applies between two snapshots of its state machine. The peers take turns. 0: only
-   * `peer.snapshot()` takes snapshots.
+   * The maximum number of entries that a peer applies between two snapshots. The peers stagger their snapshots. With 0,
+   * only `peer.snapshot()` takes one.
    *
-   * It bounds the log: up to twice as many entries are kept, and are applied again after a restart. A snapshot writes
-   * the whole state, so choose a larger number for a larger state. Default 10,000.
+   * This bounds the log: up to twice as many entries are kept, and are reapplied after a restart. A snapshot writes the
+   * whole state, so choose a larger number for a larger state. Default 10,000.
    *
-   * Unless it is 0, a snapshot is also due when the log since the last one exceeds both 64 MiB and four times the size of
-   * that snapshot.
+   * Unless this is 0, a snapshot is also taken when the log since the last one exceeds both 64 MiB and four times the
+   * size of that snapshot.
    */
   readonly snapshotEvery?: number | undefined;
   /**
-   * How much of a used store is read before its peer starts for the first time. A process of its own reads it, because
-   * a damaged file can end the process that reads it. A peer with a damaged store is given up with
+   * How much of an existing store is verified before its peer first starts. A separate process reads it, because a
+   * damaged file can crash its reader. A peer with a damaged store is marked as failed (`given-up`) with
    * `ERR_STORAGE_CORRUPT`, and the others start.
-   * - "full": reads all pages and records, and makes one write. This takes some seconds for a million entries. `verify`
-   *   events report the progress.
-   * - "ends": reads only what a peer needs to start, and makes one write. This takes the same time for any size. Damage
-   *   elsewhere is found later, and may then end the app.
-   * - false: nothing.
+   * - "full": reads all pages and records, and performs one write. This takes a few seconds per million entries, and
+   *   `verify` events report the progress.
+   * - "ends": reads only what a peer needs to start, and performs one write. This takes constant time. Damage elsewhere
+   *   is found later, and may then crash the app.
+   * - false: verifies nothing.
    *
    * Default "full".
    */
   readonly verify?: Verify | undefined;
   /**
-   * How long one call of the state machine may take, in milliseconds. 0: any time. After that the peer's thread is
-   * ended with `ERR_MACHINE_STUCK` and started again. After the third time in a row at the same entry the peer is given
-   * up.
+   * How long one state machine call may take, in milliseconds, or 0 for no limit. After that, the peer's thread is
+   * terminated with `ERR_MACHINE_STUCK` and restarted. The third consecutive timeout at the same entry marks the peer
+   * as failed (`given-up`).
    *
-   * One call is one `apply`, one `query`, or the work of `snapshot` from one chunk to the next. `restore`, `migrate` and
-   * `opened` begin anew with each chunk or record that they read, and may then take this time for each that they have
-   * read, up to 60 times. Loading the module may always take 10 seconds. Choose a time far above the longest call on the busiest machine, and 0 when
-   * you stop threads at breakpoints. Default 10,000.
+   * A call is one `apply`, one `query`, or the work of `snapshot` from one chunk to the next. For `restore`, `migrate`
+   * and `opened`, the timeout restarts with each chunk or record that they read, and is multiplied by the number read
+   * so far, up to 60. Loading the module is always allowed at least 10 seconds.
+   *
+   * Choose a value far above the longest call on your busiest machine, and 0 when you stop threads at breakpoints.
+   * Default 10,000.
    */
   readonly stuckMs?: number | undefined;
   /**
-   * What each peer reports of its work, for tests and tools. "applied": an event `applied` with every command that it
-   * applies. true: also an event `trace` with every step of the algorithm: messages received and sent, changes of role,
-   * term and vote, writes and commits. Both reduce throughput. Default false.
+   * What each peer reports about its work, for tests and tools.
+   * - "applied": an `applied` event with every command that it applies.
+   * - true: also a `trace` event with every step of the algorithm: messages received and sent, changes of role, term
+   *   and vote, writes and commits.
+   *
+   * Both reduce throughput. Default false.
    */
   readonly trace?: Trace | undefined;
   /**
-   * A folder for recordings, which `flotilla/testing` can replay and check. Each start of a peer writes a file with
-   * everything that its algorithm was given and did, commands included. The folder is created if it does not exist. A
-   * relative path starts at the working directory.
+   * A folder for recordings, which `flotilla/testing` can replay and check. Each start of a peer writes a file with all
+   * inputs and outputs of its algorithm, including commands. The folder is created if it does not exist. A relative
+   * path is resolved against the working directory.
    *
-   * A file ends at 256 MiB. An existing file is never overwritten: a peer that finds its file there does not start.
-   * Default: no recordings.
+   * A recording stops at 256 MiB. An existing file is never overwritten: a peer whose file already exists does not
+   * start. Default: no recordings.
    */
   readonly record?: string | undefined;
   /**
-   * How many bytes of the end of the log each peer keeps in memory. A follower that lags behind by less is served
-   * without reading the disk. Default 16 MiB.
+   * How many bytes of the log's tail each peer caches in memory. A follower that lags by less is served without reading
+   * the disk. Default 16 MiB.
    */
   readonly cacheBytes?: number | undefined;
   /**
-   * Takes a line for each event that an operator may want to read, in the thread that called `Supervisor.start`:
-   * `error` when a peer is given up or hangs, or its disk is full; `warn` when a peer crashed or could not take a
-   * snapshot; `info` for starts, stops and leaders; `debug` for snapshots. Default: none, and nothing is printed.
+   * Receives a line for each event of interest to an operator, on the thread that called `Supervisor.start`: `error`
+   * when a peer has failed for good, hangs or has a full disk; `warn` when a peer crashed or could not take a snapshot;
+   * `info` for starts, stops and new leaders; `debug` for snapshots. Default: nothing is logged.
    */
   readonly logger?: Logger | undefined;
 }
 
-/** {@link SupervisorOptions}, checked and with all defaults. */
+/** {@link SupervisorOptions}, validated and with all defaults. */
 export interface ParsedOptions extends Settings {
   readonly peers: readonly string[];
   /** An absolute path. Undefined: a temporary directory. */
@@ -174,8 +184,8 @@ export function settingsOf(options: ParsedOptions): Settings {
 }
 
 /**
- * Checks the options and fills in the defaults.
- * @throws RaftError `ERR_INVALID_OPTION`. Its message names the option, what was expected and what was given. For an
+ * Validates the options and fills in the defaults.
+ * @throws RaftError `ERR_INVALID_OPTION`, whose message names the option, the expected value and the actual one. For an
  * unknown name it suggests the most similar option.
  */
 export function parseOptions(options: unknown = {}): ParsedOptions {

@@ -2,14 +2,14 @@ import { inspect } from "node:util";
 import * as v from "valibot";
 import { RaftError } from "../base/errors.ts";
 
-/** The names of the options, and of those inside an option, by the path of that. */
+/** The valid option names, keyed by the path of the object that contains them. */
 export type KnownOptions = Readonly<Record<string, readonly string[]>>;
 
 const QUOTING = { depth: 1, maxStringLength: 200, maxArrayLength: 10, breakLength: Number.POSITIVE_INFINITY };
 
 /**
- * Checks options, and fills in the defaults.
- * @throws RaftError `ERR_INVALID_OPTION`. Its message names the option, what was expected and what was given. For an
+ * Validates options and fills in the defaults.
+ * @throws RaftError `ERR_INVALID_OPTION`, whose message names the option, the expected value and the actual one. For an
  * unknown name it suggests the most similar option.
  */
 export function parseStrictly<Output>(
@@ -34,7 +34,7 @@ function describe(issue: v.BaseIssue<unknown>, known: KnownOptions): RaftError {
   return new RaftError("ERR_INVALID_OPTION", `${name}: no such option${hint}`);
 }
 
-/** The error of an option's value. @param name the path of the option; "" for all options. */
+/** The error for an invalid value. @param name the option's path, or "" for the options object itself. */
 export function invalidOption(name: string, expected: string, value: unknown): RaftError {
   const where = name === "" ? "options" : name;
   return new RaftError("ERR_INVALID_OPTION", `${where}: expected ${expected}, got ${inspect(value, QUOTING)}`);

@@ -2,8 +2,12 @@ import type { PeerId } from "../raft/message.ts";
 import type { Proposed, ProposeOptions, QueryOptions } from "./client/call-options.ts";
 import type { PeerStatus } from "./shared/status-table.ts";
 
-/** One peer of the cluster. The object stays the same when the peer's thread is started again. */
+/**
+ * One peer of the cluster. The object remains valid across restarts of the peer's thread. Once the supervisor has
+ * stopped, the methods that control the thread reject with `ERR_STOPPED`.
+ */
 export class Peer {
+  /** The peer's name; see `SupervisorOptions.peers`. */
   readonly id: PeerId;
   readonly #supervisor: Internals;
 
@@ -15,58 +19,73 @@ export class Peer {
 
   /**
    * Proposes a command to this peer only.
-   * @throws RaftError `ERR_NOT_LEADER` if it is not the leader. Then nothing was appended, and the error's `leader` is
-   * the peer that it follows.
+   * @throws RaftError `ERR_NOT_LEADER` if it is not the leader. In that case nothing was appended, and the error's
+   * `leader` is the peer that it follows. Other errors are as for `Supervisor.propose`.
    */
   propose<Result = unknown>(command: unknown, options?: ProposeOptions): Promise<Proposed<Result>> {
     return this.#supervisor.propose(command, options, this.id) as Promise<Proposed<Result>>;
   }
 
   /**
-   * Asks this peer only. For a linearizable query, a follower asks its leader for the commit index, applies the log up
-   * to there, and answers from its own state.
-   * @throws RaftError `ERR_NOT_LEADER` if it knows no leader, or lost it meanwhile.
+   * Queries this peer only. For a linearizable query, a follower requests the commit index from its leader, applies the
+   * log up to that index, and answers from its own state.
+   * @throws RaftError `ERR_NOT_LEADER` if it knows no leader, or loses it during the query. Other errors are as for
+   * `Supervisor.query`.
    */
   query<Answer = unknown>(query: unknown, options: QueryOptions = {}): Promise<Answer> {
     return this.#supervisor.query(query, options, this.id) as Promise<Answer>;
   }
 
-  /** The peer's last report of itself, and the state of its thread. It is there for a busy, paused or dead peer too. */
+  /** The peer's latest report and the state of its thread. Available even if the peer is busy, paused or dead. */
   async status(): Promise<PeerStatus> {
     return this.#supervisor.status(this.id);
   }
 
   /**
-   * Kills the peer's thread. Resolves when it does nothing any more. The option `restart` says whether and when it is
-   * started again.
+   * Terminates the peer's thread without closing its store, and resolves once the thread has exited. The `restart`
+   * option determines whether and when it is restarted. Does nothing if the peer has no thread.
+   * @throws RaftError `ERR_WEDGED` if the thread stays in native code for 10 seconds.
    */
   crash(): Promise<void> {
     return this.#supervisor.control("crash", this.id);
   }
 
-  /** Closes the peer's store and ends its thread. The peer stays down until `start()`. */
+  /**
+   * Closes the peer's store and terminates its thread. The peer stays down until `start()`.
+   * @throws RaftError `ERR_WEDGED` if the thread stays in native code for 10 seconds.
+   */
   stop(): Promise<void> {
     return this.#supervisor.control("stopPeer", this.id);
   }
 
-  /** Starts a peer that is down or was given up. Resolves when it takes part in the cluster again. */
+  /**
+   * Starts a peer that is `down` or `given-up`, and resets its crash count. Resolves once it takes part in the cluster,
+   * immediately if it already does.
+   * @throws RaftError the error that prevented the start, `ERR_PEER_DOWN` if the peer is stopped or crashed meanwhile,
+   * or `ERR_WEDGED` if its previous thread cannot be terminated.
+   */
   start(): Promise<void> {
     return this.#supervisor.control("startPeer", this.id);
   }
 
-  /** Makes the peer's thread stand still: it sends nothing, and the messages to it wait. Resolves when it does. */
+  /**
+   * Suspends the peer's thread: it sends nothing, and messages to it queue up. Resolves once it is suspended.
+   * @throws RaftError `ERR_PEER_DOWN` if the peer is down, or `ERR_WEDGED` if it does not finish its current work
+   * within 10 seconds.
+   */
   pause(): Promise<void> {
     return this.#supervisor.control("pause", this.id);
   }
 
-  /** Lets a paused peer continue. It then reads all messages that waited. */
+  /** Resumes a paused peer, which then processes the queued messages. Does nothing if the peer is not paused. */
   resume(): Promise<void> {
     return this.#supervisor.control("resume", this.id);
   }
 
   /**
-   * Makes the peer take a snapshot and compact its log. Resolves with the index of the last entry that the snapshot
-   * covers, when the snapshot is on disk. If nothing was applied since the last snapshot, that one stays.
+   * Makes the peer take a snapshot and compact its log. If nothing was applied since the last snapshot, that one is
+   * kept.
+   * @returns the index of the last entry that the snapshot covers, once the snapshot is on disk.
    * @throws RaftError `ERR_PEER_DOWN`, or `ERR_MACHINE_THREW` if the state machine threw.
    */
   snapshot(): Promise<number> {

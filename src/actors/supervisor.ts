@@ -44,21 +44,21 @@ import { createLinks, LinkTable } from "./transport/link-memory.ts";
 import type { Counters } from "./transport/network.ts";
 import { wake } from "./transport/wakeup.ts";
 
-/** Whether a supervisor is running, and no other one can have its directory at this moment. */
+/** Whether a supervisor is running and is certain to hold its directory's lock right now. */
 export let ownsDirectory: (supervisor: Supervisor) => boolean;
 
 /**
- * A cluster in this process. Each peer has a thread of its own, and is started again when it dies. Another thread
- * starts the peers and carries their messages, so an app that blocks its own thread does not disturb the cluster.
+ * A cluster in this process. Each peer runs on a dedicated thread and is restarted if it dies. A further thread
+ * supervises the peers and relays their messages, so an app that blocks its own thread does not disturb the cluster.
  *
- * Do not end a worker thread that holds a supervisor with `terminate()`: that is not supported. Call `stop()` first.
+ * Calling `terminate()` on a worker thread that holds a supervisor is not supported. Call `stop()` first.
  */
 export class Supervisor implements Engine {
   static {
     ownsDirectory = (supervisor) => supervisor.#stopped === undefined && supervisor.#fence.isOpen;
   }
 
-  /** All peers, in the order of the option `peers`. */
+  /** All peers, in the order of the `peers` option. */
   readonly peers: readonly Peer[];
   /** Injects faults into the network, for tests. */
   readonly faults: Faults;
@@ -80,10 +80,12 @@ export class Supervisor implements Engine {
   #stopped: Promise<void> | undefined;
 
   /**
-   * Starts a cluster. If `directory` holds one, that cluster continues. Resolves when a majority of the peers is up.
-   * @throws RaftError `ERR_INVALID_OPTION`, `ERR_DIRECTORY_IN_USE`, `ERR_MACHINE_MODULE`, or the error that keeps a
-   * majority from starting. Then nothing is left running.
-   * @typeParam Class the class of the state machine. `Supervisor.start<typeof Counter>(...)` gives `propose` and `query` its types.
+   * Starts a new cluster, or resumes the one in `directory`. Resolves once a majority of the peers is up. If it
+   * rejects, nothing is left running.
+   * @throws RaftError `ERR_INVALID_OPTION`, `ERR_DIRECTORY_IN_USE`, `ERR_MACHINE_MODULE`, `ERR_BUNDLED`, or the error
+   * that keeps a majority from starting.
+   * @typeParam Class the state machine's class. `Supervisor.start<typeof Counter>(...)` gives `propose` and `query` its
+   * types.
    */
   static async start<Class = unknown>(options: SupervisorOptions = {}): Promise<SupervisorFor<Class>> {
     return (await Supervisor.startPrepared(options, undefined)) as SupervisorFor<Class>;
@@ -104,12 +106,12 @@ export class Supervisor implements Engine {
     return supervisor;
   }
 
-  /** @internal Whether any peer is in a call of its state machine at this moment. */
+  /** @internal Whether any peer is currently in a state machine call. */
   static isWorking(supervisor: Supervisor): boolean {
     return supervisor.#machineCalls.some(({ current }) => current.call !== "none");
   }
 
-  /** @throws RaftError `ERR_STOPPED` if the system cannot start another thread. The directory is released then. */
+  /** @throws RaftError `ERR_STOPPED` if no thread can be started, after releasing the directory. */
   static async #create(options: ParsedOptions, directory: ClusterDirectory): Promise<Supervisor> {
     try {
       return new Supervisor(options, directory);
@@ -155,7 +157,7 @@ export class Supervisor implements Engine {
     this.#calls = new Calls({
       proposer: this.#proposer,
       maxCommandBytes: options.maxCommandBytes,
-      // In this time a dead leader has usually been replaced.
+      // A dead leader is usually replaced within this time.
       retryMs: options.electionMs[1] * 2,
       checkPeer: (id) => this.peer(id),
     });
@@ -182,14 +184,13 @@ export class Supervisor implements Engine {
     this.#control = new Control(control.port1, this.#worker);
     this.#notifications = notifications.port1;
     this.#notifications.on("message", (message: Notification) => this.#onNotification(message));
-    // If the thread ends by itself, all waiting calls are settled and the directory is released. `exit` follows every
-    // `error`.
+    // If the thread dies, settle all pending calls and release the directory. An `exit` follows every `error`.
     this.#worker.on("error", () => {});
     this.#worker.once("exit", () => {
       this.#stopped ??= this.#close(
         new RaftError("ERR_STOPPED", "the supervisor's thread has died", { outcome: "unknown" }),
       );
-      // `stop()` reports an error of closing. Without this handler it would also be an unhandled rejection.
+      // `stop()` reports a failure to close. Without this handler it would also be an unhandled rejection.
       this.#stopped.catch(() => {});
     });
 
@@ -198,7 +199,7 @@ export class Supervisor implements Engine {
       query: async (query, callOptions, to) => (await this.#calls.query(query, callOptions, to)).result,
       status: (id) => this.#statusTable.status(id),
       control: async (name, id) => {
-        // The promise resolves only when no call waits for the ended thread any more.
+        // Resolve only once no call is still waiting for the exited thread.
         const ended = name === "crash" || name === "stopPeer" ? this.#proposer.channelEnd(id) : undefined;
         await this.#control.call(name, id);
         await ended;
@@ -225,19 +226,19 @@ export class Supervisor implements Engine {
     };
   }
 
-  /** The path of the cluster's folder. */
+  /** The absolute path of the cluster's folder. */
   get directory(): string {
     return this.#directory.path;
   }
 
-  /** The cluster's id. It was drawn at random when the directory was created, or when a backup was restored into it. */
+  /** The cluster's id, generated at random when the directory was created or a backup was restored into it. */
   get cluster(): string {
     return this.#directory.cluster;
   }
 
   /**
-   * The peer with this name.
-   * @throws RaftError `ERR_UNKNOWN_PEER`
+   * Returns the peer with this name.
+   * @throws RaftError `ERR_UNKNOWN_PEER` if there is none.
    */
   peer(id: PeerId): Peer {
     const peer = this.peers.find((candidate) => candidate.id === id);
@@ -247,12 +248,13 @@ export class Supervisor implements Engine {
   }
 
   /**
-   * Proposes a command. Resolves when a majority has it on disk and the leader has applied it.
+   * Proposes a command. Resolves once a majority has it on disk and the leader has applied it.
    *
-   * Until `timeoutMs` the call waits for a leader, and follows changes of leadership as long as it is certain that
-   * nothing was appended. It never sends a command again whose outcome is unknown. {@link Supervisor.session} does that safely.
+   * Until `timeoutMs` expires, the call waits for a leader, and follows leadership changes as long as it is certain
+   * that nothing was appended. It never resends a command whose outcome is unknown; use {@link Supervisor.session} to
+   * retry safely.
    * @param command any value that MessagePack can encode, up to `maxCommandBytes`.
-   * @throws RaftError whose {@link RaftError.outcome} says what became of the command.
+   * @throws RaftError whose {@link RaftError.outcome} says whether the command was applied.
    */
   propose<Result = unknown>(command: unknown, options?: ProposeOptions): Promise<Proposed<Result>> {
     return this.#propose(command, options, undefined) as Promise<Proposed<Result>>;
@@ -260,7 +262,7 @@ export class Supervisor implements Engine {
 
   /**
    * Queries the state machine. By default the answer is linearizable (§8): it reflects every command that was
-   * acknowledged before.
+   * acknowledged before the call.
    * @throws RaftError `ERR_INVALID_OPTION` or `ERR_UNKNOWN_PEER` for an invalid option, and `ERR_NOT_LEADER` or
    * `ERR_TIMEOUT` if no peer answers in time.
    */
@@ -269,31 +271,34 @@ export class Supervisor implements Engine {
   }
 
   /**
-   * Returns a client session. Its commands are carried out exactly once and in the order in which they were proposed,
+   * Returns a client session. Its commands are applied exactly once and in the order in which they were proposed,
    * whatever happens to the peers before their deadlines.
    *
-   * The first call costs one command more, which opens the session. One session is enough for an app. A command waits
-   * for those before it, so independent parts of an app may use a session each.
-   * @throws RaftError `ERR_INVALID_OPTION`, `ERR_UNKNOWN_PEER`
+   * The session's first call costs one extra command, which opens it. One session is enough for an app, but each
+   * command waits for the earlier ones, so independent parts of an app may prefer a session each.
+   * @throws RaftError `ERR_INVALID_OPTION` or `ERR_UNKNOWN_PEER` for an invalid option.
    */
   session(options: SessionOptions = {}): Session {
     return this.#calls.session(options);
   }
 
   /**
-   * Resolves with the leader, as soon as one is known.
-   * @throws RaftError `ERR_ABORTED`, `ERR_STOPPED`
+   * Resolves with the leader as soon as one is known. There is no timeout.
+   * @throws RaftError `ERR_ABORTED` if the signal is aborted, or `ERR_STOPPED` if the supervisor stops first.
    */
   async leader({ signal }: { readonly signal?: AbortSignal } = {}): Promise<Peer> {
     return this.peer(await this.#proposer.waitForLeader(signal));
   }
 
-  /** The counts of messages and bytes that the peers have sent each other. */
+  /**
+   * The number of messages and bytes that the peers have sent each other since the start.
+   * @throws RaftError `ERR_STOPPED` if the supervisor has stopped.
+   */
   counters(): Promise<Counters> {
     return this.#control.call("counters");
   }
 
-  /** What went over each link between two peers, and the fault that applies to it. Costs nothing until it is called. */
+  /** The traffic and the injected fault of each link between two peers. Costs nothing until it is called. */
   links(): readonly LinkStatus[] {
     return linkStatuses(
       this.#links,
@@ -302,9 +307,9 @@ export class Supervisor implements Engine {
   }
 
   /**
-   * Counters and gauges as plain data, for Prometheus or OpenTelemetry; see `examples/metrics.ts`. The cluster always
-   * counts, so only the call itself takes time. The durations of commands are measured from the first call on.
-   * @throws RaftError `ERR_STOPPED`
+   * Counters and gauges as plain data, for Prometheus or OpenTelemetry; see `examples/metrics.ts`. Counting is always
+   * on, so only this call adds any cost. Command durations are measured from the first call onwards.
+   * @throws RaftError `ERR_STOPPED` if the supervisor has stopped.
    */
   async metrics(): Promise<readonly Metric[]> {
     return collectMetrics({
@@ -318,9 +323,9 @@ export class Supervisor implements Engine {
   }
 
   /**
-   * Writes a backup of the cluster to a file or a stream while the cluster runs. It contains every command that was
-   * acknowledged before the call. The function `backup` does the same for a cluster of another process.
-   * @throws RaftError as `backup` does.
+   * Writes a backup of the running cluster to a file or a stream. It contains every command that was acknowledged
+   * before the call. The `backup` function does the same for a cluster in another process.
+   * @throws RaftError the errors of the `backup` function.
    */
   async backup(target: string | Writable, options: BackupOptions = {}): Promise<BackupResult> {
     const { makeBackup } = await import("./backup/make-backup.ts");
@@ -328,23 +333,25 @@ export class Supervisor implements Engine {
   }
 
   /**
-   * Returns an iterator over the events from now on. It ends when the signal is aborted, when the supervisor stops, or
-   * when a `for await` loop is left. Events that were not read yet are kept, up to `maxUnread`.
-   * @throws RaftError `ERR_INVALID_OPTION`
+   * Returns an iterator over all future events. It ends when the signal is aborted, the supervisor stops, or a `for
+   * await` loop over it exits. Up to `maxUnread` unread events are buffered.
+   * @throws RaftError `ERR_INVALID_OPTION` for an invalid option.
    */
   events(options: EventsOptions = {}): ClusterEvents {
     return this.#events.read(options, this.#stopped !== undefined);
   }
 
   /**
-   * Stops the peers, settles all waiting calls, and releases the directory. A temporary directory is removed. Resolves
-   * when all is done. Further calls return the same promise.
+   * Stops the peers, settles all pending calls and releases the directory, removing it if it is temporary. Further
+   * calls return the same promise.
+   * @throws RaftError `ERR_STORAGE_FAILED` or `ERR_STORAGE_FULL` if the directory cannot be flushed or removed.
    */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop(new RaftError("ERR_STOPPED", "the supervisor was stopped"));
     return this.#stopped;
   }
 
+  /** Calls {@link Supervisor.stop}, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();
   }
@@ -367,7 +374,7 @@ export class Supervisor implements Engine {
         break;
       }
       case "event":
-        // A reader of the event finds that the calls of the ended thread have ended too.
+        // Settle the exited thread's calls before any reader sees the event.
         if (notification.event.type === "crash" || notification.event.type === "down")
           this.#proposer.endChannel(notification.event.peer);
         this.#publish(eventOf(notification.event));
@@ -377,7 +384,7 @@ export class Supervisor implements Engine {
         const error = new RaftError("ERR_STOPPED", `the cluster has ended: ${cause.message}`, { cause });
         if (this.#options.logger !== undefined) logEnd(this.#options.logger, error);
         this.#stopped ??= this.#stop(error);
-        // As above: `stop()` reports an error of closing.
+        // As above, `stop()` reports a failure to close.
         this.#stopped.catch(() => {});
         break;
       }
@@ -393,7 +400,7 @@ export class Supervisor implements Engine {
     if (this.#options.logger !== undefined) logEvent(this.#options.logger, event);
   }
 
-  /** @param isForAll whether the option `trace` asks for the event, and not only some of the readers. */
+  /** @param isForAll whether the `trace` option enables the event for all readers, not just for subscribers. */
   #report(event: ClusterEvent, isForAll: boolean): void {
     if (isForAll) this.#publish(event);
     else this.#events.pushToWatchers(event);
@@ -406,7 +413,7 @@ export class Supervisor implements Engine {
     await this.#close(reason);
   }
 
-  /** Marks the running peers as down. They ended with the supervisor's thread, if that died without stopping them. */
+  /** Marks running peers as down. If the supervisor's thread died without stopping them, they died with it. */
   #markDown(): void {
     for (const { id } of this.peers) {
       const { state } = this.#statusTable.status(id);
@@ -425,14 +432,14 @@ export class Supervisor implements Engine {
   }
 }
 
-/** A supervisor whose calls have the types of one state machine. */
+/** A supervisor whose commands, queries and results are typed by a state machine. */
 export interface SupervisorOf<Machine extends AnyStateMachine> extends Supervisor {
   propose<Result = ResultOf<Machine>>(command: CommandOf<Machine>, options?: ProposeOptions): Promise<Proposed<Result>>;
   query<Answer = AnswerOf<Machine>>(query: QueryOf<Machine>, options?: QueryOptions): Promise<Answer>;
   session(options?: SessionOptions): SessionOf<Machine>;
 }
 
-/** A session whose calls have these types. */
+/** A session whose commands, queries and results are typed by a state machine. */
 export interface SessionOf<Machine extends AnyStateMachine> extends Session {
   propose<Result = ResultOf<Machine>>(
     command: CommandOf<Machine>,
@@ -441,7 +448,7 @@ export interface SessionOf<Machine extends AnyStateMachine> extends Session {
   query<Answer = AnswerOf<Machine>>(query: QueryOf<Machine>, options?: Omit<QueryOptions, "client">): Promise<Answer>;
 }
 
-/** What `Supervisor.start<Class>` returns: without a class, calls take and return any value. */
+/** The result of `Supervisor.start<Class>`. Without a class, calls accept and return any value. */
 export type SupervisorFor<Class> = Class extends new (
   options: never,
 ) => infer Machine

@@ -145,7 +145,7 @@ describe("a cluster that was restored from a backup", () => {
     expect(await supervisor.query("total")).toBe(321);
   });
 
-  it("draws the random numbers again that clients were told, and others than the old cluster from then on", async () => {
+  it("draws the random numbers again that clients received, and others than the old cluster from then on", async () => {
     const folder = temporaryFolder();
     const machine = new URL("./fixtures/draws.ts", import.meta.url);
     const start = (name: string) => startCluster({ machine, directory: join(folder, name), snapshotEvery: 0 });
@@ -233,12 +233,12 @@ describe("a backup", () => {
     const folder = temporaryFolder();
     const before = readFileSync(saved);
     const refused = await raftError(backup(stopped, saved));
-    expect(refused).toMatchObject({ code: "ERR_INVALID_OPTION", message: `${saved} is there already` });
+    expect(refused).toMatchObject({ code: "ERR_INVALID_OPTION", message: `${saved} already exists` });
     expect(readFileSync(saved)).toEqual(before);
     await backup(stopped, saved, { overwrite: true });
     await restore(saved, join(folder, "new"));
-    expect((await raftError(backup(stopped, folder, { overwrite: true }))).message).toContain("is no file");
-    expect((await raftError(backup(folder, join(folder, "none")))).message).toContain("is no cluster's directory");
+    expect((await raftError(backup(stopped, folder, { overwrite: true }))).message).toContain("is not a regular file");
+    expect((await raftError(backup(folder, join(folder, "none")))).message).toContain("is not a cluster's directory");
     expect(await raftError(backup(stopped, join(folder, "no", "such")))).toMatchObject({
       code: "ERR_STORAGE_FAILED",
       message: expect.stringContaining("ENOENT"),
@@ -268,7 +268,7 @@ describe("a restore", () => {
     const names = readdirSync(stopped);
     expect(await raftError(restore(saved, stopped))).toMatchObject({
       code: "ERR_INVALID_OPTION",
-      message: expect.stringContaining("is not empty: there is cluster.json"),
+      message: expect.stringContaining("is not empty: it contains cluster.json"),
     });
     expect(readdirSync(stopped)).toEqual(names);
     const bytes = readFileSync(saved);

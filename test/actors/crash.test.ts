@@ -36,7 +36,7 @@ describe("a crashed peer", () => {
     ]);
   });
 
-  it("is dead for all when crash() resolves, also a leader, whose thread ends later", async () => {
+  it("is dead for everyone when crash() resolves, even if it was the leader", async () => {
     const supervisor = await startCluster({ restart: NEVER_GIVE_UP });
     await allUp(supervisor);
     const recorder = new Recorder(supervisor);
@@ -53,7 +53,7 @@ describe("a crashed peer", () => {
     expect(crashes).toMatchObject([{ type: "crash", peer: leader.id, incarnation: 1 }]);
   });
 
-  it("can be stopped while the thread of a killed leader still ends", async () => {
+  it("can be stopped right after it was crashed as the leader", async () => {
     const supervisor = await startCluster({ restart: NEVER_GIVE_UP });
     await allUp(supervisor);
     const leader = await supervisor.leader();
@@ -63,7 +63,7 @@ describe("a crashed peer", () => {
     expect((await leader.status()).state).toBe("down");
   });
 
-  it("makes the outcome of its commands unknown at once, and the error tells why", async () => {
+  it("makes the outcome of its commands unknown at once, and the error says why", async () => {
     const supervisor = await startCluster({ restart: false });
     const { leader, promise } = await strand(supervisor, { op: "put", key: "k", value: 1 });
     await leader.crash();
@@ -96,7 +96,7 @@ describe("a crashed peer", () => {
     expect(recorder.all("crash")).toHaveLength(1);
   });
 
-  it("is given up when it crashes more often than the policy allows, and can then be started by hand", async () => {
+  it("is marked as failed when it crashes more often than the policy allows, and can then be started by hand", async () => {
     const supervisor = await startCluster({ restart: { intensity: 2, periodMs: 600_000, backoffMs: [1, 1] } });
     await allUp(supervisor);
     const recorder = new Recorder(supervisor);
@@ -150,7 +150,7 @@ describe("a state machine that fails", () => {
 });
 
 describe("a state machine that ends its thread at one command", () => {
-  it("is given up with an error that names the entry, and the supervisor and the app go on", async () => {
+  it("is marked as failed with an error that names the entry, and the supervisor and the app continue", async () => {
     const supervisor = await startCluster({ peers: ["p"], machine: FRAGILE, restart: NEVER_GIVE_UP });
     const recorder = new Recorder(supervisor);
     const peer = supervisor.peer("p");

@@ -30,7 +30,7 @@ it("a fault that is injected under full load holds from the next message on, and
   await Promise.all(clients);
 });
 
-it("under load the follower that no commit has needed takes over when the other stands still, and answers with all that was written", async () => {
+it("under load the follower that no commit has needed takes over when the other stalls, and answers with all that was written", async () => {
   const supervisor = await startPatient();
   onTestFinished(() => supervisor.stop());
   const followers = othersOf(supervisor, await allFollow(supervisor));

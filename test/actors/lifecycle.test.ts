@@ -148,7 +148,7 @@ describe("a peer", () => {
     expect((await peer.status()).state).toBe("down");
   });
 
-  it("that is starting carries out a request for a snapshot or a pause when it is up", async () => {
+  it("that is starting executes a request for a snapshot or a pause when it is up", async () => {
     const supervisor = await startCluster({ peers: 1 });
     const peer = supervisor.peer("p1");
     const { index } = await supervisor.propose(PUT);

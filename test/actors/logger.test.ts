@@ -24,20 +24,24 @@ const EVENTS: readonly (readonly [ClusterEvent, level: keyof Logger, message: st
   [
     { type: "crash", peer: "p1", incarnation: 3, requested: true, error: undefined },
     "info",
-    "p1 was crashed, as asked",
+    "p1 was crashed on request",
   ],
   [{ type: "crash", peer: "p1", incarnation: 3, requested: false, error }, "warn", "p1 died: it died too often"],
-  [{ type: "restart", peer: "p1", delayMs: 20 }, "info", "p1 starts again in 20 ms"],
+  [{ type: "restart", peer: "p1", delayMs: 20 }, "info", "p1 restarts in 20 ms"],
   [
     { type: "restart", peer: "p1", delayMs: 20, error },
     "warn",
-    "p1 could not be started, and is tried again in 20 ms: it died too often",
+    "p1 could not be started; retrying in 20 ms: it died too often",
   ],
-  [{ type: "given-up", peer: "p1", error }, "error", "p1 is given up: ERR_GIVEN_UP: it died too often"],
-  [{ type: "wedged", peer: "p1" }, "error", "p1 hangs in native code and cannot be ended"],
+  [
+    { type: "given-up", peer: "p1", error },
+    "error",
+    "p1 has failed and will not be restarted: ERR_GIVEN_UP: it died too often",
+  ],
+  [{ type: "wedged", peer: "p1" }, "error", "p1 hangs in native code and cannot be terminated"],
   [{ type: "down", peer: "p1" }, "info", "p1 was stopped"],
   [{ type: "paused", peer: "p1" }, "info", "p1 is paused"],
-  [{ type: "resumed", peer: "p1" }, "info", "p1 goes on"],
+  [{ type: "resumed", peer: "p1" }, "info", "p1 has resumed"],
   [
     { type: "snapshot", peer: "p1", index: 9, bytes: 80, installed: false },
     "debug",
@@ -76,7 +80,7 @@ describe("the option `logger`", () => {
     await recorder.wait("up", ({ peer }) => peer === leader.id);
     const messages = lines.map(([, message]) => message);
     expect(messages).toContain(`${leader.id} is up, incarnation 1`);
-    expect(messages).toContain(`${leader.id} was crashed, as asked`);
+    expect(messages).toContain(`${leader.id} was crashed on request`);
     expect(messages).toContain(`${leader.id} is up, incarnation 2`);
     expect(lines.map(([, , fields]) => fields)).toEqual(expect.arrayContaining(recorder.events));
   });

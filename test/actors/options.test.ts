@@ -128,10 +128,7 @@ describe("parseOptions", () => {
     [{ heartbeatMs: 76 }, "heartbeatMs: expected at most half of the shortest election timeout, 150, got 76"],
     [{ heartbeatMs: Number.NaN }, "heartbeatMs: expected milliseconds, a number from 1 to 2147483647, got NaN"],
     [{ restart: true }, "restart: expected false, or an object with intensity, periodMs and backoffMs, got true"],
-    [
-      { restart: { intensity: 1.5 } },
-      "restart.intensity: expected how many crashes, a whole number or Infinity, got 1.5",
-    ],
+    [{ restart: { intensity: 1.5 } }, "restart.intensity: expected a whole number of crashes or Infinity, got 1.5"],
     [
       { restart: { backoffMs: [5, 1] } },
       "restart.backoffMs: expected the longer bound to be no less than the shorter, got [ 5, 1 ]",
@@ -151,7 +148,7 @@ describe("parseOptions", () => {
       { machine: { module: "m.js", options: { f: Math.max } } },
       "machine.options: expected something that can be sent to a thread, got { f: [Function: max] }",
     ],
-  ])("refuses %o, and tells why", (options, message) => {
+  ])("refuses %o, and says why", (options, message) => {
     expect(refusalOf(options)).toBe(message);
   });
 

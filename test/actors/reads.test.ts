@@ -65,7 +65,7 @@ describe("a query", () => {
     const supervisor = await startCluster({ heartbeatMs: 500, electionMs: [1_000, 1_500] });
     await supervisor.propose({ op: "put", key: "k", value: 1 }, PATIENT);
     const ask = () => supervisor.query(get, { ...PATIENT, consistency });
-    // The first round of the new leader may still be under way.
+    // The first round of the new leader may still be in progress.
     await ask();
     const before = (await supervisor.counters()).rpcs;
     for (let asked = 0; asked < 200; asked++) await ask();

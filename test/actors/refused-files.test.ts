@@ -37,7 +37,7 @@ it.each(IN_ITS_PLACE)(
   },
 );
 
-it("a peer whose files become unreadable is given up with the reason, and the others go on", async () => {
+it("a peer whose files become unreadable is marked as failed with the reason, and the others continue", async () => {
   const directory = temporaryFolder();
   const supervisor = await startCluster({ directory });
   const recorder = new Recorder(supervisor);

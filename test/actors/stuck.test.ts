@@ -24,7 +24,7 @@ function entryIn(message: string): number {
 }
 
 describe("a state machine that loops forever", () => {
-  it("in a command is stopped, restarted, and given up with an error that names the entry", async () => {
+  it("in a command is stopped, restarted, and marked as failed with an error that names the entry", async () => {
     const { options, end } = looping("apply", 1);
     const supervisor = await startCluster(options);
     const recorder = new Recorder(supervisor);
@@ -84,7 +84,7 @@ describe("a state machine that loops forever", () => {
     expect(await peer.snapshot()).toBeGreaterThanOrEqual(index);
   });
 
-  it("in a restore is given up with an error that names the snapshot", async () => {
+  it("in a restore is marked as failed with an error that names the snapshot", async () => {
     const { options, end } = looping("restore", 1);
     const first = await startCluster(options);
     await first.propose("count");

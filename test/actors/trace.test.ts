@@ -116,7 +116,7 @@ test.each([["applied" as const], [false as const]])("there are no steps with tra
   expect(recorder.all("applied").length > 0).toBe(trace === "applied");
 });
 
-test("a reader that asks for steps gets them from peers that tell them to nobody else", async () => {
+test("a reader that asks for steps gets them from peers that report them to nobody else", async () => {
   const supervisor = await startCluster({ trace: false });
   const others = new Recorder(supervisor);
   const ended = new AbortController();

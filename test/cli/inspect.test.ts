@@ -158,7 +158,7 @@ describe("flotilla inspect", () => {
     expect(lost.printed.stores.map(({ sound }) => sound)).toEqual([true, true, true]);
     const garbage = await runJson(copied((copy) => writeFileSync(join(copy, "cluster.json"), "{")));
     expect(garbage.code).toBe(1);
-    expect(garbage.printed.problems.join()).toContain("cluster.json cannot be understood");
+    expect(garbage.printed.problems.join()).toContain("cluster.json cannot be parsed");
     expect(garbage.printed.stores).toHaveLength(3);
   });
 

@@ -73,7 +73,7 @@ describe("a move", () => {
   it("refuses a prefix with other keys, and replaces what an interrupted move has left", async () => {
     const directory = join(folder, "data");
     expect(await raftError(moveToEtcd(directory, etcd))).toMatchObject({
-      message: `${directory} is no cluster's directory`,
+      message: `${directory} is not a cluster's directory`,
     });
     const supervisor = await Supervisor.start({ directory });
     await append(supervisor, "a");

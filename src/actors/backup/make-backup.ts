@@ -22,11 +22,11 @@ import { mostUpToDate, readStoredLog, type StoredLog } from "./stored-logs.ts";
 /** The options of `backup`. All are optional. */
 export interface BackupOptions {
   /**
-   * Whether an existing file is replaced. This happens when the backup is complete. Default false: an existing file is
-   * an error.
+   * Whether to replace an existing file, which happens only once the backup is complete. Default false: an existing
+   * file is an error.
    */
   readonly overwrite?: boolean | undefined;
-  /** Ends the backup with `ERR_ABORTED` when it is aborted. Nothing of the backup is left then. */
+  /** Cancels the backup with `ERR_ABORTED`. No partial file is left behind. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -38,24 +38,24 @@ export interface BackupResult {
   readonly peer: PeerId;
   /** The index of the last log entry in the backup. */
   readonly lastIndex: number;
-  /** The size of the backup. */
+  /** The size of the backup in bytes. */
   readonly bytes: number;
 }
 
 /**
- * How often the stores are read while too few of them can be. Reading fails while a peer opens its store or writes to
- * it very fast.
+ * How many times to try while too few stores are readable. Reading fails while a peer is opening its store or writing
+ * to it very fast.
  */
 const MAX_ATTEMPTS = 5;
 const PAUSE_MS = 200;
 
 /**
- * Carries out `backup`. It reads the stores and does not ask the cluster.
+ * Implements `backup`. It reads the stores directly, without involving the cluster.
  *
- * An acknowledged command is in the logs of a majority (§5.4). Any other majority shares a peer with that one. Of any
- * majority, the most up-to-date log therefore has all acknowledged commands, for the same reason for which a leader has
- * them (§5.4.3). The moments at which the stores are read do not matter, because no log ever loses a committed entry.
- * @param machine the URL of the state machine's module, if it is known.
+ * An acknowledged command is in the logs of a majority (§5.4), and any two majorities intersect. The most up-to-date
+ * log of any majority therefore has all acknowledged commands, for the same reason that a leader does (§5.4.3). It does
+ * not matter when each store is read, because no log ever loses a committed entry.
+ * @param machine the URL of the state machine's module, if known.
  */
 export async function makeBackup(
   directory: string,
@@ -108,7 +108,7 @@ async function write(
       await output.finish();
       return { cluster, peer: best.id, lastIndex: report.log?.lastIndex ?? best.lastIndex, bytes };
     }
-    // Without any output the problem may pass: the store may have been written to too fast. Otherwise the store is
+    // If nothing was output, the problem may be transient: the store may have changed too fast. Otherwise the store is
     // damaged.
     if (bytes > 0) stores.exclude(best, problem);
     if (attempt === MAX_ATTEMPTS || (bytes > 0 && !output.canRetry)) {
@@ -229,12 +229,12 @@ class FileOutput implements Output {
     rmSync(this.#part, { force: true });
   }
 
-  /** Checks that the file may be written. @returns its path without symbolic links, so that a link stays. */
+  /** Checks that the file may be written. @returns its real path, so that a symbolic link is preserved. */
   #checkTarget(file: string): string {
     const found = statSync(file, { throwIfNoEntry: false });
     if (found === undefined) return file;
-    if (!found.isFile()) throw new RaftError("ERR_INVALID_OPTION", `${file} is there, and is no file`);
-    if (!this.#overwrite) throw new RaftError("ERR_INVALID_OPTION", `${file} is there already`);
+    if (!found.isFile()) throw new RaftError("ERR_INVALID_OPTION", `${file} exists and is not a regular file`);
+    if (!this.#overwrite) throw new RaftError("ERR_INVALID_OPTION", `${file} already exists`);
     return realpathSync(file);
   }
 }

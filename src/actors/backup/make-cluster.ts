@@ -17,7 +17,7 @@ import { makeDirectorySynced } from "../directory/durable-files.ts";
 import { refuseEtcdDirectory } from "../directory/etcd-directory.ts";
 import { beginRestore, discardRestore, endRestore } from "../directory/unfinished-restore.ts";
 
-/** The cluster that `restore` has made. */
+/** The cluster that `restore` has created. */
 export interface RestoreResult {
   /** The new cluster's id. */
   readonly cluster: string;
@@ -25,13 +25,13 @@ export interface RestoreResult {
   readonly peers: readonly PeerId[];
   /** The index of the last log entry. */
   readonly lastIndex: number;
-  /** The backup's description of itself. */
+  /** The header of the backup. */
   readonly backup: BackupHeader;
 }
 
 /**
- * Carries out `restore`.
- * @param peers the names of the new cluster's peers. Undefined: those of the backup.
+ * Implements `restore`.
+ * @param peers the names of the new cluster's peers. Default: those in the backup.
  */
 export async function makeCluster(
   source: string | AsyncIterable<Uint8Array>,
@@ -49,12 +49,12 @@ export async function makeCluster(
       stream.destroy();
     }
   } catch (error) {
-    if (signal?.aborted) throw new RaftError("ERR_ABORTED", `the restore into ${path} was ended`);
+    if (signal?.aborted) throw new RaftError("ERR_ABORTED", `the restore into ${path} was aborted`);
     throw storageError(`${path} cannot be restored`, error);
   }
 }
 
-/** Like {@link makeCluster}, for a backup that is open and an absolute path. Errors of the file system are thrown as they are. */
+/** Like {@link makeCluster}, for an open backup and an absolute path. File system errors are not wrapped. */
 export function restoreInto(
   path: string,
   backup: OpenBackup,
@@ -66,7 +66,7 @@ export function restoreInto(
 
 function streamOf(source: string | AsyncIterable<Uint8Array>): Readable {
   if (typeof source === "string") return createReadStream(source, { highWaterMark: 1 << 20 });
-  // A stream around another stream would wait for the next bytes of that one before it ends.
+  // A wrapper around a stream would wait for that stream's next bytes before it could end.
   return source instanceof Readable ? source : Readable.from(source);
 }
 
@@ -88,7 +88,7 @@ async function inDirectory<Result>(path: string, fill: (lock: DirectoryLock) => 
   }
 }
 
-/** Makes the cluster in a locked directory, which must be empty. If this fails or the process dies, there is no cluster. */
+/** Creates the cluster in a locked, empty directory. If this fails or the process dies, no cluster exists. */
 export async function fillDirectory(
   path: string,
   lock: DirectoryLock,
@@ -106,7 +106,7 @@ export async function fillDirectory(
       signal?.throwIfAborted();
       const to = join(path, peer);
       const identity = { cluster, peer, store };
-      // No peer of the old cluster knew this term, so no peer has voted in it, and no entry is of it.
+      // No peer of the old cluster has seen this term, so it has no votes and no entries.
       const hardState = { currentTerm: currentTerm + 1, votedFor: undefined };
       if (firstStore === undefined)
         await restoreStore(backup, { path: to, identity, hardState, configuration: { voters: peers } });
@@ -128,7 +128,7 @@ export function formerOf({ cluster, former = [], lastIndex }: BackupHeader): rea
   return [...former, { cluster, lastIndex }];
 }
 
-/** @throws RaftError `ERR_DIRECTORY_IN_USE` if another process took the directory while this one stood still. */
+/** @throws RaftError `ERR_DIRECTORY_IN_USE` if another process took the directory while this one was stalled. */
 async function checkOurs(path: string, lock: DirectoryLock): Promise<void> {
   if (!(await lock.takeBack())) throw new RaftError("ERR_DIRECTORY_IN_USE", `another process has taken ${path}`);
 }

@@ -29,19 +29,18 @@ export interface Rebuilt {
 }
 
 /**
- * Gives new stores to peers that have lost theirs. The new store is a copy of the most up-to-date log of the others,
- * with a term above all of theirs and no vote. The cluster must be stopped, so that no earlier message is still on its
- * way.
+ * Rebuilds the stores of peers that have lost theirs. A new store is a copy of the survivors' most up-to-date log, with
+ * a term above all of theirs and no vote. The cluster must be stopped, so that no earlier message is still in flight.
  *
- * This is safe, although the lost store held two kinds of promises:
- * - Votes (§5.2). A candidate has its term on disk before it asks for votes. So the lost peer has voted for none of the
- *   survivors in a term above all of theirs. A vote for itself either had no effect, or a survivor has its term.
+ * This is safe even though the lost store held two kinds of promise:
+ * - Votes (§5.2). A candidate persists its term before it requests votes, so the lost peer has not voted for any
+ *   survivor in a term above all of theirs. A vote for itself either had no effect, or a survivor has that term.
  * - Entries (§5.4). A committed entry is on a majority. Fewer than a majority are lost, so a survivor has it, and the
- *   survivor with the most up-to-date log has all of them, for the same reason for which a leader has (§5.4.3).
+ *   survivor with the most up-to-date log has all of them, for the same reason that a leader does (§5.4.3).
  * @param lost fewer than a majority of the peers. The stores of all others must be intact.
- * @throws RaftError `ERR_INVALID_OPTION` if these are too many or are not peers of the cluster; `ERR_STORAGE_CORRUPT`
- * if another store is damaged, or no other peer has ever run; and as `openDirectory` does. The directory is unchanged
- * then.
+ * @throws RaftError `ERR_INVALID_OPTION` if they are too many or are not peers of the cluster; `ERR_STORAGE_CORRUPT` if
+ * another store is damaged, or no other peer has ever run; and the errors of `openDirectory`. In these cases the
+ * directory is unchanged.
  */
 export async function rebuildPeers(directory: string, lost: readonly PeerId[]): Promise<Rebuilt[]> {
   const peers = Object.keys(readCluster(directory).peers);
@@ -50,7 +49,7 @@ export async function rebuildPeers(directory: string, lost: readonly PeerId[]): 
   try {
     const survivors: StoredLog[] = [];
     for (const peer of opened.peers) {
-      // A peer that has never run has given no vote and holds no entry.
+      // A peer that has never run has cast no vote and holds no entry.
       if (!lost.includes(peer.id) && peer.born) survivors.push(await readStoredLog(opened.cluster, peer));
     }
     const rebuilt: Rebuilt[] = [];
@@ -62,9 +61,9 @@ export async function rebuildPeers(directory: string, lost: readonly PeerId[]): 
 }
 
 function checkLost(peers: readonly PeerId[], lost: readonly PeerId[]): void {
-  const stranger = lost.find((id) => !peers.includes(id));
-  if (stranger !== undefined) {
-    throw new RaftError("ERR_INVALID_OPTION", `"${stranger}" is not one of the peers: ${peers.join(", ")}`);
+  const unknown = lost.find((id) => !peers.includes(id));
+  if (unknown !== undefined) {
+    throw new RaftError("ERR_INVALID_OPTION", `"${unknown}" is not one of the peers: ${peers.join(", ")}`);
   }
   const { size } = new Set(lost);
   if (size > 0 && size < majority(peers.length) && size < peers.length) return;
@@ -82,17 +81,17 @@ async function rebuild(
   const best = mostUpToDate(survivors);
   if (best === undefined) throw new RaftError("ERR_STORAGE_CORRUPT", `no peer of ${directory} has ever run`);
   const store = randomUUID();
-  const made = join(directory, `.${id}.new`);
-  await rm(made, { recursive: true, force: true });
+  const temporary = join(directory, `.${id}.new`);
+  await rm(temporary, { recursive: true, force: true });
   const currentTerm = Math.max(...survivors.map((survivor) => survivor.currentTerm)) + 1;
   const incarnation = Math.max(...survivors.map((survivor) => survivor.incarnation)) + 1;
   const identity = { cluster, peer: id, store };
-  await copyStore(best.path, made, { identity, hardState: { currentTerm, votedFor: undefined }, incarnation });
+  await copyStore(best.path, temporary, { identity, hardState: { currentTerm, votedFor: undefined }, incarnation });
   // `openDirectory` has created an empty folder if there was none.
   const aside = readdirSync(path).length === 0 ? undefined : `${path}.lost-${store}`;
   if (aside === undefined) await rm(path, { recursive: true });
   else renameSync(path, aside);
-  renameSync(made, path);
+  renameSync(temporary, path);
   syncNames(directory);
   // `cluster.json` names the store that belongs to the peer. Before this write the new one is refused, and after it the
   // old one.

@@ -4,11 +4,12 @@ import { codeOf } from "../../storage/files/sync.ts";
 import { removeSynced, replaceSynced } from "./durable-files.ts";
 
 /*
- * The marker holds the id of the boot in which the stores are written without flushes. It is written before the first
- * such write, and removed after the stores were flushed. If the machine has started again since, the stores may be
- * damaged, because LMDB relies on the order of its flushes.
+ * The marker holds the id of the boot during which the stores are written without flushes. It is written before the
+ * first such write, and removed after the stores have been flushed. If the machine has rebooted in between, the stores
+ * may be damaged, because LMDB relies on the order of its flushes.
  *
- * It changes at every start and stop, so it is not part of `cluster.json`: nodemon restarts an app when a JSON file changes.
+ * It changes at every start and stop, so it is kept out of `cluster.json`: nodemon restarts an app when a JSON file
+ * changes.
  */
 const MARKER_FILE = ".boot-id";
 

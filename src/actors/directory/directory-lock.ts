@@ -3,12 +3,12 @@ import { rmSync } from "node:fs";
 import { heldHere, readHolder } from "../../storage/lock/holder.ts";
 import { type LivenessSocket, openLivenessSocket } from "../../storage/lock/liveness-socket.ts";
 import type { HeldLock } from "../shared/held-lock.ts";
-import { becomeHolder, doorName, lockFile } from "./lock-chain.ts";
+import { becomeHolder, lockFile, socketName } from "./lock-chain.ts";
 import { LockKeeper } from "./lock-keeper.ts";
 
 /** The exclusive right to use a directory. It ends with `release`, or with the thread that locked the directory. */
 export interface DirectoryLock {
-  /** Whether the former user may have been paused, and go on later. */
+  /** Whether the former holder may merely be suspended, and resume later. */
   readonly isFormerSilent: boolean;
   /**
    * Returns the lock for a `LockKeeper` in another thread, which must start at once. Until then this thread renews the
@@ -17,8 +17,8 @@ export interface DirectoryLock {
    */
   handOver(): HeldLock;
   /**
-   * Renews the lock in this thread again.
-   * @returns whether the lock was kept. If not, this process must not write to the directory any more.
+   * Resumes renewing the lock in this thread.
+   * @returns whether the lock is still held. If not, this process must no longer write to the directory.
    */
   takeBack(): Promise<boolean>;
   /** Releases the directory. Call it when nothing in this process writes to it any more. */
@@ -26,13 +26,13 @@ export interface DirectoryLock {
 }
 
 /**
- * Locks a directory for one user in this thread.
+ * Locks a directory for exclusive use by this thread.
  *
- * The lock of a dead holder is taken over, at whatever point it died. The holder may have been a process, in this
- * container, in another one or on another machine, or a thread of this process with all threads that it had started.
- * This takes some seconds if only the holder's silence shows that it is dead.
- * @param options `isTemporary`: whether the directory may be removed when this holder has died.
- * @throws RaftError `ERR_DIRECTORY_IN_USE`, whose message names the holder; `ERR_STORAGE_CORRUPT` if the lock's file is
+ * A dead holder's lock is taken over, whenever it died. The holder may have been a process in this container, in
+ * another container or on another machine, or a thread of this process together with all threads that it started. A
+ * takeover needs a few seconds if silence is the only evidence that the holder is dead.
+ * @param options `isTemporary`: whether the directory may be removed once this holder has died.
+ * @throws RaftError `ERR_DIRECTORY_IN_USE`, whose message names the holder; `ERR_STORAGE_CORRUPT` if the lock file is
  * invalid.
  */
 export async function lockDirectory(
@@ -40,19 +40,19 @@ export async function lockDirectory(
   { isTemporary }: { readonly isTemporary?: boolean } = {},
 ): Promise<DirectoryLock> {
   const owner = randomUUID();
-  let door: LivenessSocket | undefined;
+  let socket: LivenessSocket | undefined;
   const leave = () => {
-    door?.close();
+    socket?.close();
     heldHere().delete(owner);
   };
   let lock: HeldLock;
   let isFormerSilent: boolean;
   try {
-    const names = () => ({ token: owner, owner, door: door?.name, isTemporary });
+    const names = () => ({ token: owner, owner, door: socket?.name, isTemporary });
     const taken = await becomeHolder(directory, () => {
       // The lock must not become visible before this thread can be recognized as alive.
       heldHere().add(owner);
-      door ??= openLivenessSocket(directory, doorName(owner));
+      socket ??= openLivenessSocket(directory, socketName(owner));
       return names();
     });
     lock = { directory, names: names(), at: taken.at };
@@ -61,7 +61,7 @@ export async function lockDirectory(
     leave();
     throw error;
   }
-  const keeper = new LockKeeper(lock, { onSure: () => {}, onLost: () => {} });
+  const keeper = new LockKeeper(lock, { onConfirmed: () => {}, onLost: () => {} });
   await keeper.start();
   return {
     isFormerSilent,

@@ -25,11 +25,11 @@ export interface PeerDirectory {
   readonly id: string;
   /** The path of the folder, which exists. */
   readonly path: string;
-  /** The id that the peer's store must have. The store itself has it too. */
+  /** The id that the peer's store must have. It is also recorded in the store. */
   readonly store: string;
   /**
-   * Whether the peer's store has existed before. If it is missing now, it was lost, and the peer must not start with a
-   * new one.
+   * Whether the peer's store has been initialized. If it is missing now, it was lost, and the peer must not start with
+   * an empty one.
    */
   readonly born: boolean;
 }
@@ -40,28 +40,28 @@ export interface ClusterDirectory {
   readonly path: string;
   /** The cluster's id. It never changes. */
   readonly cluster: string;
-  /** The clusters that it was made from, by backups of each other. */
+  /** The clusters that this one descends from through backup and restore. */
   readonly former: readonly FormerCluster[];
-  /** Whether the folder was made for this run only. */
+  /** Whether the folder was created for this run only. */
   readonly temporary: boolean;
   /** The peers, in the order of the options. */
   readonly peers: readonly PeerDirectory[];
   /** Returns the lock for another thread; see `DirectoryLock`. */
   handOver(): HeldLock;
   /**
-   * Releases the directory. Call it when nothing writes to the stores any more. After durability "process" it first
-   * writes to the disk what the system still has in memory.
+   * Releases the directory. Call this once nothing writes to the stores any more. With durability "process" it first
+   * flushes the stores to disk.
    *
-   * With `remove`, by default for a temporary folder, it deletes everything that belongs to the cluster. If another
+   * With `remove`, the default for a temporary folder, it deletes everything that belongs to the cluster. If another
    * process has taken the directory, it changes nothing there. Further calls return the same promise.
-   * @throws RaftError `ERR_STORAGE_FAILED` and others. The lock is released nevertheless.
+   * @throws RaftError `ERR_STORAGE_FAILED` and others. The lock is released regardless.
    */
   release(options?: { readonly remove: boolean }): Promise<void>;
 }
 
 /** The options of {@link openDirectory}. */
 export interface DirectoryOptions {
-  /** Undefined: a new folder among the system's temporary files. */
+  /** If undefined, a new folder is created in the system's temporary directory. */
   readonly directory: string | undefined;
   /** The names of all peers, in any order. An existing cluster must have the same ones. */
   readonly peers: readonly string[];
@@ -72,14 +72,14 @@ export interface DirectoryOptions {
 
 const FORMAT = 1;
 const IDENTITY_FILE = "cluster.json";
-/** The beginning of the names of temporary folders. Six characters follow. */
+/** The prefix of temporary folder names. Six random characters follow. */
 export const TEMPORARY_PREFIX = "flotilla-";
 
 const identitySchema = v.object({
   format: v.literal(FORMAT),
   cluster: v.string(),
   peers: v.record(v.string(), v.object({ store: v.string(), born: v.boolean() })),
-  /** Only in a cluster that was made from a backup. */
+  /** Present only in a cluster that was restored from a backup. */
   former: v.optional(v.array(v.object({ cluster: v.string(), lastIndex: v.number() }))),
   /** Only in directories of earlier versions, in place of the boot marker; see boot-marker.ts. */
   bootId: v.optional(v.string()),
@@ -88,20 +88,20 @@ const identitySchema = v.object({
 export type Identity = v.InferOutput<typeof identitySchema>;
 
 /**
- * Opens and locks the folder of a cluster. Creates the folder and `cluster.json` if they do not exist. When it returns,
- * both are on disk. An existing `cluster.json` is not modified, since file watchers would restart the app.
+ * Opens and locks a cluster's folder, creating it and `cluster.json` if necessary. Both are durable when it returns. An
+ * existing `cluster.json` is not modified, since file watchers would restart the app.
  *
  * The durability may differ from that of the last run. After a run with "process", a clean stop has flushed the stores.
- * After any other end, the system still has all writes in memory until the machine stops, and opening with "disk"
- * flushes them first. If the machine has started again, unflushed writes are lost. That goes unnoticed on systems
- * without a boot id.
+ * After an unclean one, the writes remain in the page cache until the machine goes down, and opening with "disk"
+ * flushes them first. If the machine has rebooted, unflushed writes are lost, which goes undetected on systems without
+ * a boot id.
  * @throws RaftError
  * - `ERR_DIRECTORY_IN_USE` if another supervisor has it open,
- * - `ERR_INVALID_OPTION` if the cluster has other peers, or if the directory is that of etcd itself,
+ * - `ERR_INVALID_OPTION` if the cluster has different peers, or if the directory belongs to etcd itself,
  * - `ERR_STORAGE_LOST` if a later version of flotilla wrote it, if there are stores but no `cluster.json`, or if the
- *   machine stopped during a run with durability "process",
+ *   machine went down during a run with durability "process",
  * - `ERR_STORAGE_CORRUPT` if `cluster.json` or the lock is invalid,
- * - `ERR_STORAGE_FULL` or `ERR_STORAGE_FAILED` if the disk refuses, with the error as `cause`.
+ * - `ERR_STORAGE_FULL` or `ERR_STORAGE_FAILED` on an I/O error, which is the `cause`.
  */
 export async function openDirectory(options: DirectoryOptions): Promise<ClusterDirectory> {
   const temporary = options.directory === undefined;
@@ -182,8 +182,8 @@ export async function removeAll(path: string, lock: DirectoryLock, peers: readon
 }
 
 /**
- * Notes on disk that a peer's store exists. Call it after the store is on disk and before the peer sends anything. Only
- * one thread of the process that has the directory open may call it.
+ * Durably records that a peer's store exists. Call this after the store is on disk and before the peer sends anything.
+ * Only one thread of the process that has the directory open may call it.
  * @throws RaftError `ERR_UNKNOWN_PEER`, `ERR_STORAGE_LOST`, `ERR_STORAGE_CORRUPT`, `ERR_STORAGE_FULL` or
  * `ERR_STORAGE_FAILED`.
  */
@@ -191,22 +191,22 @@ export function markInitialized(directory: string, peer: string): void {
   try {
     const identity = readIdentity(directory);
     const known = peerOf(directory, identity, peer);
-    // The store has flushed its files, but not their names.
+    // The store has flushed its files, but not their directory entries.
     syncNames(join(directory, peer));
     writeIdentity(directory, { ...identity, peers: { ...identity.peers, [peer]: { ...known, born: true } } });
   } catch (cause) {
-    throw failed(`cannot note that the store of ${peer} exists`, cause);
+    throw failed(`cannot record that the store of ${peer} exists`, cause);
   }
 }
 
 /**
- * Reads `cluster.json`, for those who read the stores of a cluster. Another process may have the directory open.
- * @throws RaftError `ERR_STORAGE_LOST` if there is no cluster, or if the machine stopped during a run with durability
- * "process"; and as `findIdentity` does.
+ * Reads `cluster.json` without locking, for readers of a cluster's stores. Another process may have the directory open.
+ * @throws RaftError `ERR_STORAGE_LOST` if there is no cluster, or if the machine went down during a run with durability
+ * "process"; and the errors of `findIdentity`.
  */
 export function readCluster(directory: string): Identity {
   const identity = findIdentity(directory);
-  if (identity === undefined) throw new RaftError("ERR_STORAGE_LOST", `${directory} is no cluster's directory`);
+  if (identity === undefined) throw new RaftError("ERR_STORAGE_LOST", `${directory} is not a cluster's directory`);
   refuseOtherBoot(directory, identity, readBootId());
   return identity;
 }
@@ -226,8 +226,8 @@ export function writeCluster(
 }
 
 /**
- * Notes on disk that a peer has another store from now on; rebuild.ts says when that is safe. The caller has the
- * directory open.
+ * Durably assigns a new store to a peer; rebuild.ts explains when that is safe. The caller must have the directory
+ * open.
  */
 export function assignStore(directory: string, peer: string, store: string): void {
   const identity = readIdentity(directory);
@@ -260,7 +260,7 @@ async function openIdentity(path: string, { peers, durability }: DirectoryOption
 
 function peerOf(path: string, { peers }: Identity, peer: string): { store: string; born: boolean } {
   const found = Object.hasOwn(peers, peer) ? peers[peer] : undefined;
-  if (found === undefined) throw new RaftError("ERR_UNKNOWN_PEER", `${inspect(peer)} is no peer of ${path}`);
+  if (found === undefined) throw new RaftError("ERR_UNKNOWN_PEER", `${inspect(peer)} is not a peer of ${path}`);
   return found;
 }
 
@@ -295,7 +295,7 @@ export function findIdentity(path: string): Identity | undefined {
     return v.parse(identitySchema, content);
   } catch (cause) {
     if (cause instanceof RaftError) throw cause;
-    throw new RaftError("ERR_STORAGE_CORRUPT", `${file} cannot be understood: ${inspect(text.slice(0, 100))}`, {
+    throw new RaftError("ERR_STORAGE_CORRUPT", `${file} cannot be parsed: ${inspect(text.slice(0, 100))}`, {
       cause,
     });
   }
@@ -336,8 +336,8 @@ function refuseOtherBoot(path: string, identity: Identity, bootId: string | unde
 }
 
 /**
- * Refuses a directory that has stores but no `cluster.json`. With a new `cluster.json`, each of these stores would
- * count as that of another cluster.
+ * Rejects a directory that has stores but no `cluster.json`. With a new `cluster.json`, these stores would appear to
+ * belong to another cluster.
  */
 function refuseOrphanedStores(path: string, peers: readonly string[]): void {
   if (isRestoreUnfinished(path)) {
@@ -361,7 +361,7 @@ async function syncStore(folder: string): Promise<void> {
   syncNames(folder);
 }
 
-/** Runs `attempt`. An error of the file system becomes a RaftError that says what was tried. */
+/** Runs `attempt`, and wraps a file system error in a RaftError that says what was being attempted. */
 async function explainErrors<Result>(what: string, attempt: () => Promise<Result>): Promise<Result> {
   try {
     return await attempt();

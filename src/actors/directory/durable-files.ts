@@ -3,7 +3,7 @@ import { basename, dirname, join } from "node:path";
 import { syncFile, syncFolder, syncOpen } from "../../storage/files/sync.ts";
 
 /**
- * Writes a new file. When it returns, the content is on disk, but the name may not be.
+ * Writes a new file. When it returns, the content is durable, but the directory entry may not be.
  * @throws an error with the code `EEXIST` if the file exists.
  */
 export function createSynced(file: string, text: string): void {
@@ -21,11 +21,11 @@ export function createSynced(file: string, text: string): void {
  * returns, the new content is on disk. Only one thread at a time may call it for a file.
  */
 export function replaceSynced(file: string, text: string): void {
-  const aside = asideOf(file);
+  const temporary = temporaryOf(file);
   // A process that died in this function may have left the file.
-  rmSync(aside, { force: true });
-  createSynced(aside, text);
-  renameSynced(aside, file);
+  rmSync(temporary, { force: true });
+  createSynced(temporary, text);
+  renameSynced(temporary, file);
 }
 
 /**
@@ -33,32 +33,29 @@ export function replaceSynced(file: string, text: string): void {
  * file may not be on disk yet: it may be a copy, or its writer may have died before the flush.
  */
 export function keepSynced(file: string): void {
-  rmSync(asideOf(file), { force: true });
+  rmSync(temporaryOf(file), { force: true });
   syncFile(file);
   syncFolder(dirname(file));
 }
 
 /** Removes a file that {@link replaceSynced} wrote, if it exists. When it returns, the removal is on disk. */
 export function removeSynced(file: string): void {
-  rmSync(asideOf(file), { force: true });
+  rmSync(temporaryOf(file), { force: true });
   rmSync(file, { force: true });
   syncFolder(dirname(file));
 }
 
-function asideOf(file: string): string {
+function temporaryOf(file: string): string {
   return join(dirname(file), `.${basename(file)}.new`);
 }
 
-/**
- * Renames a file whose content is on disk to another name in its folder, and replaces a file of that name. When it
- * returns, the new name is on disk.
- */
-export function renameSynced(aside: string, file: string): void {
-  renameSync(aside, file);
+/** Renames a flushed file within its folder, replacing any file of that name. The rename is durable when it returns. */
+export function renameSynced(temporary: string, file: string): void {
+  renameSync(temporary, file);
   syncFolder(dirname(file));
 }
 
-/** Creates a directory and its missing parents. When it returns, they are on disk with their names. */
+/** Creates a directory and its missing parents. They are durable when it returns. */
 export function makeDirectorySynced(directory: string): void {
   const first = mkdirSync(directory, { recursive: true });
   if (first === undefined) return;
@@ -67,7 +64,7 @@ export function makeDirectorySynced(directory: string): void {
   syncFolder(last);
 }
 
-/** Writes the names of all files and folders below a directory to the disk. It opens no files. */
+/** Flushes the directory entries of everything below a directory, without opening any file. */
 export function syncNames(directory: string): void {
   for (const entry of readdirSync(directory, { withFileTypes: true })) {
     if (entry.isDirectory()) syncNames(join(directory, entry.name));

@@ -3,9 +3,9 @@ import { basename, dirname, join, resolve } from "node:path";
 import { RaftError } from "../../base/errors.ts";
 
 /**
- * Refuses a data directory of etcd itself, its folder `member`, and the folders `snap` and `wal` in that. A cluster there
- * would be empty, although the user expects etcd's keys. It writes nothing.
- * @throws RaftError `ERR_INVALID_OPTION`, which says how to import the keys.
+ * Rejects a data directory of etcd itself, its `member` folder, and the `snap` and `wal` folders inside that. A cluster
+ * created there would be empty, although the user expects etcd's keys. Writes nothing.
+ * @throws RaftError `ERR_INVALID_OPTION`, which explains how to import the keys.
  */
 export function refuseEtcdDirectory(directory: string): void {
   const path = resolve(directory);
@@ -33,7 +33,7 @@ function isMemberFolder(folder: string): boolean {
   }
 }
 
-/** A path as one argument of a command that the user is advised to run. */
+/** Quotes a path as a single shell argument, for a command suggested to the user. */
 export function shellWord(path: string): string {
   if (process.platform === "win32") return /^[\w.:\\/-]+$/.test(path) ? path : `"${path}"`;
   return /^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;

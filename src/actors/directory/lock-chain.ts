@@ -19,7 +19,7 @@ import { monotonicNow } from "../shared/monotonic.ts";
 import { createSynced } from "./durable-files.ts";
 
 /*
- * The file `lock` names the holder of a directory. This module replaces a dead holder, so that exactly one thread gets
+ * The file `lock` names the holder of a directory. This module replaces a dead holder, so that exactly one thread takes
  * its place:
  *
  * 1. A thread writes its own lock to the file `.lock-<its token>`.
@@ -31,17 +31,17 @@ import { createSynced } from "./durable-files.ts";
  *    holder. Otherwise another thread was faster, and it starts again.
  * 5. It removes the rest of the chain.
  *
- * A thread on another machine may seem dead while it only stands still. Step 3 makes that safe: if it wakes up in the
+ * A thread on another machine may seem dead while it is merely suspended. Step 3 makes that safe: if it resumes in the
  * middle of these steps, its file is gone, and it has nothing left to rename to `lock`.
  */
 
-const LOOK_EVERY_MS = 100;
+const POLL_MS = 100;
 const MAX_ATTEMPTS = 100;
 
 const PREFIX = ".lock-";
-const DOOR_PREFIX = `${PREFIX}door-`;
+const SOCKET_PREFIX = `${PREFIX}door-`;
 const SUCCESSOR_PREFIX = `${PREFIX}after-`;
-/** The token before the first holder, on file systems where a file can have only one name. */
+/** The token that precedes the first holder, on file systems without hard links. */
 const NOBODY = "nobody";
 
 /** The holders from the head of the chain to the last one. */
@@ -58,21 +58,21 @@ export function lockFile(directory: string): string {
   return join(directory, "lock");
 }
 
-export function doorName(owner: string): string {
-  return `${DOOR_PREFIX}${owner.slice(0, 8)}`;
+export function socketName(owner: string): string {
+  return `${SOCKET_PREFIX}${owner.slice(0, 8)}`;
 }
 
-/** Whether another thread waits to take over the directory. */
+/** Whether another thread is waiting to take over the directory. */
 export function hasContenders(directory: string): boolean {
-  return readdirSync(directory).some((name) => name.startsWith(PREFIX) && !name.startsWith(DOOR_PREFIX));
+  return readdirSync(directory).some((name) => name.startsWith(PREFIX) && !name.startsWith(SOCKET_PREFIX));
 }
 
 /**
  * Makes this thread the holder of a directory.
- * @param me is called when no living holder was found.
- * @returns `at`: a moment before the new lock became visible to others. `isFormerSilent`: whether only the silence of the
- * former holder showed that it is dead. It may have been paused, and go on later.
- * @throws RaftError `ERR_DIRECTORY_IN_USE`, whose message names the holder; `ERR_STORAGE_CORRUPT` if a lock's file is
+ * @param me called if no live holder was found.
+ * @returns `at`: a moment before the new lock became visible to others. `isFormerSilent`: whether the former holder was
+ * presumed dead only because it was silent. It may have been suspended, and may resume later.
+ * @throws RaftError `ERR_DIRECTORY_IN_USE`, whose message names the holder; `ERR_STORAGE_CORRUPT` if a lock file is
  * invalid.
  */
 export async function becomeHolder(
@@ -89,8 +89,8 @@ export async function becomeHolder(
 }
 
 /**
- * Makes sure that this thread is still the holder. It replaces its own lock by a new one, in the same way in which
- * another thread would replace it, so only one of the two can succeed.
+ * Confirms that this thread is still the holder. It replaces its own lock by the same protocol that a contender would
+ * use, so only one of the two can succeed.
  * @returns a moment before the new lock became visible to others.
  * @throws RaftError `ERR_DIRECTORY_IN_USE`, whose message names the new holder.
  */
@@ -101,7 +101,7 @@ export function remainHolder(directory: string, me: Names): Promise<Moment> {
     async ({ head, last }) => {
       if (head !== undefined && head.owner !== me.owner) throw inUse(directory, head);
       if (last === undefined || last.owner === me.owner) return 0;
-      // Another thread has begun to take over. If it is alive, it will be at the head in a moment, or give up.
+      // Another thread has begun to take over. If it is alive, it will soon reach the head or withdraw.
       return patienceWith(directory, last);
     },
   );
@@ -119,8 +119,7 @@ async function takeOver(
 ): Promise<Moment> {
   let cause: unknown;
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
-    // Other threads are taking the directory too. On a network file system their changes become visible only after a
-    // while.
+    // Other threads are contending too. On a network file system their changes take a while to become visible.
     if (attempt > 0) await delay(attempt);
     const chain = readChain(directory);
     const silenceMs = await requiredSilence(chain);
@@ -128,7 +127,7 @@ async function takeOver(
     const holder = holderHere(directory, me());
     const ownFile = `${PREFIX}${holder.token}`;
     try {
-      // A living holder sees this file, and then writes beats into its lock.
+      // A live holder sees this file, and responds by writing heartbeats into its lock.
       createSynced(join(directory, ownFile), JSON.stringify(holder));
       if (silenceMs > 0 && !(await staysSilent(directory, chain, silenceMs))) continue;
       const at = momentNow();
@@ -175,8 +174,8 @@ function successorOf(directory: string, token: string): string {
 function readSuccessor(directory: string, token: string): Holder | undefined {
   const text = readIfThere(successorOf(directory, token));
   if (text === undefined) return undefined;
-  // An incomplete file is still being copied, or its writer has died. The length in the token shows whether it still
-  // grows.
+  // An incomplete file is either still being copied, or its writer has died. The length in the token shows whether it
+  // is still growing.
   return parseHolder(text) ?? { pid: 0, thread: 0, token: `${token}-${text.length}`, beat: "" };
 }
 
@@ -188,12 +187,12 @@ function readSuccessor(directory: string, token: string): Holder | undefined {
 async function staysSilent(directory: string, chain: Chain, silenceMs: number): Promise<boolean> {
   const since = monotonicNow();
   for (;;) {
-    // The clock is read before the lock. A lock that was read earlier proves nothing, since this thread may have stood
-    // still.
+    // Read the clock before the lock: an earlier reading of the lock proves nothing, since this thread may have been
+    // suspended since.
     const now = monotonicNow();
     if (!isLastTheSame(directory, chain)) return false;
     if (now - since >= silenceMs) return true;
-    await delay(LOOK_EVERY_MS);
+    await delay(POLL_MS);
   }
 }
 
@@ -205,8 +204,8 @@ function isLastTheSame(directory: string, { last, readLast, lastBeat }: Chain): 
 }
 
 /**
- * The sign of life of a holder: its beat. A holder of the version 4c49051 writes none, so the times of its stores'
- * files take its place.
+ * A holder's sign of life, which is its heartbeat. A holder running version 4c49051 writes none, so the modification
+ * times of its stores' files are used instead.
  */
 function beatOf(directory: string, { beat }: Holder): string {
   if (beat !== undefined) return beat;
@@ -217,7 +216,7 @@ function beatOf(directory: string, { beat }: Holder): string {
 
 /**
  * Becomes the successor of the last holder, and moves this thread's lock to the head.
- * @param isSilent whether only silence has shown that the last holder is dead.
+ * @param isSilent whether the last holder is presumed dead only because it was silent.
  * @returns false if the chain has changed.
  */
 function becomeHead(directory: string, ownFile: string, chain: Chain, isSilent: boolean): boolean {
@@ -233,7 +232,7 @@ function becomeHead(directory: string, ownFile: string, chain: Chain, isSilent: 
     if (isSilent && !isLastTheSame(directory, chain)) return false;
     for (const name of readdirSync(directory)) {
       const isContender =
-        name.startsWith(PREFIX) && !name.startsWith(DOOR_PREFIX) && !name.startsWith(SUCCESSOR_PREFIX);
+        name.startsWith(PREFIX) && !name.startsWith(SOCKET_PREFIX) && !name.startsWith(SUCCESSOR_PREFIX);
       if (isContender && name !== ownFile) rmSync(join(directory, name), { force: true });
     }
     if (readHolder(lock)?.token !== head?.token) return false;
@@ -244,9 +243,7 @@ function becomeHead(directory: string, ownFile: string, chain: Chain, isSilent: 
   }
 }
 
-/**
- * Gives a file a second name, which must be new. @returns false on file systems where a file can have only one name.
- */
+/** Creates a hard link, whose name must be new. @returns false on file systems without hard links. */
 function tryLink(file: string, name: string): boolean {
   try {
     linkSync(file, name);
@@ -254,17 +251,17 @@ function tryLink(file: string, name: string): boolean {
   } catch (error) {
     if (codeOf(error) === "ENOENT") throw error;
     if (codeOf(error) !== "EEXIST") return false;
-    // A file server whose answer was lost is asked again, and then refuses what it did the first time.
+    // If a file server's reply was lost, the request is retried and fails although the first attempt succeeded.
     if (readIfThere(name) === readIfThere(file)) return true;
     throw error;
   }
 }
 
-/** Removes the files of other contenders. The doors of living threads stay, since those may become the next holder. */
+/** Removes other contenders' files, except the liveness sockets of live threads, which may become the next holder. */
 async function removeContenders(directory: string, { door }: Holder): Promise<void> {
   for (const name of readdirSync(directory)) {
     if (!name.startsWith(PREFIX) || name === door) continue;
-    if (name.startsWith(DOOR_PREFIX) && (await probe(directory, name)) === "open") continue;
+    if (name.startsWith(SOCKET_PREFIX) && (await probe(directory, name)) === "open") continue;
     rmSync(join(directory, name), { force: true });
   }
 }

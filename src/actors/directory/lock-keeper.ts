@@ -8,26 +8,26 @@ import type { HeldLock } from "../shared/held-lock.ts";
 import { type Moment, momentNow, msSince } from "../shared/moment.ts";
 import { hasContenders, inUse, lockFile, remainHolder } from "./lock-chain.ts";
 
-const KEEP_EVERY_MS = 1_000;
+const RENEW_EVERY_MS = 1_000;
 
 export interface KeeperOptions {
   /** Called each time it is certain that no other thread can take the directory before `at` + `FRESH_MS`. */
-  readonly onSure: (at: Moment) => void;
+  readonly onConfirmed: (at: Moment) => void;
   /** Called when another thread has taken the directory. */
   readonly onLost: (error: RaftError) => void;
 }
 
 /**
- * Renews the lock of a directory for its holder.
+ * Renews a directory's lock on behalf of its holder.
  *
- * Other threads of the same machine see by the holder's door that it is alive (see liveness-socket.ts). Other machines do not, and
- * on a file system without sockets there is no door. So the keeper also writes a beat, a time stamp, into the lock. On
- * a local disk it does so only while another thread waits to take over. Where other machines can reach the files it
- * always does, since it would notice a waiting thread too late.
+ * Threads on the same machine can probe the holder's liveness socket (see liveness-socket.ts). Other machines cannot,
+ * and some file systems do not support sockets, so the keeper also writes a heartbeat, a timestamp, into the lock. On a
+ * local disk it does so only while a contender is waiting. On a shared file system it always does, since it would
+ * notice a contender too late.
  *
- * Another thread takes over only after a silence of twice `FRESH_MS`. So a holder whose last beat is older than
- * `FRESH_MS`, because its process, its machine or the network stood still, must not continue before it has made sure
- * that it was not replaced.
+ * A contender takes over only after a silence of twice `FRESH_MS`. A holder whose last heartbeat is older than
+ * `FRESH_MS`, because its process, its machine or the network stalled, must therefore confirm that it was not replaced
+ * before it continues.
  */
 export class LockKeeper {
   readonly #lock: HeldLock;
@@ -35,13 +35,13 @@ export class LockKeeper {
   readonly #isLocal: boolean;
   #timer: NodeJS.Timeout | undefined;
   /**
-   * The lock's open file, and the position of the beat in it. It stays open, since an app may run out of file
+   * The open lock file, and the offset of the heartbeat in it. It stays open because an app may run out of file
    * descriptors.
    */
   #file: { readonly descriptor: number; readonly beatAt: number } | undefined;
   #confirmedAt: Moment;
-  /** Set while the keeper makes sure that the lock was not taken. */
-  #makingSure: Promise<void> | undefined;
+  /** Set while the keeper is reacquiring the lock to confirm that it was not taken. */
+  #reacquiring: Promise<void> | undefined;
   #isLost = false;
 
   constructor(lock: HeldLock, options: KeeperOptions) {
@@ -56,36 +56,36 @@ export class LockKeeper {
     return this.#isLost;
   }
 
-  /** Starts to renew the lock. Resolves after the first check. The timer does not keep this thread alive. */
+  /** Starts renewing the lock, and resolves after the first check. The timer does not keep this thread alive. */
   async start(): Promise<void> {
     clearInterval(this.#timer);
-    this.#timer = setInterval(() => this.#keep(), KEEP_EVERY_MS).unref();
+    this.#timer = setInterval(() => this.#renew(), RENEW_EVERY_MS).unref();
     this.#open();
-    this.#keep();
-    await this.#makingSure;
+    this.#renew();
+    await this.#reacquiring;
   }
 
   /** Stops renewing the lock. Resolves when nothing is read or written any more. */
   async stop(): Promise<void> {
     clearInterval(this.#timer);
-    await this.#makingSure;
+    await this.#reacquiring;
     this.#close();
   }
 
-  /** Checks the lock once, and writes a beat if needed. */
-  #keep(): void {
-    if (this.#makingSure !== undefined || this.#isLost) return;
+  /** Checks the lock once, and writes a heartbeat if needed. */
+  #renew(): void {
+    if (this.#reacquiring !== undefined || this.#isLost) return;
     const at = momentNow();
-    // The contenders are read before the head. One that became the holder in between is no contender any more, but is
-    // at the head.
-    const isAwaited = this.#hasContenders();
+    // Read the contenders before the head: one that becomes the holder in between is no longer a contender, but is at
+    // the head.
+    const isContended = this.#hasContenders();
     const head = this.#readHead();
-    if (head !== undefined && head.owner !== this.#lock.names.owner) this.#giveUp(inUse(this.#lock.directory, head));
-    else if (!isAwaited) this.#confirm(at);
+    if (head !== undefined && head.owner !== this.#lock.names.owner) this.#markLost(inUse(this.#lock.directory, head));
+    else if (!isContended) this.#confirm(at);
     else if (this.#beat() && msSince(this.#confirmedAt) < FRESH_MS) this.#confirm(at);
     else {
-      this.#makingSure = this.#makeSure().finally(() => {
-        this.#makingSure = undefined;
+      this.#reacquiring = this.#reacquire().finally(() => {
+        this.#reacquiring = undefined;
       });
     }
   }
@@ -98,7 +98,7 @@ export class LockKeeper {
     }
   }
 
-  /** Undefined also if the lock cannot be read. Writing the beat then fails too, and `#makeSure` finds out why. */
+  /** Also undefined if the lock is unreadable. The heartbeat then fails too, and `#reacquire` finds out why. */
   #readHead(): Holder | undefined {
     try {
       return readHolder(lockFile(this.#lock.directory));
@@ -126,7 +126,7 @@ export class LockKeeper {
       const descriptor = openSync(lockFile(this.#lock.directory), "r+");
       this.#file = { descriptor, beatAt: fstatSync(descriptor).size - BEAT_FROM_END };
     } catch {
-      // Without the file the next beat fails. `#makeSure` then writes a new lock, and opens that.
+      // Without the file the next heartbeat fails, and `#reacquire` writes and opens a new lock.
     }
   }
 
@@ -136,35 +136,35 @@ export class LockKeeper {
     try {
       if (file !== undefined) closeSync(file.descriptor);
     } catch {
-      // A network file system may report here that a beat was not written. The file is closed nevertheless.
+      // A network file system may report a failed heartbeat write here. The file is closed regardless.
     }
   }
 
   #confirm(at: Moment): void {
     this.#confirmedAt = at;
-    this.#options.onSure(at);
+    this.#options.onConfirmed(at);
   }
 
-  async #makeSure(): Promise<void> {
+  async #reacquire(): Promise<void> {
     const { directory, names } = this.#lock;
-    // Windows does not replace an open file.
+    // Windows cannot replace an open file.
     this.#close();
     try {
       const at = await remainHolder(directory, { ...names, token: randomUUID() });
       this.#confirm(at);
     } catch (error) {
-      if (error instanceof RaftError && error.code === "ERR_DIRECTORY_IN_USE") this.#giveUp(error);
+      if (error instanceof RaftError && error.code === "ERR_DIRECTORY_IN_USE") this.#markLost(error);
       // Any other error comes from the disk or the network. The next check tries again.
     }
     this.#open();
   }
 
-  #giveUp({ message }: RaftError): void {
+  #markLost({ message }: RaftError): void {
     this.#isLost = true;
     this.#options.onLost(
       new RaftError(
         "ERR_DIRECTORY_IN_USE",
-        `another process took the directory while this one stood still: ${message}`,
+        `another process took the directory while this one was stalled: ${message}`,
       ),
     );
   }

@@ -9,8 +9,8 @@ import { lockDirectory } from "./directory-lock.ts";
 const NAME = new RegExp(`^${TEMPORARY_PREFIX}[A-Za-z0-9]{6}$`);
 
 /**
- * Removes the temporary folders of clusters that were killed before they could do so themselves. It removes only
- * folders of this user, whose lock says that they are temporary and whose holder is certainly dead. Errors are ignored.
+ * Removes the temporary folders of clusters that were killed before they could clean up. A folder is removed only if it
+ * belongs to this user, its lock marks it as temporary, and its holder is certainly dead. Errors are ignored.
  */
 export async function removeAbandoned(): Promise<void> {
   for (const name of await readdir(tmpdir()).catch(() => [])) {
@@ -19,7 +19,7 @@ export async function removeAbandoned(): Promise<void> {
     try {
       if (await isAbandoned(path)) await remove(path);
     } catch {
-      // Another process has removed the folder, or this one may not.
+      // Another process has removed the folder, or this one lacks permission.
     }
   }
 }

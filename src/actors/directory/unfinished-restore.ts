@@ -5,22 +5,22 @@ import type { PeerId } from "../../raft/message.ts";
 import { replaceSynced } from "./durable-files.ts";
 
 /*
- * `restore` makes the stores of a cluster first, and `cluster.json` last. Meanwhile the file `.restoring` names the
- * folders that it makes. If the process dies, `Supervisor.start` refuses the directory, and the next restore removes the
- * remains.
+ * `restore` creates a cluster's stores first and `cluster.json` last. In between, the marker file `.restoring` lists
+ * the folders being created. If the process dies, `Supervisor.start` rejects the directory, and the next restore
+ * removes the remains.
  */
-const NOTE_FILE = ".restoring";
+const MARKER_FILE = ".restoring";
 const CLUSTER_FILE = "cluster.json";
 
 /** Whether a restore into the directory has begun and was not completed. */
 export function isRestoreUnfinished(directory: string): boolean {
-  return existsSync(join(directory, NOTE_FILE)) && !existsSync(join(directory, CLUSTER_FILE));
+  return existsSync(join(directory, MARKER_FILE)) && !existsSync(join(directory, CLUSTER_FILE));
 }
 
 /**
- * Notes on disk that a restore makes the stores of these peers. The caller must have locked the directory. The remains
- * of an earlier restore are removed.
- * @throws RaftError `ERR_INVALID_OPTION` if there is anything else in the directory.
+ * Durably records that a restore is creating the stores of these peers, after removing the remains of any earlier
+ * restore. The caller must have locked the directory.
+ * @throws RaftError `ERR_INVALID_OPTION` if the directory contains anything else.
  */
 export function beginRestore(directory: string, peers: readonly PeerId[]): void {
   discardUnfinished(directory);
@@ -28,33 +28,33 @@ export function beginRestore(directory: string, peers: readonly PeerId[]): void 
   if (found !== undefined) {
     throw new RaftError(
       "ERR_INVALID_OPTION",
-      `${directory} is not empty: there is ${found}; restore into a new directory`,
+      `${directory} is not empty: it contains ${found}; restore into a new directory`,
     );
   }
-  replaceSynced(join(directory, NOTE_FILE), JSON.stringify({ peers }));
+  replaceSynced(join(directory, MARKER_FILE), JSON.stringify({ peers }));
 }
 
 /** Removes the remains of an interrupted restore, if there are any. The caller must have locked the directory. */
 export function discardUnfinished(directory: string): void {
   if (!isRestoreUnfinished(directory)) return;
-  const { peers } = JSON.parse(readFileSync(join(directory, NOTE_FILE), "utf8")) as { peers: PeerId[] };
+  const { peers } = JSON.parse(readFileSync(join(directory, MARKER_FILE), "utf8")) as { peers: PeerId[] };
   discardRestore(directory, peers);
 }
 
-/** Removes the note. Call it when `cluster.json` is on disk. */
+/** Removes the marker. Call this once `cluster.json` is durable. */
 export function endRestore(directory: string): void {
-  rmSync(join(directory, NOTE_FILE));
+  rmSync(join(directory, MARKER_FILE));
 }
 
-/** Removes everything that the restore has made. */
+/** Removes everything that the restore has created. */
 export function discardRestore(directory: string, peers: readonly PeerId[]): void {
-  for (const name of [CLUSTER_FILE, ...peers, NOTE_FILE])
+  for (const name of [CLUSTER_FILE, ...peers, MARKER_FILE])
     rmSync(join(directory, name), { recursive: true, force: true });
 }
 
 /**
- * Whether a file may be in an empty directory: a lock, an incomplete file of flotilla, or the `lost+found` of a new
- * disk.
+ * Whether a directory with this file still counts as empty: a lock, a temporary file of flotilla, or the `lost+found`
+ * of a new disk.
  */
 function mayStay(name: string): boolean {
   return /^(lock|\.lock-.*|\..*\.new|lost\+found)$/.test(name);

@@ -5,10 +5,10 @@ import { Unpackr } from "msgpackr/unpack";
 import { RaftError } from "../../base/errors.ts";
 import type { RaftRecord, RecordedStep, RecordSink, RecordStart } from "./record.ts";
 
-/** The size at which a record ends. Its last frame says that the rest is missing. */
+/** The maximum size of a record. The last frame of a truncated record says that the rest is missing. */
 const MAX_RECORD_BYTES = 1 << 28;
 
-/** How many bytes are collected before they are written, even if no `flush` is called. */
+/** How many bytes are buffered before they are written without a `flush`. */
 const BUFFER_BYTES = 1 << 16;
 
 const LENGTH_BYTES = 4;
@@ -16,15 +16,15 @@ const LENGTH_BYTES = 4;
 /** The last frame of a record that reached its maximum size. */
 const CUT = "cut";
 
-/** The names of properties are written once, where they first occur. So the frames can only be decoded in order. */
+/** Property names are written only where they first occur, so frames must be decoded in order. */
 const FORMAT = { sequential: true, useRecords: true, useToJSON: false } as const;
 
 /**
- * A file with the record of one start of a peer. It consists of frames: a length in 4 bytes, little-endian, and that
- * many bytes of MessagePack. The first frame is a `RecordStart`, and each other one a `RecordedStep`.
+ * A file with the record of one incarnation of a peer. It consists of frames: a 4-byte little-endian length, and that
+ * many bytes of MessagePack. The first frame is a `RecordStart`, and the others are `RecordedStep`s.
  *
- * Writes do not wait for the disk. So the file survives the end of the thread and of the process, but not that of the
- * machine, and its last frame may be incomplete.
+ * Writes are not flushed to disk, so the file survives the death of the thread or the process but not of the machine,
+ * and its last frame may be incomplete.
  */
 export class RecordFile implements RecordSink {
   readonly #path: string;
@@ -38,8 +38,8 @@ export class RecordFile implements RecordSink {
 
   /**
    * @param path the path of the file, which must not exist. Its folder is created if needed.
-   * @throws RaftError `ERR_STORAGE_FAILED` if the file exists or cannot be created. All other methods throw it if the
-   * disk refuses.
+   * @throws RaftError `ERR_STORAGE_FAILED` if the file exists or cannot be created. All other methods throw it if a
+   * write fails.
    */
   constructor(path: string, maxBytes = MAX_RECORD_BYTES) {
     this.#path = path;
@@ -104,7 +104,7 @@ export class RecordFile implements RecordSink {
   }
 }
 
-/** The end of the name of every record. The peer and its incarnation come before it. */
+/** The suffix of every record's file name, after the peer and its incarnation. */
 export const RECORD_SUFFIX = ".record";
 
 /** The path of a record in its folder. */
@@ -113,13 +113,13 @@ export function recordPath(folder: string, peer: string, incarnation: number): s
 }
 
 /**
- * Reads a file that a {@link RecordFile} has written. An incomplete last frame is left out: no other peer, and not the
- * disk, has seen the effects of that step.
- * @returns undefined if not even the first frame is complete.
+ * Reads a file written by a {@link RecordFile}. An incomplete last frame is ignored, since neither another peer nor the
+ * disk has seen the effects of that step.
+ * @returns undefined if even the first frame is incomplete.
  * @throws RaftError `ERR_STORAGE_CORRUPT` if the file is not a record.
  */
 export function readRecord(path: string): RaftRecord | undefined {
-  // Not a Buffer: a deep comparison would tell it from a Uint8Array with the same bytes.
+  // Not a Buffer, which a deep comparison would distinguish from a Uint8Array with the same bytes.
   const bytes = new Uint8Array(readFileSync(path));
   const view = new DataView(bytes.buffer);
   const unpackr = new Unpackr({ ...FORMAT });
@@ -138,10 +138,10 @@ export function readRecord(path: string): RaftRecord | undefined {
   if (isCut) frames.pop();
   const [start, ...steps] = frames;
   if (start === undefined) return undefined;
-  if ((start as Partial<RecordStart>).format !== 1) throw notARecord(path, "it does not begin as one of format 1");
+  if ((start as Partial<RecordStart>).format !== 1) throw notARecord(path, "it does not start with a format 1 header");
   return { start: start as RecordStart, steps: steps as RecordedStep[], isCut };
 }
 
 function notARecord(path: string, why: string, cause?: unknown): RaftError {
-  return new RaftError("ERR_STORAGE_CORRUPT", `${path} is no record of a peer: ${why}`, { cause });
+  return new RaftError("ERR_STORAGE_CORRUPT", `${path} is not a record of a peer: ${why}`, { cause });
 }

@@ -97,7 +97,7 @@ export interface RecordedState {
   readonly wakeAt: number;
 }
 
-/** What the algorithm asked its surroundings for during a call, with the answers. */
+/** The random numbers and store reads that the algorithm requested during a call, with their results. */
 export interface Asked {
   /** The random numbers. */
   readonly drawn: number[];
@@ -110,11 +110,11 @@ export interface Asked {
 /** A call of the algorithm with all its effects. */
 export interface RecordedStep {
   readonly call: RecordedCall;
-  /** Undefined: the algorithm asked for nothing. */
+  /** Undefined if the algorithm requested nothing. */
   readonly asked?: Asked | undefined;
-  /** The new values of the state's fields that have changed. Undefined: none has. */
+  /** The new values of the fields that changed. Undefined if none did. */
   readonly changed?: Partial<RecordedState> | undefined;
-  /** The error that the call threw. The peer's thread ends then. */
+  /** The error that the call threw, after which the peer's thread exits. */
   readonly threw?: string | undefined;
 }
 
@@ -128,20 +128,20 @@ export interface RecordStart {
   readonly state: RecordedState;
 }
 
-/** The record of one start of a peer. */
+/** The record of one incarnation of a peer. */
 export interface RaftRecord {
   readonly start: RecordStart;
   readonly steps: readonly RecordedStep[];
   /**
-   * Whether the record reached its maximum size before the peer ended. It is then unknown whether the last write was
+   * Whether the record reached its maximum size before the peer exited. If so, it is unknown whether the last write
    * completed.
    */
   readonly isCut: boolean;
 }
 
 /**
- * Takes the record of one start of a peer, in order. What it is given belongs to the sink alone, and is not changed
- * later.
+ * Receives the record of one incarnation of a peer, in order. The sink owns the values that it is passed, and they are
+ * not modified later.
  */
 export interface RecordSink {
   start(start: RecordStart): void;

@@ -13,15 +13,15 @@ import { TracedRaft } from "./traced-raft.ts";
 /** Where a {@link RecordedRaft} writes its record. */
 export interface RecordTargets {
   readonly sink: RecordSink;
-  /** Takes the steps of the trace. Default: there is no trace. */
+  /** Receives the steps of the trace. Default: no trace. */
   readonly tell?: ((step: TraceStep) => void) | undefined;
   /** The digests to use. A replay knows the digests of some bytes, but not the bytes. */
   readonly digests?: Digests | undefined;
 }
 
 /**
- * The algorithm with a record of each call: its arguments, what it asked its surroundings for, its result, and what it
- * changed. The algorithm depends on nothing else, so the same input gives the same record again.
+ * The algorithm with a record of each call: its arguments, the random numbers and store reads that it requested, its
+ * result, and what it changed. The algorithm depends on nothing else, so the same input reproduces the same record.
  */
 export class RecordedRaft extends TracedRaft {
   readonly #sink: RecordSink;

@@ -9,32 +9,32 @@ type Watched = Pick<Raft, "role" | "currentTerm" | "votedFor" | "leader" | "comm
 /** The state of a peer's algorithm, which a reporter reads. */
 export type Reported = Watched & Pick<Raft, "log" | "snapshot">;
 
-/** Decides which steps are told. Elections and what is rare are always told. */
+/** Samples the steps to report. Elections and other rare steps are always reported. */
 export interface Thinning {
-  /** Whether to tell of one more message or write of the kind that each command causes. */
+  /** Whether to report another message or write of the kind that every command causes. */
   takesRoutine(): boolean;
-  /** Whether to tell of one more change of the commit index. */
+  /** Whether to report another change of the commit index. */
   takesCommit(): boolean;
 }
 
-/** Turns what a peer's algorithm is given and does into the steps of a trace. */
+/** Turns the inputs and outputs of a peer's algorithm into the steps of a trace. */
 export class StepReporter {
   readonly #raft: Reported;
   readonly #now: () => number;
-  readonly #tell: (step: TraceStep) => void;
+  readonly #report: (step: TraceStep) => void;
   readonly #thinning: Thinning | undefined;
   #before: Watched;
   /** The messages that are sent when the current write is complete. */
   #waiting: Effects["after"] = [];
 
   /**
-   * @param tell takes the steps in order. It must not call the algorithm.
-   * @param thinning undefined: all steps are told.
+   * @param report receives the steps in order. It must not call the algorithm.
+   * @param thinning if undefined, all steps are reported.
    */
-  constructor(raft: Reported, now: () => number, tell: (step: TraceStep) => void, thinning?: Thinning) {
+  constructor(raft: Reported, now: () => number, report: (step: TraceStep) => void, thinning?: Thinning) {
     this.#raft = raft;
     this.#now = now;
-    this.#tell = tell;
+    this.#report = report;
     this.#thinning = thinning;
     this.#before = watchedOf(raft);
   }
@@ -46,12 +46,12 @@ export class StepReporter {
     this.#add({ kind: "start", currentTerm, votedFor, firstIndex, lastIndex, snapshotIndex: snapshot?.index ?? 0 });
   }
 
-  /** The algorithm is about to get a message. */
+  /** The algorithm is about to receive a message. */
   received(from: PeerId, message: Message): void {
-    if (this.#takes(message)) this.#add({ kind: "receive", from, message: withoutLoad(message) });
+    if (this.#shouldReport(message)) this.#add({ kind: "receive", from, message: withoutPayload(message) });
   }
 
-  /** The algorithm is about to hear that a peer's thread has ended. */
+  /** The algorithm is about to be notified that a peer's thread has exited. */
   died(peer: PeerId, incarnation: number): void {
     this.#add({ kind: "peer-died", peer, incarnation });
   }
@@ -87,7 +87,7 @@ export class StepReporter {
     this.#before = { role, currentTerm, votedFor, leader, commitIndex };
   }
 
-  /** The algorithm has said what is to be sent and written. */
+  /** The algorithm has returned the messages to send and the write to perform. */
   decided({ before, save, after, restore }: Effects): void {
     this.#sent(before);
     if (save?.truncateFrom !== undefined) this.#add({ kind: "truncate", from: save.truncateFrom });
@@ -102,13 +102,13 @@ export class StepReporter {
     else this.#waiting = after;
   }
 
-  /** The write is complete, and the algorithm is about to hear of it. */
+  /** The write is complete, and the algorithm is about to be notified. */
   saved(): void {
-    // Without the steps before it, it would say nothing.
+    // This step is meaningless if the steps before it were sampled out.
     if (this.#thinning === undefined) this.#add({ kind: "saved" });
   }
 
-  /** What waited for the write is sent now. */
+  /** The messages that waited for the write are now being sent. */
   released(): void {
     this.#sent(this.#waiting);
     this.#waiting = [];
@@ -120,7 +120,7 @@ export class StepReporter {
 
   #sent(outgoing: Effects["after"]): void {
     for (const { to, message } of outgoing) {
-      if (this.#takes(message)) this.#add({ kind: "send", to, message: withoutLoad(message) });
+      if (this.#shouldReport(message)) this.#add({ kind: "send", to, message: withoutPayload(message) });
     }
   }
 
@@ -128,11 +128,11 @@ export class StepReporter {
     return this.#thinning?.takesRoutine() ?? true;
   }
 
-  #takes(message: Message): boolean {
+  #shouldReport(message: Message): boolean {
     if (this.#thinning === undefined) return true;
     switch (message.type) {
       case "AppendEntries":
-        // Heartbeats would hide all else. What a follower learns from one is a step of its own.
+        // Heartbeats would drown out everything else. What a follower learns from one is reported as a separate step.
         return message.batches.length > 0 && this.#thinning.takesRoutine();
       case "AppendEntriesReply":
         return !message.success || (message.matchIndex > message.prevLogIndex && this.#thinning.takesRoutine());
@@ -147,7 +147,7 @@ export class StepReporter {
   }
 
   #add(step: UntimedStep): void {
-    this.#tell({ at: this.#now(), ...step });
+    this.#report({ at: this.#now(), ...step });
   }
 }
 
@@ -155,7 +155,7 @@ function watchedOf({ role, currentTerm, votedFor, leader, commitIndex }: Watched
   return { role, currentTerm, votedFor, leader, commitIndex };
 }
 
-function withoutLoad(message: Message): TracedMessage {
+function withoutPayload(message: Message): TracedMessage {
   switch (message.type) {
     case "AppendEntries": {
       const { batches, ...rest } = message;

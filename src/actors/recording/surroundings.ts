@@ -4,8 +4,8 @@ import type { RaftOptions } from "../../raft/options.ts";
 import type { Asked, Digests } from "./record.ts";
 
 /**
- * Records what the algorithm asks for during a call. Others may read from the same store between calls, which is not
- * recorded.
+ * Records the random numbers and store reads that the algorithm requests during a call. Reads of the same store between
+ * calls are not recorded.
  */
 export class Surroundings {
   readonly random: Random;
@@ -37,7 +37,7 @@ export class Surroundings {
     this.#asked = { drawn: [], read: [], chunks: [] };
   }
 
-  /** @returns undefined if the algorithm asked for nothing. */
+  /** @returns undefined if the algorithm requested nothing. */
   end(): Asked | undefined {
     const asked = this.#asked;
     this.#asked = undefined;

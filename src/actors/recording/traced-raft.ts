@@ -6,20 +6,20 @@ import { type Appended, Raft } from "../../raft/raft.ts";
 import type { TraceStep } from "../shared/protocol.ts";
 import { StepReporter } from "./step-reporter.ts";
 
-/** Creates the algorithm of a peer. `tell` takes the steps of its trace. Undefined: there is none. */
+/** Creates a peer's algorithm. `report` receives the steps of its trace, and is undefined if there is none. */
 export type RaftFactory = (
   options: RaftOptions,
   stored: Stored,
   reader: StoreReader,
   clock: { now(): number },
-  tell: ((step: TraceStep) => void) | undefined,
+  report: ((step: TraceStep) => void) | undefined,
 ) => Raft;
 
 /** Creates a plain `Raft`, or a {@link TracedRaft} if there is a trace. */
-export const createRaft: RaftFactory = (options, stored, reader, clock, tell) =>
-  tell === undefined
+export const createRaft: RaftFactory = (options, stored, reader, clock, report) =>
+  report === undefined
     ? new Raft(options, stored, reader, clock.now())
-    : new TracedRaft(options, stored, reader, clock, tell);
+    : new TracedRaft(options, stored, reader, clock, report);
 
 /**
  * The algorithm with a trace. It reports each input, then what the input has changed, then the messages and writes that
@@ -28,16 +28,16 @@ export const createRaft: RaftFactory = (options, stored, reader, clock, tell) =>
 export class TracedRaft extends Raft {
   readonly #reporter: StepReporter;
 
-  /** @param tell takes the steps in order. It must not call the algorithm. */
+  /** @param report receives the steps in order. It must not call the algorithm. */
   constructor(
     options: RaftOptions,
     stored: Stored,
     reader: StoreReader,
     clock: { now(): number },
-    tell: (step: TraceStep) => void,
+    report: (step: TraceStep) => void,
   ) {
     super(options, stored, reader, clock.now());
-    this.#reporter = new StepReporter(this, () => clock.now(), tell);
+    this.#reporter = new StepReporter(this, () => clock.now(), report);
     this.#reporter.started();
   }
 

@@ -7,8 +7,8 @@ import type { StepReporter } from "./step-reporter.ts";
 export type Driven = Pick<Raft, "step" | "propose" | "advance" | "peerDied" | "effects" | "saved">;
 
 /**
- * An algorithm whose steps somebody wants to hear for a while. A peer calls it in the place of the algorithm itself, so
- * that it costs nothing before and afterwards. {@link TracedRaft} is for those that tell their steps all their lives.
+ * Wraps the algorithm to report its steps temporarily. A peer calls it instead of the algorithm only while there are
+ * subscribers, so it costs nothing otherwise. {@link TracedRaft} reports steps for its whole lifetime.
  */
 export class WatchedRaft implements Driven {
   readonly #raft: Driven;

@@ -1,28 +1,28 @@
 import { type Moment, momentNow, msSince } from "./moment.ts";
 
 /**
- * How long a holder may use its directory after it last made sure that it still holds it. Another thread replaces a
- * silent holder only after twice this time (`SILENT_MS` in holder.ts), so that writes which had begun can end.
+ * How long a holder may use its directory after it last confirmed that it holds the lock. A silent holder is replaced
+ * only after twice this time (`SILENT_MS` in holder.ts), so that writes in progress can finish.
  */
 export const FRESH_MS = 3_000;
 
-/** The unit of a deadline. As an Int32, a deadline comes round again after 13 years. */
+/** The resolution of a deadline. As an Int32, a deadline wraps around after 13 years. */
 const UNIT_MS = 100;
 const MONOTONIC = 0;
 const WALL = 1;
 
-/** The memory of a closed fence. */
+/** Allocates the shared memory of a fence, which starts closed. */
 export function createFence(): SharedArrayBuffer {
   return new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT);
 }
 
 /**
- * Keeps a supervisor from using a directory that another one may have taken. Peers call `pass` before they write to the
- * disk and before they answer clients.
+ * Keeps a supervisor from using a directory that another one may have taken over. Peers call `pass` before they write
+ * to disk and before they reply to clients.
  *
- * The fence is a deadline in memory that all threads of the supervisor share. The thread that keeps the directory's
- * lock moves it forward while it is certain that no other thread has taken the directory (see lock-keeper.ts). After
- * the deadline, `pass` blocks.
+ * The fence is a deadline in memory shared by all threads of the supervisor. The thread that renews the directory's
+ * lock extends it for as long as it is certain to hold the lock (see lock-keeper.ts). After the deadline, `pass`
+ * blocks.
  */
 export class Fence {
   readonly #words: Int32Array;
@@ -36,21 +36,18 @@ export class Fence {
     this.#moveTo(FRESH_MS - msSince(at));
   }
 
-  /** Closes the fence for good: another supervisor has the directory. */
+  /** Closes the fence permanently, because another supervisor has the directory. */
   close(): void {
     this.#moveTo(0);
   }
 
-  /** Whether the directory certainly belongs to this supervisor now. */
+  /** Whether this supervisor is certain to own the directory right now. */
   get isOpen(): boolean {
     const { monotonic, wall } = momentNow();
     return isAhead(Atomics.load(this.#words, MONOTONIC), monotonic) && isAhead(Atomics.load(this.#words, WALL), wall);
   }
 
-  /**
-   * Returns as soon as the directory certainly belongs to this supervisor, and never if another one has it. Blocks this
-   * thread until then.
-   */
+  /** Blocks until this supervisor is certain to own the directory. Never returns if another one has taken it. */
   pass(): void {
     for (;;) {
       const seen = Atomics.load(this.#words, MONOTONIC);

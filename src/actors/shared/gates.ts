@@ -2,21 +2,18 @@ import { GateState, takeGateSync } from "../../storage/gate.ts";
 import { performance } from "../../timers.ts";
 
 /**
- * The gates of all threads of a supervisor's peers, in memory that all its threads share; see storage/gate.ts. Word 0
- * says whether the supervisor is closing, and word 1 counts the gates in use. Each start of a peer gets the next gate.
- * No gate is used twice, so one that was taken to end a thread never stops another.
+ * The gates of all peer threads of a supervisor, in shared memory; see storage/gate.ts. Word 0 says whether the
+ * supervisor is closing, and word 1 counts the gates handed out. Each start of a peer gets the next gate. Gates are
+ * never reused, so a gate that was taken to terminate one thread cannot block another.
  */
 const CLOSING = 0;
 const COUNT = 1;
 const FIRST = 2;
 
-/**
- * Enough for a peer that dies every second for three days. The system provides only the part of this megabyte that is
- * used.
- */
+/** Enough for a peer that dies every second for three days. The OS backs only the used part of this megabyte. */
 const WORDS = 1 << 18;
 
-/** How long the exit of a thread may wait until all peers have left native code. */
+/** How long an exiting thread waits for all peers to leave native code. */
 const EXIT_DEADLINE_MS = 1_000;
 
 export function createGates(): SharedArrayBuffer {
@@ -29,17 +26,17 @@ export function nextGate(gates: Int32Array): number | undefined {
   const gate = FIRST + Atomics.add(gates, COUNT, 1);
   if (gate >= gates.length) return undefined;
   Atomics.store(gates, gate, GateState.held);
-  // `closeGates` is called before the count is read. So either this check sees the closing, or the other thread sees
-  // this gate.
+  // The exiting thread calls `closeGates` before it reads the count, so either this check sees the flag or that thread
+  // sees this gate.
   return Atomics.load(gates, CLOSING) === 0 ? gate : undefined;
 }
 
-/** Gives out no further gates, so that no peer can be started. */
+/** Stops handing out gates, so that no more peers can start. */
 export function closeGates(gates: Int32Array): void {
   Atomics.store(gates, CLOSING, 1);
 }
 
-/** Marks the gate of a thread that has ended, so that nothing waits for it. */
+/** Marks the gate of an exited thread as taken, so that nothing waits for it. */
 export function retireGate(gates: Int32Array, gate: number): void {
   Atomics.store(gates, gate, GateState.killed);
   Atomics.notify(gates, gate);
@@ -48,9 +45,9 @@ export function retireGate(gates: Int32Array, gate: number): void {
 const guarded = new Set<Int32Array>();
 
 /**
- * Takes all gates when this thread exits, so that no peer is in native code when its thread is ended. Otherwise the
- * process could hang or abort. A thread has one exit listener for all its supervisors.
- * @returns a function that ends this.
+ * Takes all gates when this thread exits, so that no peer is terminated in native code, which could hang or abort the
+ * process. A thread has one exit listener for all its supervisors.
+ * @returns a function that removes the guard.
  */
 export function guardExit(gates: Int32Array): () => void {
   if (guarded.size === 0) process.on("exit", takeAllGates);

@@ -1,7 +1,7 @@
 import type { Names } from "../../storage/lock/holder.ts";
 import type { Moment } from "./moment.ts";
 
-/** The lock of a directory, in the form in which one thread hands it over to another. */
+/** A directory lock as plain data, for handing over to another thread. */
 export interface HeldLock {
   readonly directory: string;
   readonly names: Names;

@@ -1,35 +1,35 @@
 /**
- * The calls of a state machine. Each peer writes the call that it is in to shared memory. So the supervisor can name the
- * call if it never returns, or if the thread died in it.
+ * The kinds of state machine call. Each peer publishes its current call in shared memory, so that the supervisor can
+ * name the call if it never returns or the thread dies in it.
  */
 const CALLS = ["none", "load", "apply", "query", "snapshot", "restore"] as const;
 
 /**
- * A call of the state machine. `load` imports its module and creates the instance. The others are its methods. For
- * `snapshot` and `restore`, the work from one chunk to the next counts as one call.
+ * A state machine call. `load` imports the module and creates the instance; the others are its methods. For `snapshot`
+ * and `restore`, the work from one chunk to the next counts as one call.
  */
 export type MachineCall = (typeof CALLS)[number];
 
-/** The call that a peer is in, and its entry: the one that is applied, or the last one that the state contains. */
+/** A peer's current call, with the index of the entry being applied or of the last entry that the state reflects. */
 export interface CurrentCall {
   readonly call: MachineCall;
   readonly index: number;
 }
 
 /**
- * A peer's block: the call, the entry, the number of calls, and the parts. It fills a cache line, so that peers do not slow each
- * other down.
+ * A peer's block holds the call, the index, the call count and the number of parts. It fills a cache line to avoid
+ * false sharing.
  */
 const BLOCK_FLOATS = 8;
 
-/** The memory for this number of peers. None of them is in a call. */
+/** Allocates the shared memory for `peers` peers, none of which is in a call. */
 export function createMachineCalls(peers: number): SharedArrayBuffer {
   return new SharedArrayBuffer(peers * BLOCK_FLOATS * 8);
 }
 
 /**
- * The current call of one peer. The peer's thread writes it. The supervisor reads it, and clears it after the thread
- * has died. Atomics are not needed, since the supervisor reads again and again.
+ * The current call of one peer. The peer's thread writes it; the supervisor reads it, and clears it after the thread
+ * has died. Atomics are unnecessary because the supervisor polls.
  */
 export class MachineCalls {
   readonly #floats: Float64Array;
@@ -47,7 +47,7 @@ export class MachineCalls {
     this.#floats[0] = numberOf(call);
   }
 
-  /** The current call has made progress, and its time begins anew. */
+  /** Reports progress in the current call, which restarts its timeout. */
   progress(): void {
     this.#floats[2] = this.count + 1;
   }
@@ -65,16 +65,13 @@ export class MachineCalls {
     return this.#floats[3] ?? 1;
   }
 
-  /** The number of calls and of reports of progress so far. While it stays the same, the peer is at the same point. */
+  /** The number of calls and progress reports so far. While it is unchanged, the peer has made no progress. */
   get count(): number {
     return this.#floats[2] ?? 0;
   }
 }
 
-/**
- * The position in {@link CALLS}. A `switch` costs nothing where the call is a constant, and every command enters a
- * call.
- */
+/** The position in {@link CALLS}. Every command enters a call, and a `switch` on a constant argument is free. */
 function numberOf(call: MachineCall): number {
   switch (call) {
     case "none":

@@ -1,15 +1,15 @@
 import { monotonicNanoseconds, performance } from "../../timers.ts";
 
 /**
- * A new thread reads the clocks until nothing interrupts it between two readings, but at most this often, since others
- * wait for it.
+ * A new thread samples the clocks until it gets an uninterrupted pair of readings, but at most this many times, since
+ * its start is being waited for.
  */
 const MAX_READINGS = 20;
 const CLOSE_MS = 0.01;
 
 /**
- * How many milliseconds `shared` is ahead of `own`. Both clocks must run at the same speed. A thread may stand still
- * between two readings, so the result comes from the readings that were closest together.
+ * How many milliseconds `shared` is ahead of `own`. Both clocks must run at the same rate. A thread may be preempted
+ * between two readings, so the result comes from the pair that was closest together.
  */
 export function offsetBetween(shared: () => number, own: () => number): number {
   let offset = 0;
@@ -31,7 +31,7 @@ const offset = offsetBetween(
   () => performance.now(),
 );
 
-/** The milliseconds of a clock that never goes back. All threads of the process share it. */
+/** The time in milliseconds on a monotonic clock that all threads of the process share. */
 export function monotonicNow(): number {
   return performance.now() + offset;
 }

@@ -9,9 +9,9 @@ import type { LinkMemory } from "../transport/link-memory.ts";
 import type { HeldLock } from "./held-lock.ts";
 import type { Settings } from "./settings.ts";
 
-// Every message between the threads of a cluster. Those that peers send each other travel as packets: see wire.ts.
+// Every message between the threads of a cluster, except those between peers, which travel as packets: see wire.ts.
 
-/** A RaftError as plain data. A port would copy an error without its class and its fields. */
+/** A RaftError as plain data. Posting the error itself would lose its class and its fields. */
 export interface ErrorData {
   readonly code: RaftErrorCode;
   readonly message: string;
@@ -24,11 +24,11 @@ export interface ErrorData {
 interface ForeignErrorData {
   readonly name: string;
   readonly message: string;
-  /** The code of an error of the system or of Node. */
+  /** The code of a system error or a Node error. */
   readonly code?: string | number | undefined;
 }
 
-/** Turns anything that was thrown into data. If it is not a RaftError, it gets the code `otherwise`. */
+/** Converts any thrown value to data. A value that is not a RaftError gets the code `otherwise`. */
 export function errorData(error: unknown, otherwise: RaftErrorCode): ErrorData {
   if (!(error instanceof RaftError)) {
     const cause = foreignData(error);
@@ -46,7 +46,7 @@ function foreignData(error: unknown): ForeignErrorData {
   return { name, message, ...(typeof code === "string" || typeof code === "number" ? { code } : {}) };
 }
 
-/** Turns the data into an error again. */
+/** The inverse of {@link errorData}. */
 export function fromErrorData({ code, message, outcome, leader, cause }: ErrorData): RaftError {
   const info = { outcome, leader };
   if (cause === undefined) return new RaftError(code, message, info);
@@ -122,8 +122,8 @@ export type ChannelReply =
   | { readonly kind: "trace"; readonly incarnation: number; readonly steps: readonly TraceStep[] };
 
 /**
- * An entry that a peer applied. `session`: an entry that only concerns a session. It opens the session, or has a
- * command that is not carried out, or not again.
+ * An entry that a peer applied. The kind `session` is an entry that affects only a session: it opens the session, or
+ * holds a command that is skipped, such as a duplicate.
  */
 export interface AppliedEntry {
   readonly index: number;
@@ -140,9 +140,9 @@ export type TracedMessage =
   | (Omit<AppendEntries, "batches"> & { readonly lastIndex: number })
   | (Omit<InstallSnapshot, "data"> & { readonly bytes: number });
 
-/** A step of a peer's algorithm: something that it was given, or did. */
+/** A step of a peer's algorithm: an input, or something that it did. */
 export type TraceStep = {
-  /** The time in milliseconds, on a clock that never goes back and that all threads of the process share. */
+  /** The time in milliseconds, on a monotonic clock that all threads of the process share. */
   readonly at: number;
 } & UntimedStep;
 
@@ -157,29 +157,26 @@ export type UntimedStep =
       readonly snapshotIndex: number;
     }
   | { readonly kind: "receive"; readonly from: PeerId; readonly message: TracedMessage }
-  /** The peer was told that the thread of another peer has ended. */
+  /** The peer was notified that another peer's thread has exited. */
   | { readonly kind: "peer-died"; readonly peer: PeerId; readonly incarnation: number }
   /** The peer, as the leader, has appended commands of clients to its log. */
   | { readonly kind: "propose"; readonly firstIndex: number; readonly lastIndex: number }
-  /** The peer has another role or another term. */
+  /** The peer's role or term has changed. */
   | { readonly kind: "role"; readonly role: Role; readonly currentTerm: number }
   | { readonly kind: "vote"; readonly votedFor: PeerId; readonly currentTerm: number }
-  /** The peer has learned who leads its term. */
+  /** The peer has learned which peer leads its term. */
   | { readonly kind: "follow"; readonly leader: PeerId; readonly currentTerm: number }
   | { readonly kind: "commit"; readonly commitIndex: number }
   | { readonly kind: "send"; readonly to: PeerId; readonly message: TracedMessage }
-  /** A write begins that removes the log on disk from this index on. */
+  /** The peer starts a write that truncates the log on disk from this index on. */
   | { readonly kind: "truncate"; readonly from: number }
-  /** A write begins that appends these entries to the log on disk. */
+  /** The peer starts a write that appends these entries to the log on disk. */
   | { readonly kind: "append"; readonly firstIndex: number; readonly lastIndex: number }
-  /**
-   * A write begins that replaces the current snapshot: with one of the peer's own or, if `installed`, with the
-   * leader's.
-   */
+  /** The peer starts a write that replaces the current snapshot with its own or, if `installed`, the leader's. */
   | { readonly kind: "snapshot"; readonly index: number; readonly installed: boolean }
-  /** The write is complete. The term, the vote, the entries and the snapshot of the steps before are on disk. */
+  /** The write is complete. The term, vote, entries and snapshot of the preceding steps are on disk. */
   | { readonly kind: "saved" }
-  /** The state machine has applied these entries. `applied` events tell what they are. */
+  /** The state machine has applied these entries. `applied` events carry their contents. */
   | { readonly kind: "apply"; readonly firstIndex: number; readonly lastIndex: number };
 
 // ---- between the supervisor's thread and a peer's thread
@@ -193,13 +190,13 @@ export interface PeerData {
   readonly configuration: Configuration;
   /** See `seedCommands`. */
   readonly former: readonly FormerCluster[];
-  /** Whether the peer's store has existed before. If it is missing then, the peer does not start. */
+  /** Whether the peer's store has been initialized. If so and it is missing, the peer does not start. */
   readonly born: boolean;
   /** See `RaftOptions.coldStart`. */
   readonly coldStart: boolean;
   readonly settings: Settings;
   readonly shared: SharedWords;
-  /** The flags with preloads of the app that this thread was started without. */
+  /** The app's preload flags that this thread was started without. */
   readonly leftOut: readonly string[];
   /** The index of this thread's gate. */
   readonly gate: number;
@@ -227,13 +224,15 @@ export interface SharedWords {
   readonly fence: SharedArrayBuffer;
   /** See direct-links.ts. */
   readonly links: LinkMemory;
-  /** One Int32: how many readers of events have asked for the peers' steps. Peers look at it before they read their messages. */
+  /**
+   * One Int32: how many event readers have subscribed to the peers' steps. Peers check it before draining their inbox.
+   */
   readonly watchers: SharedArrayBuffer;
 }
 
 /** A message from a peer's thread to the supervisor's. */
 export type PeerEvent =
-  /** The store is open. The peer sends nothing to other peers until it gets the order `speak`. */
+  /** The store is open. The peer sends nothing to other peers until it receives the control message `speak`. */
   | { readonly kind: "opened"; readonly incarnation: number }
   | { readonly kind: "up" }
   /** The state machine could not be loaded, and may need the app's preloads. `failed` has the error. */
@@ -241,7 +240,7 @@ export type PeerEvent =
   | { readonly kind: "failed"; readonly error: ErrorData }
   /** The peer has a new snapshot. */
   | { readonly kind: "snapshot"; readonly index: number; readonly bytes: number; readonly installed: boolean }
-  /** Nothing was applied since the last snapshot, so that one stays. */
+  /** Nothing was applied since the last snapshot, so that one is kept. */
   | { readonly kind: "snapshot-kept"; readonly index: number }
   | { readonly kind: "snapshot-failed"; readonly error: ErrorData }
   | { readonly kind: "stopped" };
@@ -275,23 +274,23 @@ export interface SupervisorData {
   readonly lock: HeldLock;
   /** The port for calls from the app's thread. */
   readonly control: MessagePort;
-  /** The port for {@link Notification}. */
+  /** The port for {@link Notification}s. */
   readonly notifications: MessagePort;
 }
 
 /**
  * An event of a cluster; see `Supervisor.events`. The types `leader`, `applied` and `trace` come from the peers, and
- * all others from the supervisor's thread. Those of one peer and one of these sources arrive in order. Those of
- * different sources may overtake each other.
+ * all others from the supervisor's thread. Events about the same peer from the same source arrive in order; events from
+ * different sources may be reordered.
  */
 export type ClusterEvent =
   /** The peer has started: it has opened its store and takes part in the cluster. */
   | { readonly type: "up"; readonly peer: PeerId; readonly incarnation: number }
   /** The peer's store is being verified before its first start. `fraction` is the verified part, from 0 to 1. */
   | { readonly type: "verify"; readonly peer: PeerId; readonly fraction: number }
-  /** The peer was elected. If another leader follows very soon, the event may be left out. */
+  /** The peer was elected. The event may be skipped if another leader follows very soon. */
   | { readonly type: "leader"; readonly peer: PeerId; readonly term: number }
-  /** The peer's thread has ended: by `crash()` if `requested`, and otherwise by itself. */
+  /** The peer's thread has exited: through `crash()` if `requested`, and otherwise on its own. */
   | {
       readonly type: "crash";
       readonly peer: PeerId;
@@ -300,27 +299,27 @@ export type ClusterEvent =
       readonly error: RaftError | undefined;
     }
   /**
-   * The peer's disk is full. Its thread has ended, so it acknowledges nothing. It is started again and again, without
-   * further events, and this does not count as crashes. An event `up` tells that there is room again.
+   * The peer's disk is full. Its thread has exited, so it acknowledges nothing. Restarts are retried indefinitely, emit
+   * no further events, and do not count as crashes. An `up` event signals that there is free space again.
    */
   | { readonly type: "disk-full"; readonly peer: PeerId; readonly error: RaftError }
-  /** The peer is started again after `delayMs`, by the option `restart`. */
+  /** The peer will be restarted after `delayMs` milliseconds, according to the `restart` option. */
   | {
       readonly type: "restart";
       readonly peer: PeerId;
       readonly delayMs: number;
-      /** The error if the thread could not be started. Undefined if it had started: then `crash` has the error. */
+      /** The error if the thread could not be started. If it did start, this is undefined and `crash` has the error. */
       readonly error?: RaftError | undefined;
     }
-  /** The peer is not started again by itself. `start()` of the peer tries once more. */
+  /** The peer has failed and is no longer restarted automatically. Its `start()` method tries again. */
   | { readonly type: "given-up"; readonly peer: PeerId; readonly error: RaftError }
-  /** The peer's thread hangs in native code and cannot be ended safely. */
+  /** The peer's thread hangs in native code and cannot be terminated safely. */
   | { readonly type: "wedged"; readonly peer: PeerId }
-  /** The peer was stopped by its method `stop()`. */
+  /** The peer was stopped by its `stop()` method. */
   | { readonly type: "down"; readonly peer: PeerId }
-  /** The peer's thread stands still, after `pause()`. */
+  /** The peer's thread was suspended by `pause()`. */
   | { readonly type: "paused"; readonly peer: PeerId }
-  /** The peer's thread continues, after `resume()`. */
+  /** The peer's thread was resumed by `resume()`. */
   | { readonly type: "resumed"; readonly peer: PeerId }
   /**
    * The injected faults have changed. `peers` are those that this peer's messages can reach now; see
@@ -339,22 +338,22 @@ export type ClusterEvent =
       readonly bytes: number;
       readonly installed: boolean;
     }
-  /** The state machine failed to give a snapshot. The last one stays, and the log continues to grow. */
+  /** The state machine failed to produce a snapshot. The previous one is kept, and the log continues to grow. */
   | { readonly type: "snapshot-failed"; readonly peer: PeerId; readonly error: RaftError }
-  /** With the option `trace`: the entries that the peer applied in one turn. */
+  /** With the `trace` option: the entries that the peer applied in one loop iteration. */
   | {
       readonly type: "applied";
       readonly peer: PeerId;
       /**
-       * How often the peer's store was opened. Each new incarnation starts to apply after its snapshot, or with the
+       * How many times the peer's store has been opened. Each incarnation starts applying after its snapshot, or at the
        * first entry.
        */
       readonly incarnation: number;
       readonly entries: readonly AppliedEntry[];
     }
   /**
-   * With the option `trace: true`: the steps of the peer's algorithm in one turn, in order. If the thread is killed,
-   * the steps of that turn are lost. The next step `start` has the state that they led to.
+   * With `trace: true`: the steps of the peer's algorithm in one loop iteration, in order. If the thread is killed,
+   * that iteration's steps are lost, and the next `start` step has the state that they led to.
    */
   | {
       readonly type: "trace";
@@ -390,10 +389,10 @@ export function eventOf(event: EventData): ClusterEvent {
 
 /** A message from the supervisor's thread to the app's. */
 export type Notification =
-  /** A peer's thread was started. `port` and `memory` are the app's end of its lane. */
+  /** A peer's thread was started. `port` and `memory` are the app's end of its client channel. */
   | { readonly kind: "channel"; readonly peer: PeerId; readonly port: MessagePort; readonly memory: SharedArrayBuffer }
   | { readonly kind: "event"; readonly event: EventData }
-  /** Another process has taken the directory, so the cluster has ended. */
+  /** Another process has taken the directory, so the cluster must stop. */
   | { readonly kind: "lost"; readonly error: ErrorData };
 
 /** The result of a call from the app's thread to the supervisor's. comlink would lose the fields of an error. */

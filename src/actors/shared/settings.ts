@@ -1,13 +1,13 @@
 import type { MachineSpec } from "../../machine/load.ts";
 import type { Durability } from "../../storage/store.ts";
 
-/** How much the peers report of what they do; see `SupervisorOptions.trace`. */
+/** How much of their activity the peers report; see `SupervisorOptions.trace`. */
 export type Trace = false | "applied" | true;
 
-/** How much of a used store is read before its peer starts; see `SupervisorOptions.verify`. */
+/** How much of an existing store is verified before its peer starts; see `SupervisorOptions.verify`. */
 export type Verify = "full" | "ends" | false;
 
-/** When a crashed peer is started again; see `RestartOptions`. */
+/** When a crashed peer is restarted; see `RestartOptions`. */
 export interface RestartSettings {
   readonly intensity: number;
   readonly periodMs: number;
@@ -15,8 +15,9 @@ export interface RestartSettings {
 }
 
 /**
- * The options of `Supervisor.start` that the cluster's threads need, checked and complete; see `SupervisorOptions`. The
- * app's thread sends this plain object to the supervisor's thread, and that sends it to each peer's.
+ * The options of `Supervisor.start` that the cluster's threads need, validated and with defaults; see
+ * `SupervisorOptions`. The app's thread sends this plain object to the supervisor's thread, which passes it on to each
+ * peer.
  */
 export interface Settings {
   readonly machine: MachineSpec;

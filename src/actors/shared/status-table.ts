@@ -7,12 +7,16 @@ const STATES = ["down", "up", "paused", "wedged", "given-up"] as const;
 const ROLES: readonly Role[] = ["follower", "pre-candidate", "candidate", "leader"];
 
 /**
- * The state of a peer's thread. `wedged`: it hangs in native code and cannot be ended. `given-up`: it is not started
- * again, because it died too often or its store cannot be used.
+ * The state of a peer's thread.
+ * - `down`: it is not running, or has not finished starting.
+ * - `up`: it takes part in the cluster.
+ * - `paused`: it is suspended by `Peer.pause`.
+ * - `wedged`: it hangs in native code and cannot be terminated.
+ * - `given-up`: it is no longer restarted, because it crashed too often or its store is unusable.
  */
 export type PeerState = (typeof STATES)[number];
 
-/** A peer's report of itself. The names are those of the paper. */
+/** The Raft state that a peer reports. The names follow the Raft paper. */
 export interface PeerFields {
   readonly role: Role;
   readonly currentTerm: number;
@@ -22,17 +26,17 @@ export interface PeerFields {
   readonly lastApplied: number;
   readonly firstIndex: number;
   readonly lastIndex: number;
-  /** The last entry that the snapshot covers. 0: there is no snapshot. */
+  /** The index of the last entry that the snapshot covers, or 0 if there is no snapshot. */
   readonly snapshotIndex: number;
-  /** The encoded size of the log after the snapshot. */
+  /** The encoded size of the log after the snapshot, in bytes. */
   readonly logBytes: number;
-  /** How often the peer's store was opened. 0: never. */
+  /** How many times the peer's store has been opened. */
   readonly incarnation: number;
 }
 
 /**
- * The last report of a peer, and the state of its thread. If the thread is neither `up` nor `paused`, the role is
- * `follower` and the leader is undefined. The other fields then keep their last values.
+ * A peer's latest report and the state of its thread. Unless the thread is `up` or `paused`, the role is `follower`,
+ * the leader is undefined, and the other fields keep their last values.
  */
 export interface PeerStatus extends PeerFields {
   readonly id: PeerId;
@@ -58,7 +62,7 @@ const FIELDS = [
 ] as const satisfies (keyof PeerFields)[];
 
 /**
- * Each peer has a block of the board, which fills whole cache lines:
+ * Each peer has a block of the table, which fills whole cache lines:
  *
  *     0 i32 state      of the peer's thread, written by the supervisor
  *     4 i32 version    increases with each report; the current report is in slot `version & 1`
@@ -68,18 +72,18 @@ const VERSION_WORD = 1;
 const SLOTS_AT = 1;
 const BLOCK_FLOATS = Math.ceil((SLOTS_AT + 2 * FIELDS.length) / 8) * 8;
 
-/** The memory of a new board. All peers are down and have not reported anything. */
+/** Allocates the shared memory of a status table, in which all peers are down and have not reported yet. */
 export function createStatusTable(peers: readonly PeerId[]): SharedArrayBuffer {
   return new SharedArrayBuffer(peers.length * BLOCK_FLOATS * 8);
 }
 
 /**
- * The status of every peer, in memory that all threads share. Each peer writes its own reports, and the supervisor
- * writes the states of the threads. Every thread can read all of it, also while a peer is busy, paused or dead.
+ * The status of every peer, in shared memory. Each peer writes its own reports, and the supervisor writes the thread
+ * states. Any thread can read all of it, even while a peer is busy, paused or dead.
  *
- * A peer writes a report into the slot that is not current, and then increases the version. So a thread that is killed
- * while it writes leaves the last report intact. A reader never waits. It reads again only if two reports were written
- * meanwhile. All words are read and written with Atomics, since other accesses may be reordered.
+ * Reports are double-buffered: a peer writes the inactive slot and then increments the version, so a thread that is
+ * killed while writing leaves the previous report intact. A reader never blocks, and retries only if the version
+ * changed while it read. All words are accessed with Atomics, since plain accesses may be reordered.
  */
 export class StatusTable {
   readonly #peers: readonly PeerId[];
@@ -95,7 +99,7 @@ export class StatusTable {
     const needed = peers.length * BLOCK_FLOATS * 8;
     invariant(
       buffer.byteLength === needed,
-      () => `a board of ${peers.length} peers has ${needed} bytes, got ${buffer.byteLength}`,
+      () => `a status table of ${peers.length} peers has ${needed} bytes, got ${buffer.byteLength}`,
     );
     this.#peers = [...peers];
     this.#positions = new Map(peers.map((peer, position) => [peer, position]));
@@ -149,7 +153,7 @@ export class StatusTable {
     return up.length >= majority(this.#peers.length) && up.every(({ role }) => role !== "leader");
   }
 
-  /** Reads the current report. Repeats that only if the peer wrote two reports meanwhile. */
+  /** Reads the current report, and retries if the peer published another one meanwhile. */
   #read(block: number): PeerFields {
     for (;;) {
       const version = Atomics.load(this.#words, 2 * block + VERSION_WORD);
@@ -195,7 +199,7 @@ export class StatusTable {
 
   #position(peer: PeerId): number {
     const position = this.#positions.get(peer);
-    invariant(position !== undefined, () => `no peer of this board is named "${peer}"`);
+    invariant(position !== undefined, () => `the status table has no peer named "${peer}"`);
     return position;
   }
 

@@ -3,12 +3,10 @@ import { type Endpoint, expose, type Remote, wrap } from "comlink";
 import { RaftError } from "../../base/errors.ts";
 import { errorData, fromErrorData, type Settled } from "../shared/protocol.ts";
 
-/** Functions that another thread can call by their names. Arguments and results must be plain data. */
+/** Functions that another thread can call by name. Arguments and results must be plain data. */
 export type ControlApi = Record<string, (...args: never[]) => unknown>;
 
-/**
- * Answers the calls that arrive at `port`. An error is sent back as data, since comlink would keep only its message.
- */
+/** Serves the calls that arrive at `port`. Errors are returned as data, since comlink would keep only the message. */
 export function serve(api: ControlApi, port: MessagePort): void {
   const served = {
     async call(name: string, args: never[]): Promise<Settled<unknown>> {
@@ -22,9 +20,9 @@ export function serve(api: ControlApi, port: MessagePort): void {
   expose(served, port as unknown as Endpoint);
 }
 
-/** The caller's end. Every call settles, even if the other thread dies. With comlink alone it would wait for ever. */
+/** The caller's end. Every call settles even if the other thread dies, where plain comlink would wait forever. */
 export class Control<Api extends ControlApi> {
-  // Kept as long as calls may be waiting: comlink drops them when its proxy is garbage-collected.
+  // Referenced while calls may be pending, because comlink drops them when its proxy is garbage-collected.
   readonly #remote: Remote<{ call(name: string, args: readonly unknown[]): Promise<Settled<unknown>> }>;
   readonly #port: MessagePort;
   readonly #waiting = new Set<(error: RaftError) => void>();
@@ -44,8 +42,8 @@ export class Control<Api extends ControlApi> {
   }
 
   /**
-   * @throws RaftError the error of the called function, `ERR_INVALID_OPTION` if the arguments cannot be sent, or
-   * `ERR_STOPPED` if the other thread ended first.
+   * @throws RaftError the called function's error, `ERR_INVALID_OPTION` if the arguments cannot be cloned, or
+   * `ERR_STOPPED` if the other thread exits first.
    */
   async call<Name extends keyof Api & string>(
     name: Name,

@@ -4,27 +4,27 @@ import { majority } from "../../raft/quorum.ts";
 import { type ErrorData, type EventData, fromErrorData } from "../shared/protocol.ts";
 import type { RestartSettings } from "../shared/settings.ts";
 
-/** How often a peer may die during the first start if the restart policy never gives it up. */
+/** How many times a peer may die during the first start if the restart policy sets no limit. */
 const MAX_DEATHS = 10;
 
 /**
- * Finds out from the events of a cluster how its first start ends.
+ * Derives the outcome of a cluster's first start from its events.
  *
- * The restart policy counts deaths within a period. On a slow machine a peer may die too rarely for that limit, so here
- * all deaths are counted until the peer is up.
+ * The restart policy counts crashes within a period, and on a slow machine a peer may die too rarely to reach that
+ * limit. This class therefore counts all crashes until the peer is up.
  */
 export class FirstStart {
-  /** Resolves when a majority is up. If that has become impossible, it rejects with the error of a peer that is not. */
+  /** Resolves once a majority is up. Rejects with the error of a failed peer once that has become impossible. */
   readonly settled: Promise<void>;
   readonly #peers: number;
   /**
-   * How often in a row a peer may die before it is up. One more than the restart policy tolerates, so that the policy
-   * can give it up first.
+   * How many times in a row a peer may die before it is up. One more than the restart policy tolerates, so that the
+   * policy gets to mark it as failed first.
    */
   readonly #maxDeaths: number;
   readonly #up = new Set<PeerId>();
   readonly #failed = new Map<PeerId, ErrorData>();
-  /** How often each peer has died since it was last up. */
+  /** How many times each peer has died since it was last up. */
   readonly #deaths = new Map<PeerId, number>();
   #resolve = (): void => {};
   #reject = (_reason: RaftError): void => {};
@@ -50,7 +50,7 @@ export class FirstStart {
         this.#fail(event.peer, event.error);
         break;
       case "wedged":
-        this.#fail(event.peer, failure("ERR_WEDGED", `${event.peer} hangs in native code and cannot be ended`));
+        this.#fail(event.peer, failure("ERR_WEDGED", `${event.peer} hangs in native code and cannot be terminated`));
         break;
       case "crash":
         this.#die(event.peer, event.error ?? failure("ERR_PEER_DOWN", `${event.peer} crashed`));
@@ -76,7 +76,7 @@ export class FirstStart {
     const deaths = (this.#deaths.get(peer) ?? 0) + 1;
     this.#deaths.set(peer, deaths);
     if (deaths <= this.#maxDeaths) return;
-    const message = `${peer} died ${deaths} times and was not up in between. The last time: ${reason.message}`;
+    const message = `${peer} died ${deaths} times without coming up. Last error: ${reason.message}`;
     this.#fail(peer, deaths === 1 ? reason : { ...failure("ERR_GIVEN_UP", message), cause: reason });
   }
 

@@ -106,7 +106,7 @@ function afterExit(state: WithThread, exit: Exit): WithoutThread {
 /** The error to report for an exit. Undefined if the exit was requested and nothing went wrong. */
 function reasonFor({ kind, phase }: WithThread, { peer, code, error, blame }: Exit): RaftError | undefined {
   if (error === undefined && kind !== "running") return undefined;
-  const reason = error ?? new RaftError("ERR_STOPPED", `${peer} exited with code ${code}`);
+  const reason = error ?? new RaftError("ERR_STOPPED", `${peer} ended with exit code ${code}`);
   const hasLoaded = phase === "opened" || phase === "up";
   return !hasLoaded && reason.code === "ERR_STOPPED" ? blame(reason) : reason;
 }

@@ -6,18 +6,18 @@ import { type ErrorData, type EventData, errorData } from "../shared/protocol.ts
 import type { RestartSettings } from "../shared/settings.ts";
 
 /**
- * The longest wait for a new leader before a dead peer is started again. A thread that starts takes most of a core,
- * which the other peers need for the election and for the first commits after it.
+ * The longest that a restart is postponed while the other peers elect a leader. A starting thread uses most of a core,
+ * which they need for the election and the first commits after it.
  */
 const MAX_ELECTION_MS = 100;
-/** How long the new leader is left alone for its first commits. */
+/** How much longer the restart waits after an election, for the new leader's first commits. */
 const FIRST_COMMITS_MS = 20;
 const POLL_MS = 5;
 
-/** What a {@link Restarter} needs from its `PeerLifecycle`. */
+/** What a {@link Restarter} needs from the owner of the thread. */
 export interface RestarterOptions {
   readonly id: PeerId;
-  /** False: a peer that has died stays down. */
+  /** If false, a peer that has died stays down. */
   readonly restart: RestartSettings | false;
   /** Whether the other peers are electing a leader now. */
   readonly isElecting: () => boolean;
@@ -27,14 +27,12 @@ export interface RestarterOptions {
   readonly emit: (event: EventData) => void;
 }
 
-/**
- * Starts the thread of one peer again when it has died or could not start, until the restart policy gives the peer up.
- */
+/** Restarts a peer's thread after a crash or a failed start, until the restart policy marks the peer as failed. */
 export class Restarter {
   readonly #options: RestarterOptions;
   #policy: RestartPolicy | undefined;
   #timer: NodeJS.Timeout | undefined;
-  /** Whether the last attempt ended because the disk was full. */
+  /** Whether the last attempt failed because the disk was full. */
   #isFull = false;
 
   constructor(options: RestarterOptions) {
@@ -42,7 +40,7 @@ export class Restarter {
     this.renew();
   }
 
-  /** Forgets all earlier deaths, for a peer that is started by hand. */
+  /** Forgets all earlier crashes. Called when the peer is started manually. */
   renew(): void {
     const { id, restart } = this.#options;
     this.cancel();
@@ -55,19 +53,19 @@ export class Restarter {
     this.#timer = undefined;
   }
 
-  /** Call it when the peer is up. Its disk then has room. */
+  /** Call this when the peer is up, which shows that its disk has free space. */
   onUp(): void {
     this.#isFull = false;
   }
 
-  /** Whether the error only says that the disk is still full. Then the peer has not died again, since it was not up. */
+  /** Whether the error only means that the disk is still full. Such a failed retry is not reported as another crash. */
   isStillFull(error: RaftError | undefined): boolean {
     return this.#isFull && isFull(error);
   }
 
   /**
-   * Call it when the thread has ended and the event for that was published.
-   * @param call the call of the state machine in which it ended. Undefined if that does not matter.
+   * Call this after the thread has exited and the `crash` event has been emitted.
+   * @param call the state machine call in which it exited, or undefined if that is irrelevant.
    */
   onExit(error: RaftError | undefined, call: CurrentCall | undefined): void {
     if (this.#policy === undefined) return;
@@ -75,20 +73,20 @@ export class Restarter {
     else this.#execute(this.#policy.onExit(performance.now(), call, error));
   }
 
-  /** Call it instead of `onExit` if the exit is not the peer's fault. It does not count towards giving the peer up. */
+  /** Call this instead of `onExit` if the exit is not the peer's fault. It does not count towards the restart limit. */
   onBlamelessExit(): void {
     if (this.#policy !== undefined)
       this.#execute({ action: "restart", delayMs: this.#policy.delayMs(performance.now()) });
   }
 
-  /** Call it when the thread could not be started. The event `restart` or `given-up` then has the error. */
+  /** Call this if the thread could not be started. The `restart` or `given-up` event then carries the error. */
   onFailedStart(error: RaftError): void {
     if (this.#policy === undefined) this.#options.giveUp(error);
     else if (isFull(error)) this.#waitForSpace(this.#policy, error);
     else this.#execute(this.#policy.onExit(performance.now(), undefined, error), errorData(error, "ERR_STOPPED"));
   }
 
-  /** Tries again until the disk has room. A full disk is not the peer's fault, so the peer is never given up for it. */
+  /** Retries until the disk has free space. A full disk is not the peer's fault, so there is no limit on retries. */
   #waitForSpace(policy: RestartPolicy, error: RaftError): void {
     const { id, emit } = this.#options;
     if (!this.#isFull) {
@@ -130,10 +128,10 @@ type RestartDecision =
   | { readonly action: "restart"; readonly delayMs: number }
   | { readonly action: "give-up"; readonly error: RaftError };
 
-/** After this many deaths in a row in the same call, the state machine is to blame. */
+/** After this many consecutive crashes in the same call, the state machine is considered the cause. */
 const MAX_DEATHS_IN_CALL = 3;
 
-/** Decides for one peer whether and when it is started again. After `start()` by hand, the peer gets a new policy. */
+/** Decides whether and when one peer is restarted. A manual `start()` gives the peer a fresh policy. */
 export class RestartPolicy {
   readonly #peer: PeerId;
   readonly #options: RestartSettings;
@@ -141,9 +139,9 @@ export class RestartPolicy {
   #exits: number[] = [];
   /** The number of exits since the peer last ran for a whole period. */
   #streak = 0;
-  /** When the peer was last due to start again. */
+  /** When the last restart was due. */
   #startedAt = Number.NEGATIVE_INFINITY;
-  /** The call of the state machine in which the peer last died. */
+  /** The state machine call in which the peer last died. */
   #lastCall = "";
   #deathsInCall = 0;
 
@@ -153,11 +151,11 @@ export class RestartPolicy {
   }
 
   /**
-   * Decides what happens after the peer's thread has ended, by itself or by `crash()`.
-   * @param now the time in milliseconds, on any clock that never goes back.
-   * @param call the call of the state machine in which it ended. Undefined if the exit says nothing about the state
-   * machine, such as one by `crash()`.
-   * @param reason the error with which it ended.
+   * Decides what happens after the peer's thread has exited, on its own or through `crash()`.
+   * @param now the time in milliseconds, on any monotonic clock.
+   * @param call the state machine call in which it exited. Undefined if the exit says nothing about the state machine,
+   * as with `crash()`.
+   * @param reason the error with which it exited.
    */
   onExit(now: number, call?: CurrentCall, reason?: RaftError): RestartDecision {
     const { intensity, periodMs } = this.#options;
@@ -181,8 +179,8 @@ export class RestartPolicy {
   }
 
   /**
-   * The delay before the next restart. It grows with each exit. Call this alone, without `onExit`, if the exit is not
-   * the peer's fault, as on a full disk: such exits have no limit.
+   * The delay before the next restart, which grows with each exit. Call this without `onExit` if the exit is not the
+   * peer's fault, as with a full disk: such exits are not limited.
    * @param now as for `onExit`.
    */
   delayMs(now: number): number {
@@ -195,8 +193,9 @@ export class RestartPolicy {
   }
 
   /**
-   * Counts the deaths in a row in one call that repeats at every start. @returns whether there were too many. Queries
-   * do not count, and do not end the row: they come from clients, and do not repeat.
+   * Counts consecutive crashes in a call that every start repeats. Queries neither count nor reset the count, because
+   * they come from clients and are not replayed.
+   * @returns whether the limit is reached.
    */
   #diesInSameCall({ call, index }: CurrentCall): boolean {
     if (call === "query") return false;
@@ -209,9 +208,9 @@ export class RestartPolicy {
 
   #giveUp(
     why: string,
-    reason: RaftError = new RaftError("ERR_PEER_DOWN", "it was crashed, as asked"),
+    reason: RaftError = new RaftError("ERR_PEER_DOWN", "it was crashed on request"),
   ): RestartDecision {
-    const message = `Peer "${this.#peer}" is not started again: it ${why} The last time: ${reason.message}`;
+    const message = `Peer "${this.#peer}" will not be restarted: it ${why} Last error: ${reason.message}`;
     return { action: "give-up", error: new RaftError("ERR_GIVEN_UP", message, { cause: reason }) };
   }
 }

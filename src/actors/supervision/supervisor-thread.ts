@@ -21,14 +21,12 @@ import { FirstStart } from "./first-start.ts";
 import { PeerLifecycle } from "./peer-lifecycle.ts";
 import { Verification } from "./verification.ts";
 
-// The supervisor's thread. It is a thread of its own, so that an app which blocks its thread for seconds causes no
+// The supervisor runs on a dedicated thread, so that an app that blocks its own thread for seconds does not cause an
 // election.
 
-/**
- * The abandoned folders of other clusters are removed this long after the start, when the cluster needs the disk less.
- */
+/** Other clusters' abandoned folders are removed this long after the start, when the disk is less busy. */
 const CLEANUP_AFTER_MS = 1_000;
-/** How long the end of a cluster may wait for that. */
+/** How long `stop` waits for that cleanup. */
 const CLEANUP_TIMEOUT_MS = 1_000;
 
 /** The peers and the network between them. */
@@ -117,7 +115,7 @@ class Supervision {
 
   /** Starts all peers. Resolves when a majority is up, and rejects when that has become impossible. */
   async start(): Promise<void> {
-    // The events of each peer tell what happens to it.
+    // Failures are reported as events.
     for (const peer of this.#peers.values()) peer.start().catch(() => {});
     await this.#firstStart.settled;
     this.#cleanupTimer = setTimeout(() => this.#cleanUp(), CLEANUP_AFTER_MS);
@@ -132,7 +130,7 @@ class Supervision {
     );
   }
 
-  /** Changes the injected faults, and publishes an event for each peer that now reaches other peers than before. */
+  /** Changes the injected faults, and emits an event for each peer whose set of reachable peers has changed. */
   changeFaults(change: (faults: FaultTable) => void): void {
     const before = this.#reach();
     change(this.#faults);
@@ -152,10 +150,7 @@ class Supervision {
     return this.#network.counters();
   }
 
-  /**
-   * Stops all peers. Threads that hang stay as they are. The stores are closed, unless another process has taken the
-   * directory.
-   */
+  /** Stops all peers, except wedged ones. The stores are closed, unless another process has taken the directory. */
   async stop(): Promise<void> {
     closeGates(this.#gates);
     clearTimeout(this.#cleanupTimer);
@@ -167,16 +162,16 @@ class Supervision {
     for (const stop of stops) if (stop.status === "rejected") throw stop.reason;
   }
 
-  /** Removes the abandoned folders of other clusters among the system's temporary files, once. */
+  /** Removes other clusters' abandoned folders from the system's temporary directory, once. */
   #cleanUp(): Promise<void> {
     this.#cleanup ??= removeAbandoned();
     return this.#cleanup;
   }
 
-  /** Renews the directory's lock. While the lock is uncertain, the fence stops the peers. */
+  /** Keeps renewing the directory's lock. While its ownership is uncertain, the fence blocks the peers. */
   #renewLock(fence: Fence): void {
     const keeper = new LockKeeper(this.#data.lock, {
-      onSure: (at) => fence.open(at),
+      onConfirmed: (at) => fence.open(at),
       onLost: (error) => {
         this.#isLost = true;
         fence.close();

@@ -5,7 +5,7 @@ import type { Durability } from "../../storage/store.ts";
 import type { EventData } from "../shared/protocol.ts";
 import type { Verify } from "../shared/settings.ts";
 
-/** How many stores are read at the same time. More would only compete for one disk. */
+/** How many stores are read concurrently. More would only compete for the same disk. */
 const MAX_CONCURRENT = 2;
 
 export interface VerificationOptions {
@@ -15,8 +15,8 @@ export interface VerificationOptions {
 }
 
 /**
- * Verifies the stores of a cluster before they are opened. Each is read by a process of its own: LMDB trusts its file,
- * so a damaged page can end the process that reads it.
+ * Verifies the stores of a cluster before they are opened. Each is read in a separate process, because LMDB trusts its
+ * file and a damaged page can crash the reader.
  */
 export class Verification {
   readonly #options: VerificationOptions;
@@ -28,11 +28,11 @@ export class Verification {
   }
 
   /**
-   * Resolves when the store of `peer` in the folder `path` may be opened. It may be opened even if the disk refuses to
-   * write.
-   * @throws RaftError `ERR_STORAGE_CORRUPT`, whose message says what is damaged; `ERR_STORAGE_FULL` if there is no room
-   * for the check; `ERR_STORAGE_FAILED` if the check failed otherwise; `ERR_ABORTED` if the signal was aborted, after
-   * the process has ended.
+   * Resolves once the store of `peer` in the folder `path` is safe to open, which it may be even if the disk rejects
+   * writes.
+   * @throws RaftError `ERR_STORAGE_CORRUPT`, whose message describes the damage; `ERR_STORAGE_FULL` if there is no free
+   * space for the check; `ERR_STORAGE_FAILED` if the check failed for another reason; `ERR_ABORTED` if the signal was
+   * aborted, once the process has exited.
    */
   async verify(peer: PeerId, path: string, signal: AbortSignal): Promise<void> {
     await this.#enter(signal);
@@ -64,11 +64,11 @@ export class Verification {
       this.#running++;
       return;
     }
-    // A verification that ends hands its place to the first one that waits.
+    // A verification that finishes passes its slot to the first waiter.
     await new Promise<void>((resolve, reject) => {
       const onAbort = () => {
         this.#waiting.splice(this.#waiting.indexOf(enter), 1);
-        reject(new RaftError("ERR_ABORTED", "the verification was ended before it began"));
+        reject(new RaftError("ERR_ABORTED", "the verification was aborted before it began"));
       };
       const enter = () => {
         signal.removeEventListener("abort", onAbort);

@@ -18,10 +18,7 @@ export class VerifyOnce {
     return this.#isDone;
   }
 
-  /**
-   * Resolves when the store may be opened, and rejects if it must not be. Calls at the same time share one
-   * verification.
-   */
+  /** Resolves once the store is safe to open, and rejects if it is not. Concurrent calls share one verification. */
   verify(): Promise<void> {
     if (this.#isDone || this.#verify === undefined) return Promise.resolve();
     if (this.#inFlight === undefined) {
@@ -32,7 +29,7 @@ export class VerifyOnce {
     return this.#inFlight.settled;
   }
 
-  /** Aborts the verification that is running, if there is one. Resolves when it has ended. */
+  /** Aborts the verification in progress, if any, and resolves once it has finished. */
   async abort(): Promise<void> {
     this.#inFlight?.abort.abort();
     await this.#inFlight?.settled.catch(() => {});

@@ -2,23 +2,23 @@ import { clearInterval, setInterval } from "../../timers.ts";
 import type { CurrentCall, MachineCalls } from "../shared/machine-calls.ts";
 
 /**
- * How often a call is checked before it counts as stuck. The watchdog counts checks and not time. So a call gets its
- * full time even if the whole process slept, or the thread with the watchdog was held up.
+ * How many checks a call may span before it counts as stuck. The watchdog counts checks rather than time, so a call
+ * gets its full allowance even if the whole process was suspended or the watchdog's thread was delayed.
  */
 const CHECKS = 4;
 
-/** The shortest limit for loading a module with all its imports, since that can take seconds on a busy machine. */
+/** The minimum time allowed for loading a module and its imports, which can take seconds on a busy machine. */
 const MIN_LOAD_MS = 10_000;
 
-/** A call that has read many parts of a state may take the time of each, but of no more than these. */
+/** A call gets one allowance for each part of the state that it has read, up to this many. */
 const MAX_PARTS = 60;
 
 /**
- * Watches whether the calls of a peer's state machine return.
- * @param stuckMs how long a call may take. Up to a quarter more may pass before it is reported. 0: any time. Loading
- * may always take 10 seconds.
- * @param onStuck is called once, with the call that did not return.
- * @returns a function that ends the watch.
+ * Detects calls of a peer's state machine that do not return.
+ * @param stuckMs how long a call may take, or 0 for no limit. Detection may take up to a quarter longer. Loading is
+ * always allowed at least 10 seconds.
+ * @param onStuck called once, with the call that did not return.
+ * @returns a function that stops the watchdog.
  */
 export function watchCalls(calls: MachineCalls, stuckMs: number, onStuck: (call: CurrentCall) => void): () => void {
   if (stuckMs === 0) return () => {};

@@ -1,6 +1,6 @@
 import { resourceLimits } from "node:worker_threads";
 
-/** The flags with which Node started the app, as far as they concern the threads of flotilla. */
+/** The Node flags of the app that are relevant to flotilla's threads. */
 export interface AppFlags {
   /** The flags that apply to every thread. */
   readonly common: readonly string[];
@@ -9,9 +9,9 @@ export interface AppFlags {
 }
 
 /**
- * The names of the flags that apply to every thread, without `no-` and `experimental-`, which Node puts before some of
- * them. They decide how modules are found and read, what a thread may do, what it prints, and whether it is profiled.
- * Flags of V8, such as `--max-old-space-size`, apply to the whole process by themselves.
+ * The names of the flags that apply to every thread, without the prefixes `no-` and `experimental-`. They control
+ * module resolution and loading, permissions, warnings and profiling. V8 flags such as `--max-old-space-size` already
+ * apply to the whole process.
  */
 const COMMON: ReadonlySet<string> = new Set(
   [
@@ -27,9 +27,8 @@ const COMMON: ReadonlySet<string> = new Set(
 const PRELOADS: ReadonlySet<string> = new Set(["import", "require", "r", "loader"]);
 
 /**
- * Sorts the flags of the command line and of `NODE_OPTIONS`. It leaves out those of the debugger and those that say
- * what the app is, such as `--eval`, `--test` and `--watch`. With these a thread could not start, or would run
- * something else.
+ * Classifies the flags of the command line and of `NODE_OPTIONS`. Debugger flags and those that select the program,
+ * such as `--eval`, `--test` and `--watch`, are dropped: with them a thread would fail to start or run something else.
  */
 export function appFlags(execArgv = process.execArgv, nodeOptions = process.env["NODE_OPTIONS"]): AppFlags {
   const common: string[] = [];
@@ -57,9 +56,7 @@ function wordsOf(nodeOptions: string): readonly string[] {
   return words.map((word) => word.replace(/"((?:\\.|[^"\\])*)"/g, (_, quoted) => quoted.replace(/\\(.)/g, "$1")));
 }
 
-/**
- * The options of a thread that gets these flags and no others. By default it would inherit all flags of this thread.
- */
+/** Worker options that give a thread exactly these flags. By default it would inherit all flags of this thread. */
 export function onlyWith(flags: readonly string[]) {
   const { NODE_OPTIONS, ...env } = process.env;
   return {
@@ -69,14 +66,14 @@ export function onlyWith(flags: readonly string[]) {
   };
 }
 
-/** Node's default for the stack of a thread. */
+/** Node's default stack size for a worker thread. */
 const STACK_MB = 4;
-/** The part of a thread's stack that Node keeps for itself. */
+/** The part of a thread's stack that Node reserves for itself. */
 const KEPT_STACK_KB = 192;
 
 /**
- * The size of a thread's stack. V8 applies `--stack-size` to the main thread only. In other threads the size of the
- * stack is the limit.
+ * The stack size for a thread. V8 applies `--stack-size` to the main thread only; other threads are limited by the size
+ * of their stack.
  */
 function stackSizeMb(): number {
   const flag = process.execArgv.findLast((word) => /^--stack[-_]size=/.test(word));

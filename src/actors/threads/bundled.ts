@@ -3,33 +3,33 @@ import { ownModule } from "../../home.ts";
 import type { Settings } from "../shared/settings.ts";
 
 /**
- * The file into which `join-threads.mjs` has joined a module of flotilla and all that it imports. Undefined if there is none, as for the
- * source.
+ * The bundle that the build creates from one of flotilla's modules and all its imports. Undefined if there is none, as
+ * when running from source.
  * @param path the module's path below `src`, without its extension.
  */
-export function joined(path: string): URL | undefined {
+export function bundleOf(path: string): URL | undefined {
   const file = ownModule(`${path.replaceAll("/", "-")}.joined`);
   return existsSync(file) ? file : undefined;
 }
 
-/** The state machines of flotilla that have such a file. */
+/** The built-in state machines that have a bundle. */
 const MACHINES = ["etcd/machine", "kv/map/durable-key-value", "object/store/object-store"];
 
 /**
- * The joined file for the thread of a peer, and the thread's data with the joined file of the state machine.
+ * The bundle for a peer's thread, and its `workerData` rewritten to load the state machine's bundle.
  *
- * A joined file has its own copies of flotilla's classes. The state machine of an app may import flotilla and must get the classes that
- * its peer uses, so this returns undefined for it.
+ * A bundle has its own copies of flotilla's classes. An app's state machine may import flotilla and must get the same
+ * classes as its peer, so for such a machine this returns undefined.
  */
 export function bundledPeer<Data extends { readonly settings: Settings }>(
   data: Data,
 ): { readonly url: URL; readonly data: Data } | undefined {
-  const url = joined("actors/peer/peer");
+  const url = bundleOf("actors/peer/peer");
   const { settings } = data;
   const { module } = settings.machine;
   if (url === undefined || module === undefined) return url && { url, data };
   const path = MACHINES.find((own) => ownModule(own).href === module);
-  const machine = path && joined(path);
+  const machine = path && bundleOf(path);
   if (!machine) return undefined;
   return { url, data: { ...data, settings: { ...settings, machine: { ...settings.machine, module: machine.href } } } };
 }

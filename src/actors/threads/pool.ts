@@ -5,20 +5,19 @@ import { forgetAbort, whenAborted } from "../shared/abort.ts";
 import { appFlags, onlyWith } from "./app-flags.ts";
 import { asModule, loaderForThreads } from "./loader.ts";
 
-/** Threads that carry out tasks. */
+/** A pool of threads that run tasks. */
 export interface Pool<Task, Result> {
-  /** @throws the error of the task, or an AbortError when the signal is aborted. The task's thread is ended then. */
+  /** @throws the task's error, or an AbortError if the signal is aborted, which terminates the task's thread. */
   run(task: Task, signal: AbortSignal | undefined): Promise<Result>;
-  /** Ends the threads at once, with their tasks. */
+  /** Terminates the threads immediately, along with their tasks. */
   destroy(): Promise<void>;
 }
 
 /**
- * Starts a pool of threads for computations. They may be killed at any time, so nothing that opens LMDB may run in
- * them.
- * @param module the path of a module, as `ownModule` takes it. Its default export takes a task and returns the result.
- * Both are cloned.
- * @param youngGenerationMb how much memory new objects may take in each thread before a garbage collection.
+ * Starts a pool of threads for computations. They may be killed at any time, so they must not open LMDB.
+ * @param module a module path as for `ownModule`. Its default export takes a task and returns the result. Both are
+ * cloned.
+ * @param youngGenerationMb the size of each thread's young generation, in megabytes.
  * @param flags as for `spawnThread`.
  */
 export function startPool<Task, Result>(
@@ -44,8 +43,8 @@ export function startPool<Task, Result>(
   });
   return {
     async run(task, signal) {
-      // Piscina listens to the signal of each task until that is done. Many tasks may share one signal, and Node warns
-      // of many listeners.
+      // Piscina adds a listener to each task's signal. Many tasks may share one signal, and Node warns about too many
+      // listeners.
       const own = new AbortController();
       const abort = () => own.abort(signal?.reason);
       if (signal?.aborted) abort();

@@ -2,12 +2,12 @@ import { RaftError } from "../../base/errors.ts";
 import { appFlags } from "./app-flags.ts";
 
 /**
- * Decides whether the threads of peers run the app's preloads. They do so only after one of them could not load the
- * state machine, which may need module hooks from a preload.
+ * Decides whether peer threads run the app's preloads. They do so only after one of them has failed to load the state
+ * machine, which may need module hooks from a preload.
  */
 export class Preloads {
   readonly #flags: readonly string[];
-  /** The error of loading the state machine without the preloads. Set when threads run them. */
+  /** The error from loading the state machine without the preloads. Once it is set, threads run them. */
   #reason: RaftError | undefined;
   #haveWorked = false;
 
@@ -16,12 +16,12 @@ export class Preloads {
     this.#flags = flags;
   }
 
-  /** The preloads that a thread does not run if it is started now. */
+  /** The preloads that a thread started now would skip. */
   get leftOut(): readonly string[] {
     return this.#reason === undefined ? this.#flags : [];
   }
 
-  /** The flags for a thread that is started now. */
+  /** The flags for a thread started now. */
   get flags(): readonly string[] {
     const { common } = appFlags();
     return this.#reason === undefined ? common : [...common, ...this.#flags];
@@ -32,14 +32,14 @@ export class Preloads {
     this.#reason ??= reason ?? new RaftError("ERR_MACHINE_MODULE", "the state machine's module cannot be loaded");
   }
 
-  /** Notes that a thread has loaded the state machine. */
+  /** Records that a thread has loaded the state machine. */
   haveWorked(): void {
     this.#haveWorked = this.#reason !== undefined;
   }
 
   /**
-   * The error of a thread that ended before it had loaded the state machine. It names the preloads if they may be the
-   * cause.
+   * The error to report for a thread that exited before it had loaded the state machine. It names the preloads if they
+   * may be the cause.
    */
   blame(cause: RaftError): RaftError {
     if (this.#reason === undefined || this.#haveWorked) return cause;

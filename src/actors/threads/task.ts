@@ -12,11 +12,12 @@ export interface TaskData {
 }
 
 /**
- * Runs a function in a thread of its own. The thread ends when the function has returned, and is never killed, so the
+ * Runs a function in a dedicated thread. The thread exits when the function returns and is never killed, so the
  * function may open LMDB.
  * @param module the path of a module below the source folder, without its extension. Its default export takes `data`.
  * @param transfer the ports in `data`.
- * @returns the function's result. Data and result are cloned. @throws the function's error.
+ * @returns the function's result. Data and result are cloned.
+ * @throws the function's error.
  */
 export function runTask<Result>(module: string, data: unknown, transfer: readonly Port[] = []): Promise<Result> {
   const worker = spawnThread("threads/task-thread", {

@@ -82,7 +82,7 @@ describe("openDirectory", () => {
     });
   });
 
-  test("reads cluster.json again, including which stores were born", async () => {
+  test("reads cluster.json again, including which stores were initialized", async () => {
     const first = await open();
     markInitialized(first.path, "b");
     markInitialized(first.path, "b");
@@ -116,7 +116,7 @@ describe("openDirectory", () => {
     expect(existsSync(directory.path)).toBe(false);
   });
 
-  test("keeps a temporary folder on release if told to", async () => {
+  test("keeps a temporary folder on release on request", async () => {
     const directory = await open({ directory: undefined });
     try {
       await directory.release({ remove: false });
@@ -156,7 +156,7 @@ describe("openDirectory", () => {
     '{"format": 1, "cluster": "x", "peers": {"a": 1}}',
   ])("refuses a cluster.json of %o", async (content) => {
     await used((path) => writeFile(join(path, "cluster.json"), content));
-    await expectRefusal("ERR_STORAGE_CORRUPT", "cluster.json cannot be understood");
+    await expectRefusal("ERR_STORAGE_CORRUPT", "cluster.json cannot be parsed");
   });
 
   test("refuses stores without a cluster.json, but accepts empty folders", async () => {

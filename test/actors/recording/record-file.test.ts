@@ -99,6 +99,6 @@ it.each([
 ])("A file that holds %s is refused", (_name, bytes) => {
   const path = join(temporaryFolder(), "a.1.record");
   writeFileSync(path, bytes);
-  expect(() => readRecord(path)).toThrow(/is no record of a peer/);
+  expect(() => readRecord(path)).toThrow(/is not a record of a peer/);
   expect(() => readRecord(path)).toThrow(RaftError);
 });

@@ -112,7 +112,7 @@ function isOpen(words: SharedArrayBuffer): boolean {
   try {
     new Fence(words).pass();
   } catch {
-    // Told below.
+    // Reported below.
   } finally {
     Atomics.wait = wait;
   }

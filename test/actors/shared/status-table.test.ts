@@ -42,13 +42,13 @@ const fields: fc.Arbitrary<PeerFields> = fc.record({
   incarnation: index,
 });
 
-/** Two boards that share a buffer, like those of two threads. */
+/** Two status tables that share a buffer, like those of two threads. */
 function twoBoards() {
   const buffer = createStatusTable(PEERS);
   return { buffer, writer: new StatusTable(buffer, PEERS), reader: new StatusTable(buffer, PEERS) };
 }
 
-describe("the board", () => {
+describe("the status table", () => {
   test("shows a peer that has never run as down", () => {
     expect(twoBoards().reader.status("b")).toEqual({
       id: "b",
@@ -158,12 +158,12 @@ test("a reader never sees a mixture of two reports, even if another thread write
     import { workerData } from "node:worker_threads";
     import { register } from ${JSON.stringify(import.meta.resolve("tsx/esm/api"))};
     register();
-    const { Board } = await import(${JSON.stringify(source)});
+    const { StatusTable } = await import(${JSON.stringify(source)});
     const { buffer, peers, reports } = workerData;
-    const board = new Board(buffer, peers);
-    board.setState("b", "up");
+    const table = new StatusTable(buffer, peers);
+    table.setState("b", "up");
     for (let n = 1; n <= reports; n++) {
-      board.publish("b", {
+      table.publish("b", {
         role: "leader", currentTerm: n, votedFor: "a", leader: "a", commitIndex: n * 2 ** 20, lastApplied: n,
         firstIndex: n, lastIndex: n, snapshotIndex: n, logBytes: n, incarnation: n,
       });

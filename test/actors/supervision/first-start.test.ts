@@ -46,7 +46,7 @@ it.each([
 it.each([
   ["die", crash],
   ["cannot be started", failedStart],
-])("fails if peers %s again and again, even if the restart policy never gives them up", async (_what, event) => {
+])("fails if peers %s again and again, even if the restart policy sets no limit", async (_what, event) => {
   for (const [intensity, borne] of [
     [2, 3],
     [Number.POSITIVE_INFINITY, 11],
@@ -61,7 +61,7 @@ it.each([
   }
 });
 
-it("fails with the first death if there are no restarts, and tells why", async () => {
+it("fails with the first death if there are no restarts, and says why", async () => {
   const start = new FirstStart(3, false);
   start.take(crash("a"));
   start.take(crash("b"));

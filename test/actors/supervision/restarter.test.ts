@@ -6,7 +6,7 @@ import { RaftError } from "../../../src/base/errors.ts";
 const OPTIONS = { intensity: 3, periodMs: 1_000, backoffMs: [10, 100] } as const;
 
 /**
- * The delay until the restart, or the error if the peer is given up.
+ * The delay until the restart, or the error if the peer is marked as failed.
  * @param index the entry that was being applied; 0 for none.
  */
 function exit(policy: RestartPolicy, now: number, index?: number): number | RaftError {
@@ -19,7 +19,7 @@ function exitIn(policy: RestartPolicy, now: number, call: CurrentCall | undefine
 }
 
 describe("the intensity", () => {
-  test("allows this number of exits within the period, and gives up at the next one", () => {
+  test("allows this number of exits within the period, and fails the peer at the next one", () => {
     const policy = new RestartPolicy("p1", OPTIONS);
     for (const now of [0, 100, 200]) expect(exit(policy, now)).toBeTypeOf("number");
     expect(exit(policy, 1_000)).toMatchObject({
@@ -34,7 +34,7 @@ describe("the intensity", () => {
     for (let now = 0; now < 20_000; now += 334) expect(exit(policy, now)).toBeTypeOf("number");
   });
 
-  test("of 0 gives up at the first exit", () => {
+  test("of 0 fails the peer at the first exit", () => {
     const policy = new RestartPolicy("p1", { ...OPTIONS, intensity: 0 });
     expect(exit(policy, 5)).toMatchObject({ code: "ERR_GIVEN_UP" });
   });
@@ -48,21 +48,21 @@ describe("the intensity", () => {
   });
 });
 
-describe("the error of a peer that is given up", () => {
+describe("the error of a peer that is marked as failed", () => {
   test("has the reason of its last death as its cause", () => {
     const policy = new RestartPolicy("p1", { ...OPTIONS, intensity: 1 });
     const reasons = ["the first", "the last"].map((reason) => new RaftError("ERR_STORAGE_FAILED", reason));
     expect(policy.onExit(0, undefined, reasons[0])).toMatchObject({ action: "restart" });
     expect(policy.onExit(1, undefined, reasons[1])).toMatchObject({
-      error: { code: "ERR_GIVEN_UP", message: expect.stringMatching(/The last time: the last$/), cause: reasons[1] },
+      error: { code: "ERR_GIVEN_UP", message: expect.stringMatching(/Last error: the last$/), cause: reasons[1] },
     });
   });
 
-  test("tells that the last exit was requested", () => {
+  test("says that the last exit was requested", () => {
     const policy = new RestartPolicy("p1", { ...OPTIONS, intensity: 0 });
     expect(exit(policy, 0)).toMatchObject({
       cause: { code: "ERR_PEER_DOWN" },
-      message: expect.stringContaining("asked"),
+      message: expect.stringContaining("on request"),
     });
   });
 });

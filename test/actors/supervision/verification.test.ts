@@ -35,7 +35,7 @@ async function givenUp(supervisor: Supervisor, id: string): Promise<void> {
 }
 
 describe("a cluster that starts on a used directory", () => {
-  it("starts without a peer whose store is broken, and tells what is wrong", async () => {
+  it("starts without a peer whose store is broken, and says what is wrong", async () => {
     const { directory, index } = await usedDirectory();
     cutOff(directory, "p2");
     const supervisor = await startCluster({ directory });
@@ -176,7 +176,7 @@ describe("a verification", () => {
 });
 
 describe("stores with flipped bits", () => {
-  it("neither crash the app nor cause wrong answers, and the majority goes on", async () => {
+  it("neither crash the app nor cause wrong answers, and the majority continues", async () => {
     const figures = await flippedBits({ times: 2, seed: 1, dist: false });
     expect(Object.keys(figures)).toHaveLength(3);
   });

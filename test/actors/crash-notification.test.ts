@@ -7,7 +7,7 @@ import { allFollow, allUp, othersOf, startPatient } from "./fixtures/cluster.ts"
 /** No election timer fires earlier than this after the last message from a leader. */
 const SHORTEST_ELECTION_MS = 2_000;
 
-describe("the notice that a peer has crashed", () => {
+describe("the notification that a peer has crashed", () => {
   let supervisor: Supervisor;
   beforeAll(async () => {
     supervisor = await startPatient({ electionMs: [SHORTEST_ELECTION_MS, 3_000] });
@@ -38,7 +38,7 @@ describe("the notice that a peer has crashed", () => {
     await supervisor.faults.isolate(leader.id);
     const from = performance.now();
     await leader.crash();
-    let looks = 0;
+    let checks = 0;
     while (performance.now() - from < SHORTEST_ELECTION_MS / 2) {
       await sleep(50);
       for (const follower of othersOf(supervisor, leader)) {
@@ -46,10 +46,10 @@ describe("the notice that a peer has crashed", () => {
         // After this time, a timer may already have fired.
         if (performance.now() - from >= SHORTEST_ELECTION_MS * 0.9) continue;
         expect(status).toMatchObject({ role: "follower", currentTerm: term, leader: leader.id });
-        looks++;
+        checks++;
       }
     }
-    expect(looks).toBeGreaterThan(0);
+    expect(checks).toBeGreaterThan(0);
     const next = await supervisor.propose({ op: "put", key: "k", value: 4 }, { timeoutMs: 20_000 });
     expect(next.term).toBeGreaterThan(term);
     expect(performance.now() - from).toBeGreaterThan(SHORTEST_ELECTION_MS * 0.9);
