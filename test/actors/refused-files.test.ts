@@ -31,8 +31,8 @@ it.each(IN_ITS_PLACE)(
       expect(error).toMatchObject({ code: "ERR_STORAGE_FAILED", cause: { code } });
       expect(error.message).toContain(code);
       expect(error.message).toMatch(/p[12]/);
-      expect(lines.filter((line) => line.includes("is given up") && line.includes(code)).length).toBeGreaterThan(0);
-      expect(lines.filter((line) => line.includes("again in"))).toEqual([]);
+      expect(lines.filter((line) => line.includes("has failed") && line.includes(code)).length).toBeGreaterThan(0);
+      expect(lines.filter((line) => /restarts in|retrying in/.test(line))).toEqual([]);
     }
   },
 );
