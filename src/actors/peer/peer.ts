@@ -13,7 +13,7 @@ import { Fence } from "../shared/fence.ts";
 import { loadMachine } from "../shared/load-machine.ts";
 import { MachineCalls } from "../shared/machine-calls.ts";
 import { monotonicNow } from "../shared/monotonic.ts";
-import { fallAsleep, freezeIfAsked, isFrozen } from "../shared/pause.ts";
+import { freezeIfAsked, isFrozen } from "../shared/pause.ts";
 import { type ChannelRequest, errorData, type PeerControl, type PeerData, type PeerEvent } from "../shared/protocol.ts";
 import { StatusTable } from "../shared/status-table.ts";
 import { endWhenFailed } from "../threads/end-when-failed.ts";
@@ -132,8 +132,9 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     const began = monotonicNow();
     const called = calls.count;
     for (;;) {
-      freezeIfAsked(pauses, position);
       const seenWakeups = wakeupCount(wakeups, position);
+      // After the count was read, so that the wake-up for a later pause request is not lost.
+      freezeIfAsked(pauses, position);
       watch();
       // Messages come before timers. After a pause, a heartbeat may be waiting that shows that the leader is alive.
       const isEmpty = inbox.drain();
@@ -142,7 +143,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
       const now = monotonicNow();
       if (now >= began + (calls.count === called ? IDLE_EVENT_LOOP_EVERY_MS : EVENT_LOOP_EVERY_MS)) return;
       if (!isEmpty || driver.isBusy) continue;
-      fallAsleep(pauses, position, () => sleep(wakeups, position, seenWakeups, driver.wakeAt - now));
+      sleep(wakeups, position, seenWakeups, driver.wakeAt - now);
     }
   }
 

@@ -1,41 +1,38 @@
-import type { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { clearTimeout, performance, setTimeout } from "../../timers.ts";
-import type { CurrentCall } from "../shared/machine-calls.ts";
+import { type CurrentCall, describeCall } from "../shared/machine-calls.ts";
 import { type ErrorData, type EventData, errorData } from "../shared/protocol.ts";
 import type { RestartSettings } from "../shared/settings.ts";
-import { type RestartDecision, RestartPolicy } from "./restart.ts";
 
 /**
- * The longest wait for a new leader before a dead peer is started again. A thread that starts takes most of a core,
- * which the other peers need for the election and for the first commits after it.
+ * The longest that a restart is postponed while the other peers elect a leader. A starting thread uses most of a core,
+ * which they need for the election and the first commits after it.
  */
 const MAX_ELECTION_MS = 100;
-/** How long the new leader is left alone for its first commits. */
+/** How much longer the restart waits after an election, for the new leader's first commits. */
 const FIRST_COMMITS_MS = 20;
-const LOOK_EVERY_MS = 5;
+const POLL_MS = 5;
 
-/** What a {@link Restarter} needs from its `PeerLifecycle`. */
+/** What a {@link Restarter} needs from the owner of the thread. */
 export interface RestarterOptions {
   readonly id: PeerId;
-  /** False: a peer that has died stays down. */
+  /** If false, a peer that has died stays down. */
   readonly restart: RestartSettings | false;
   /** Whether the other peers are electing a leader now. */
   readonly isElecting: () => boolean;
   /** Starts the thread. */
   readonly launch: () => void;
   readonly giveUp: (error: RaftError) => void;
-  readonly tell: (event: EventData) => void;
+  readonly emit: (event: EventData) => void;
 }
 
-/**
- * Starts the thread of one peer again when it has died or could not start, until the restart policy gives the peer up.
- */
+/** Restarts a peer's thread after a crash or a failed start, until the restart policy marks the peer as failed. */
 export class Restarter {
   readonly #options: RestarterOptions;
   #policy: RestartPolicy | undefined;
   #timer: NodeJS.Timeout | undefined;
-  /** Whether the last attempt ended because the disk was full. */
+  /** Whether the last attempt failed because the disk was full. */
   #isFull = false;
 
   constructor(options: RestarterOptions) {
@@ -43,97 +40,178 @@ export class Restarter {
     this.renew();
   }
 
-  /** Forgets all earlier deaths, for a peer that is started by hand. */
+  /** Forgets all earlier crashes. Called when the peer is started manually. */
   renew(): void {
     const { id, restart } = this.#options;
     this.cancel();
     this.#policy = restart === false ? undefined : new RestartPolicy(id, restart);
   }
 
-  /** Cancels what waits: a restart, or the act of `afterElection`. */
+  /** Cancels a scheduled restart. */
   cancel(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
   }
 
-  /** Call it when the peer is up. Its disk then has room. */
+  /** Call this when the peer is up, which shows that its disk has free space. */
   onUp(): void {
     this.#isFull = false;
   }
 
-  /** Whether the error only says that the disk is still full. Then the peer has not died again, since it was not up. */
-  knows(error: RaftError | undefined): boolean {
+  /** Whether the error only means that the disk is still full. Such a failed retry is not reported as another crash. */
+  isStillFull(error: RaftError | undefined): boolean {
     return this.#isFull && isFull(error);
   }
 
   /**
-   * Call it when the thread has ended and the event for that was published.
-   * @param call the call of the state machine in which it ended. Undefined if that does not matter.
+   * Call this after the thread has exited and the `crash` event has been emitted.
+   * @param call the state machine call in which it exited, or undefined if that is irrelevant.
    */
   onExit(error: RaftError | undefined, call: CurrentCall | undefined): void {
     if (this.#policy === undefined) return;
-    if (error !== undefined && isFull(error)) this.#waitForRoom(this.#policy, error);
-    else this.#startAgain(this.#policy.onExit(performance.now(), call, error));
+    if (error !== undefined && isFull(error)) this.#waitForSpace(this.#policy, error);
+    else this.#execute(this.#policy.onExit(performance.now(), call, error));
   }
 
-  /** Call it instead of `onExit` if the exit is not the peer's fault. It does not count towards giving the peer up. */
+  /** Call this instead of `onExit` if the exit is not the peer's fault. It does not count towards the restart limit. */
   onBlamelessExit(): void {
     if (this.#policy !== undefined)
-      this.#startAgain({ action: "restart", delayMs: this.#policy.delayMs(performance.now()) });
+      this.#execute({ action: "restart", delayMs: this.#policy.delayMs(performance.now()) });
   }
 
-  /** Call it when the thread could not be started. The event `restart` or `given-up` then has the error. */
+  /** Call this if the thread could not be started. The `restart` or `given-up` event then carries the error. */
   onFailedStart(error: RaftError): void {
     if (this.#policy === undefined) this.#options.giveUp(error);
-    else if (isFull(error)) this.#waitForRoom(this.#policy, error);
-    else this.#startAgain(this.#policy.onExit(performance.now(), undefined, error), errorData(error, "ERR_STOPPED"));
+    else if (isFull(error)) this.#waitForSpace(this.#policy, error);
+    else this.#execute(this.#policy.onExit(performance.now(), undefined, error), errorData(error, "ERR_STOPPED"));
   }
 
-  /** Tries again until the disk has room. A full disk is not the peer's fault, so the peer is never given up for it. */
-  #waitForRoom(policy: RestartPolicy, error: RaftError): void {
-    const { id, tell } = this.#options;
+  /** Retries until the disk has free space. A full disk is not the peer's fault, so there is no limit on retries. */
+  #waitForSpace(policy: RestartPolicy, error: RaftError): void {
+    const { id, emit } = this.#options;
     if (!this.#isFull) {
       this.#isFull = true;
-      tell({ type: "disk-full", peer: id, error: errorData(error, "ERR_STORAGE_FULL") });
+      emit({ type: "disk-full", peer: id, error: errorData(error, "ERR_STORAGE_FULL") });
     }
     this.#launchIn(policy.delayMs(performance.now()));
   }
 
-  #startAgain(decision: RestartDecision, error?: ErrorData): void {
-    const { id, tell, giveUp } = this.#options;
+  #execute(decision: RestartDecision, error?: ErrorData): void {
+    const { id, emit, giveUp } = this.#options;
     if (decision.action === "give-up") {
       giveUp(decision.error);
       return;
     }
-    tell({ type: "restart", peer: id, delayMs: decision.delayMs, error });
+    emit({ type: "restart", peer: id, delayMs: decision.delayMs, error });
     this.#launchIn(decision.delayMs);
   }
 
+  /** Starts the thread after `delayMs`. If an election is in progress, also waits for the new leader's first commits. */
   #launchIn(delayMs: number): void {
-    this.afterElection(this.#options.launch, delayMs);
+    const { isElecting, launch } = this.#options;
+    this.cancel();
+    let sawElection = isElecting();
+    const deadline = performance.now() + delayMs + MAX_ELECTION_MS;
+    const poll = () => {
+      if (isElecting() && performance.now() < deadline) {
+        sawElection = true;
+        this.#timer = setTimeout(poll, POLL_MS);
+      } else if (sawElection) this.#timer = setTimeout(launch, FIRST_COMMITS_MS);
+      else launch();
+    };
+    this.#timer = setTimeout(poll, delayMs);
+  }
+}
+
+/** What happens to a peer that has died. */
+type RestartDecision =
+  | { readonly action: "restart"; readonly delayMs: number }
+  | { readonly action: "give-up"; readonly error: RaftError };
+
+/** After this many consecutive crashes in the same call, the state machine is considered the cause. */
+const MAX_DEATHS_IN_CALL = 3;
+
+/** Decides whether and when one peer is restarted. A manual `start()` gives the peer a fresh policy. */
+export class RestartPolicy {
+  readonly #peer: PeerId;
+  readonly #options: RestartSettings;
+  /** The times of the exits within the last period, in ascending order. */
+  #exits: number[] = [];
+  /** The number of exits since the peer last ran for a whole period. */
+  #streak = 0;
+  /** When the last restart was due. */
+  #startedAt = Number.NEGATIVE_INFINITY;
+  /** The state machine call in which the peer last died. */
+  #lastCall = "";
+  #deathsInCall = 0;
+
+  constructor(peer: PeerId, options: RestartSettings) {
+    this.#peer = peer;
+    this.#options = options;
   }
 
   /**
-   * Calls `act` after `delayMs`, but if the others elect a leader meanwhile, not before the first commits of that one. `cancel` prevents
-   * it, and so does the next call.
+   * Decides what happens after the peer's thread has exited, on its own or through `crash()`.
+   * @param now the time in milliseconds, on any monotonic clock.
+   * @param call the state machine call in which it exited. Undefined if the exit says nothing about the state machine,
+   * as with `crash()`.
+   * @param reason the error with which it exited.
    */
-  afterElection(act: () => void, delayMs = 0): void {
-    const { isElecting } = this.#options;
-    this.cancel();
-    const begin = () => {
-      this.#timer = undefined;
-      act();
-    };
-    let isAwaited = isElecting();
-    const lastLook = performance.now() + delayMs + MAX_ELECTION_MS;
-    const look = () => {
-      if (isElecting() && performance.now() < lastLook) {
-        isAwaited = true;
-        this.#timer = setTimeout(look, LOOK_EVERY_MS);
-      } else if (isAwaited) this.#timer = setTimeout(begin, FIRST_COMMITS_MS);
-      else begin();
-    };
-    this.#timer = setTimeout(look, delayMs);
+  onExit(now: number, call?: CurrentCall, reason?: RaftError): RestartDecision {
+    const { intensity, periodMs } = this.#options;
+    this.#exits = [...this.#exits.filter((at) => now - at <= periodMs), now];
+    if (call !== undefined && this.#diesInSameCall(call)) {
+      const repeats = call.call === "apply" ? "The entry is committed, so each" : "Each";
+      return this.#giveUp(
+        `died ${MAX_DEATHS_IN_CALL} times in a row while it was ${describeCall(call)}. ` +
+          `${repeats} start repeats that: change the state machine so that it survives it.`,
+        reason,
+      );
+    }
+    if (this.#exits.length > intensity) {
+      return this.#giveUp(
+        `died ${this.#exits.length} times within ${periodMs} ms, and no more than ${intensity} are allowed. ` +
+          "Its store is kept: remove the cause, and start the peer with start().",
+        reason,
+      );
+    }
+    return { action: "restart", delayMs: this.delayMs(now) };
+  }
+
+  /**
+   * The delay before the next restart, which grows with each exit. Call this without `onExit` if the exit is not the
+   * peer's fault, as with a full disk: such exits are not limited.
+   * @param now as for `onExit`.
+   */
+  delayMs(now: number): number {
+    const { periodMs, backoffMs } = this.#options;
+    if (now - this.#startedAt >= periodMs) this.#streak = 0;
+    const delayMs = Math.min(backoffMs[1], backoffMs[0] * 2 ** this.#streak);
+    this.#streak++;
+    this.#startedAt = now + delayMs;
+    return delayMs;
+  }
+
+  /**
+   * Counts consecutive crashes in a call that every start repeats. Queries neither count nor reset the count, because
+   * they come from clients and are not replayed.
+   * @returns whether the limit is reached.
+   */
+  #diesInSameCall({ call, index }: CurrentCall): boolean {
+    if (call === "query") return false;
+    // The next snapshot has a later index, but the same code takes it.
+    const name = call === "apply" ? `${call} ${index}` : call;
+    this.#deathsInCall = name === this.#lastCall ? this.#deathsInCall + 1 : 1;
+    this.#lastCall = name;
+    return call !== "none" && this.#deathsInCall >= MAX_DEATHS_IN_CALL;
+  }
+
+  #giveUp(
+    why: string,
+    reason: RaftError = new RaftError("ERR_PEER_DOWN", "it was crashed on request"),
+  ): RestartDecision {
+    const message = `Peer "${this.#peer}" will not be restarted: it ${why} Last error: ${reason.message}`;
+    return { action: "give-up", error: new RaftError("ERR_GIVEN_UP", message, { cause: reason }) };
   }
 }
 

@@ -5,18 +5,18 @@ import type { Durability } from "../../storage/store.ts";
 import type { EventData } from "../shared/protocol.ts";
 import type { Verify } from "../shared/settings.ts";
 
-/** How many stores are read at the same time. More would only compete for one disk. */
-const MAX_AT_ONCE = 2;
+/** How many stores are read concurrently. More would only compete for the same disk. */
+const MAX_CONCURRENT = 2;
 
 export interface VerificationOptions {
   readonly verify: Exclude<Verify, false>;
   readonly durability: Durability;
-  readonly tell: (event: EventData) => void;
+  readonly emit: (event: EventData) => void;
 }
 
 /**
- * Verifies the stores of a cluster before they are opened. Each is read by a process of its own: LMDB trusts its file,
- * so a damaged page can end the process that reads it.
+ * Verifies the stores of a cluster before they are opened. Each is read in a separate process, because LMDB trusts its
+ * file and a damaged page can crash the reader.
  */
 export class Verification {
   readonly #options: VerificationOptions;
@@ -28,11 +28,11 @@ export class Verification {
   }
 
   /**
-   * Resolves when the store of `peer` in the folder `path` may be opened. It may be opened even if the disk refuses to
-   * write.
-   * @throws RaftError `ERR_STORAGE_CORRUPT`, whose message says what is damaged; `ERR_STORAGE_FULL` if there is no room
-   * for the check; `ERR_STORAGE_FAILED` if the check failed otherwise; `ERR_ABORTED` if the signal was aborted, after
-   * the process has ended.
+   * Resolves once the store of `peer` in the folder `path` is safe to open, which it may be even if the disk rejects
+   * writes.
+   * @throws RaftError `ERR_STORAGE_CORRUPT`, whose message describes the damage; `ERR_STORAGE_FULL` if there is no free
+   * space for the check; `ERR_STORAGE_FAILED` if the check failed for another reason; `ERR_ABORTED` if the signal was
+   * aborted, once the process has exited.
    */
   async verify(peer: PeerId, path: string, signal: AbortSignal): Promise<void> {
     await this.#enter(signal);
@@ -44,15 +44,15 @@ export class Verification {
   }
 
   async #read(peer: PeerId, path: string, signal: AbortSignal): Promise<void> {
-    const { verify, durability, tell } = this.#options;
+    const { verify, durability, emit } = this.#options;
     const depth = verify === "full" ? "all" : "ends";
-    let isTold = false;
+    let hasReported = false;
     const onProgress = (fraction: number) => {
-      isTold = true;
-      tell({ type: "verify", peer, fraction });
+      hasReported = true;
+      emit({ type: "verify", peer, fraction });
     };
     const { problems } = await readStore({ path, depth, write: durability }, { signal, onProgress });
-    if (isTold) tell({ type: "verify", peer, fraction: 1 });
+    if (hasReported) emit({ type: "verify", peer, fraction: 1 });
     const [first, ...others] = problems;
     if (first === undefined) return;
     const more = others.length === 0 ? "" : `, and ${others.length} more`;
@@ -60,15 +60,15 @@ export class Verification {
   }
 
   async #enter(signal: AbortSignal): Promise<void> {
-    if (this.#running < MAX_AT_ONCE) {
+    if (this.#running < MAX_CONCURRENT) {
       this.#running++;
       return;
     }
-    // A verification that ends hands its place to the first one that waits.
+    // A verification that finishes passes its slot to the first waiter.
     await new Promise<void>((resolve, reject) => {
       const onAbort = () => {
         this.#waiting.splice(this.#waiting.indexOf(enter), 1);
-        reject(new RaftError("ERR_ABORTED", "the verification was ended before it began"));
+        reject(new RaftError("ERR_ABORTED", "the verification was aborted before it began"));
       };
       const enter = () => {
         signal.removeEventListener("abort", onAbort);
