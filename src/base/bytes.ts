@@ -1,5 +1,5 @@
 /*
- * Reads and writes little-endian numbers in a byte array, like a DataView, including the RangeError outside of the array.
+ * Reads and writes little-endian numbers in a byte array like a DataView, including the RangeError when out of bounds.
  * Creating a DataView for a few numbers takes ten times as long as reading them.
  */
 
@@ -32,7 +32,10 @@ export function getFloat64(bytes: Uint8Array, at: number): number {
   return small(float[0] as number);
 }
 
-/** The same number, as a small integer if it is one, like most indexes and terms. V8 stores those without allocating a heap number. */
+/**
+ * Returns the number as a small integer (Smi) if it is one, as most indexes and terms are. V8 stores those without
+ * allocating.
+ */
 export function small(value: number): number {
   const integer = value | 0;
   return integer === value ? integer : value;
@@ -44,11 +47,11 @@ export function setFloat64(bytes: Uint8Array, at: number, value: number): void {
   for (let byte = 0; byte < 8; byte++) bytes[at + byte] = scratch[byte ^ FLIP] as number;
 }
 
-/** From this length on, a call into Node.js takes less time than it saves. */
+/** The length from which the call into Node.js pays for itself. */
 const MIN_FILLED_BYTES = 512;
 
 /**
- * Like `target.set(source, at)`, for bytes of which one or both are shared between threads. V8 copies those one by one,
+ * Like `target.set(source, at)`, where either array may be in shared memory. V8 copies shared memory byte by byte,
  * which takes twelve times as long.
  */
 export function copyShared(source: Uint8Array, target: Uint8Array, at: number): void {

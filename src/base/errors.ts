@@ -1,26 +1,31 @@
-/** What went wrong. {@link RaftError.outcome} says what became of the command. */
+/** What went wrong. {@link RaftError.outcome} says whether the command was applied. */
 export type RaftErrorCode =
-  /** The peer is not the leader, or no leader was found in time. Nothing was appended: try again. */
+  /** The peer is not the leader, or no leader was found in time. Nothing was appended, so it is safe to retry. */
   | "ERR_NOT_LEADER"
-  /** Too many calls are waiting; see the option `maxPendingBytes`. Nothing was appended: try again later. */
+  /** Backpressure: too many calls are pending; see the option `maxPendingBytes`. Nothing was appended; retry later. */
   | "ERR_OVERLOADED"
-  /** The peer had the command when the call ended by a time-out, an abort or a crash. It may be applied, now or later. */
+  /**
+   * The call timed out, was aborted or was cut short by a crash after a peer received the command. It may be applied,
+   * now or later.
+   */
   | "ERR_UNKNOWN_OUTCOME"
   /** The command was appended, but another leader's entry was committed in its place. It will never be applied. */
   | "ERR_SUPERSEDED"
-  /** `apply` or `query` of the state machine threw. For a command this is its result, and equal on every peer. */
+  /** The state machine's `apply` or `query` threw. For a command, this is its result, and is the same on every peer. */
   | "ERR_MACHINE_THREW"
-  /** A call of the state machine did not return within `stuckMs`, and the peer's thread was ended. */
+  /** A call into the state machine did not return within `stuckMs`, and the peer's thread was terminated. */
   | "ERR_MACHINE_STUCK"
-  /** The client's session has expired, or was removed to make room. The next command opens another session. */
+  /** The client's session has expired or was evicted. The next command opens a new session. */
   | "ERR_SESSION_EXPIRED"
-  /** The session belongs to another client, or the command's result is no longer kept. Nothing was carried out twice. */
+  /** The session belongs to another client, or the command's result is no longer kept. Nothing was applied twice. */
   | "ERR_SESSION_CONFLICT"
-  /** An earlier command of the session is missing, so this one was not applied. `Session` sends both again by itself. */
+  /**
+   * An earlier command of the session is missing, so this one was not applied. `Session` resends both automatically.
+   */
   | "ERR_SESSION_GAP"
   /** The changes after the requested index are no longer kept. `firstIndex` is the earliest one left. */
   | "ERR_COMPACTED"
-  /** The position that a watch was to go on from is of another cluster, or this one has not come to it. */
+  /** The position to resume a watch from belongs to another cluster, or this cluster has not reached it. */
   | "ERR_UNKNOWN_POSITION"
   /** A query was not answered in time, or a command reached no peer in time. */
   | "ERR_TIMEOUT"
@@ -34,36 +39,36 @@ export type RaftErrorCode =
   | "ERR_UNKNOWN_PEER"
   /** The peer is not running. */
   | "ERR_PEER_DOWN"
-  /** The peer died too often, or repeatedly at the same command, and is no longer restarted. */
+  /** The peer crashed too often, or repeatedly on the same command. It is marked as failed and no longer restarted. */
   | "ERR_GIVEN_UP"
-  /** The peer's thread hangs in native code and cannot be ended. */
+  /** The peer's thread is stuck in native code and cannot be terminated. */
   | "ERR_WEDGED"
-  /** The module of the state machine is missing, exports no class, or failed while it was made. */
+  /** The state machine's module is missing or exports no class, or creating the state machine failed. */
   | "ERR_MACHINE_MODULE"
   /** The supervisor, the peer or its thread has stopped. */
   | "ERR_STOPPED"
-  /** A store is damaged: a checksum does not match, or records do not fit together. */
+  /** A store is corrupt: a checksum does not match, or its records are inconsistent. */
   | "ERR_STORAGE_CORRUPT"
   /** A store has disappeared, or belongs to another peer or cluster. */
   | "ERR_STORAGE_LOST"
-  /** The disk is full. A running peer stops, and starts again by itself when there is room. */
+  /** The disk is full. A running peer stops, and restarts automatically when space is available. */
   | "ERR_STORAGE_FULL"
   /** Reading or writing a file failed; see `cause`. */
   | "ERR_STORAGE_FAILED"
   /** Another supervisor has this directory open. */
   | "ERR_DIRECTORY_IN_USE"
-  /** flotilla is part of a bundle, away from the files that its threads start from. */
+  /** flotilla was bundled, and cannot find the files that its threads start from. */
   | "ERR_BUNDLED"
   /** A history of calls is invalid; the message says where. */
   | "ERR_INVALID_HISTORY";
 
 /**
- * What became of a command. `not-applied`: it was not applied, and never will be. `applied`: it was applied, and the state
- * machine threw. `unknown`: it may have been applied, or may be applied later.
+ * The outcome of a failed command. `not-applied`: it was not applied, and never will be. `applied`: it was applied, and
+ * the state machine threw. `unknown`: it may have been applied, or may be applied later.
  */
 export type Outcome = "not-applied" | "applied" | "unknown";
 
-/** Further facts about a {@link RaftError}. */
+/** Optional details of a {@link RaftError}. */
 export interface RaftErrorInfo {
   /** Default `not-applied`. */
   readonly outcome?: Outcome;
@@ -75,8 +80,12 @@ export interface RaftErrorInfo {
 }
 
 /**
- * The class of all errors that flotilla throws. The error of a call that fails after it was sent, or that exceeds
- * `maxPendingBytes`, has no stack: capturing one would take longer than the rest of the call, and not show the caller.
+ * An operational error, identified by its `code`. Not everything that flotilla throws is a `RaftError`: misuse of an
+ * API can throw a `TypeError` or `RangeError`, a broken invariant throws an {@link InvariantError}, and a method of a
+ * replicated object rejects with whatever it threw.
+ *
+ * The error of a call that fails after it was sent, or that exceeds `maxPendingBytes`, has no stack trace: capturing
+ * one would take longer than the rest of the call, and would not show the caller.
  */
 export class RaftError extends Error {
   override readonly name = "RaftError";
@@ -94,12 +103,12 @@ export class RaftError extends Error {
   }
 }
 
-/** A condition that the algorithm relies on does not hold. The peer must stop, since going on could lose committed entries. */
+/** An invariant of the algorithm was violated. The peer must stop, since continuing could lose committed entries. */
 export class InvariantError extends Error {
   override readonly name = "InvariantError";
 }
 
-/** @throws InvariantError unless `condition` holds. The message is created only then. */
+/** @throws InvariantError unless `condition` holds. The message is built only on failure. */
 export function invariant(condition: boolean, message: () => string): asserts condition {
   if (!condition) throw new InvariantError(message());
 }

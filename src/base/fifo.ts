@@ -1,9 +1,14 @@
-/** The size that an empty queue keeps. A larger ring is dropped, since there may be thousands of queues that nobody uses. */
+/**
+ * The largest capacity that an empty queue retains. A larger buffer is released, since there may be thousands of idle
+ * queues.
+ */
 const MAX_KEPT = 64;
 
-/** A first-in, first-out queue. `shift` of an array moves all other items, which takes 40 µs when there are 60,000. */
+/**
+ * A FIFO queue on a ring buffer. `Array.prototype.shift` moves all other items, which takes 40 µs for 60,000 of them.
+ */
 export class Fifo<Item> implements Iterable<Item> {
-  /** The items stand from `#head` on, and go on at the beginning. The length is a power of 2, or 0. */
+  /** The items start at `#head` and wrap around. The capacity is a power of 2, or 0. */
   #ring: (Item | undefined)[] = [];
   #head = 0;
   #length = 0;
@@ -20,7 +25,7 @@ export class Fifo<Item> implements Iterable<Item> {
     return this.at(this.#length - 1);
   }
 
-  /** The item with `position` others before it. */
+  /** The item at `position`, counted from the head. */
   at(position: number): Item | undefined {
     if (position < 0 || position >= this.#length) return undefined;
     return this.#ring[(this.#head + position) & (this.#ring.length - 1)];
@@ -65,7 +70,7 @@ export class Fifo<Item> implements Iterable<Item> {
     for (let position = 0; position < this.#length; position++) yield this.at(position) as Item;
   }
 
-  /** Doubles the ring, which is full. */
+  /** Doubles the capacity of the full buffer. */
   #grow(): void {
     const ring = new Array<Item | undefined>(Math.max(8, 2 * this.#length));
     for (let position = 0; position < this.#length; position++) ring[position] = this.at(position);

@@ -1,7 +1,7 @@
 /** A source of numbers in [0, 1), like `Math.random`, but the same sequence for the same seed. */
 export type Random = () => number;
 
-/** A seed of 32 bits from any text (FNV-1a), so that each peer and link draws from a sequence of its own. */
+/** Hashes its arguments to a 32-bit seed (FNV-1a), so that each peer and link can have an independent sequence. */
 export function hashSeed(...parts: readonly (string | number)[]): number {
   let hash = 0x811c9dc5;
   for (const char of parts.join("\0")) {
@@ -10,7 +10,7 @@ export function hashSeed(...parts: readonly (string | number)[]): number {
   return hash >>> 0;
 }
 
-/** Mulberry32: 32 bits of state, well mixed, quick; not for secrets. */
+/** A generator for a 32-bit seed (Mulberry32). Fast and well mixed, but not cryptographically secure. */
 export function seededRandom(seed: number): Random {
   let state = seed >>> 0;
   return () => {

@@ -46,8 +46,8 @@ export class SortedKeys {
   }
 
   /**
-   * Calls `visit` for the keys from `from` on, in order, until it returns false. The set must not change meanwhile. This takes a fraction
-   * of the time that `from` takes.
+   * Calls `visit` for each key starting at `from`, in order, until it returns false. The set must not change during the
+   * call. Several times faster than the generator `from`.
    */
   visit(from: string, visit: (key: string) => boolean): void {
     let number = this.#blockOf(from);

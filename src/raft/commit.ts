@@ -10,6 +10,6 @@ export function advanceCommit(state: State, now: number): void {
   const index = quorumValue(state.configuration.voters, (voter) => matchIndexOf(state, voter));
   if (index <= state.commitIndex || state.log.termAt(index) !== currentTerm(state)) return;
   state.commitIndex = index;
-  state.newsAt = Math.min(state.newsAt, now + state.options.commitNewsMs);
+  state.deferredAt = Math.min(state.deferredAt, now + state.options.commitNewsMs);
   confirmReads(state);
 }

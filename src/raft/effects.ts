@@ -8,7 +8,7 @@ export interface HardState {
   readonly votedFor: PeerId | undefined;
 }
 
-/** One chunk of a snapshot that is not complete yet. */
+/** One chunk of a snapshot that is still being staged. */
 export interface SnapshotChunk {
   /** Chunk 0 begins a new snapshot and discards the staged chunks of any other. */
   readonly number: number;
@@ -17,13 +17,15 @@ export interface SnapshotChunk {
   readonly of?: SnapshotInfo;
 }
 
-/** One atomic write: either all of it becomes durable, or none. The store carries out the fields in the order below. */
+/**
+ * One atomic write: either all of it becomes durable, or none of it. The store applies the fields in the order below.
+ */
 export interface Save {
   /** The new term and vote, if they changed. */
   readonly hardState: HardState | undefined;
-  /** Chunks to stage after those staged before. */
+  /** Chunks to add to those already staged. */
   readonly chunks: readonly SnapshotChunk[];
-  /** Makes the staged chunks the current snapshot, in place of the one before. */
+  /** Makes the staged chunks the current snapshot, replacing the previous one. */
   readonly snapshot: SnapshotInfo | undefined;
   /** Discards the whole log. The next entry follows the last one that this snapshot includes (§7). */
   readonly resetTo: SnapshotInfo | undefined;
@@ -35,7 +37,7 @@ export interface Save {
   readonly compactTo: number | undefined;
 }
 
-/** A save that changes nothing, as a base for others. */
+/** A save that changes nothing. Spread it to build other saves. */
 export const EMPTY_SAVE: Save = {
   hardState: undefined,
   chunks: [],
@@ -46,7 +48,7 @@ export const EMPTY_SAVE: Save = {
   compactTo: undefined,
 };
 
-/** A message and its receiver. */
+/** A message and its recipient. */
 export interface Outgoing {
   readonly to: PeerId;
   readonly message: Message;
@@ -61,17 +63,18 @@ export interface ReleasedRead {
 /**
  * What the caller must do, in this order: send `before`, write `save` and report it with `saved`, send `after`.
  *
- * A message may leave before the save only if it reveals nothing that the save makes durable. Two kinds qualify: what a
- * leader sends to replicate, since its term and its own vote were durable before it was elected (dissertation 10.2.1), and a
- * follower's acknowledgement of a snapshot chunk, since an incomplete snapshot does not survive a restart anyway.
+ * A message may be sent before the save only if it reveals nothing that the save makes durable. Two kinds qualify: a
+ * leader's replication messages, since its term and its own vote were durable before it was elected (dissertation
+ * 10.2.1), and a follower's acknowledgement of a snapshot chunk, since an incomplete snapshot does not survive a
+ * restart anyway.
  */
 export interface Effects {
   readonly before: readonly Outgoing[];
   readonly save: Save | undefined;
   readonly after: readonly Outgoing[];
-  /** Replace the state machine's state by this snapshot, once it is saved. */
+  /** The snapshot to restore the state machine from, once `save` is durable. */
   readonly restore: SnapshotInfo | undefined;
   readonly reads: readonly ReleasedRead[];
-  /** Reads that this peer cannot serve, because it lost its leadership or its leader. */
+  /** The ids of reads that this peer cannot serve, because it lost its leadership or its leader. */
   readonly refusedReads: readonly number[];
 }

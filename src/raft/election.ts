@@ -9,15 +9,16 @@ import { becomeFollower, setTerm, vote } from "./role.ts";
 import { currentTerm, others, resetElectionTimer, type State, sendAfterSave } from "./state.ts";
 
 /**
- * Whether this peer believes that a leader is alive, and therefore grants no votes (dissertation 4.2.3). That is so
- * - if it heard from the leader within the shortest election timeout;
- * - if it is the leader, and a majority answers it;
- * - for the shortest election timeout after a restart, since it may have heard from a leader just before.
+ * Leader stickiness: whether this peer believes that a leader is alive, and therefore grants no votes (dissertation
+ * 4.2.3). This holds
+ * - if it heard from the leader within the minimum election timeout;
+ * - if it is the leader and is in contact with a majority;
+ * - for the minimum election timeout after a restart, since it may have heard from a leader just before.
  *
- * Leases rely on this rule: a leader answers reads from its own state as long as no other can have been elected. So a higher
- * term does not end it early. Only the news that the leader's thread has died does.
+ * Leases depend on this rule: a leader serves reads locally for as long as no other leader can have been elected. A
+ * higher term therefore does not lift it early. Only a notification that the leader's thread has died does.
  */
-function standsByLeader(state: State, now: number): boolean {
+function believesLeaderAlive(state: State, now: number): boolean {
   const [min, max] = state.options.electionMs;
   if (now < state.noVoteBefore) return true;
   if (state.role === "leader") return hasQuorumContact(state, now, max);
@@ -29,16 +30,16 @@ function hasQuorum({ configuration, granted }: State): boolean {
   return isQuorum(configuration.voters, (voter) => granted.has(voter));
 }
 
-/** The election timer fired (§5.2). A candidate that was not elected in time begins anew. */
+/** Starts a pre-vote when the election timer fires (§5.2). A candidate that was not elected in time starts over. */
 export function campaign(state: State, now: number): void {
   resetElectionTimer(state, now);
   state.leader = undefined;
   refuseForwarded(state);
   state.role = "pre-candidate";
-  // Grants of an earlier attempt do not count: the peers that gave them may hear from a leader by now.
+  // Pre-votes from an earlier attempt do not count: the peers that granted them may have heard from a leader since.
   state.granted = new Set([state.options.id]);
   if (hasQuorum(state)) becomeCandidate(state, now);
-  else ask(state, now + state.options.heartbeatMs);
+  else requestVotes(state, now + state.options.heartbeatMs);
 }
 
 /** Enters a new term, votes for this peer, and sends RequestVote to the others once both are on disk (§5.2). */
@@ -48,12 +49,12 @@ function becomeCandidate(state: State, now: number): void {
   state.granted = new Set();
   revokePreVotes(state);
   resetElectionTimer(state, now);
-  ask(state, now + state.options.heartbeatMs);
+  requestVotes(state, now + state.options.heartbeatMs);
 }
 
 /**
- * Revokes the pre-votes that this peer granted in this step and has not sent yet. It has voted for itself since, so a peer that
- * got such a grant would campaign in vain, and split the votes.
+ * Revokes the pre-votes that this peer granted in this step but has not sent yet. It has since voted for itself, so a
+ * peer that received such a grant would campaign in vain and split the vote.
  */
 function revokePreVotes(state: State): void {
   const term = currentTerm(state);
@@ -64,16 +65,16 @@ function revokePreVotes(state: State): void {
 }
 
 /**
- * Repeats the requests for votes that were not answered (§5.1). An attempt does this once: the next attempt begins soon, and a
- * peer that is cut off from the others would send the same requests for as long as it is.
+ * Resends unanswered vote requests (§5.1). This happens once per attempt: the next attempt starts soon, and a
+ * partitioned peer would otherwise keep resending the same requests until the partition heals.
  */
-export function askAgain(state: State): void {
-  ask(state, Number.POSITIVE_INFINITY);
+export function resendVoteRequests(state: State): void {
+  requestVotes(state, Number.POSITIVE_INFINITY);
 }
 
 /** Sends PreVote or RequestVote to each peer that has not granted it yet. */
-function ask(state: State, askAgainAt: number): void {
-  state.askAgainAt = askAgainAt;
+function requestVotes(state: State, resendVotesAt: number): void {
+  state.resendVotesAt = resendVotesAt;
   const { lastIndex: lastLogIndex, lastTerm: lastLogTerm } = state.log;
   for (const to of others(state)) {
     if (state.granted.has(to)) continue;
@@ -86,8 +87,8 @@ function ask(state: State, askAgainAt: number): void {
 }
 
 /**
- * Answers whether this peer would vote for `from` in the term that it proposes (dissertation 9.6). The answer changes nothing here,
- * and does not bind this peer.
+ * Answers whether this peer would vote for `from` in the proposed term (dissertation 9.6). The answer changes no state
+ * and is not binding.
  */
 export function onPreVote(state: State, from: PeerId, message: PreVote, now: number): void {
   const { votedFor } = state.hardState;
@@ -95,7 +96,7 @@ export function onPreVote(state: State, from: PeerId, message: PreVote, now: num
     message.term > currentTerm(state) ||
     (message.term === currentTerm(state) && (votedFor === undefined || votedFor === from));
   const voteGranted =
-    mayVote && !standsByLeader(state, now) && state.log.isUpToDate(message.lastLogIndex, message.lastLogTerm);
+    mayVote && !believesLeaderAlive(state, now) && state.log.isUpToDate(message.lastLogIndex, message.lastLogTerm);
   sendAfterSave(state, from, {
     type: "PreVoteReply",
     term: currentTerm(state),
@@ -111,20 +112,20 @@ export function onPreVoteReply(state: State, from: PeerId, message: PreVoteReply
 }
 
 /** Whether to ignore a RequestVote and its term, because a leader is alive (dissertation 4.2.3). */
-export function disregards(state: State, message: RequestVote, now: number): boolean {
-  return message.term > currentTerm(state) && standsByLeader(state, now);
+export function ignoresVoteRequest(state: State, message: RequestVote, now: number): boolean {
+  return message.term > currentTerm(state) && believesLeaderAlive(state, now);
 }
 
 /** Answers a RequestVote of the current term (§5.2, §5.4.1). `Raft.step` has dealt with those of other terms. */
 export function onRequestVote(state: State, from: PeerId, message: RequestVote, now: number): void {
   const { votedFor } = state.hardState;
   const voteGranted =
-    !standsByLeader(state, now) &&
+    !believesLeaderAlive(state, now) &&
     (votedFor === undefined || votedFor === from) &&
     state.log.isUpToDate(message.lastLogIndex, message.lastLogTerm);
   if (voteGranted) {
     if (votedFor === undefined) vote(state, from);
-    // A pre-candidate gives up its own attempt, which could only disturb the candidate that it votes for.
+    // A pre-candidate abandons its own attempt, which could only disrupt the candidate that it votes for.
     if (state.role === "pre-candidate") becomeFollower(state, currentTerm(state), undefined, now);
     resetElectionTimer(state, now);
   }
@@ -135,15 +136,15 @@ export function onRequestVoteReply(state: State, from: PeerId, message: RequestV
   if (state.role === "candidate" && message.voteGranted) countVote(state, from, now);
 }
 
-/** Counts a vote in the current term, which is on the disk of the peer that gave it. */
+/** Counts a vote in the current term. The voter has already persisted it. */
 export function countVote(state: State, from: PeerId, now: number): void {
   state.granted.add(from);
   if (hasQuorum(state)) becomeLeader(state, now);
 }
 
 /**
- * Begins to lead (§5.2, §5.3). The new leader appends a no-op, because it learns what is committed only by committing an entry of
- * its own term (§5.4.2, §8).
+ * Assumes leadership (§5.2, §5.3). The new leader appends a no-op, because it learns what is committed only by
+ * committing an entry of its own term (§5.4.2, §8).
  */
 function becomeLeader(state: State, now: number): void {
   invariant(state.role === "candidate", () => `a ${state.role} cannot be elected`);
@@ -163,10 +164,10 @@ function becomeLeader(state: State, now: number): void {
   heartbeat(state, now);
 }
 
-/** When all peers know that there is no leader, they begin to campaign within this time, one after the other. */
+/** When all peers know that there is no leader, their campaigns are staggered over this interval. */
 const SPREAD_MS = 10;
 
-/** The leader's thread has died. The peers campaign soon, without waiting for their election timers. */
+/** Handles the death of the leader's thread: campaigns soon, without waiting for the election timer. */
 export function leaderDied(state: State, leader: PeerId, now: number): void {
   becomeFollower(state, currentTerm(state), undefined, now);
   state.lastLeaderContact = Number.NEGATIVE_INFINITY;
@@ -178,11 +179,11 @@ export function leaderDied(state: State, leader: PeerId, now: number): void {
 }
 
 /**
- * Sets when this peer campaigns, if it and all others of `peers` know that there is no leader. The first campaigns at once. Later
- * peers wait a few milliseconds so that the first can win: two that campaign together would split the votes, and lose a whole
- * election timeout. Pre-votes keep a late peer from disturbing a leader that was elected meanwhile.
+ * Schedules this peer's campaign when all of `peers` know that there is no leader. The first peer campaigns
+ * immediately. The others wait a few milliseconds so that it can win: simultaneous campaigns would split the vote and
+ * cost a whole election timeout. PreVote keeps a late peer from disrupting a leader that was elected in the meantime.
  */
 export function campaignSoon(state: State, peers: readonly PeerId[], now: number): void {
-  const turn = Math.max(0, peers.indexOf(state.options.id) - state.options.random() / 4);
-  state.electionDeadline = now + (turn / Math.max(1, peers.length - 1)) * SPREAD_MS;
+  const rank = Math.max(0, peers.indexOf(state.options.id) - state.options.random() / 4);
+  state.electionDeadline = now + (rank / Math.max(1, peers.length - 1)) * SPREAD_MS;
 }

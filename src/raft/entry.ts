@@ -13,7 +13,7 @@ import { unfilledBytes } from "../base/unfilled-bytes.ts";
  *            16 f64 firstIndex
  *            24 f64 term
  *            32 f64 time          the leader's wall clock in ms when it appended them; never decreases along the log
- *            40 f64 position      the bytes of log before this batch, which may differ from peer to peer
+ *            40 f64 position      the batch's byte offset in the log, which may differ from peer to peer
  *     entry   0 u32 length        of the data
  *             4 u8  kind          see EntryKind
  *             8     data
@@ -25,24 +25,24 @@ export interface Batch {
   readonly lastIndex: number;
   readonly term: number;
   readonly time: number;
-  /** The encoded batch, including its header. The log owns it; nobody else may write to it. */
+  /** The encoded batch, including its header. The log owns these bytes; callers must not modify them. */
   readonly bytes: Uint8Array;
 }
 
-/** The kind of an entry's data, which decides who interprets it. */
+/** The kind of an entry, which determines how its data is interpreted. */
 export const EntryKind = {
   /** No data: the first entry of every leader (dissertation 6.4). */
   noop: 0,
-  /** A command for the state machine. The algorithm does not look into it. */
+  /** A command for the state machine. It is opaque to the algorithm. */
   command: 1,
   /** A {@link Configuration}: the first entry of every log. */
   configuration: 2,
-  /** A command of a client's session. The data begins with the session's id and the sequence number, both f64. */
+  /** A command in a client session. The data starts with the session id and the sequence number, both f64. */
   sessionCommand: 3,
 } as const;
 export type EntryKind = (typeof EntryKind)[keyof typeof EntryKind];
 
-/** The voters of a cluster. Decisions are made by majorities of them. */
+/** The voters of a cluster. Every decision needs a majority of them. */
 export interface Configuration {
   readonly voters: readonly string[];
 }
@@ -51,16 +51,16 @@ export const BATCH_HEADER_BYTES = 48;
 export const ENTRY_HEADER_BYTES = 8;
 const FORMAT = 1;
 
-/** A part of a byte array, from `start` to before `end`. */
+/** The half-open range [`start`, `end`) of a byte array. */
 export interface ByteRange {
   readonly bytes: Uint8Array;
   readonly start: number;
   readonly end: number;
 }
 
-/** The data of one entry, or of several that are spaced as in a batch. */
+/** The data of one entry, or of several that are laid out as in a batch, with a header-sized gap between them. */
 export interface EntryRanges extends ByteRange {
-  /** For several: where each ends, from the place `first` on. */
+  /** For several entries: their end offsets, starting at `ends[first]`. */
   readonly ends?: readonly number[];
   readonly first?: number;
 }
@@ -74,14 +74,14 @@ export function wholeOf(bytes: Uint8Array): ByteRange {
 }
 
 /**
- * Packs entries into a batch. `stampBatch` must complete the header before it can be appended.
+ * Packs entries into a batch for `Raft.propose`, which fills in the index, term and time.
  * @param data the data of each entry.
  */
 export function packEntries(kind: EntryKind, data: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
   return packRanges(kind, data.map(wholeOf));
 }
 
-/** Like {@link packEntries}. Ranges that are spaced in their buffer as in a batch are copied together, gaps included. */
+/** Like {@link packEntries}. Ranges that are already laid out as in a batch are copied in one piece, gaps included. */
 export function packRanges(kind: EntryKind, data: readonly EntryRanges[]): Uint8Array<ArrayBuffer> {
   let byteLength = BATCH_HEADER_BYTES;
   for (const { start, end } of data) byteLength += ENTRY_HEADER_BYTES + end - start;
@@ -90,7 +90,7 @@ export function packRanges(kind: EntryKind, data: readonly EntryRanges[]): Uint8
   setUint32(bytes, 4, byteLength);
   bytes[8] = FORMAT;
   let offset = BATCH_HEADER_BYTES;
-  /** The ranges to copy next: the first of them, the end of the last, and where they go. */
+  /** The pending copy: its first range, the end of its last range, and its destination. */
   let first: ByteRange | undefined;
   let end = 0;
   let target = 0;
@@ -104,7 +104,7 @@ export function packRanges(kind: EntryKind, data: readonly EntryRanges[]): Uint8
     offset += ENTRY_HEADER_BYTES + end - range.start;
   }
   if (first !== undefined) bytes.set(first.bytes.subarray(first.start, end), target);
-  // The gaps that were copied are garbage: the entries' headers are written over them.
+  // The copied gaps contain garbage, which the entry headers overwrite.
   setUint32(bytes, 12, writeEntryHeaders(new DataView(bytes.buffer), kind, data));
   return bytes;
 }
@@ -147,19 +147,22 @@ export function batchPosition(batch: Batch): number {
 }
 
 /**
- * Reads the batch at `offset` of `source`. Its bytes are a view of the source.
- * @throws InvariantError when the header is invalid, or the batch does not end before `end`.
+ * Parses the batch at `offset` in `source`. Its bytes are a view of `source`, not a copy.
+ * @throws InvariantError if the header is invalid or the batch extends past `end`.
  */
 export function parseBatch(source: Uint8Array, offset = 0, end = source.byteLength): Batch {
-  const room = end - offset;
-  invariant(room >= BATCH_HEADER_BYTES, () => `a batch of entries needs ${BATCH_HEADER_BYTES} bytes, got ${room}`);
+  const available = end - offset;
+  invariant(
+    available >= BATCH_HEADER_BYTES,
+    () => `a batch of entries needs ${BATCH_HEADER_BYTES} bytes, got ${available}`,
+  );
   const byteLength = getUint32(source, offset + 4);
   const format = source[offset + 8];
   const count = getUint32(source, offset + 12);
   invariant(format === FORMAT, () => `entries of format ${format}, expected ${FORMAT}`);
   invariant(
-    count >= 1 && byteLength >= BATCH_HEADER_BYTES + count * ENTRY_HEADER_BYTES && byteLength <= room,
-    () => `a batch of ${count} entries in ${byteLength} bytes, of which ${room} are there`,
+    count >= 1 && byteLength >= BATCH_HEADER_BYTES + count * ENTRY_HEADER_BYTES && byteLength <= available,
+    () => `a batch of ${count} entries in ${byteLength} bytes, but only ${available} are available`,
   );
   const firstIndex = getFloat64(source, offset + 16);
   return {
@@ -171,7 +174,10 @@ export function parseBatch(source: Uint8Array, offset = 0, end = source.byteLeng
   };
 }
 
-/** Reads the consecutive batches from `offset` to `end` of `source`. */
+/**
+ * Parses the consecutive batches between `offset` and `end` in `source`.
+ * @throws InvariantError as {@link parseBatch} does.
+ */
 export function parseBatches(source: Uint8Array, offset = 0, end = source.byteLength): Batch[] {
   const batches: Batch[] = [];
   while (offset < end) {
@@ -183,7 +189,7 @@ export function parseBatches(source: Uint8Array, offset = 0, end = source.byteLe
 }
 
 /**
- * A cursor over the entries of a batch, which creates no object for each of them. As a {@link ByteRange} it is the data of the
+ * A cursor over the entries of a batch that allocates nothing per entry. As a {@link ByteRange}, it is the data of the
  * current entry.
  */
 export class EntryReader implements ByteRange {
@@ -192,7 +198,7 @@ export class EntryReader implements ByteRange {
   #start = BATCH_HEADER_BYTES;
   #end = BATCH_HEADER_BYTES;
 
-  /** @param from the entry at which the first call of `next` arrives. */
+  /** @param from the index of the entry that the first call to `next` moves to. */
   constructor(batch: Batch, from: number) {
     this.batch = batch;
     this.#index = batch.firstIndex - 1;
@@ -222,12 +228,15 @@ export class EntryReader implements ByteRange {
     return this.#end;
   }
 
-  /** The current entry's data, as a view that must not be kept. */
+  /** The current entry's data, as a view that must not be retained. */
   get data(): Uint8Array {
     return this.batch.bytes.subarray(this.#start, this.#end);
   }
 
-  /** Moves on by `count` entries. The caller has found that the last of them ends at `end`. Only `index` is valid until the next move. */
+  /**
+   * Skips `count` entries, the last of which the caller knows to end at `end`. Only `index` is valid until the next
+   * move.
+   */
   skip(count: number, end: number): void {
     this.#index += count;
     this.#end = end;
@@ -245,7 +254,9 @@ export class EntryReader implements ByteRange {
   }
 }
 
-/** Calls `visit` for each entry of the batch from index `from` on. The data is a view that must not be kept. */
+/**
+ * Calls `visit` for each entry of the batch, starting at index `from`. The data is a view that must not be retained.
+ */
 export function forEachEntry(
   batch: Batch,
   from: number,
@@ -286,8 +297,8 @@ export function sliceBatch(batch: Batch, from: number, to: number, maxBytes = Nu
 }
 
 /**
- * The first entry of every log: the configuration, at index 1 in term 0. Every store has the same bytes there from the beginning,
- * so the entry is committed without being replicated.
+ * The first entry of every log: the configuration, at index 1 in term 0. Every store is initialised with the same
+ * bytes, so the entry is committed without being replicated.
  */
 export function bootstrapBatch(configuration: Configuration): Batch {
   const data = new TextEncoder().encode(JSON.stringify({ voters: configuration.voters }));

@@ -1,4 +1,4 @@
-/** `flotilla/raft`: the algorithm alone, for people who bring their own threads, disks and networks. */
+/** `flotilla/raft`: the algorithm alone, for applications that bring their own threads, storage and network. */
 
 export { InvariantError, type Outcome, RaftError, type RaftErrorCode, type RaftErrorInfo } from "../base/errors.ts";
 export { hashSeed, type Random, seededRandom } from "../base/random.ts";

@@ -6,14 +6,14 @@ import type { RaftOptions } from "./options.ts";
 import type { SnapshotInfo } from "./snapshot-info.ts";
 import type { ChunkReader, State } from "./state.ts";
 
-/** What a peer starts from, as its store has it. */
+/** The persistent state that a peer starts from, as loaded from its store. */
 export interface Stored extends StoredLog {
   readonly hardState: HardState;
   readonly configuration: Configuration;
   readonly snapshot: SnapshotInfo | undefined;
-  /** The last entry that a durable state machine has applied. It is committed, and not after the last entry of the log. */
+  /** The last entry that a durable state machine has applied. It is committed, and not past the end of the log. */
   readonly applied: { readonly index: number } | undefined;
-  /** Whether an earlier process used the store. If so, the peer grants no vote for the shortest election timeout. */
+  /** Whether an earlier incarnation used the store. If so, the peer grants no vote for the minimum election timeout. */
   readonly used: boolean;
 }
 
@@ -23,7 +23,7 @@ export interface StoreReader {
   readonly readChunk: ChunkReader;
 }
 
-/** The state of a peer whose process has just started: a follower that knows only what was stored. */
+/** The state of a peer that has just started: a follower that knows only what was stored. */
 export function initialState(
   options: RaftOptions,
   stored: Stored,
@@ -56,10 +56,10 @@ export function initialState(
     lastLeaderContact: Number.NEGATIVE_INFINITY,
     noVoteBefore: stored.used && !options.coldStart ? now + options.electionMs[0] : Number.NEGATIVE_INFINITY,
     granted: new Set(),
-    askAgainAt: 0,
+    resendVotesAt: 0,
     progress: new Map(),
     heartbeatAt: 0,
-    newsAt: Number.POSITIVE_INFINITY,
+    deferredAt: Number.POSITIVE_INFINITY,
     round: 0,
     roundWanted: false,
     waitingReads: new Fifo(),

@@ -9,29 +9,31 @@ export interface TermRun {
   readonly term: number;
 }
 
-/** Reads entries from the store that are no longer in memory; see `Store.read`. */
+/** Reads entries that are no longer in memory from the store; see `Store.read`. */
 export type LogReader = (from: number, maxBytes: number) => Batch[];
 
-/** The log as the store has it. If it is empty, `lastIndex` is `firstIndex - 1`. */
+/** Describes the stored log. If it is empty, `lastIndex` is `firstIndex - 1`. */
 export interface StoredLog {
   readonly firstIndex: number;
   readonly lastIndex: number;
-  /** The time stamp of the last entry. */
+  /** The timestamp of the last entry, in wall-clock milliseconds. */
   readonly lastTime: number;
   /** The terms of all entries, in order. The first run also covers the entry before `firstIndex`, if there ever was one. */
   readonly terms: readonly TermRun[];
-  /** The bytes of log that stood before the first entry, counted since the log began. */
+  /** The byte offset of the first entry, counted from the start of the log before any compaction. */
   readonly firstPosition: number;
-  /** The same for the entry that will follow the last one. */
+  /** The byte offset at which the next entry will be appended. */
   readonly endPosition: number;
 }
 
-/** The part of the cache that is evicted at once. Removing the first batch of an array moves all the others. */
-const EVICTED_PART = 1 / 64;
+/**
+ * The fraction of the cache that is evicted at a time, since removing the head of an array shifts all other elements.
+ */
+const EVICTION_FRACTION = 1 / 64;
 
 /**
- * The log of one peer (§5.3). It keeps the terms of all entries in memory, as runs, and the entries at the end of the log. Older
- * entries are read from the store. Changes are gathered until the next save carries them.
+ * The log of one peer (§5.3). The terms of all entries are kept in memory, as runs, and so are the most recent entries.
+ * Older entries are read from the store. Changes accumulate until the next save.
  */
 export class Log {
   #firstIndex: number;
@@ -44,13 +46,13 @@ export class Log {
   /** The entries in memory: consecutive batches that end at `#lastIndex`. The oldest are evicted as it grows. */
   #cached: Batch[] = [];
   #cachedBytes = 0;
-  /** The last batches of `#cached`, which no save has carried yet. */
+  /** The suffix of `#cached` that has not been handed to a save yet. */
   #unsaved: Batch[] = [];
   /**
-   * The batches that `readOn` last read from the store. A batch often fills several messages, and would otherwise be read and
-   * checked again for each of them.
+   * The batches that `readSequential` last read from the store. A batch often spans several messages, and would
+   * otherwise be read and verified again for each of them.
    */
-  #held: readonly Batch[] = [];
+  #readAhead: readonly Batch[] = [];
   #truncatedFrom: number | undefined;
   #compactedTo: number | undefined;
   #resetTo: SnapshotInfo | undefined;
@@ -61,7 +63,7 @@ export class Log {
   constructor(stored: StoredLog, read: LogReader, cacheBytes: number, onEvicted: (batch: Batch) => void = () => {}) {
     invariant(
       (stored.terms[0]?.firstIndex ?? Number.POSITIVE_INFINITY) <= stored.firstIndex,
-      () => "the runs of terms must reach to the beginning of the log",
+      () => "the runs of terms must extend to the beginning of the log",
     );
     this.#firstIndex = stored.firstIndex;
     this.#lastIndex = stored.lastIndex;
@@ -87,23 +89,20 @@ export class Log {
     return this.#terms.at(-1)?.term ?? 0;
   }
 
-  /** The time stamp of the last entry. */
+  /** The timestamp of the last entry, in wall-clock milliseconds. */
   get lastTime(): number {
     return this.#lastTime;
   }
 
-  /** The size of all entries in bytes, encoded. */
+  /** The encoded size of all entries, in bytes. */
   get bytes(): number {
     return this.#endPosition - this.#firstPosition;
   }
 
-  /**
-   * The bytes of log up to the entry at `index`, counted since the log began. Only whole batches count. It may read from the
-   * store.
-   */
+  /** The byte offset in the log just after the entry at `index`. Only whole batches count. May read from the store. */
   positionAfter(index: number): number {
     if (index >= this.#lastIndex) return this.#endPosition;
-    return index < this.#firstIndex ? this.#firstPosition : batchPosition(this.#holding(index + 1));
+    return index < this.#firstIndex ? this.#firstPosition : batchPosition(this.#batchContaining(index + 1));
   }
 
   /**
@@ -140,7 +139,7 @@ export class Log {
     invariant(
       batch.firstIndex === this.#lastIndex + 1 && batch.term >= this.lastTerm,
       () =>
-        `a batch from ${batch.firstIndex} in term ${batch.term} behind entry ${this.#lastIndex} of term ${this.lastTerm}`,
+        `a batch from ${batch.firstIndex} in term ${batch.term} after entry ${this.#lastIndex} of term ${this.lastTerm}`,
     );
     stampPosition(batch, this.#endPosition);
     if (batch.term !== this.lastTerm) this.#terms.push({ firstIndex: batch.firstIndex, term: batch.term });
@@ -170,10 +169,10 @@ export class Log {
   truncateFrom(index: number): void {
     invariant(
       index >= this.#firstIndex && index > 1 && index <= this.#lastIndex,
-      () => `cannot cut at ${index} a log of ${this.#firstIndex}..${this.#lastIndex}`,
+      () => `cannot truncate at ${index}: the log holds ${this.#firstIndex}..${this.#lastIndex}`,
     );
     const firstUnsaved = this.#unsaved[0]?.firstIndex ?? this.#lastIndex + 1;
-    if (index <= (this.#held.at(-1)?.lastIndex ?? 0)) this.#hold([]);
+    if (index <= (this.#readAhead.at(-1)?.lastIndex ?? 0)) this.#setReadAhead([]);
     if (index < firstUnsaved) this.#truncatedFrom = Math.min(this.#truncatedFrom ?? index, index);
     const kept = index === this.#firstIndex ? undefined : this.#endingAt(index - 1);
     this.#unsaved = cut(this.#unsaved, index, kept);
@@ -190,9 +189,9 @@ export class Log {
    * store need not rewrite a record.
    */
   compactTo(index: number): void {
-    invariant(index <= this.#lastIndex, () => `cannot compact to ${index} a log that ends at ${this.#lastIndex}`);
+    invariant(index <= this.#lastIndex, () => `cannot compact to ${index}: the log ends at ${this.#lastIndex}`);
     if (index < this.#firstIndex) return;
-    const next = index === this.#lastIndex ? undefined : this.#holding(index + 1);
+    const next = index === this.#lastIndex ? undefined : this.#batchContaining(index + 1);
     const last = next === undefined ? index : next.firstIndex - 1;
     if (last < this.#firstIndex) return;
     this.#terms = this.#terms.slice(this.#runAt(last));
@@ -206,7 +205,7 @@ export class Log {
   resetTo(snapshot: SnapshotInfo): void {
     this.#cached = [];
     this.#cachedBytes = 0;
-    this.#hold([]);
+    this.#setReadAhead([]);
     this.#unsaved = [];
     this.#truncatedFrom = undefined;
     this.#compactedTo = undefined;
@@ -232,26 +231,27 @@ export class Log {
    * are in memory and the earlier ones in the store.
    */
   read(from: number, to: number, maxBytes = Number.POSITIVE_INFINITY): Batch[] {
-    this.#expect(from, to);
-    const source = this.isCached(from) ? this.#cached : this.#evicted(from, Math.min(maxBytes, this.#cacheBytes));
+    this.#assertRange(from, to);
+    const source = this.isCached(from) ? this.#cached : this.#readStored(from, Math.min(maxBytes, this.#cacheBytes));
     return readFrom(source, from, to, maxBytes);
   }
 
-  /** Like {@link read}, for a caller that will read on from there: batches from the store are kept for its next call. */
-  readOn(from: number, to: number, maxBytes: number): Batch[] {
+  /** Like {@link read}, for a caller that reads sequentially: batches from the store are kept for its next call. */
+  readSequential(from: number, to: number, maxBytes: number): Batch[] {
     if (this.isCached(from)) return this.read(from, to, maxBytes);
-    this.#expect(from, to);
-    const isHeld = from >= (this.#held[0]?.firstIndex ?? from + 1) && from <= (this.#held.at(-1)?.lastIndex ?? 0);
-    if (!isHeld) this.#hold(this.#evicted(from, Math.min(maxBytes, this.#cacheBytes)));
-    return readFrom(this.#held, from, to, maxBytes);
+    this.#assertRange(from, to);
+    const isReadAhead =
+      from >= (this.#readAhead[0]?.firstIndex ?? from + 1) && from <= (this.#readAhead.at(-1)?.lastIndex ?? 0);
+    if (!isReadAhead) this.#setReadAhead(this.#readStored(from, Math.min(maxBytes, this.#cacheBytes)));
+    return readFrom(this.#readAhead, from, to, maxBytes);
   }
 
-  #hold(batches: readonly Batch[]): void {
-    for (const batch of this.#held) this.#onEvicted(batch);
-    this.#held = batches;
+  #setReadAhead(batches: readonly Batch[]): void {
+    for (const batch of this.#readAhead) this.#onEvicted(batch);
+    this.#readAhead = batches;
   }
 
-  #expect(from: number, to: number): void {
+  #assertRange(from: number, to: number): void {
     invariant(
       from >= this.#firstIndex && to <= this.#lastIndex && from <= to,
       () => `cannot read ${from}..${to} of a log of ${this.#firstIndex}..${this.#lastIndex}`,
@@ -259,16 +259,16 @@ export class Log {
   }
 
   /**
-   * Whole batches from the one that contains `from`, without copying. The first may begin before `from`.
-   * @param maxBytes about how much to read when the entries are in the store.
+   * Whole batches, starting with the one that contains `from`, without copying. The first may begin before `from`.
+   * @param maxBytes roughly how much to read if the entries are in the store.
    */
   batchesFrom(from: number, maxBytes: number): readonly Batch[] {
     if (this.isCached(from)) return this.#cached.slice(findBatch(this.#cached, from));
-    return this.#evicted(from, maxBytes);
+    return this.#readStored(from, maxBytes);
   }
 
   /** Batches from the store, beginning with the one that contains `from`, and ending before the entries in memory. */
-  #evicted(from: number, maxBytes: number): readonly Batch[] {
+  #readStored(from: number, maxBytes: number): readonly Batch[] {
     const last = this.#cachedFrom - 1;
     // After `last`, the store may still have entries that were truncated since the last save.
     const stored = this.#read(from, maxBytes).filter((batch) => batch.firstIndex <= last);
@@ -285,7 +285,7 @@ export class Log {
     );
   }
 
-  /** Takes the changes that the next save must carry. */
+  /** Returns and clears the changes for the next save. */
   takeUnsaved(): Pick<Save, "resetTo" | "truncateFrom" | "batches" | "compactTo"> {
     const taken = {
       resetTo: this.#resetTo,
@@ -304,11 +304,11 @@ export class Log {
   evict(): void {
     if (this.#cachedBytes <= this.#cacheBytes) return;
     const firstUnsaved = this.#unsaved[0]?.firstIndex ?? this.#lastIndex + 1;
-    const enough = this.#cacheBytes * (1 - EVICTED_PART);
+    const targetBytes = this.#cacheBytes * (1 - EVICTION_FRACTION);
     let bytes = this.#cachedBytes;
     let count = 0;
     for (const batch of this.#cached) {
-      if (bytes <= enough || batch.firstIndex >= firstUnsaved) break;
+      if (bytes <= targetBytes || batch.firstIndex >= firstUnsaved) break;
       bytes -= batch.bytes.byteLength;
       count++;
     }
@@ -325,12 +325,12 @@ export class Log {
 
   /** The batch that contains `index`, without the entries after it. */
   #endingAt(index: number): Batch {
-    const batch = this.#holding(index);
+    const batch = this.#batchContaining(index);
     return sliceBatch(batch, batch.firstIndex, index);
   }
 
   /** The batch that contains `index`, from memory or from the store. */
-  #holding(index: number): Batch {
+  #batchContaining(index: number): Batch {
     const source = this.isCached(index) ? this.#cached : this.#read(index, 1);
     const batch = source[findBatch(source, index)];
     invariant(batch !== undefined, () => `entry ${index} cannot be read`);
@@ -359,9 +359,9 @@ function readFrom(source: readonly Batch[], from: number, to: number, maxBytes: 
   for (let at = findBatch(source, from); at < source.length; at++) {
     const batch = source[at];
     if (batch === undefined || batch.firstIndex > end) break;
-    const room = maxBytes - bytes;
-    if (batches.length > 0 && batch.bytes.byteLength > room) break;
-    const part = sliceBatch(batch, Math.max(from, batch.firstIndex), Math.min(end, batch.lastIndex), room);
+    const remaining = maxBytes - bytes;
+    if (batches.length > 0 && batch.bytes.byteLength > remaining) break;
+    const part = sliceBatch(batch, Math.max(from, batch.firstIndex), Math.min(end, batch.lastIndex), remaining);
     batches.push(part);
     bytes += part.bytes.byteLength;
     if (part.lastIndex < batch.lastIndex) break;
@@ -381,7 +381,7 @@ function findBatch(batches: readonly Batch[], index: number): number {
   return low;
 }
 
-/** Consecutive batches without the entries from `index` on. `kept` replaces the batch that was cut in two. */
+/** Consecutive batches without the entries from `index` on. `kept` replaces the batch that was split. */
 function cut(batches: readonly Batch[], index: number, kept: Batch | undefined): Batch[] {
   return batches
     .filter((batch) => batch.firstIndex < index)

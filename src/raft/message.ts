@@ -15,7 +15,7 @@ export interface PreVote {
 
 export interface PreVoteReply {
   readonly type: "PreVoteReply";
-  /** The replier's current term, so that a sender with an older one can catch up. */
+  /** The responder's current term, so that a sender in an older term can catch up. */
   readonly term: number;
   /** The term of the request. */
   readonly proposedTerm: number;
@@ -44,23 +44,20 @@ export interface AppendEntries {
   readonly prevLogTerm: number;
   readonly leaderCommit: number;
   /**
-   * The leader's round of contact, counted from 1 in each term. The reply repeats it, which proves that the follower
-   * answered after the round began. Linearizable reads and leases rely on that (§8).
+   * The leader's heartbeat round, counted from 1 in each term. The reply echoes it, which proves that the follower
+   * replied after the round began. Linearizable reads and leases depend on this (§8).
    */
   readonly round: number;
-  /**
-   * Whether this heartbeat has no news for the follower. A follower does not reply to a quiet heartbeat, and its thread is
-   * not woken for one.
-   */
+  /** Whether this heartbeat carries no new information. A follower does not reply to a quiet heartbeat. */
   readonly isQuiet: boolean;
   /** The entries after `prevLogIndex`, in consecutive batches. */
   readonly batches: readonly Batch[];
 }
 
 /**
- * The `round` of a reply that refuses a request of an earlier term. The sender of that request may become leader again, in
- * the term of the reply, and count its rounds from 1 anew. A round number of the earlier term would then confirm reads that
- * arrived long after it.
+ * The `round` of a reply that rejects a request from an earlier term. The sender of that request may become leader
+ * again, in the term of the reply, and restart its rounds from 1. A round number from the earlier term would then
+ * confirm reads that arrived long after it.
  */
 export const NO_ROUND = 0;
 
@@ -75,15 +72,18 @@ export interface AppendEntriesReply {
   /** On success, the last entry that the request proved to match. All entries up to it are on the follower's disk. */
   readonly matchIndex: number;
   /**
-   * On failure, where the leader should look next (end of §5.3): the first entry of `conflictTerm` in the follower's log, or
-   * the index after its last entry if the log is too short.
+   * On failure, a hint where the leader should probe next (end of §5.3): the first entry of `conflictTerm` in the
+   * follower's log, or the index after its last entry if the log is too short.
    */
   readonly conflictIndex: number;
   /** On failure, the term of the follower's entry at `prevLogIndex`, or -1 if it has no such entry. */
   readonly conflictTerm: number;
 }
 
-/** InstallSnapshot RPC (Figure 13). Chunks are numbered instead of placed by byte offset: both stores keep them as written. */
+/**
+ * InstallSnapshot RPC (Figure 13). Chunks are numbered instead of addressed by byte offset, since stores keep them as
+ * written.
+ */
 export interface InstallSnapshot {
   readonly type: "InstallSnapshot";
   readonly term: number;
@@ -110,11 +110,11 @@ export interface InstallSnapshotReply {
   readonly installed: boolean;
 }
 
-/** Asks the leader for an index at which the sender may serve reads that clients sent to it (dissertation 6.4). */
+/** Requests from the leader an index at which the sender may serve its clients' reads (dissertation 6.4). */
 export interface ReadIndex {
   readonly type: "ReadIndex";
   readonly term: number;
-  /** Identifies the request. A peer never uses a token twice, not even after a restart. */
+  /** Identifies the request. A peer never reuses a token, even after a restart. */
   readonly token: number;
 }
 
@@ -123,7 +123,7 @@ export interface ReadIndexReply {
   readonly term: number;
   /** The token of the request. */
   readonly token: number;
-  /** Whether the replier was still the leader after the request arrived. */
+  /** Whether the responder was still the leader after the request arrived. */
   readonly granted: boolean;
   /** If granted, the leader's commit index when the request arrived. */
   readonly index: number;

@@ -1,7 +1,7 @@
 import type { PeerId } from "./message.ts";
 import type { SnapshotInfo } from "./snapshot-info.ts";
 
-/** The most rounds for reads that a follower may leave unanswered. It is left out of further ones. */
+/** The maximum number of unacknowledged read rounds per follower. Beyond that, further rounds skip the follower. */
 const MAX_OPEN_ROUNDS = 16;
 
 interface Inflight {
@@ -16,14 +16,14 @@ interface Transfer {
   nextChunk: number;
   /** The chunk after the last run that was sent. */
   runEnd: number;
-  /** Whether the last run was sent after the last heartbeat. Its reply may then still be on its way. */
+  /** Whether the last run was sent after the last heartbeat, so that its reply may still be in flight. */
   isFresh: boolean;
 }
 
 /**
- * What the leader knows of one follower (Figure 2, volatile state on leaders).
+ * The leader's view of one follower (Figure 2, volatile state on leaders).
  *
- * Invariant: matchIndex < nextIndex. `matchIndex` is proved and never decreases. `nextIndex` is a guess.
+ * Invariant: matchIndex < nextIndex. `matchIndex` is confirmed and never decreases; `nextIndex` is a guess.
  */
 export class Progress {
   readonly id: PeerId;
@@ -32,18 +32,19 @@ export class Progress {
   /** The last entry known to be on the follower's disk. */
   matchIndex = 0;
   /**
-   * How the leader sends to this follower:
-   * - `probe`: where the logs agree is unknown. One AppendEntries is sent at a time, until one matches.
-   * - `replicate`: the logs agree up to `matchIndex`. Messages are sent without waiting for replies, up to the window, and
-   *   `nextIndex` runs ahead of `matchIndex`. A lost message shows as a rejection of a later one, and leads back to `probe`.
+   * How the leader replicates to this follower:
+   * - `probe`: the point where the logs match is unknown. One AppendEntries is sent at a time, until one is accepted.
+   * - `replicate`: the logs match up to `matchIndex`. Messages are pipelined up to the in-flight limits, and
+   *   `nextIndex` runs ahead of `matchIndex`. A lost message causes a later one to be rejected, which leads back to
+   *   `probe`.
    * - `snapshot`: the next entry was compacted. The follower is sent a snapshot, one run of chunks at a time.
    */
   state: "probe" | "replicate" | "snapshot" = "probe";
   /** The snapshot that is being sent. Set in state `snapshot` only. */
   transfer: Transfer | undefined;
-  /** In `probe` and `snapshot`: whether a message was sent, so that the next one waits for its reply or for a heartbeat. */
+  /** In `probe` and `snapshot`: whether sending is paused until a reply arrives or the next heartbeat is due. */
   probing = false;
-  /** The incarnation of the follower's process. A new process has lost all messages that were under way to the old one. */
+  /** The follower's incarnation. A restart loses all messages that were in flight to the previous one. */
   incarnation = 0;
   /** When the last reply arrived. */
   lastContact: number;
@@ -53,12 +54,12 @@ export class Progress {
   ackedAt = Number.NEGATIVE_INFINITY;
   /** The `leaderCommit` of the last AppendEntries sent. */
   sentCommit = 0;
-  /** Whether the follower was left out of the last round for reads. */
+  /** Whether the last read round skipped the follower. */
   #missedRound = false;
-  /** Messages with entries that were sent and not acknowledged, in order. */
+  /** Unacknowledged messages with entries, in the order sent. */
   #inflight: Inflight[] = [];
   #inflightBytes = 0;
-  /** Rounds for reads that were sent and not acknowledged, in order. */
+  /** Unacknowledged read rounds, in the order sent. */
   #openRounds: number[] = [];
 
   constructor(id: PeerId, nextIndex: number, now: number) {
@@ -74,26 +75,30 @@ export class Progress {
   }
 
   /**
-   * Whether to send the follower a message for this round of reads. One that has many unanswered is left out, since a thread
-   * that stands still would find thousands of them in its inbox. Entries and heartbeats still tell it of later rounds.
+   * Records a read round as sent, unless the follower has too many unacknowledged ones: a stalled thread would
+   * otherwise find thousands in its inbox. It still learns of later rounds from entries and heartbeats.
+   * @returns whether to send the follower a message for this round.
    */
-  takesRound(round: number): boolean {
+  tryOpenRound(round: number): boolean {
     this.#missedRound = this.#openRounds.length >= MAX_OPEN_ROUNDS;
     if (!this.#missedRound) this.#openRounds.push(round);
     return !this.#missedRound;
   }
 
-  /** The follower acknowledged this round, and so all before it. @returns whether it was left out of a later one. */
-  answeredRound(round: number): boolean {
+  /**
+   * Records that the follower acknowledged this round, and thus all earlier ones.
+   * @returns whether a later round skipped it.
+   */
+  roundAcknowledged(round: number): boolean {
     this.ackedRound = Math.max(this.ackedRound, round);
-    const open = this.#openRounds.findIndex((asked) => asked > round);
+    const open = this.#openRounds.findIndex((sent) => sent > round);
     this.#openRounds.splice(0, open < 0 ? this.#openRounds.length : open);
     const missed = this.#missedRound;
     this.#missedRound = false;
     return missed;
   }
 
-  /** Notes that entries up to `lastIndex` were sent. */
+  /** Records that entries up to `lastIndex` were sent. */
   sent(lastIndex: number, bytes: number): void {
     if (this.state !== "replicate") {
       this.probing = true;
@@ -104,13 +109,16 @@ export class Progress {
     this.#inflightBytes += bytes;
   }
 
-  /** Notes that the follower has all entries up to `matchIndex` on disk. A delayed reply with a smaller index is ignored. */
+  /**
+   * Records that the follower has all entries up to `matchIndex` on disk. A delayed reply with a lower index is
+   * ignored.
+   */
   matched(matchIndex: number): void {
     if (matchIndex < this.matchIndex) return;
     this.matchIndex = matchIndex;
     this.nextIndex = Math.max(this.nextIndex, matchIndex + 1);
     if (this.state !== "replicate") {
-      // The snapshot is sent on until the follower has all that it covers.
+      // The transfer continues until the follower has everything that the snapshot covers.
       if (this.transfer !== undefined && matchIndex < this.transfer.snapshot.index) return;
       this.state = "replicate";
       this.transfer = undefined;
@@ -126,23 +134,25 @@ export class Progress {
     if (freed > 0) this.#inflight.splice(0, freed);
   }
 
-  /** Notes that the chunks before `runEnd` were sent. */
+  /** Records that the chunks before `runEnd` were sent. */
   sentChunks(transfer: Transfer, runEnd: number): void {
     transfer.runEnd = runEnd;
     transfer.isFresh = true;
     this.probing = true;
   }
 
-  /** Notes that the follower has the chunks before `nextChunk`, and lets the next run be sent unless that chunk is under way. */
-  lacksChunk(transfer: Transfer, nextChunk: number): void {
-    // A repeated reply to a chunk that was sent twice: what it asks for has been sent already.
+  /**
+   * Records that the follower has the chunks before `nextChunk`, and resumes sending unless that chunk is in flight.
+   */
+  chunksAcknowledged(transfer: Transfer, nextChunk: number): void {
+    // A duplicate reply to a chunk that was sent twice: the chunk that it requests has already been sent.
     if (nextChunk === transfer.nextChunk) return;
     const isInFlight = nextChunk > transfer.nextChunk && nextChunk < transfer.runEnd;
     transfer.nextChunk = nextChunk;
     if (!isInFlight) this.probing = false;
   }
 
-  /** A heartbeat is due: probes without a reply may be repeated. A silent follower gets the heartbeat and nothing else. */
+  /** Called at each heartbeat: unanswered probes may be resent. An unresponsive follower gets only the heartbeat. */
   heartbeat(isSilent: boolean): void {
     if (isSilent) this.lost();
     const { transfer } = this;
@@ -150,20 +160,20 @@ export class Progress {
     if (transfer !== undefined) transfer.isFresh = false;
   }
 
-  /** Messages under way were lost: sends again from `matchIndex`, or, when probing, the same probe. */
+  /** Handles the loss of in-flight messages: resends from `matchIndex` or, when probing, repeats the probe. */
   lost(): void {
     if (this.state === "snapshot") this.probing = false;
     else this.probe(this.state === "replicate" ? this.matchIndex + 1 : this.nextIndex);
   }
 
-  /** The follower's next entry was compacted: sends it this snapshot. */
+  /** Switches to state `snapshot`, because the follower's next entry was compacted. */
   sendSnapshot(snapshot: SnapshotInfo): void {
     this.probe(this.nextIndex);
     this.state = "snapshot";
     this.transfer = { snapshot, nextChunk: 0, runEnd: 0, isFresh: false };
   }
 
-  /** Begins to probe at `nextIndex`, or after `matchIndex` if that is higher. */
+  /** Switches to state `probe`, at `nextIndex` or just after `matchIndex`, whichever is higher. */
   probe(nextIndex: number): void {
     this.state = "probe";
     this.transfer = undefined;

@@ -13,10 +13,10 @@ export function isQuorum(voters: readonly PeerId[], agrees: (voter: PeerId) => b
 }
 
 /**
- * The highest value that a majority of the voters has reached. Of match indexes, it is the last entry that a majority has on
- * disk (§5.3).
+ * The highest value that a majority of the voters has reached. For match indexes, this is the last entry that a
+ * majority has on disk (§5.3).
  *
- * This runs at every acknowledgement, for a handful of voters, so it inserts into a scratch array instead of sorting a copy.
+ * It runs on every acknowledgement, for a handful of voters, so it uses an insertion sort.
  */
 export function quorumValue(voters: readonly PeerId[], reachedBy: (voter: PeerId) => number): number {
   const descending: number[] = [];

@@ -2,16 +2,16 @@ import { invariant } from "../base/errors.ts";
 import { advanceCommit } from "./commit.ts";
 import type { Effects, HardState, Save } from "./effects.ts";
 import {
-  askAgain,
   campaign,
   campaignSoon,
   countVote,
-  disregards,
+  ignoresVoteRequest,
   leaderDied,
   onPreVote,
   onPreVoteReply,
   onRequestVote,
   onRequestVoteReply,
+  resendVoteRequests,
 } from "./election.ts";
 import { type Configuration, stampBatch } from "./entry.ts";
 import { initialState, type Stored, type StoreReader } from "./initial-state.ts";
@@ -21,20 +21,20 @@ import type { RaftOptions } from "./options.ts";
 import {
   addRead,
   confirmReads,
-  forgetReadsOf,
+  dropReadsFrom,
   forwardReads,
   leaseIndex,
   onReadIndex,
   onReadIndexReply,
 } from "./reads.ts";
 import {
-  askRound,
+  broadcastReadRound,
   heartbeat,
   onAppendEntries,
   onAppendEntriesReply,
-  refuseAppend,
+  rejectAppend,
   replicate,
-  sendNews,
+  sendDeferred,
   unreachable,
 } from "./replication.ts";
 import { becomeFollower } from "./role.ts";
@@ -42,7 +42,7 @@ import { completeSnapshot, onInstallSnapshot, onInstallSnapshotReply, stageChunk
 import type { SnapshotInfo } from "./snapshot-info.ts";
 import { currentTerm, type Role, resetElectionTimer, type State } from "./state.ts";
 
-/** Where proposed entries stand in the log. */
+/** The position of proposed entries in the log. */
 export interface Appended {
   readonly firstIndex: number;
   readonly lastIndex: number;
@@ -50,18 +50,21 @@ export interface Appended {
 }
 
 /**
- * The Raft algorithm of one peer, as a function of its inputs. It has no clock, thread, disk or source of randomness: messages
- * and times go in, effects come out, and equal inputs give equal effects.
+ * The Raft algorithm for one peer, as a deterministic state machine. It has no clock, thread, disk or randomness of its
+ * own: messages and times go in, effects come out, and the same inputs produce the same effects.
  *
- * The caller passes in all messages that are waiting, and the time, and then calls `effects` until it returns undefined. See
- * {@link Effects} for what to do with them. Every `now` is in milliseconds of a clock that never goes back.
+ * The caller passes in all pending messages and the time, then calls `effects` until it returns undefined. See
+ * {@link Effects} for how to process them. Every `now` is in milliseconds on a monotonic clock.
+ *
+ * A method throws {@link InvariantError} if it is called while a save is outstanding, or if it detects a violation of
+ * Raft's invariants. The instance must not be used after that.
  */
 export class Raft {
   readonly #state: State;
   /** The save that the caller has taken and not yet reported as durable. */
   #saving: { hardState: HardState | undefined; lastIndex: number } | undefined;
 
-  /** @throws InvariantError when the stored log and snapshot do not fit together, or this peer is not a voter. */
+  /** @throws InvariantError if the stored log and snapshot are inconsistent, or this peer is not a voter. */
   constructor(options: RaftOptions, stored: Stored, { read, readChunk }: StoreReader, now: number) {
     invariant(
       stored.configuration.voters.includes(options.id),
@@ -78,7 +81,7 @@ export class Raft {
     this.#state = initialState(options, stored, log, readChunk, now);
     const { voters } = stored.configuration;
     if (options.coldStart) campaignSoon(this.#state, voters, now);
-    // The only voter of a cluster has no leader to wait for, and campaigns at once.
+    // A sole voter has no leader to wait for, and campaigns immediately.
     else if (voters.length > 1) resetElectionTimer(this.#state, now);
   }
 
@@ -109,8 +112,8 @@ export class Raft {
   }
 
   /**
-   * Whether this leader is sending its snapshot to a live follower. If it took a new snapshot now, the transfer would have to
-   * begin again.
+   * Whether this leader is sending its snapshot to a live follower. Taking a new snapshot now would restart the
+   * transfer.
    */
   isSendingSnapshot(now: number): boolean {
     const { progress, options } = this.#state;
@@ -119,7 +122,9 @@ export class Raft {
     );
   }
 
-  /** Whether the leader is sending its snapshot to this peer. A snapshot of this peer's own would interrupt the transfer. */
+  /**
+   * Whether the leader is sending its snapshot to this peer. Taking a local snapshot now would interrupt the transfer.
+   */
   get isReceivingSnapshot(): boolean {
     const { incoming, leader, commitIndex } = this.#state;
     return incoming !== undefined && incoming.from === leader && incoming.info.index > commitIndex;
@@ -136,28 +141,29 @@ export class Raft {
     return this.#state.log;
   }
 
-  /** When `advance` must be called next. */
+  /** The time at which `advance` must next be called. */
   get wakeAt(): number {
     const state = this.#state;
-    if (state.role === "leader") return Math.min(state.heartbeatAt, state.newsAt);
+    if (state.role === "leader") return Math.min(state.heartbeatAt, state.deferredAt);
     if (state.role === "follower") return state.electionDeadline;
-    return Math.min(state.electionDeadline, state.askAgainAt);
+    return Math.min(state.electionDeadline, state.resendVotesAt);
   }
 
   /**
-   * Handles a message from another peer.
-   * @param incarnation of the sender's process. Messages of an earlier process than the latest one heard of are ignored.
+   * Handles a message from another peer. Messages from non-voters are ignored.
+   * @param incarnation the sender's incarnation. Messages from an incarnation older than the latest one seen are
+   * ignored.
    */
   step(from: PeerId, incarnation: number, message: Message, now: number): void {
-    this.#expectSaved();
+    this.#assertSaved();
     const state = this.#state;
     state.clock = now;
     if (from === state.options.id || !state.configuration.voters.includes(from)) return;
     if (!this.#isCurrent(from, incarnation)) return;
 
     // Figure 2, rules for all servers: a message of a later term makes this peer a follower in that term.
-    if (message.term > currentTerm(state) && tellsOfItsTerm(message)) {
-      if (message.type === "RequestVote" && disregards(state, message, now)) return;
+    if (message.term > currentTerm(state) && carriesActualTerm(message)) {
+      if (message.type === "RequestVote" && ignoresVoteRequest(state, message, now)) return;
       becomeFollower(state, message.term, undefined, now);
     }
     const stale = message.term < currentTerm(state);
@@ -169,14 +175,14 @@ export class Raft {
         onPreVoteReply(state, from, message, now);
         break;
       case "RequestVote":
-        if (stale) this.#answer(from, { type: "RequestVoteReply", term: currentTerm(state), voteGranted: false });
+        if (stale) this.#reply(from, { type: "RequestVoteReply", term: currentTerm(state), voteGranted: false });
         else onRequestVote(state, from, message, now);
         break;
       case "RequestVoteReply":
         if (!stale) onRequestVoteReply(state, from, message, now);
         break;
       case "AppendEntries":
-        if (stale) refuseAppend(state, from, { ...message, round: NO_ROUND }, message.prevLogIndex, -1);
+        if (stale) rejectAppend(state, from, { ...message, round: NO_ROUND }, message.prevLogIndex, -1);
         else onAppendEntries(state, from, message, now);
         break;
       case "AppendEntriesReply":
@@ -185,8 +191,8 @@ export class Raft {
       case "InstallSnapshot":
         if (stale) {
           const { lastIncludedIndex } = message;
-          const refusal = { round: NO_ROUND, lastIncludedIndex, nextChunk: 0, installed: false };
-          this.#answer(from, { type: "InstallSnapshotReply", term: currentTerm(state), ...refusal });
+          const rejection = { round: NO_ROUND, lastIncludedIndex, nextChunk: 0, installed: false };
+          this.#reply(from, { type: "InstallSnapshotReply", term: currentTerm(state), ...rejection });
         } else onInstallSnapshot(state, from, message, now);
         break;
       case "InstallSnapshotReply":
@@ -194,8 +200,8 @@ export class Raft {
         break;
       case "ReadIndex":
         if (stale) {
-          const refusal = { token: message.token, granted: false, index: 0 };
-          this.#answer(from, { type: "ReadIndexReply", term: currentTerm(state), ...refusal });
+          const rejection = { token: message.token, granted: false, index: 0 };
+          this.#reply(from, { type: "ReadIndexReply", term: currentTerm(state), ...rejection });
         } else onReadIndex(state, from, message);
         break;
       case "ReadIndexReply":
@@ -207,12 +213,14 @@ export class Raft {
   }
 
   /**
-   * Appends a packed batch of entries to the leader's log. The log stamps the batch in place, and owns it from then on.
-   * @param time the wall clock in milliseconds. The time stamps of entries never decrease, even if the wall clock does.
-   * @returns where the entries stand; undefined if this peer is not the leader, and then nothing was appended.
+   * Appends a batch from {@link packEntries} to the leader's log. The log stamps the batch in place and takes ownership
+   * of it.
+   * @param time the wall clock in milliseconds. Entry timestamps never decrease, even if the wall clock does.
+   * @returns the position of the entries, or undefined if this peer is not the leader, in which case nothing was
+   * appended.
    */
   propose(packed: Uint8Array, time: number): Appended | undefined {
-    this.#expectSaved();
+    this.#assertSaved();
     const state = this.#state;
     if (state.role !== "leader") return undefined;
     const batch = stampBatch(packed, {
@@ -225,11 +233,12 @@ export class Raft {
   }
 
   /**
-   * Requests a linearizable read. The effects later release `id`, or refuse it. A follower asks its leader for the index.
-   * @returns false if this peer knows no leader, and then `id` is forgotten.
+   * Requests a linearizable read. `id` later appears in the `reads` or the `refusedReads` of the effects. A follower
+   * obtains the read index from its leader.
+   * @returns false if no leader is known, in which case `id` is dropped.
    */
   read(id: number): boolean {
-    this.#expectSaved();
+    this.#assertSaved();
     const state = this.#state;
     if (state.role === "leader") addRead(state, id);
     else if (state.role === "follower" && state.leader !== undefined) state.unforwarded.push(id);
@@ -238,79 +247,79 @@ export class Raft {
   }
 
   /**
-   * The index at which the leader may serve a linearizable read at once, because its lease rules out another leader; undefined
-   * if it holds no lease (see `leaseMs`).
-   * @param now the clock, read just before the call: a thread that was suspended must not take an old reading for the present.
+   * The index at which the leader may serve a linearizable read immediately, because its lease rules out another
+   * leader; undefined if it holds no lease (see `leaseMs`).
+   * @param now the clock, read just before the call: a thread that was suspended must not use a stale reading.
    */
   leaseIndex(now: number): number | undefined {
-    this.#expectSaved();
+    this.#assertSaved();
     return leaseIndex(this.#state, now);
   }
 
   /**
    * Stages the next chunk of this peer's own snapshot. Chunk 0 begins a new snapshot.
-   * @returns false if the leader's snapshot has taken its place. The caller must then give up its own.
+   * @returns false if the leader's snapshot has displaced it. The caller must then abandon its own.
    */
   stageChunk(number: number, data: Uint8Array): boolean {
-    this.#expectSaved();
+    this.#assertSaved();
     return stageChunk(this.#state, number, data);
   }
 
   /** Makes the staged chunks the current snapshot, and compacts the log. */
   completeSnapshot(info: SnapshotInfo, now: number): void {
-    this.#expectSaved();
+    this.#assertSaved();
     completeSnapshot(this.#state, info, now);
   }
 
   /**
-   * Lets timers fire that are due. Pass in the waiting messages first: after a pause they may show that the leader is alive,
-   * and no election is needed.
+   * Fires the timers that are due. Pass in pending messages first: after a pause, they may show that the leader is
+   * alive and no election is needed.
    */
   advance(now: number): void {
-    this.#expectSaved();
+    this.#assertSaved();
     const state = this.#state;
     state.clock = now;
     if (state.role === "leader") {
       if (now >= state.heartbeatAt) heartbeat(state, now);
-      if (state.role === "leader" && now >= state.newsAt) sendNews(state);
+      if (state.role === "leader" && now >= state.deferredAt) sendDeferred(state);
       return;
     }
     if (now >= state.electionDeadline) campaign(state, now);
-    else if (state.role !== "follower" && now >= state.askAgainAt) askAgain(state);
+    else if (state.role !== "follower" && now >= state.resendVotesAt) resendVoteRequests(state);
   }
 
   /**
-   * Notes that a process of a peer has ended. This only saves time: followers of a dead leader campaign at once instead of
-   * waiting for their election timeout.
-   * @param incarnation of the process that ended.
+   * Reports that a peer has died. This is only an optimisation: the followers of a dead leader campaign immediately
+   * instead of waiting for their election timeout.
+   * @param incarnation the incarnation that died.
    */
   peerDied(peer: PeerId, incarnation: number, now: number): void {
-    this.#expectSaved();
+    this.#assertSaved();
     const state = this.#state;
     state.clock = now;
-    if ((state.incarnations.get(peer) ?? 0) <= incarnation) forgetReadsOf(state, peer);
+    if ((state.incarnations.get(peer) ?? 0) <= incarnation) dropReadsFrom(state, peer);
     if (state.leader === peer && state.leaderIncarnation === incarnation) {
       leaderDied(state, peer, now);
     }
     unreachable(state, peer);
   }
 
-  /** Notes that messages to a peer were lost. */
+  /** Reports that messages to a peer were lost. */
   unreachable(peer: PeerId): void {
-    this.#expectSaved();
+    this.#assertSaved();
     unreachable(this.#state, peer);
   }
 
   /**
-   * The effects that have gathered since the last call; undefined if there are none. If they contain a save, the caller must
-   * report it with `saved` before any other call.
+   * Returns the effects accumulated since the last call, or undefined if there are none. If they include a save, the
+   * caller must report it with `saved` before calling any other method.
    */
   effects(): Effects | undefined {
-    this.#expectSaved();
+    this.#assertSaved();
     const state = this.#state;
     if (state.role === "leader") {
       if (state.roundWanted) {
-        askRound(state);
+        broadcastReadRound(state);
         confirmReads(state);
       }
       replicate(state);
@@ -347,7 +356,7 @@ export class Raft {
   saved(now: number): void {
     const state = this.#state;
     const saving = this.#saving;
-    invariant(saving !== undefined, () => "no save is under way");
+    invariant(saving !== undefined, () => "no save is in progress");
     this.#saving = undefined;
     state.clock = now;
     state.durableIndex = saving.lastIndex;
@@ -358,18 +367,21 @@ export class Raft {
     if (state.role === "leader") advanceCommit(state, now);
   }
 
-  #answer(to: PeerId, message: Message): void {
+  #reply(to: PeerId, message: Message): void {
     this.#state.after.push({ to, message });
   }
 
-  /** Whether a message is of the sender's latest process. If the process is new, notes that the old one lost its messages. */
+  /**
+   * Whether a message is from the sender's latest incarnation. A new incarnation means that in-flight messages were
+   * lost.
+   */
   #isCurrent(from: PeerId, incarnation: number): boolean {
     const state = this.#state;
     const known = state.incarnations.get(from) ?? 0;
     if (incarnation < known) return false;
     if (incarnation > known) {
       state.incarnations.set(from, incarnation);
-      forgetReadsOf(state, from);
+      dropReadsFrom(state, from);
       const progress = state.progress.get(from);
       if (progress !== undefined && progress.incarnation !== 0) progress.lost();
       if (progress !== undefined) progress.incarnation = incarnation;
@@ -377,15 +389,15 @@ export class Raft {
     return true;
   }
 
-  #expectSaved(): void {
+  #assertSaved(): void {
     invariant(this.#saving === undefined, () => "the last save was not reported");
   }
 }
 
 /**
- * Whether a later term in this message makes the receiver a follower in it. The term of a PreVote is only proposed. A peer that
- * grants one may already be in the proposed term, and that must not end the attempt that it supports.
+ * Whether a higher term in this message makes the receiver step down. The term of a PreVote is only proposed. A peer
+ * that grants a pre-vote may already be in the proposed term, and that must not abort the attempt that it supports.
  */
-function tellsOfItsTerm(message: Message): boolean {
+function carriesActualTerm(message: Message): boolean {
   return message.type !== "PreVote" && !(message.type === "PreVoteReply" && message.voteGranted);
 }

@@ -7,9 +7,10 @@ import { currentTerm, type State, sendAfterSave } from "./state.ts";
 // ---- the leader's side (dissertation 6.4, ReadIndex)
 
 /**
- * Accepts a linearizable read. It may be served once two things are certain: a majority has acknowledged a round that began
- * after the read arrived, so this peer was still the leader, and the commit index of that moment is applied.
- * @param from the follower that asks on behalf of its client; undefined for a read of this peer's own.
+ * Queues a linearizable read. It may be served once two conditions hold: a majority has acknowledged a round that began
+ * after the read arrived, which proves that this peer was still the leader, and the commit index at that time has been
+ * applied.
+ * @param from the follower that forwarded the read; undefined for a local read.
  */
 export function addRead(state: State, id: number, from?: PeerId): void {
   // The round begins when this step ends, and all reads of the step share it.
@@ -18,7 +19,7 @@ export function addRead(state: State, id: number, from?: PeerId): void {
   state.roundWanted = true;
 }
 
-/** Whether the leader knows which entries are committed. It does not before it has committed one of its own term (§8). */
+/** Whether the leader knows which entries are committed, which requires committing an entry of its own term (§8). */
 function knowsCommit(state: State): boolean {
   return state.log.termAt(state.commitIndex) === currentTerm(state);
 }
@@ -44,7 +45,7 @@ function isAcknowledged(state: State, round: number): boolean {
   );
 }
 
-/** Refuses all waiting reads: this peer is no longer the leader, and the clients must ask the next one. */
+/** Refuses all waiting reads: this peer is no longer the leader, and clients must retry with the next one. */
 export function refuseReads(state: State): void {
   for (const { id, from } of state.waitingReads) {
     if (from === undefined) state.refusedReads.push(id);
@@ -64,20 +65,20 @@ export function onReadIndex(state: State, from: PeerId, { token }: ReadIndex): v
   else reply(state, from, token, undefined);
 }
 
-/** Drops the reads that a follower asked about: its process has ended. */
-export function forgetReadsOf(state: State, peer: PeerId): void {
+/** Drops the reads forwarded by a follower that has died. */
+export function dropReadsFrom(state: State, peer: PeerId): void {
   state.waitingReads.keep(({ from }) => from !== peer);
 }
 
 // ---- the follower's side
 
 /**
- * The most ReadIndex requests that may wait for the leader's reply. Reads that arrive later wait, and share the next request:
- * otherwise a leader whose thread stands still would find thousands of requests in its inbox.
+ * The maximum number of ReadIndex requests in flight. Later reads wait and share the next request; otherwise a stalled
+ * leader would find thousands of requests in its inbox.
  */
 const MAX_FORWARDED = 16;
 
-/** Asks the leader about the reads that arrived in this step, with one message. */
+/** Forwards the reads that arrived in this step to the leader, as one ReadIndex request. */
 export function forwardReads(state: State): void {
   const { unforwarded: ids, leader } = state;
   if (ids.length === 0) return;
@@ -93,16 +94,16 @@ export function forwardReads(state: State): void {
   sendAfterSave(state, leader, { type: "ReadIndex", term: currentTerm(state), token: forwarded.token });
 }
 
-/** Pushes one by one: `push(...ids)` fails when there are very many. */
+/** Pushes one at a time, because `push(...ids)` overflows the stack for large arrays. */
 function refuse({ refusedReads }: State, ids: readonly number[]): void {
   for (const id of ids) refusedReads.push(id);
 }
 
 /**
- * Repeats the requests that the leader has not replied to for two heartbeats: they, or the replies, were lost. Called when
- * the leader is heard from. Asking twice does no harm.
+ * Resends the requests that have been unanswered for two heartbeat intervals, assuming that they or their replies were
+ * lost. Called on each message from the leader. The request is idempotent.
  */
-export function forwardAgain(state: State, leader: PeerId, now: number): void {
+export function resendForwarded(state: State, leader: PeerId, now: number): void {
   for (const forwarded of state.forwarded) {
     if (now - forwarded.sentAt < 2 * state.options.heartbeatMs) continue;
     forwarded.sentAt = now;
@@ -110,7 +111,7 @@ export function forwardAgain(state: State, leader: PeerId, now: number): void {
   }
 }
 
-/** Refuses the reads about which the leader was asked: as far as this peer knows, it no longer leads. */
+/** Refuses the reads that were forwarded to the leader, which this peer no longer considers the leader. */
 export function refuseForwarded(state: State): void {
   for (const { ids } of state.forwarded) refuse(state, ids);
   state.forwarded = [];
@@ -126,9 +127,9 @@ export function onReadIndexReply(state: State, from: PeerId, { token, granted, i
   }
 }
 
-// ---- rounds, and the lease that they give (dissertation 6.4.1)
+// ---- rounds and leases (dissertation 6.4.1)
 
-/** Begins a round, and notes when. The noted time is never later than the first message of the round. */
+/** Begins a round and records its start time, which is never later than the round's first message. */
 export function beginRound(state: State): void {
   state.round++;
   const tooOld = state.clock - state.options.electionMs[0];
@@ -137,19 +138,23 @@ export function beginRound(state: State): void {
   state.roundTimes.push({ round: state.round, at: state.clock });
 }
 
-/** Notes that a follower has replied to a message of `round`, and so has heard from this leader since the round began. */
+/**
+ * Records a follower's reply to a message of `round`, which proves that it heard from this leader after the round
+ * began.
+ */
 export function acknowledgeRound(state: State, progress: Progress, round: number): void {
   invariant(round <= state.round, () => `${progress.id} acknowledges round ${round}, of ${state.round} in this term`);
-  if (progress.answeredRound(round) && state.waitingReads.length > 0) state.roundWanted = true;
+  if (progress.roundAcknowledged(round) && state.waitingReads.length > 0) state.roundWanted = true;
   const at = state.roundTimes[round - (state.roundTimes[0]?.round ?? 0)]?.at;
   if (at !== undefined) progress.ackedAt = Math.max(progress.ackedAt, at);
   confirmReads(state);
 }
 
 /**
- * The index at which the leader may serve a read by its lease alone, or undefined if it holds none. A follower that
- * acknowledged a round grants no vote for the shortest election timeout after it heard of it, so nobody else can be elected
- * while a majority is bound like that. The lease ends by the clock alone: a thread that was suspended finds it over.
+ * The index at which the leader may serve a read under its lease, or undefined if it holds none. A follower that
+ * acknowledged a round grants no vote for the minimum election timeout after receiving it, so no other leader can be
+ * elected while a majority is bound in this way. Expiry depends only on the clock, so a thread that was suspended finds
+ * its lease expired.
  */
 export function leaseIndex(state: State, now: number): number | undefined {
   const { leaseMs = 0, id } = state.options;

@@ -4,7 +4,7 @@ import { type Batch, sliceBatch } from "./entry.ts";
 import type { AppendEntries, AppendEntriesReply, PeerId } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { isQuorum } from "./quorum.ts";
-import { acknowledgeRound, beginRound, forwardAgain } from "./reads.ts";
+import { acknowledgeRound, beginRound, resendForwarded } from "./reads.ts";
 import { becomeFollower } from "./role.ts";
 import { sendChunks } from "./snapshot.ts";
 import { currentTerm, resetElectionTimer, type State, sendAfterSave } from "./state.ts";
@@ -20,7 +20,7 @@ export function hasQuorumContact(state: State, now: number, withinMs: number): b
   );
 }
 
-/** Begins a round with a heartbeat: an AppendEntries to every follower, with entries if its window has room for some. */
+/** Begins a round with a heartbeat: an AppendEntries to every follower, with entries if its window allows. */
 function broadcast(state: State, isQuiet: (follower: Progress) => boolean): void {
   beginRound(state);
   for (const progress of state.progress.values()) {
@@ -28,69 +28,72 @@ function broadcast(state: State, isQuiet: (follower: Progress) => boolean): void
   }
 }
 
-/** Begins a round for reads. Followers that have many such rounds unanswered are left out; see `Progress.takesRound`. */
-export function askRound(state: State): void {
+/** Begins a round for reads. Skips followers with too many unacknowledged rounds; see `Progress.tryOpenRound`. */
+export function broadcastReadRound(state: State): void {
   beginRound(state);
   for (const progress of state.progress.values()) {
     if (sendEntries(state, progress)) continue;
-    if (progress.takesRound(state.round)) sendAppend(state, progress, []);
+    if (progress.tryOpenRound(state.round)) sendAppend(state, progress, []);
   }
 }
 
-/** A heartbeat asks for a reply if the follower's last one is older than this part of the longest election timeout. */
-const QUIET_PART = 0.5;
+/**
+ * A heartbeat requires a reply if the follower's last reply is older than this fraction of the maximum election
+ * timeout.
+ */
+const QUIET_FRACTION = 0.5;
 
-/** Whether neither a heartbeat nor the reply to it would tell anything new. Such a heartbeat is sent as a quiet one. */
-function hasNoNews(state: State, progress: Progress, now: number): boolean {
+/** Whether neither a heartbeat nor its reply would carry new information. */
+function canBeQuiet(state: State, progress: Progress, now: number): boolean {
   const { log, commitIndex, waitingReads, options } = state;
   return (
     progress.state === "replicate" &&
     progress.matchIndex === log.lastIndex &&
     progress.sentCommit === commitIndex &&
     waitingReads.length === 0 &&
-    now - progress.lastContact < options.electionMs[1] * QUIET_PART
+    now - progress.lastContact < options.electionMs[1] * QUIET_FRACTION
   );
 }
 
 /**
- * Sends a heartbeat when the leader's timer fires. A leader that has not heard from a majority for the longest election
- * timeout steps down instead (dissertation 6.2). Rounds for reads do not reset the timer, or a leader that is cut off would
- * keep its role for as long as reads arrive.
+ * Sends a heartbeat when the leader's timer fires. A leader that has not heard from a majority for the maximum election
+ * timeout steps down instead (CheckQuorum, dissertation 6.2). Read rounds do not reset the timer; otherwise a
+ * partitioned leader would keep its role for as long as reads arrive.
  */
 export function heartbeat(state: State, now: number): void {
-  const [, longest] = state.options.electionMs;
-  if (!hasQuorumContact(state, now, longest)) {
+  const [, maxTimeout] = state.options.electionMs;
+  if (!hasQuorumContact(state, now, maxTimeout)) {
     becomeFollower(state, currentTerm(state), undefined, now);
     return;
   }
   state.heartbeatAt = now + state.options.heartbeatMs;
-  for (const progress of state.progress.values()) progress.heartbeat(now - progress.lastContact > longest);
-  broadcast(state, (progress) => hasNoNews(state, progress, now));
+  for (const progress of state.progress.values()) progress.heartbeat(now - progress.lastContact > maxTimeout);
+  broadcast(state, (progress) => canBeQuiet(state, progress, now));
 }
 
 /**
- * Sends each follower the entries that it lacks, as far as its window has room. Runs once a step, so that entries gather. With
- * `majorityFirstMs` entries wait for the followers that a commit does not need.
+ * Sends each follower the entries that it is missing, as far as its window allows. Runs once per step, so that entries
+ * are batched. With `majorityFirstMs`, entries are deferred for followers that are not needed to commit them.
  */
 export function replicate(state: State): void {
   const { clock, log } = state;
   const { majorityFirstMs = 0 } = state.options;
-  let hasNews = false;
+  let hasDeferred = false;
   for (const progress of state.progress.values()) {
-    const mayLack = progress.state !== "replicate" || progress.nextIndex <= log.lastIndex;
-    if (mayLack && majorityFirstMs > 0 && isSpare(state, progress)) {
-      hasNews = true;
-      state.newsAt = Math.min(state.newsAt, clock + majorityFirstMs);
-    } else if (mayLack) sendEntries(state, progress);
-    hasNews ||= lacksCommitNews(state, progress);
+    const mayBeBehind = progress.state !== "replicate" || progress.nextIndex <= log.lastIndex;
+    if (mayBeBehind && majorityFirstMs > 0 && isSpare(state, progress)) {
+      hasDeferred = true;
+      state.deferredAt = Math.min(state.deferredAt, clock + majorityFirstMs);
+    } else if (mayBeBehind) sendEntries(state, progress);
+    hasDeferred ||= needsCommitIndex(state, progress);
   }
-  if (!hasNews) state.newsAt = Number.POSITIVE_INFINITY;
+  if (!hasDeferred) state.deferredAt = Number.POSITIVE_INFINITY;
 }
 
 /**
- * Whether those that are ahead of this follower make a majority without it (§5.3). If they are slow, it gets their entries after
- * `majorityFirstMs`, and is ahead of them once it has answered. Of equals the first in the order of `campaignSoon` is ahead: when the
- * leader dies, the first candidate should have all that was committed.
+ * Whether the voters ahead of this follower form a majority without it (§5.3). If they are slow, it is sent the entries
+ * after `majorityFirstMs` and overtakes them by replying. Ties are broken in the order of `campaignSoon`, so that when
+ * the leader dies, the first candidate is likely to have every committed entry.
  */
 function isSpare({ configuration, options, progress }: State, follower: Progress): boolean {
   if (follower.state !== "replicate") return false;
@@ -103,37 +106,40 @@ function isSpare({ configuration, options, progress }: State, follower: Progress
   });
 }
 
-/** Sends followers the entries that waited, and tells them of a commit that no other message has told them of. */
-export function sendNews(state: State): void {
-  state.newsAt = Number.POSITIVE_INFINITY;
+/** Sends the deferred entries, and the commit index to followers that no other message has carried it to. */
+export function sendDeferred(state: State): void {
+  state.deferredAt = Number.POSITIVE_INFINITY;
   for (const progress of state.progress.values()) {
-    if (!sendEntries(state, progress) && lacksCommitNews(state, progress)) sendAppend(state, progress, []);
+    if (!sendEntries(state, progress) && needsCommitIndex(state, progress)) sendAppend(state, progress, []);
   }
 }
 
-function lacksCommitNews(state: State, progress: Progress): boolean {
+function needsCommitIndex(state: State, progress: Progress): boolean {
   return progress.state === "replicate" && progress.sentCommit < state.commitIndex;
 }
 
 /**
- * The part of a follower's window that is used for entries which are no longer in memory. Reading them from the store takes
- * the leader's time, and all other followers and clients wait meanwhile.
+ * The fraction of a follower's window available for entries that are no longer in memory. Reading them from the store
+ * blocks the leader, and with it all other followers and clients.
  */
-const STORED_PART = 1 / 4;
+const STORED_FRACTION = 1 / 4;
 
 /** Sends a follower entries, or chunks of the snapshot if its next entry was compacted. @returns whether anything was sent. */
 function sendEntries(state: State, progress: Progress): boolean {
   const { log, options } = state;
   if (progress.state !== "snapshot" && log.termAt(progress.nextIndex - 1) === undefined) {
-    invariant(state.snapshot !== undefined, () => `entry ${progress.nextIndex - 1} is gone, and there is no snapshot`);
+    invariant(
+      state.snapshot !== undefined,
+      () => `entry ${progress.nextIndex - 1} was compacted, but there is no snapshot`,
+    );
     progress.sendSnapshot(state.snapshot);
   }
   if (progress.state === "snapshot") return progress.hasCapacity(1, 1) && sendChunks(state, progress);
-  let any = false;
+  let hasSent = false;
   while (progress.nextIndex <= log.lastIndex) {
-    const part = log.isCached(progress.nextIndex) ? 1 : STORED_PART;
-    if (!progress.hasCapacity(options.maxInflightMessages, part * options.maxInflightBytes)) break;
-    const batches = log.readOn(progress.nextIndex, log.lastIndex, part * options.maxMessageBytes);
+    const fraction = log.isCached(progress.nextIndex) ? 1 : STORED_FRACTION;
+    if (!progress.hasCapacity(options.maxInflightMessages, fraction * options.maxInflightBytes)) break;
+    const batches = log.readSequential(progress.nextIndex, log.lastIndex, fraction * options.maxMessageBytes);
     const last = batches.at(-1);
     invariant(last !== undefined, () => `entry ${progress.nextIndex} cannot be read`);
     sendAppend(state, progress, batches);
@@ -141,13 +147,14 @@ function sendEntries(state: State, progress: Progress): boolean {
       last.lastIndex,
       batches.reduce((sum, batch) => sum + batch.bytes.byteLength, 0),
     );
-    any = true;
+    hasSent = true;
   }
-  return any;
+  return hasSent;
 }
 
 function sendAppend(state: State, progress: Progress, batches: readonly Batch[], isQuiet = false): void {
-  // A follower that is being sent a snapshot gets heartbeats as well. It rejects them, and `isNews` ignores that.
+  // A follower that is receiving a snapshot also gets heartbeats. It rejects them, and `isCurrentRejection` ignores
+  // that.
   const prevLogIndex = progress.state === "snapshot" ? state.log.lastIndex : progress.nextIndex - 1;
   const prevLogTerm = state.log.termAt(prevLogIndex);
   invariant(
@@ -184,13 +191,15 @@ export function onAppendEntriesReply(state: State, from: PeerId, message: Append
     );
     progress.matched(matchIndex);
     advanceCommit(state, now);
-  } else if (isNews(progress, message)) {
+  } else if (isCurrentRejection(progress, message)) {
     progress.probe(backtrack(state, message));
   }
 }
 
-/** Whether a rejection refers to what the leader assumes now. Delayed and duplicated ones do not, and are ignored. */
-function isNews(progress: Progress, message: AppendEntriesReply): boolean {
+/**
+ * Whether a rejection refers to the leader's current guess. Delayed and duplicate rejections do not, and are ignored.
+ */
+function isCurrentRejection(progress: Progress, message: AppendEntriesReply): boolean {
   if (progress.state === "snapshot") return false;
   if (message.prevLogIndex <= progress.matchIndex) return false;
   if (progress.state === "probe") return message.prevLogIndex === progress.nextIndex - 1;
@@ -204,7 +213,7 @@ function backtrack(state: State, message: AppendEntriesReply): number {
   return Math.max(1, Math.min(next, message.prevLogIndex));
 }
 
-/** Messages to this follower are being lost: begins again from what it is known to have. */
+/** Handles lost messages to a follower: probes again from the last entry that it is known to have. */
 export function unreachable(state: State, peer: PeerId): void {
   const progress = state.progress.get(peer);
   if (progress?.state === "replicate") progress.lost();
@@ -218,7 +227,7 @@ export function onAppendEntries(state: State, from: PeerId, message: AppendEntri
   becomeFollower(state, message.term, from, now);
   resetElectionTimer(state, now);
   state.lastLeaderContact = now;
-  forwardAgain(state, from, now);
+  resendForwarded(state, from, now);
 
   const { log } = state;
   const { prevLogIndex } = message;
@@ -226,12 +235,12 @@ export function onAppendEntries(state: State, from: PeerId, message: AppendEntri
   // Entries before the log's first one were committed and compacted, so they match. Entries after its last one do not.
   if (ourTerm === undefined ? prevLogIndex > log.lastIndex : ourTerm !== message.prevLogTerm) {
     const conflictIndex = ourTerm === undefined ? log.lastIndex + 1 : log.firstIndexOfTermAt(prevLogIndex);
-    refuseAppend(state, from, message, conflictIndex, ourTerm ?? -1);
+    rejectAppend(state, from, message, conflictIndex, ourTerm ?? -1);
     return;
   }
-  for (const batch of message.batches) takeIn(state, batch);
+  for (const batch of message.batches) appendMissing(state, batch);
   const matchIndex = message.batches.at(-1)?.lastIndex ?? prevLogIndex;
-  // Only up to the last entry that this message has proved to match: later entries of this log may conflict (§5.3).
+  // Commit only as far as this message proves that the logs match: later entries in this log may conflict (§5.3).
   state.commitIndex = Math.max(state.commitIndex, Math.min(message.leaderCommit, matchIndex));
   if (message.isQuiet) return;
   sendAfterSave(state, from, {
@@ -247,7 +256,7 @@ export function onAppendEntries(state: State, from: PeerId, message: AppendEntri
 }
 
 /** Rejects an AppendEntries, because the logs do not match at `prevLogIndex` or because a later term has begun. */
-export function refuseAppend(
+export function rejectAppend(
   state: State,
   from: PeerId,
   { round, prevLogIndex }: AppendEntries,
@@ -270,14 +279,14 @@ export function refuseAppend(
  * Appends the entries that this log lacks (Figure 2, AppendEntries rules 3 and 4). Only an entry that conflicts with the
  * leader's truncates the log: a delayed message must not remove entries that a later one has appended.
  */
-function takeIn(state: State, batch: Batch): void {
+function appendMissing(state: State, batch: Batch): void {
   const { log } = state;
   const conflict = log.findConflict(batch);
   if (conflict === undefined) return;
   if (conflict <= log.lastIndex) {
     invariant(
       conflict > state.commitIndex,
-      () => `entry ${conflict} is committed, and a leader of term ${currentTerm(state)} has another in its place`,
+      () => `entry ${conflict} is committed, but the leader of term ${currentTerm(state)} has a conflicting entry`,
     );
     log.truncateFrom(conflict);
     state.durableIndex = Math.min(state.durableIndex, log.lastIndex);

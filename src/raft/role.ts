@@ -14,8 +14,8 @@ export function vote(state: State, candidate: PeerId): void {
 }
 
 /**
- * Becomes or stays a follower, of `leader` if it is known. A later term clears the vote; within a term the vote stays
- * (Figure 2). This does not reset the timer of a peer that follows already: only an RPC from the leader does.
+ * Becomes or remains a follower, of `leader` if it is known. A higher term clears the vote; within a term the vote is
+ * kept (Figure 2). An existing follower's election timer is not reset here: only an RPC from the leader resets it.
  */
 export function becomeFollower(state: State, term: number, leader: PeerId | undefined, now: number): void {
   if (term > currentTerm(state) || leader !== state.leader) refuseForwarded(state);

@@ -6,13 +6,13 @@ export interface SnapshotInfo {
   readonly index: number;
   /** lastIncludedTerm. */
   readonly term: number;
-  /** The time stamp of that entry. */
+  /** The timestamp of that entry, in wall-clock milliseconds. */
   readonly time: number;
   readonly configuration: Configuration;
   /** The version of the state machine that wrote the snapshot. */
   readonly version: number;
   /** The number of chunks. */
   readonly chunks: number;
-  /** The size of all chunks together. */
+  /** The total size of the chunks, in bytes. */
   readonly bytes: number;
 }

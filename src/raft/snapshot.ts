@@ -7,12 +7,12 @@ import { becomeFollower } from "./role.ts";
 import type { SnapshotInfo } from "./snapshot-info.ts";
 import { currentTerm, resetElectionTimer, type State, sendAfterSave } from "./state.ts";
 
-// ---- every peer's own snapshots (§7)
+// ---- local snapshots (§7)
 
 /**
- * Stages a chunk of the peer's own snapshot. The store stages one snapshot at a time, so the first chunk discards a snapshot
- * that the leader is sending, and the other way round.
- * @returns false if the leader's snapshot has taken its place, or another snapshot was completed in this step.
+ * Stages a chunk of the peer's own snapshot. The store stages one snapshot at a time, so the first chunk discards a
+ * snapshot that the leader is sending, and vice versa.
+ * @returns false if the leader's snapshot has displaced it, or another snapshot was completed in this step.
  */
 export function stageChunk(state: State, number: number, data: Uint8Array): boolean {
   if (number === 0) {
@@ -24,7 +24,7 @@ export function stageChunk(state: State, number: number, data: Uint8Array): bool
   return state.isBuilding;
 }
 
-/** Whether chunks of another snapshot may be staged. A save that completes one has no room for chunks of the next. */
+/** Whether another snapshot may be staged. A save that completes one snapshot cannot also carry chunks of the next. */
 function mayBegin(state: State): boolean {
   return state.completed === undefined;
 }
@@ -46,8 +46,8 @@ export function completeSnapshot(state: State, info: SnapshotInfo, now: number):
   const { snapshotTail, snapshotTailMax, electionMs } = state.options;
   let keepFrom = info.index - snapshotTail;
   for (const progress of state.progress.values()) {
-    const isHeard = now - progress.lastContact <= electionMs[1];
-    if (isHeard) keepFrom = Math.min(keepFrom, Math.max(progress.matchIndex, info.index - snapshotTailMax));
+    const isLive = now - progress.lastContact <= electionMs[1];
+    if (isLive) keepFrom = Math.min(keepFrom, Math.max(progress.matchIndex, info.index - snapshotTailMax));
   }
   keepFrom = limitTail(state, info, keepFrom);
   state.log.compactTo(Math.max(0, keepFrom));
@@ -72,22 +72,23 @@ function limitTail({ log, options }: State, info: SnapshotInfo, keepFrom: number
 // ---- the leader's side of InstallSnapshot (Figure 13)
 
 /**
- * Sends the next run of chunks: at least one, and no more bytes than one AppendEntries may have. The run after it is sent when
- * the follower has taken this one. @returns whether anything was sent.
+ * Sends the next run of chunks: at least one, and at most `maxMessageBytes`. The following run is sent when the
+ * follower has acknowledged this one.
+ * @returns whether anything was sent.
  */
 export function sendChunks(state: State, progress: Progress): boolean {
   const { transfer } = progress;
   if (transfer === undefined) return false;
   const { snapshot } = transfer;
   let chunk = transfer.nextChunk;
-  let room = state.options.maxMessageBytes;
+  let remaining = state.options.maxMessageBytes;
   let size: number;
   do {
     const data = state.readChunk(snapshot.index, chunk);
     if (data === undefined) {
       // The snapshot was completed in this step. It can be read once it is saved.
       if (state.completed?.index === snapshot.index) return false;
-      // A newer snapshot has replaced it: begins again with that one.
+      // A newer snapshot has replaced it, so restart the transfer with that one.
       invariant(
         state.snapshot !== undefined && state.snapshot.index > snapshot.index,
         () => `chunk ${chunk} of the snapshot of ${snapshot.index} is missing`,
@@ -97,10 +98,10 @@ export function sendChunks(state: State, progress: Progress): boolean {
     }
     state.before.push({ to: progress.id, message: installSnapshot(state, snapshot, chunk, data) });
     chunk++;
-    // All chunks have the same size, but for the last, which may be smaller.
+    // All chunks have the same size, except that the last may be smaller.
     size = data.byteLength;
-    room -= size;
-  } while (chunk < snapshot.chunks && size <= room);
+    remaining -= size;
+  } while (chunk < snapshot.chunks && size <= remaining);
   progress.sentChunks(transfer, chunk);
   return true;
 }
@@ -128,7 +129,7 @@ export function onInstallSnapshotReply(state: State, from: PeerId, message: Inst
     progress.matched(message.lastIncludedIndex);
     advanceCommit(state, now);
   } else if (progress.transfer?.snapshot.index === message.lastIncludedIndex) {
-    progress.lacksChunk(progress.transfer, message.nextChunk);
+    progress.chunksAcknowledged(progress.transfer, message.nextChunk);
   }
 }
 
@@ -142,9 +143,9 @@ export function onInstallSnapshot(state: State, from: PeerId, message: InstallSn
   state.lastLeaderContact = now;
 
   const { lastIncludedIndex, lastIncludedTerm } = message;
-  const wasInstalled = holds(state, lastIncludedIndex, lastIncludedTerm);
-  if (!wasInstalled) takeChunk(state, from, message);
-  const installed = wasInstalled || holds(state, lastIncludedIndex, lastIncludedTerm);
+  const wasInstalled = alreadyHas(state, lastIncludedIndex, lastIncludedTerm);
+  if (!wasInstalled) receiveChunk(state, from, message);
+  const installed = wasInstalled || alreadyHas(state, lastIncludedIndex, lastIncludedTerm);
   const reply: InstallSnapshotReply = {
     type: "InstallSnapshotReply",
     term: currentTerm(state),
@@ -160,11 +161,11 @@ export function onInstallSnapshot(state: State, from: PeerId, message: InstallSn
 }
 
 /**
- * Stages a chunk if it is the next one expected, or the first of a newer snapshot. Two peers' snapshots of the same index may
- * differ in their bytes, so chunks of two leaders are never mixed. Chunks of an older snapshot of the same leader are delayed
- * ones, since a leader never goes back to an older snapshot.
+ * Stages a chunk if it is the next one expected, or the first of a newer snapshot. Two peers' snapshots at the same
+ * index may differ byte for byte, so chunks from different leaders are never mixed. A chunk of an older snapshot from
+ * the same leader must be a delayed message, since a leader never goes back to an older snapshot.
  */
-function takeChunk(state: State, from: PeerId, { lastIncludedIndex, chunk, info, data }: InstallSnapshot): void {
+function receiveChunk(state: State, from: PeerId, { lastIncludedIndex, chunk, info, data }: InstallSnapshot): void {
   if (!mayBegin(state)) return;
   const newest = state.incoming?.from === from ? state.incoming.info.index : 0;
   if (lastIncludedIndex < newest) return;
@@ -181,14 +182,14 @@ function takeChunk(state: State, from: PeerId, { lastIncludedIndex, chunk, info,
  * Whether this peer has everything that the snapshot covers, applied or in its log (Figure 13, rule 6). The entries after it
  * must then be kept, and an old snapshot must not reset the state.
  */
-function holds(state: State, lastIncludedIndex: number, lastIncludedTerm: number): boolean {
+function alreadyHas(state: State, lastIncludedIndex: number, lastIncludedTerm: number): boolean {
   if (lastIncludedIndex <= state.commitIndex) return true;
   if (state.log.termAt(lastIncludedIndex) !== lastIncludedTerm) return false;
   state.commitIndex = lastIncludedIndex;
   return true;
 }
 
-/** Discards the log, and takes the state from the snapshot (Figure 13, rules 7 and 8). */
+/** Discards the log and restores the state machine from the snapshot (Figure 13, rules 7 and 8). */
 function install(state: State, info: SnapshotInfo): void {
   state.incoming = undefined;
   state.snapshot = info;

@@ -7,14 +7,16 @@ import type { RaftOptions } from "./options.ts";
 import type { Progress } from "./progress.ts";
 import type { SnapshotInfo } from "./snapshot-info.ts";
 
-/** A pre-candidate asks the others whether they would vote for it, before it raises its term (dissertation 9.6). */
+/**
+ * A peer's role. A pre-candidate checks that it could win an election before it increments its term (dissertation 9.6).
+ */
 export type Role = "follower" | "pre-candidate" | "candidate" | "leader";
 
 /** A linearizable read that waits at the leader until a majority has acknowledged its round. */
 export interface WaitingRead {
-  /** The number that this peer's caller gave the read, or the token of the follower that asks. */
+  /** The caller's id for a local read, or the token of a forwarded one. */
   readonly id: number;
-  /** The follower that asks. Undefined for a read of this peer's own. */
+  /** The follower that forwarded the read. Undefined for a local read. */
   readonly from: PeerId | undefined;
   /** The first round that began after the read arrived. */
   readonly round: number;
@@ -22,7 +24,7 @@ export interface WaitingRead {
   readonly index: number | undefined;
 }
 
-/** Reads about which a follower asked its leader with one message. */
+/** Reads that a follower forwarded to its leader in one ReadIndex request. */
 export interface ForwardedReads {
   readonly token: number;
   readonly ids: readonly number[];
@@ -46,57 +48,59 @@ export interface State {
   /** Whether `hardState` differs from what is on disk. */
   hardStateChanged: boolean;
 
-  /** The latest time that the caller passed in. The present is never earlier. */
+  /** The latest time that the caller passed in: a lower bound on the current time. */
   clock: number;
 
   role: Role;
   /** The leader of the current term, if known. */
   leader: PeerId | undefined;
-  /** The incarnation of the leader's process, so that late news of an earlier process's death is ignored. */
+  /** The leader's incarnation, so that a late report of an earlier incarnation's death is ignored. */
   leaderIncarnation: number;
   commitIndex: number;
   /** The last entry on this peer's disk. Later entries do not count as held by this peer (dissertation 10.2.1). */
   durableIndex: number;
 
-  /** When the election timer fires. For a candidate, when it begins the next attempt. */
+  /** When the election timer fires. For a candidate, when the next attempt starts. */
   electionDeadline: number;
   /** When this peer last heard from a leader that it does not know to be dead (dissertation 4.2.3). */
   lastLeaderContact: number;
-  /** The peer grants no vote before this time: it may have promised as much to a leader before it restarted. */
+  /**
+   * The peer grants no vote before this time, since a leader may hold a lease that it acknowledged before restarting.
+   */
   noVoteBefore: number;
 
   /** Candidates: the voters that granted their vote. The candidate itself is added once its own vote is on disk. */
   granted: Set<PeerId>;
-  /** Candidates: when to ask again those that have not granted their vote. */
-  askAgainAt: number;
+  /** Candidates: when to resend the request to voters that have not granted their vote. */
+  resendVotesAt: number;
 
   /** Whether the staged chunks belong to this peer's own next snapshot. */
   isBuilding: boolean;
   /** Followers: the snapshot that the leader is sending, and the next chunk expected. */
   incoming: { readonly from: PeerId; readonly info: SnapshotInfo; nextChunk: number } | undefined;
 
-  /** Leaders: what is known of each follower. */
+  /** Leaders: the replication progress of each follower. */
   progress: Map<PeerId, Progress>;
   /** Leaders: when the next heartbeat is due. */
   heartbeatAt: number;
-  /** Leaders: when to send followers the news that wait for another message; see `commitNewsMs` and `majorityFirstMs`. */
-  newsAt: number;
+  /** Leaders: when to send deferred entries and commit indexes; see `commitNewsMs` and `majorityFirstMs`. */
+  deferredAt: number;
   /** Leaders: the number of the latest round. See `AppendEntries.round`. */
   round: number;
   /** Leaders: whether reads arrived that need a new round. */
   roundWanted: boolean;
   /** Leaders: reads in the order of their rounds. */
   readonly waitingReads: Fifo<WaitingRead>;
-  /** Leaders: when the latest rounds began, consecutively. Rounds too old for a lease are dropped. */
+  /** Leaders: the start times of the most recent rounds, without gaps. Rounds too old for a lease are dropped. */
   roundTimes: { readonly round: number; readonly at: number }[];
 
   /** Followers: reads that arrived since the last effects were taken. */
   unforwarded: number[];
-  /** Followers: reads about which the leader was asked and has not replied. */
+  /** Followers: forwarded reads that the leader has not replied to. */
   forwarded: ForwardedReads[];
   nextToken: number;
 
-  /** The latest incarnation heard of, by peer. */
+  /** The latest incarnation seen of each peer. */
   readonly incarnations: Map<PeerId, number>;
 
   // Effects that the caller has not taken yet.
@@ -124,7 +128,7 @@ export function matchIndexOf(state: State, voter: PeerId): number {
   return voter === state.options.id ? state.durableIndex : (state.progress.get(voter)?.matchIndex ?? 0);
 }
 
-/** Queues a message that must not leave before the next save is durable. */
+/** Queues a message that must not be sent until the next save is durable. */
 export function sendAfterSave(state: State, to: PeerId, message: Message): void {
   state.after.push({ to, message });
 }

@@ -161,11 +161,11 @@ class Pair {
     const from = log.firstIndex + (pickFrom % length);
     const to = from + (pickTo % (log.lastIndex - from + 1));
     this.readAs("read", from, to, maxBytes);
-    this.readAs("readOn", from, to, maxBytes);
+    this.readAs("readSequential", from, to, maxBytes);
     this.readWhole(from, maxBytes);
   }
 
-  readAs(way: "read" | "readOn", from: number, to: number, maxBytes: number): void {
+  readAs(way: "read" | "readSequential", from: number, to: number, maxBytes: number): void {
     const { log, twin } = this;
     const found = log[way](from, to, maxBytes);
     const last = found.at(-1)?.lastIndex ?? 0;
@@ -288,7 +288,7 @@ describe("the log (§5.3)", () => {
     pair.save();
     pair.disk.reads = 0;
     for (let index = 2; index <= 6; index++) {
-      expect(texts(pair.log.readOn(index, 6, 1))).toEqual(pair.twin.texts(index, index));
+      expect(texts(pair.log.readSequential(index, 6, 1))).toEqual(pair.twin.texts(index, index));
     }
     expect(pair.disk.reads).toBe(1);
   });
@@ -297,11 +297,11 @@ describe("the log (§5.3)", () => {
     const pair = new Pair(0);
     pair.append(5, false);
     pair.save();
-    pair.log.readOn(3, 3, 1);
+    pair.log.readSequential(3, 3, 1);
     pair.truncateFrom(4);
     pair.append(2, true);
     pair.save();
-    expect(texts(pair.log.readOn(4, 5, 1_000))).toEqual(pair.twin.texts(4, 5));
+    expect(texts(pair.log.readSequential(4, 5, 1_000))).toEqual(pair.twin.texts(4, 5));
   });
 
   it("evicts several batches at once when there are many, but at most a sixty-fourth more than needed", () => {
@@ -340,10 +340,10 @@ describe("the log (§5.3)", () => {
     pair.append(3, false);
     pair.save();
     pair.evicted.length = 0;
-    pair.log.readOn(2, 6, 1);
-    pair.log.readOn(3, 6, 1);
+    pair.log.readSequential(2, 6, 1);
+    pair.log.readSequential(3, 6, 1);
     expect(pair.evicted).toEqual([]);
-    pair.log.readOn(4, 6, 1);
+    pair.log.readSequential(4, 6, 1);
     expect(texts(pair.evicted)).toEqual(pair.twin.texts(2, 3));
     const before = pair.twin.texts(2, 6);
     pair.truncateFrom(5);

@@ -726,7 +726,7 @@ describe("§5.3 the leader's commit index", () => {
       expect(call).toThrow(/last save was not reported/);
     }
     raft.saved(now);
-    expect(() => raft.saved(now)).toThrow(/no save is under way/);
+    expect(() => raft.saved(now)).toThrow(/no save is in progress/);
   });
 
   it("a new commit index is sent with the next entries", () => {
