@@ -8,35 +8,35 @@ import type { EventPage, Query } from "./store/protocol.ts";
 import type { Classes } from "./values/classes.ts";
 import { deserialize } from "./values/copy.ts";
 
-/** How long one peer is asked, in milliseconds: it may have been cut off from the others. */
-const PATIENCE_MS = 1_000;
-/** The pause before a query is repeated. */
+/** The timeout for a query to one peer, which may be partitioned from the others. */
+const POLL_TIMEOUT_MS = 1_000;
+/** The delay before a query is retried. */
 const RETRY_MS = 20;
 
-/** The errors of a cluster that is away or busy. A reader waits for as long as they last. */
+/** The errors of a cluster that is unavailable or busy. A reader retries for as long as they last. */
 const TRANSIENT: readonly RaftErrorCode[] = ["ERR_TIMEOUT", "ERR_NOT_LEADER", "ERR_PEER_DOWN", "ERR_OVERLOADED"];
 
 /** An event that a method has emitted or yielded. */
 export interface ObjectEvent<Event> {
   readonly event: Event;
-  /** Numbers the events from 1. Give it to a later `events` as `after`, to resume after this event. */
+  /** The event's sequence number, from 1. Pass it to `events` as `after` to resume after this event. */
   readonly position: number;
 }
 
 /** The options of `events`. */
 export interface ObjectEventsOptions {
-  /** The position of the last event that is known already; 0 for all that are kept. Default: only new events. */
+  /** The position of the last event already seen, or 0 for all retained events. Default: only new events. */
   readonly after?: number | undefined;
   /** Ends the iteration, without an error. */
   readonly signal?: AbortSignal | undefined;
 }
 
 /**
- * Reads the events of an object, each once and in order.
+ * Reads the events of an object, exactly once and in order.
  *
- * A query for more waits at a peer until it has applied the next entry. It names the last event that was read, so it does not
- * matter which peer answers, or how often.
- * @param restarts those of a host. After one, etcd may have been restored and have another event at the position.
+ * This is a long poll: a query waits at a peer until that peer has applied the next entry. It names the last event
+ * read, so it does not matter which peer answers, or how often.
+ * @param restarts a host's restarts. After one, etcd may have been restored and have a different event at the position.
  */
 export async function* readEvents<Event>(
   session: Pick<Session, "read">,
@@ -50,24 +50,24 @@ export async function* readEvents<Event>(
       `after: expected the position of an event, 0 or more, got ${inspect(after)}`,
     );
   }
-  const ask = async (position: number | undefined, options: QueryOptions) => {
+  const fetchPage = async (position: number | undefined, options: QueryOptions) => {
     const query: Query = { ask: "events", after: position };
     const { answer, index } = await session.read<EventPage>(query, { ...options, ...(signal && { signal }) });
     return { ...answer, index };
   };
-  const insist = async (position: number | undefined) => {
+  const fetchWithRetry = async (position: number | undefined) => {
     for (; ; await delay(RETRY_MS)) {
-      const page = await ask(position, {}).catch(unlessTransient);
+      const page = await fetchPage(position, {}).catch(unlessTransient);
       if (page !== undefined) return page;
     }
   };
-  /** Undefined if the event is not kept. */
+  /** Undefined if the event is no longer retained. */
   const textAt = async (position: number) => {
-    const page = await insist(position - 1);
+    const page = await fetchWithRetry(position - 1);
     return page.first === position ? page.events[0] : undefined;
   };
   try {
-    let page = await insist(after);
+    let page = await fetchWithRetry(after);
     let position = after ?? page.last;
     let checkedAt = restarts?.count;
     let lastText = restarts !== undefined && position > 0 ? await textAt(position) : undefined;
@@ -79,13 +79,13 @@ export async function* readEvents<Event>(
       }
       for (const event of page.events) yield { event: deserialize(event, classes) as Event, position: ++position };
       lastText = page.events.at(-1) ?? lastText;
-      const isMore = position < page.last;
+      const hasMore = position < page.last;
       const { index } = page;
-      const next = { consistency: "local", minIndex: isMore ? index : index + 1, timeoutMs: PATIENCE_MS } as const;
-      page = (await ask(position, next).catch(unlessTransient)) ?? (await insist(position));
+      const next = { consistency: "local", minIndex: hasMore ? index : index + 1, timeoutMs: POLL_TIMEOUT_MS } as const;
+      page = (await fetchPage(position, next).catch(unlessTransient)) ?? (await fetchWithRetry(position));
       if (checkedAt === restarts?.count || lastText === undefined) continue;
       checkedAt = restarts?.count;
-      if (((await textAt(position)) ?? lastText) !== lastText) throw unknown(`event ${position} is now another one`);
+      if (((await textAt(position)) ?? lastText) !== lastText) throw unknown(`event ${position} has been replaced`);
     }
   } catch (error) {
     if (!signal?.aborted) throw error;

@@ -4,15 +4,15 @@ import { perThread } from "./per-thread.ts";
 import { type Served, stopServing } from "./serve.ts";
 
 /**
- * Opens the object in a directory, after stopping the one that this thread has opened there in the same way. A hot reload
- * evaluates a module again without stopping what the module has started.
+ * Opens the object in a directory, first stopping the one that this thread opened there in the same way. A hot reload
+ * re-evaluates a module without stopping what it started.
  */
 export function replacing<Opened extends Served>(directory: string, open: () => Promise<Opened>): Promise<Opened> {
   const { opened } = perThread();
   const path = realPathOf(directory);
   const opening = (opened.get(path)?.() ?? Promise.resolve()).then(open);
   const reason = `a later replicate() of ${directory} has replaced this object`;
-  // The errors belong to whoever has started this one.
+  // Its errors are reported to the caller that opened it.
   const stop = () => opening.then((served) => stopServing(served, reason)).catch(() => {});
   const forget = () => opened.get(path) === stop && opened.delete(path);
   opened.set(path, stop);
@@ -21,7 +21,7 @@ export function replacing<Opened extends Served>(directory: string, open: () => 
   return opening;
 }
 
-/** The same before and after the directory is created. */
+/** Resolves symbolic links, with the same result before and after the directory is created. */
 function realPathOf(path: string): string {
   try {
     return realpathSync(path);

@@ -8,13 +8,13 @@ type Constructor = new (argument: unknown) => object;
 
 export type Method = (...given: unknown[]) => unknown;
 
-/** The user's class, checked. */
+/** The user's class, validated. */
 export interface ObjectClass {
   readonly name: string;
   readonly version: number;
   /** By name, the methods that an app can call. */
   readonly methods: ReadonlyMap<string, Method>;
-  /** The names of those that must change nothing. */
+  /** The names of the read-only methods. */
   readonly reads: readonly string[];
   /** The classes in `static classes`. */
   readonly classes: Classes;
@@ -32,7 +32,7 @@ export function readClass(given: unknown): ObjectClass {
   const refuse = (problem: string) => new RaftError("ERR_MACHINE_MODULE", `${name} cannot be replicated: ${problem}`);
   if (!isClass(Class)) throw refuse("it is a function, not a class");
   const methods = methodsOf(Class.prototype);
-  if (methods.has("then")) throw refuse("a method named `then` would make a promise of the object");
+  if (methods.has("then")) throw refuse("a method named `then` would make the object a thenable");
   if (!Array.isArray(reads)) throw refuse(`reads: expected names of methods, got ${inspect(reads)}`);
   for (const read of reads) if (!methods.has(read)) throw refuse(`reads: there is no method ${inspect(read)}`);
   if (!Number.isSafeInteger(version) || (version as number) < 0) {
@@ -62,7 +62,7 @@ function listedClasses(classes: unknown): Map<string, Constructor> | undefined {
   return new Set(listed.values()).size === entries.length ? listed : undefined;
 }
 
-/** Those of base classes included. */
+/** Includes inherited methods. */
 function methodsOf(prototype: object): Map<string, Method> {
   const methods = new Map<string, Method>();
   for (let owner = prototype; owner !== null && Object.getPrototypeOf(owner) !== null; ) {
@@ -78,7 +78,7 @@ function methodsOf(prototype: object): Map<string, Method> {
 function hiddenStateOf(Class: Constructor): string | undefined {
   for (let owner = Class; isClass(owner) && owner.name !== "Object"; owner = Object.getPrototypeOf(owner)) {
     if (/\{\s*\[native code\]\s*\}$/.test(Function.prototype.toString.call(owner))) {
-      return `${Class.name} is a kind of ${owner.name}, whose contents are not in fields; keep the ${owner.name} in a field`;
+      return `${Class.name} extends ${owner.name}, whose contents are not in fields; keep the ${owner.name} in a field`;
     }
     const field = privateFieldOf(owner);
     if (field !== undefined) {

@@ -1,10 +1,10 @@
-// A thread may hold several copies of flotilla: bundlers duplicate modules, and a hot reload evaluates them again. What
-// the copies must share hangs on `process`, of which each thread has its own.
+// A thread may hold several copies of flotilla: bundlers duplicate modules, and a hot reload re-evaluates them. State
+// that the copies must share is attached to `process`, which is per thread.
 
 interface PerThread {
-  /** Takes the events of the method that is running; undefined between calls. */
+  /** Receives the events of the running method; undefined between calls. */
   emit: ((event: unknown) => void) | undefined;
-  /** By real path of a directory: ends the object that was last opened there with its class. See hot-reload.ts. */
+  /** By a directory's real path: stops the object that was last opened there with its class. See hot-reload.ts. */
   readonly opened: Map<string, () => Promise<void>>;
 }
 

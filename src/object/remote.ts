@@ -14,7 +14,7 @@ export interface Target {
   readonly maxCommandBytes: number;
 }
 
-/** The methods of a replicated object, to be called in the app. Each copies its arguments at once. */
+/** The app-side stubs for a replicated object's methods. Each copies its arguments immediately. */
 export function remoteMethods(
   target: Target,
   options: ObjectReadOptions = {},
@@ -38,7 +38,7 @@ export function remoteMethods(
           resolve,
           reject,
           number: 0,
-          madeAt: 0,
+          submittedAt: 0,
           isSettled: false,
           onAbort: undefined,
         });

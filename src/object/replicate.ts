@@ -11,17 +11,17 @@ import type { ClassSource, Replicable, WithReads } from "./types.ts";
 /** The options of {@link replicate} that concern the class. */
 interface ClassOptions<Class extends Replicable> {
   /**
-   * What the constructor is given. It is copied as by `structuredClone`. An object that is stored already keeps its fields,
-   * whatever the argument is.
+   * The constructor's argument, copied as by `structuredClone`. An object that is already stored keeps its fields,
+   * whatever the argument is. Default undefined.
    */
   readonly argument?: ConstructorParameters<Class>[0];
-  /** How to replay calls that a flotilla of object format 1 has left in the log. It has no effect on other data. */
+  /** How to replay calls that a flotilla with object format 1 left in the log. It has no effect on other data. */
   readonly upgrade?: UpgradeOptions | undefined;
 }
 
 /**
- * The options of {@link replicate}: those of `Supervisor.start`, and those for the class. `maxCommandBytes` limits the
- * arguments of a call, and `stuckMs` a method that runs in a thread of its own.
+ * The options of {@link replicate}: those of `Supervisor.start`, plus those for the class. `maxCommandBytes` limits the
+ * arguments of a call, and `stuckMs` limits a method that runs in a dedicated thread.
  */
 export interface ReplicateOptions<Class extends Replicable = Replicable>
   extends Omit<SupervisorOptions, "machine">,
@@ -33,13 +33,14 @@ export interface ReplicateOnHostsOptions<Class extends Replicable = Replicable>
     ClassOptions<Class> {}
 
 /**
- * Opens or creates an object whose fields are stored in a cluster of this process, or with the option `etcd` shared with
- * other hosts. Each call runs on one instance of the class, and what it has changed is replicated.
- * @param source the class, whose methods then run in this thread. If this thread has opened the directory with a class
- * already, that object is stopped first. Or the module whose default export is the class, as a `file:` or `data:` URL or a
- * path: then methods run in a thread of their own.
- * @throws RaftError as `Supervisor.start` or `Host.start` does. `ERR_MACHINE_MODULE` if the class cannot be replicated, if its
- * constructor or `migrate` throws, or if a higher `version` of it has written the data. Then nothing is left running.
+ * Opens or creates an object whose fields are stored in a cluster in this process or, with the option `etcd`, shared
+ * with other hosts. Each call runs on one instance of the class, and its changes are replicated.
+ * @param source either the class, whose methods then run in this thread, or a module whose default export is the class,
+ * whose methods then run in a dedicated thread. A module is given as a `file:` or `data:` URL or as a path. If a class
+ * is passed and this thread has already opened the directory with a class, that object is stopped first.
+ * @throws RaftError as `Supervisor.start` or `Host.start` does; `ERR_MACHINE_MODULE` if the class cannot be replicated,
+ * if its constructor or `migrate` throws, or if the data was written by a higher `version` of it. Nothing is left
+ * running after an error.
  */
 export async function replicate<Class extends Replicable & WithReads<Class>>(
   source: Class | URL | string,

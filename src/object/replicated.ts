@@ -8,8 +8,12 @@ import type { EventOf, Methods, ReadName, Replicable } from "./types.ts";
 /** A replicated object, wherever it is stored; see `replicate`. */
 export class ReplicatedObject<Class extends Replicable> {
   /**
-   * The object's methods. A call resolves with a copy of what the method returns, and rejects with what it throws. By then
-   * its changes, and all that it could have seen, are on a majority's disks. Calls take effect exactly once, in order.
+   * The object's methods. A call resolves with a copy of what the method returns, or rejects with what it throws. By
+   * then its changes, and everything that it could have seen, are on a majority's disks. Calls take effect exactly
+   * once, in order.
+   *
+   * A call can also reject with a `RaftError`, whose `outcome` says whether it was applied, or with a `TypeError` if
+   * the method breaks a rule, such as storing a function or changing the state in a read.
    */
   readonly object: Methods<InstanceType<Class>>;
   readonly #served: Served;
@@ -21,19 +25,20 @@ export class ReplicatedObject<Class extends Replicable> {
     this.object = this.with({});
   }
 
-  /** The methods, with options for each of their calls. */
+  /** The same methods, with these options applied to each call. */
   with(options: ObjectCallOptions): Methods<InstanceType<Class>>;
-  /** Those that are listed in `reads`. `consistency` says how fresh the answers must be, see `QueryOptions`. */
+  /** The methods listed in `reads`. `consistency` sets how fresh the answers must be; see `QueryOptions`. */
   with(options: ObjectReadOptions): Methods<InstanceType<Class>, ReadName<Class>>;
   with(options: ObjectReadOptions): Methods<InstanceType<Class>> {
     return remoteMethods(this.#served, options) as Methods<InstanceType<Class>>;
   }
 
   /**
-   * The events that methods emit or yield, as they are committed, each once and in order. It ends when the signal is aborted.
+   * The events that methods emit or yield, as they are committed, exactly once and in order. The iteration ends when
+   * the signal is aborted.
    * @typeParam Event their type. Default: what the generator methods yield.
-   * @throws RaftError `ERR_INVALID_OPTION`; `ERR_UNKNOWN_POSITION` for a position of another cluster; `ERR_COMPACTED` if more
-   * than 10,000 events or about 32 MiB of them came after the position; `ERR_STOPPED`.
+   * @throws RaftError `ERR_INVALID_OPTION`; `ERR_UNKNOWN_POSITION` if the position belongs to another cluster;
+   * `ERR_COMPACTED` if more than 10,000 events, or about 32 MiB of them, came after the position; `ERR_STOPPED`.
    */
   events<Event = EventOf<InstanceType<Class>>>(
     options: ObjectEventsOptions = {},
@@ -42,7 +47,9 @@ export class ReplicatedObject<Class extends Replicable> {
     return readEvents(session, description.classes, options, session.restarts);
   }
 
-  /** Finishes the calls that were made before, and ends. Further calls of `stop` return the same promise. */
+  /**
+   * Finishes the calls already made, then stops the cluster or host. Idempotent: later calls return the same promise.
+   */
   stop(): Promise<void> {
     this.#stopped ??= stopServing(this.#served, "the replicated object was stopped");
     return this.#stopped;

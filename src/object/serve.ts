@@ -14,7 +14,7 @@ import { InstanceRunner } from "./runner/instance-runner.ts";
 import type { Description, Runner } from "./runner/runner.ts";
 import { ThreadRunner } from "./runner/thread-runner.ts";
 
-/** The bounds of the size of a command. Larger ones would hold up others, and exceed what etcd accepts by default. */
+/** The bounds on the size of a command. Larger commands would hold up others, and exceed etcd's default limit. */
 const MIN_COMMAND_BYTES = 1 << 10;
 const MAX_COMMAND_BYTES = 512 << 10;
 
@@ -31,14 +31,14 @@ export interface LoadedClass {
 export interface Served<Of extends Engine = Engine> extends Target {
   readonly engine: Of;
   readonly session: Session;
-  /** Resolves when the engine has ended, and with it the executor. */
+  /** Resolves when the engine has stopped, and with it the executor. */
   readonly ended: Promise<void>;
 }
 
 /**
- * Checks a class, or starts a thread that loads it.
+ * Validates a class, or starts a thread that loads it.
  * @param source the class, or the URL of its module.
- * @throws RaftError `ERR_MACHINE_MODULE`. Then nothing is left running.
+ * @throws RaftError `ERR_MACHINE_MODULE`, in which case nothing is left running.
  */
 export async function loadClass(source: unknown, argument: unknown, settings: CallSettings): Promise<LoadedClass> {
   if (typeof source !== "string") {
@@ -63,7 +63,7 @@ export async function loadClass(source: unknown, argument: unknown, settings: Ca
 }
 
 /**
- * Opens the object in an engine that runs the object store. It ends when the engine does.
+ * Opens the object in an engine that runs the object store. It stops when the engine does.
  * @param ownsStore see `ExecutorOptions.isAlone`.
  * @throws RaftError as `Executor.open` does.
  */

@@ -1,15 +1,15 @@
-// What TypeScript makes of a replicated class. Of an overloaded method the last signature counts.
+// The types derived from a replicated class. For an overloaded method, the last signature is used.
 
 /** A class that can be replicated. */
 export type Replicable = new (argument: never) => object;
 
-/** A class or the URL of its module, and what its constructor is given. */
+/** A class or the URL of its module, and its constructor's argument. */
 export interface ClassSource {
   readonly source: Replicable | string;
   readonly argument: unknown;
 }
 
-/** A class whose static field `reads`, if it has one, names methods of its own. */
+/** A class whose static field `reads`, if present, lists only its own methods. */
 export interface WithReads<Class extends Replicable> {
   readonly reads?: readonly MethodName<InstanceType<Class>>[];
 }

@@ -8,13 +8,13 @@ import { snapshotCases } from "./conformance/snapshot.ts";
 import type { ConformanceCase, StoreFactory } from "./conformance/subject.ts";
 
 /**
- * Returns tests of everything that a {@link Store} must do, for any test runner. If you write a store of your own,
- * register each test with `it(name, run)` or the like. The tests use `node:assert`, share no state and can run in any
+ * Returns tests of the whole {@link Store} contract, for any test runner. To test a custom store,
+ * register each test with `it(name, run)` or its equivalent. The tests use `node:assert`, share no state and can run in any
  * order.
  *
  *     for (const { name, run } of storeConformance(factory)) it(name, run);
  *
- * The longest test makes 5,000 saves one after the other, so give a store on a slow disk a generous time limit.
+ * The longest test performs 5,000 sequential saves, so allow a generous timeout on a slow disk.
  */
 export function storeConformance(factory: StoreFactory): readonly ConformanceCase[] {
   return [

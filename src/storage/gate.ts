@@ -2,29 +2,30 @@ import { invariant } from "../base/errors.ts";
 import { clearInterval, performance, setInterval } from "../timers.ts";
 
 /**
- * The states of a gate. A thread that is terminated inside a native call of lmdb can abort the process or make it hang.
- * So a peer holds its gate during each native call, and the supervisor takes the gate before it terminates the peer's
- * thread.
+ * The states of a gate, the lock that makes it safe to terminate a peer's thread. Terminating a thread inside a native
+ * lmdb call can abort or hang the process. A peer therefore holds its gate during each native call, and the supervisor
+ * takes the gate before it terminates the thread.
  *
- * A gate is one word of shared memory. Each start of a peer gets a new one, and a gate that was taken stays taken.
+ * A gate is one word of shared memory. Each incarnation of a peer gets a new one, and once taken it is never released.
  */
 export const GateState = {
   /** The peer is not in native code. */
   free: 0,
   /**
-   * The peer is in native code. This is the first state, since loading lmdb and opening the store are native calls too.
+   * The peer is in native code. This is the initial state, since loading lmdb and opening the store are native calls
+   * too.
    */
   held: 1,
-  /** The supervisor has taken the gate. The peer stops for ever when it next enters or leaves native code. */
+  /** The supervisor has taken the gate. The peer blocks forever when it next enters or leaves native code. */
   killed: 2,
   /**
-   * The peer is in native code, and the supervisor waits for the gate. The peer hands it over when it leaves native
-   * code. Without this state, a peer that makes one native call after another would almost never be found outside.
+   * The peer is in native code, and the supervisor is waiting for the gate. The peer hands it over on leaving native
+   * code. Without this state, a peer that makes native calls back to back would starve the supervisor.
    */
   wanted: 3,
 } as const;
 
-/** Runs the native calls of a store. */
+/** Guards the native calls of a store, so that its thread is never terminated during one. */
 export interface Gate {
   /** Runs `native`, which must be synchronous and must not call `run` again. Never returns if the gate was taken. */
   run<T>(native: () => T): T;
@@ -33,13 +34,13 @@ export interface Gate {
 /** The gate of a peer whose thread is starting. The peer already holds it. */
 export interface HeldGate extends Gate {
   /**
-   * Ends the hold that the peer began with. Call it when all native code is loaded and the store is open, or when that
-   * has failed. Until then `run` only calls its argument. Calling it again does nothing.
+   * Releases the initial hold. Call it once all native code is loaded and the store is open, or opening has failed.
+   * Until then, `run` just calls its argument. Idempotent.
    */
   release(): void;
 }
 
-/** For a store in a thread that is never terminated. */
+/** A gate that does nothing, for a store in a thread that is never terminated. */
 export const noGate: Gate = { run: (native) => native() };
 
 /**
@@ -67,16 +68,16 @@ export function heldGate(words: Int32Array, index: number): HeldGate {
 }
 
 /**
- * Takes the gate for ever, so that the peer's thread can be terminated. A gate that was taken before counts as taken.
+ * Takes the gate permanently, so that the peer's thread can be terminated. Succeeds if the gate was already taken.
  * @param timeoutMs how long to wait for a peer that is in native code.
- * @returns false after the timeout. The peer then continues undisturbed.
+ * @returns false on timeout, in which case the peer continues undisturbed.
  */
 export async function takeGate(words: Int32Array, index: number, timeoutMs: number): Promise<boolean> {
   const deadline = performance.now() + timeoutMs;
   // `Atomics.waitAsync` does not keep the event loop alive. A timer does, even if it never fires.
   const alive = setInterval(() => {}, 2 ** 30);
   try {
-    while (!takeOrAsk(words, index)) {
+    while (!takeOrRequest(words, index)) {
       const left = deadline - performance.now();
       if (left <= 0) return withdraw(words, index);
       const waiting = waitAsync(words, index, GateState.wanted, left);
@@ -89,11 +90,11 @@ export async function takeGate(words: Int32Array, index: number, timeoutMs: numb
 }
 
 /**
- * Does the same as {@link takeGate}, but blocks this thread: exit listeners cannot await.
- * @param deadlineMs the value of `performance.now()` at which to give up. One deadline can serve for many gates.
+ * A blocking version of {@link takeGate}, for exit listeners, which cannot await.
+ * @param deadlineMs the value of `performance.now()` at which to time out. Several gates can share one deadline.
  */
 export function takeGateSync(words: Int32Array, index: number, deadlineMs: number): boolean {
-  while (!takeOrAsk(words, index)) {
+  while (!takeOrRequest(words, index)) {
     const left = deadlineMs - performance.now();
     if (left <= 0) return withdraw(words, index);
     Atomics.wait(words, index, GateState.wanted, left);
@@ -134,7 +135,7 @@ function park(words: Int32Array, index: number): never {
  * Takes the gate if the peer is outside native code. If not, marks the gate as wanted.
  * @returns whether the gate is taken.
  */
-function takeOrAsk(words: Int32Array, index: number): boolean {
+function takeOrRequest(words: Int32Array, index: number): boolean {
   for (;;) {
     const found = Atomics.compareExchange(words, index, GateState.free, GateState.killed);
     if (found === GateState.free || found === GateState.killed) return true;

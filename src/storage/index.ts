@@ -1,13 +1,13 @@
-/** The stores of a peer, and what you need to write a store of your own. */
+/** `flotilla/storage`: a peer's stores, and what is needed to implement a custom one. */
 
 // Each folder here has one job:
 // - `tables`: a store as records in tables, and which records a save changes. The same code for LMDB and for memory.
 // - `lmdb`: these tables in LMDB, and the files around its database.
-// - `journal`: the journal and the value files, which take the writes before LMDB does.
-// - `inspection`: reads a store that may be damaged or in use, in a process of its own.
-// - `backup`: writes and reads backups, and makes new stores.
-// - `lock`: who owns a cluster's directory.
-// - `files`: flushing files, free space, and errors of the file system.
+// - `journal`: the journal and the value files, which receive writes ahead of LMDB.
+// - `inspection`: reads a store that may be damaged or in use, in a child process.
+// - `backup`: writes and reads backups, and creates stores from them.
+// - `lock`: ownership of a cluster's directory.
+// - `files`: flushing files, free space, and file system errors.
 // - `conformance`: tests for any store.
 
 export { type ConformanceCase, type StoreFactory, type StoreFixture, storeConformance } from "./conformance.ts";

@@ -10,9 +10,9 @@ import { openRecords, storeLost } from "./tables/opening.ts";
 import { RecordStore } from "./tables/record-store.ts";
 import type { Records } from "./tables/records.ts";
 
-/** Where the store is on disk, and how durable its saves are. */
+/** The options of {@link LmdbStore.open}: where the store is, and how durable its saves are. */
 export interface LmdbStoreOptions extends StoreOptions {
-  /** The folder of the store, which contains nothing else. It is created if it does not exist. */
+  /** The store's folder, which must contain nothing else. It is created if it does not exist. */
   readonly path: string;
   /**
    * With `process`, the operating system decides when to write to the disk. Saves are faster, but a power failure can
@@ -20,8 +20,8 @@ export interface LmdbStoreOptions extends StoreOptions {
    */
   readonly durability: Durability;
   /**
-   * Whether `close` waits until everything is on the disk, with durability `process`. Default true. Set it to false if
-   * you flush the data files yourself after all stores are closed.
+   * With durability `process`, whether `close` flushes everything to disk. Default true. Set it to false if you flush
+   * the data files yourself after closing all stores.
    */
   readonly flushesAtClose?: boolean | undefined;
   /**
@@ -32,8 +32,8 @@ export interface LmdbStoreOptions extends StoreOptions {
 }
 
 /**
- * The store of a peer on disk. Each has its own LMDB environment and writes synchronously. With durability `disk` a
- * journal takes the writes first, and each save is on the disk when it returns.
+ * A peer's store on disk. Each store has its own LMDB environment and writes synchronously. With durability `disk`,
+ * writes go to a journal first, and each save is on disk when it returns.
  */
 export class LmdbStore extends RecordStore {
   /** The folder whose data file `close` must flush. Undefined if there is nothing to flush. */
@@ -41,11 +41,10 @@ export class LmdbStore extends RecordStore {
   #closed: Promise<void> | undefined;
 
   /**
-   * Loads lmdb in this thread, and opens the store or creates it. If that fails, nothing stays open.
-   * @throws RaftError `ERR_STORAGE_LOST` when the store is missing, belongs to another peer, or has a newer format;
-   * `ERR_INVALID_OPTION` when it was made for other voters; `ERR_STORAGE_CORRUPT` when it is damaged;
-   * `ERR_STORAGE_FULL` when the disk has less than 1 MiB left; `ERR_STORAGE_FAILED`, with the cause, for any other
-   * failure.
+   * Loads lmdb in this thread, and opens or creates the store. On failure, nothing is left open.
+   * @throws RaftError `ERR_STORAGE_LOST` if the store is missing, belongs to another peer, or has a newer format;
+   * `ERR_INVALID_OPTION` if it was created for other voters; `ERR_STORAGE_CORRUPT` if it is damaged; `ERR_STORAGE_FULL`
+   * if the disk has less than 1 MiB free; `ERR_STORAGE_FAILED`, with the cause, for any other failure.
    */
   static async open(options: LmdbStoreOptions): Promise<LmdbStore> {
     const { path, durability, identity, born, flushesAtClose = true } = options;
@@ -62,7 +61,7 @@ export class LmdbStore extends RecordStore {
       if (durability === "process" && flushesAtClose) store.#unflushed = path;
       return store;
     } catch (error) {
-      // The error that stopped the opening says more than one that closing may cause.
+      // The original error is more informative than one from closing.
       await records?.close().catch(() => {});
       throw storageError(`the store at ${path} cannot be opened`, error);
     }

@@ -14,10 +14,10 @@ import {
 } from "./tables/records.ts";
 import { lowerBound, SortedNumbers } from "./tables/sorted-numbers.ts";
 
-/** Names the disk that the store is on. */
+/** The options of {@link MemoryStore.open}. */
 export interface MemoryStoreOptions extends StoreOptions {
   readonly disk: MemoryDisk;
-  /** How many bytes `machine.replace` writes at a time, about. Default 1 MiB. */
+  /** The approximate number of bytes that `machine.replace` writes at a time. Default 1 MiB. */
   readonly replaceBytes?: number;
 }
 
@@ -43,11 +43,11 @@ export class MemoryStore extends RecordStore {
  */
 export class MemoryDisk implements Records {
   /**
-   * Whether each commit is durable at once. If false, commits become durable with `sync`, and `loseUnsynced` undoes the
-   * others.
+   * Whether each commit is durable immediately. Default true. If false, commits become durable on `sync`, and
+   * `loseUnsynced` undoes the rest.
    */
   autoSync = true;
-  /** Returns the duration of the next commit in milliseconds. */
+  /** Returns the duration of the next commit in milliseconds. Default 0. */
   latencyMs: () => number = () => 0;
   /** Called before a commit that takes time, with its duration in milliseconds. A simulator advances its clock here. */
   onDelay: (ms: number) => void = () => {};
@@ -77,8 +77,8 @@ export class MemoryDisk implements Records {
   }
 
   /**
-   * Makes the next commit throw `error`, either before it changes anything or after it is done. Further calls concern
-   * the commits after that.
+   * Makes the next commit throw `error`, either before it changes anything (the default) or after it has completed.
+   * Further calls queue failures for subsequent commits.
    */
   failNext(error: Error, when: "before" | "after" = "before"): void {
     this.#failures.push({ error, when });

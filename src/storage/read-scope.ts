@@ -1,7 +1,10 @@
-/** What is to be done at the end of the present scope. Undefined outside of one. */
+/** The callbacks to run at the end of the current scope. Undefined outside a scope. */
 let atEnd: Set<() => void> | undefined;
 
-/** Calls `read`, within which a store may use one read transaction for all its reads. It must be synchronous and must not write. */
+/**
+ * Calls `read` in a scope in which a store may share one read transaction. `read` must be synchronous and must not
+ * write.
+ */
 export function inReadScope<Result>(read: () => Result): Result {
   if (atEnd !== undefined) return read();
   const ends = new Set<() => void>();
@@ -14,7 +17,10 @@ export function inReadScope<Result>(read: () => Result): Result {
   }
 }
 
-/** Has `end` called once at the end of the present scope. @returns false if there is none. */
+/**
+ * Schedules `end` to run once at the end of the current scope.
+ * @returns false if there is no scope.
+ */
 export function deferToScope(end: () => void): boolean {
   return atEnd?.add(end) !== undefined;
 }

@@ -74,12 +74,12 @@ describe("flotilla backup, inspect and restore", () => {
     const inspected = await flotilla("inspect", join(folder, "copy"));
     expect(inspected.code).toBe(1);
     expect(inspected.out).toMatch(
-      /: BROKEN\n[\s\S]*problem +the backup is broken at byte \d+: a block fails its checksum/,
+      /: BROKEN\n[\s\S]*problem +the backup is corrupt at byte \d+: a block fails its checksum/,
     );
     const restored = await flotilla("restore", join(folder, "copy"), join(folder, "new"));
     expect(restored).toMatchObject({
       code: 1,
-      err: expect.stringMatching(/^flotilla: the backup is broken at byte \d+/),
+      err: expect.stringMatching(/^flotilla: the backup is corrupt at byte \d+/),
     });
     expect(readdirSync(folder)).toEqual(["copy"]);
   });

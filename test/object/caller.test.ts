@@ -79,7 +79,7 @@ function fulfilled(value: unknown) {
   return { status: "fulfilled", value };
 }
 
-test("calls are carried out in their order, whatever options they have", async () => {
+test("calls run in order, whatever options they have", async () => {
   const { stock } = await replicateStock();
   const { signal } = new AbortController();
   const ways = [stock.object, stock.with({ timeoutMs: 4_000 }), stock.with({ signal })];

@@ -125,7 +125,7 @@ test.each<[string, Step]>([
   ["map: a Map that is changed through Map.prototype", (self) => void Map.prototype.set.call(self.map, 1, 1)],
   ["run(): an iterator cannot be", (self) => self.map.keys()],
   ["run() returns the object itself", (self) => self],
-  ["run() has returned a promise", () => Promise.reject(new Error("later"))],
+  ["run() returned a promise", () => Promise.reject(new Error("later"))],
   ["cannot be frozen", (self) => void Object.freeze(self)],
 ])("is refused, and leaves nothing behind: %s", async (message, step) => {
   const { cluster, run } = await openSteps();

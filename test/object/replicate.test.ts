@@ -65,7 +65,7 @@ describe.each([
     await expect(call()).rejects.toThrow(message);
   });
 
-  test("goes on through the loss of its leader, with each call carried out once", async () => {
+  test("survives the loss of its leader, and applies each call once", async () => {
     const calls = Array.from({ length: 200 }, () => stock.object.receive("screw", 1));
     await (await stock.supervisor.leader()).crash();
     expect((await Promise.all(calls)).at(-1)).toBe(200);
@@ -104,7 +104,7 @@ describe.each([
   });
 });
 
-test("tells events once and in order, through a crash of the leader", async () => {
+test("delivers events once and in order, across a crash of the leader", async () => {
   const stock = await replicate<typeof Stock>(STOCK);
   onTestFinished(() => stock.stop());
   const heard: unknown[] = [];
@@ -123,7 +123,7 @@ test("tells events once and in order, through a crash of the leader", async () =
   expect(heard).toEqual(Array.from({ length: 30 }, (_, at) => [`item ${at}`, at + 1]));
 });
 
-test("goes on with the events behind a position after a restart of the app", async () => {
+test("resumes the events after a position after a restart of the app", async () => {
   const directory = await mkdtemp(join(tmpdir(), "flotilla-object-"));
   onTestFinished(() => rm(directory, { recursive: true, force: true }));
   const start = async () => {
@@ -158,7 +158,7 @@ test.each([
   ["a function", "items = [1, { f: () => 1 }];", "items[1].f: a function cannot be a part of a replicated object"],
   ["an instance", "url = new URL('a:b');", "url: an instance of URL cannot be"],
   ["a private field", "#total = 0;", "the private field #total of Flawed cannot be stored"],
-  ["a method `then`", "then() {}", "a method named `then` would make a promise of the object"],
+  ["a method `then`", "then() {}", "a method named `then` would make the object a thenable"],
   ["a read that is no method", "static reads = ['cuont'];", "reads: there is no method 'cuont'"],
 ])("refuses a class with %s", async (_, body, message) => {
   const source = `export default class Flawed { ${body} }`;

@@ -33,7 +33,7 @@ test.each(["flawed", "tokens"])("a sound class passes, deterministic or not: %s"
 
 test.each([
   ["function", "the machine's own check", /^add\(\): last\.name: a function/],
-  ["promise", "the machine's own check", /^add\(\): add\(\) has returned a promise/],
+  ["promise", "the machine's own check", /^add\(\): add\(\) returned a promise/],
   ["read", "the machine's own check", /^count\(\): a method that is listed in `reads` must not change/],
   ["then", "the machine's own check", /add\(\)/],
   ["later", "instance equals its rows", /reset\(\).* the instance differs from what is stored: last has `name: 'n/],

@@ -13,8 +13,8 @@ beforeAll(async () => {
 afterAll(() => thing.stop());
 
 test.each([
-  ["hang", "ERR_MACHINE_STUCK", "end(): the object's thread was ended: its code has not returned within stuckMs"],
-  ["exit", "ERR_MACHINE_THREW", "end(): the object's thread has ended with exit code 3"],
+  ["hang", "ERR_MACHINE_STUCK", "end(): the object's thread was terminated: its code did not return within stuckMs"],
+  ["exit", "ERR_MACHINE_THREW", "end(): the object's thread exited with code 3"],
 ] as const)("a call that ends its thread fails alone: %s", async (how, code, message) => {
   const { object } = thing;
   const before = await object.count();

@@ -297,7 +297,7 @@ describe("a directory of format 2", () => {
     {
       await using box = await replicate<typeof Box>(BOX, { directory });
       for (const command of [{ begin: "code" }, ["set", "value", 2], [["all"]], null]) {
-        await expect(box.supervisor.propose(command)).rejects.toThrow("no command of the object store");
+        await expect(box.supervisor.propose(command)).rejects.toThrow("not a command of the object store");
       }
       await box.object.set("value", 1);
     }
@@ -335,7 +335,7 @@ describe("a prefix in etcd", () => {
     const etcd = (await startStored())(OBJECT_PREFIXES.stopped);
     {
       await using ledger = await replicate(LedgerClass, { etcd });
-      await expect(ledger.host.propose(["mark", 1])).rejects.toThrow("no command of the object store");
+      await expect(ledger.host.propose(["mark", 1])).rejects.toThrow("not a command of the object store");
       const old = Host.start({ etcd, machine: oldMachine(LEDGER.href, ARGUMENT) });
       await expect(old).rejects.toEqual(refusal("a newer version"));
     }

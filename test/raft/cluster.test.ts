@@ -95,7 +95,7 @@ describe("Figure 3: the properties that hold at every step, whatever happens", (
     expect(["a", "b", "c"]).toContain(cluster.leader?.id);
   });
 
-  it("when peers are told that the leader is dead, a new one leads within a few milliseconds", () => {
+  it("when peers are notified that the leader is dead, a new one leads within a few milliseconds", () => {
     const cluster = Cluster.of(3);
     cluster.run(1_000);
     const dead = cluster.leader;

@@ -36,7 +36,7 @@ function exchange(cluster: Cluster, ...group: string[]): void {
   while (cluster.wire.length > 0) cluster.deliver(0);
 }
 
-/** The terms of a server's entries behind the configuration, as they are on its disk. */
+/** The terms of a server's entries after the configuration, as they are on its disk. */
 function terms(cluster: Cluster, id: string): number[] {
   return texts(cluster.peer(id).disk.batches)
     .slice(1)

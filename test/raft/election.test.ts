@@ -63,7 +63,7 @@ describe("§5.2 leader election: the election timer", () => {
     ]);
   });
 
-  it("each timeout is drawn anew between the two bounds", () => {
+  it("each timeout is redrawn between the two bounds", () => {
     const draws = [0, 0.999, 0.25];
     const peer = new Peer("a", new Disk(THREE), { random: () => draws.shift() ?? 0 });
     expect(peer.raft.wakeAt).toBe(100);
@@ -613,7 +613,7 @@ describe("a cold start, of all peers", () => {
   });
 });
 
-describe("news of the leader's death", () => {
+describe("notification of the leader's death", () => {
   it("makes a follower forget its leader and campaign within ten milliseconds", () => {
     const peer = new Peer("a", new Disk(THREE), { random: () => 1 });
     peer.receive("b", appendEntries(), 3);

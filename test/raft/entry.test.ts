@@ -79,7 +79,7 @@ describe("batches of entries", () => {
     );
   });
 
-  it("a batch is found at any offset and behind others, whatever the alignment", () => {
+  it("a batch is found at any offset and after others, whatever the alignment", () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(items, at), { minLength: 1, maxLength: 4 }), fc.nat(9), (many, offset) => {
         const batches = many.map(([items, at]) => stampBatch(packEntries(EntryKind.command, items), at));

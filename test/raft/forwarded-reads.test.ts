@@ -161,7 +161,7 @@ describe("dissertation 6.4 reads at followers", () => {
     ]);
   });
 
-  it("a peer that does not lead refuses a request, and tells its term to a peer of an earlier one", () => {
+  it("a peer that does not lead refuses a request, and reports its term to a peer of an earlier one", () => {
     const peer = follower();
     const refusal = { type: "ReadIndexReply", term: 1, token: 5, granted: false, index: 0 };
     expect(of(peer.receive("c", { type: "ReadIndex", term: 1, token: 5 }), "ReadIndexReply")).toEqual([refusal]);

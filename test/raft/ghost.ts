@@ -83,7 +83,7 @@ export class Ghost {
     );
   }
 
-  /** After all effects are carried out, memory and disk agree. */
+  /** After all effects are processed, memory and disk agree. */
   #compareWithDisk({ id, raft, disk }: Peer): void {
     const { firstIndex, lastIndex } = raft.log;
     const there = [disk.base.index + 1, disk.lastIndex, disk.snapshot?.info.index];

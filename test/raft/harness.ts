@@ -25,7 +25,7 @@ const OPTIONS: Omit<RaftOptions, "id"> = {
 /** Starts a process of a peer from its disk. */
 export type MakeRaft = (options: RaftOptions, disk: Disk, now: number) => Raft;
 
-/** One peer that the test drives. After every input all effects are carried out in their order. */
+/** One peer that the test drives. After every input all effects are processed in order. */
 export class Peer {
   readonly id: PeerId;
   readonly disk: Disk;
@@ -97,7 +97,7 @@ export class Peer {
     this.#raft.step(from, incarnation, copyMessage(message), this.now);
   }
 
-  /** Receives a message and carries out all effects. @returns the messages that are sent. */
+  /** Receives a message and processes all effects. @returns the messages that are sent. */
   receive(from: PeerId, message: Message, incarnation = 1): Outgoing[] {
     this.step(from, message, incarnation);
     return this.settle();
@@ -155,7 +155,7 @@ export class Peer {
   }
 
   /**
-   * Carries out effects until there are none. With `crash` the process dies before its first save, or right after it,
+   * Processes effects until there are none. With `crash` the process dies before its first save, or right after it,
    * and the test must restart the peer.
    */
   settle(crash?: "before save" | "after save"): Outgoing[] {

@@ -260,7 +260,7 @@ describe("dissertation 6.4 linearizable reads without log entries", () => {
     expect(appends(read(peer, 31), "b").length).toBe(1);
   });
 
-  it("an answer makes room only for as many rounds as it acknowledges", () => {
+  it("a reply frees only as many rounds as it acknowledges", () => {
     const peer = inStep();
     const sent = Array.from({ length: 30 }, (_, at) => read(peer, at + 1));
     acknowledge(peer, "c", last(sent[3] ?? [], "c"));

@@ -73,7 +73,7 @@ describe("§5.3 a follower's consistency check", () => {
     expect(peer.raft.commitIndex).toBe(1);
   });
 
-  it("a refusal tells where the log ends, or where the conflicting term begins", () => {
+  it("a rejection reports where the log ends, or where the conflicting term begins", () => {
     const peer = follower([1, 1, 2, 2]);
     const short = appendEntries({ term: 3, prevLogIndex: 9, prevLogTerm: 3 });
     expect(replyOf(peer.receive("b", short))).toMatchObject({ conflictIndex: 6, conflictTerm: -1 });
@@ -208,7 +208,7 @@ describe("§5.3 what a leader sends", () => {
     expect(appends(peer.propose("z"), "b").map(range)).toEqual([[5, 5]]);
   });
 
-  it("while it probes, only one message is under way", () => {
+  it("while it probes, only one message is in flight", () => {
     const { peer } = leader();
     expect(appends(peer.propose("x"), "b")).toEqual([]);
     expect(appends(peer.propose("y"), "b")).toEqual([]);
@@ -244,7 +244,7 @@ describe("§5.3 what a leader sends", () => {
     expect(appends(peer.receive("b", success(sent[1] ?? appendEntries())), "b").map(range)).toEqual([[5, 5]]);
   });
 
-  it("bytes that were under way and are sent again count once against the window", () => {
+  it("bytes that were in flight and are sent again count once against the window", () => {
     const peer = replicating({ maxInflightBytes: 1000 });
     const big = "x".repeat(600);
     for (let i = 0; i < 10; i++) {
@@ -361,7 +361,7 @@ describe("§5.3 with `majorityFirstMs` a leader", () => {
       for (const { to, message } of messages) if (message.type === "AppendEntries") peer.receive(to, success(message));
     };
     answer(sent);
-    // The news of the no-op's commit.
+    // The commit index of the no-op.
     answer(peer.tick(WAIT_MS));
     expect(peer.raft.commitIndex).toBe(2);
     return peer;
@@ -410,7 +410,7 @@ describe("§5.3 with `majorityFirstMs` a leader", () => {
 
 describe("§5.3 what a leader learns about its followers", () => {
   it("backtracking takes one round for each term in which the logs differ, not for each entry", () => {
-    // 50 entries of terms 2 to 4 against 50 of terms 5 to 7, behind ten that agree.
+    // 50 entries of terms 2 to 4 against 50 of terms 5 to 7, after ten that agree.
     const run = (term: number, length: number) => Array.from({ length }, () => term);
     const common = run(1, 10);
     const { peer, sent } = leader([...common, ...run(5, 20), ...run(6, 20), ...run(7, 10)]);
@@ -570,7 +570,7 @@ describe("§5.3 what a leader learns about its followers", () => {
     expect(peer.facts).toMatchObject({ role: "follower", currentTerm: 9 });
   });
 
-  it("a new process of a follower is sent everything again that was under way to the old one", () => {
+  it("a new process of a follower is sent everything again that was in flight to the old one", () => {
     const peer = replicating();
     peer.propose("x");
     const preVoteReply: Message = { type: "PreVoteReply", term: 1, proposedTerm: 9, voteGranted: false };
@@ -710,7 +710,7 @@ describe("§5.3 the leader's commit index", () => {
     expect(peer.raft.commitIndex).toBe(3);
   });
 
-  it("no input is accepted while a save is under way", () => {
+  it("no input is accepted while a save is in progress", () => {
     const { raft, now } = replicating();
     raft.propose(pack(["x"]), 0);
     raft.effects();

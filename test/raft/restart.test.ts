@@ -15,7 +15,7 @@ describe("Figure 2 state that survives a crash", () => {
     expect(peer.settle()).toEqual([]);
   });
 
-  it("term, vote and log are restored, and all other state begins anew", () => {
+  it("term, vote and log are restored, and all other state is reset", () => {
     const peer = new Peer("a", new Disk(THREE));
     elect(peer, "b");
     peer.propose("x", "y");

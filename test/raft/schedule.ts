@@ -126,7 +126,7 @@ export class Schedule {
     this.cluster.act(leader, ({ raft }) => raft.read(this.ghost.addRead()));
   }
 
-  /** Kills a process between two steps. The other peers may be told. */
+  /** Kills a process between two steps. The other peers may be notified. */
   #crash(id: string, choice: number): void {
     this.#crashed(undefined, id);
     const { incarnation } = this.cluster.peer(id).disk;

@@ -171,7 +171,7 @@ describe("Figure 13, the leader: chunks", () => {
     expect(peer.receive("c", taken(second))).toEqual([]);
   });
 
-  it("are sent again after a late answer, until the next answer tells what the follower has", () => {
+  it("are sent again after a late answer, until the next answer reports what the follower has", () => {
     const { peer, chunk } = sending();
     const second = install(peer.receive("c", taken(chunk)), "c");
     const third = install(peer.receive("c", taken(second)), "c");
@@ -217,7 +217,7 @@ describe("Figure 13, the leader: chunks", () => {
     expect(installs(sent, "c")).toMatchObject([{ lastIncludedIndex: 6, chunk: 0 }]);
   });
 
-  it("of the newer snapshot are sent also in a step in which the follower must be told of a commit", () => {
+  it("of the newer snapshot are sent also in a step in which the follower must be notified of a commit", () => {
     const { peer, chunk } = sending();
     for (const message of appends(peer.propose("more"), "b")) peer.receive("b", success(message));
     peer.takeSnapshot();
@@ -241,7 +241,7 @@ describe("Figure 13, the leader: chunks", () => {
   });
 });
 
-/** Begins a round for a read, with which "c" gets an AppendEntries while a chunk is under way. */
+/** Begins a round for a read, with which "c" gets an AppendEntries while a chunk is in flight. */
 function roundForRead(peer: Peer): Outgoing[] {
   peer.raft.read(1);
   return peer.settle();
@@ -308,7 +308,7 @@ describe("Figure 13, the leader: other followers, and silent ones", () => {
     expect(installs(heartbeats(peer, HEARTBEAT_MS), "c")).toMatchObject([{ chunk: 1, lastIncludedIndex: 5 }]);
   });
 
-  it("isSendingSnapshot tells whether an active follower is being sent the snapshot", () => {
+  it("isSendingSnapshot reports whether an active follower is being sent the snapshot", () => {
     expect(leader().peer.raft.isSendingSnapshot(0)).toBe(false);
     const { peer, chunk } = sending();
     expect(peer.raft.isSendingSnapshot(peer.now)).toBe(true);

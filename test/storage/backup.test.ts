@@ -147,7 +147,7 @@ describe("a backup", () => {
       const { code, message } = await refusal(flipped);
       expect(["ERR_STORAGE_CORRUPT", "ERR_STORAGE_LOST"]).toContain(code);
       // A changed length may point beyond the end.
-      if (at >= 12) expect(message).toMatch(/broken at byte \d+|cut off: it ends at byte \d+/);
+      if (at >= 12) expect(message).toMatch(/corrupt at byte \d+|truncated: it ends at byte \d+/);
     }
   });
 
@@ -156,10 +156,10 @@ describe("a backup", () => {
     for (let length = 0; length < bytes.byteLength; length++) {
       const { code, message } = await refusal(bytes.subarray(0, length));
       expect(code).toBe("ERR_STORAGE_CORRUPT");
-      expect(message).toContain(length < 12 ? "no backup of flotilla" : `ends at byte ${length}, before its end mark`);
+      expect(message).toContain(length < 12 ? "not a flotilla backup" : `ends at byte ${length}, before its end marker`);
     }
     const longer = await refusal(Buffer.concat([bytes, Buffer.from("\n")]));
-    expect(longer.message).toContain(`ends at byte ${bytes.byteLength}, and something follows`);
+    expect(longer.message).toContain(`ends at byte ${bytes.byteLength}, but more data follows`);
   });
 
   it("is refused if a block is missing or repeated", async () => {

@@ -12,7 +12,7 @@ function sealed(): Batch {
 const stored = (batch: Batch) => unsealBatch(batch.firstIndex, sealBatch(batch));
 
 describe("the checksum of a batch", () => {
-  test("is computed anew for a batch of an app, whatever stands in its place", () => {
+  test("is recomputed for a batch of an app, whatever stands in its place", () => {
     const batch = sealed();
     batch.bytes.fill(7, 0, 4);
     expect(stored(batch)).toEqual(sealed());
@@ -25,7 +25,7 @@ describe("the checksum of a batch", () => {
     expect(() => stored(batch)).toThrow("fails its checksum");
   });
 
-  test("is computed anew when a peer moves, cuts or stamps the batch", () => {
+  test("is recomputed when a peer moves, cuts or stamps the batch", () => {
     const moved = sealed();
     stampPosition(moved, 100);
     const changed = [

@@ -96,7 +96,7 @@ describe("the killer's side of a gate", () => {
     expect(takeGateSync(words, 0, 0)).toBe(true);
   });
 
-  it("gives up after the time-out if the peer holds the gate, and leaves it to the peer", async () => {
+  it("times out if the peer holds the gate, and leaves it to the peer", async () => {
     const words = gateWords(GateState.held);
     expect(await takeGate(words, 0, 20)).toBe(false);
     expect(takeGateSync(words, 0, performance.now() + 20)).toBe(false);

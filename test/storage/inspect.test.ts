@@ -192,7 +192,7 @@ describe("an inspection", () => {
     rmSync(join(crashed, "journal"));
     for (const write of [undefined, "disk"] as const) {
       const report = await readStore({ path: crashed, depth: "all", write });
-      expect(report).toMatchObject({ ...FOUND, problems: [expect.stringContaining("its journal is not there")] });
+      expect(report).toMatchObject({ ...FOUND, problems: [expect.stringContaining("its journal is missing")] });
     }
   });
 
@@ -259,10 +259,10 @@ describe("what is wrong with a file", () => {
     [
       "it is something else",
       (path) => writeFileSync(join(path, "data.mdb"), "x".repeat(10_000)),
-      /not (those of )?a database/,
+      /not (those of )?an LMDB database/,
     ],
     ["it was cut off", (path) => truncateSync(join(path, "data.mdb"), 20_000), /pages from/],
-    ["it was cut off early", (path) => truncateSync(join(path, "data.mdb"), 100), /not (those of )?a database/],
+    ["it was cut off early", (path) => truncateSync(join(path, "data.mdb"), 100), /not (those of )?an LMDB database/],
   ])("is reported without a crash: %s", async (_what, change, problem) => {
     for (const write of [undefined, "disk"] as const) {
       const { problems } = await readStore({ path: copied(change), depth: "all", write });
@@ -287,7 +287,7 @@ describe("what is wrong with a file", () => {
   const PAGE = 4_096;
   it.each<[string, (path: string) => void, RegExp]>([
     // Without the check, the last transaction would be lost unnoticed.
-    ["an older meta page seems newer", bytesAt(152, (meta) => swapNewer(meta)), /do not follow each other/],
+    ["an older meta page seems newer", bytesAt(152, (meta) => swapNewer(meta)), /are not consecutive/],
     ["the meta pages differ in flags", bytesAt(PAGE + 52, (meta) => meta.writeUInt16LE(0x1008)), /differ in freeFlags/],
     [
       "a meta page names more pages than a file can have",
@@ -315,7 +315,7 @@ describe("what is wrong with a record", () => {
     ["the last batch gone, as a torn tail", ({ log }) => log.removeSync(31), /entry 31 of the log is missing/],
     ["a chunk's checksum", ({ snapshot }) => snapshot.putSync(2, SOME), /chunk 1 of the snapshot of 40 fails/],
     ["a chunk that is gone", ({ snapshot }) => snapshot.removeSync(3), /has 2 chunks/],
-    ["a run of terms", ({ terms }) => terms.removeSync(31), /do not fit/],
+    ["a run of terms", ({ terms }) => terms.removeSync(31), /inconsistent terms/],
     ["the vote", ({ meta }) => meta.putSync("hardState", SOME), /"hardState" of "meta" fails its checksum/],
     ["the snapshot's record", ({ meta }) => meta.removeSync("snapshot"), /"snapshot" is missing/],
     ["a record that is not in use any more", ({ log }) => log.putSync(29, changed(log.get(29))), /fails its checksum/],

@@ -83,7 +83,7 @@ describe("a record of the journal", () => {
     );
   });
 
-  it("is refused if it is even one byte too long for the room", () => {
+  it("is refused if it is even one byte too long for the buffer", () => {
     const overhead = 28 + 1 + 8 + 4;
     const journal = emptyJournal();
     const at = 15 * BLOCK_BYTES;
@@ -135,7 +135,7 @@ describe("a journal", () => {
     fill(journal, [1, 2, 3]);
     change(journal);
     expect(() => keysIn(journal, taken)).toThrow(
-      expect.objectContaining({ code: "ERR_STORAGE_CORRUPT", message: expect.stringContaining("missing or broken") }),
+      expect.objectContaining({ code: "ERR_STORAGE_CORRUPT", message: expect.stringContaining("missing or damaged") }),
     );
   });
 
@@ -271,7 +271,7 @@ describe("a store with a journal", () => {
     expect((await open(copy, { born: true })).state.lastIndex).toBe(6);
   });
 
-  it("is complete after a crash between any two saves, while its journal fills and begins anew", async () => {
+  it("is complete after a crash between any two saves, while its journal fills and wraps around", async () => {
     const store = await open();
     let last = lastBatch(store, 1);
     // Each save takes at least one block, so this is more than two rounds.

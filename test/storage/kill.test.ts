@@ -65,7 +65,7 @@ const REPORT_WORDS = 8;
 /** Like `killAgainAndAgain`, with snapshots, compactions, installations and sweeps among the saves. */
 async function killCompactors(path: string, random: Random): Promise<void> {
   const gates = new Int32Array(new SharedArrayBuffer(4 * KILLS_A_COMPACTOR)).fill(GateState.held);
-  /** The valid ends of log and snapshot: as acknowledged, or as in the save that was under way. */
+  /** The valid ends of log and snapshot: as acknowledged, or as in the save that was in progress. */
   let possible = [[1, 0]];
   for (let life = 0; life < KILLS_A_COMPACTOR; life++) {
     const report = new Int32Array(new SharedArrayBuffer(4 * REPORT_WORDS));

@@ -257,7 +257,7 @@ describe("a store on disk", () => {
     await expect(openStore({ born: true })).rejects.toMatchObject({ code: "ERR_STORAGE_LOST" });
   });
 
-  it("tells why it cannot be created", async () => {
+  it("reports why it cannot be created", async () => {
     const file = join(folder.path, "file");
     writeFileSync(file, "");
     await expect(openStore({ path: join(file, "peer") })).rejects.toMatchObject({

@@ -61,7 +61,7 @@ describe.each(Object.entries(stores))("a new state that is written in steps to a
   });
 });
 
-it("a new state that was given up, or in whose place another one was begun, is removed", () => {
+it("a new state that was abandoned, or displaced by another, is removed", () => {
   const disk = new MemoryDisk();
   const store = MemoryStore.open({ ...OPTIONS, disk });
   const first = store.machine.beginReplacement();

@@ -224,7 +224,7 @@ describe("long values", () => {
 
   it.each([
     ["is gone", (file: string) => rmSync(file), "missing"],
-    ["was cut off", (file: string) => truncateSync(file, 300_000), "cut off"],
+    ["was cut off", (file: string) => truncateSync(file, 300_000), "truncated"],
     [
       "has a changed byte",
       (file: string) => {
@@ -446,7 +446,7 @@ describe("a store's value files", () => {
     const chosen = files.choose(new Set(), () => false).files;
     expect(chosen).toEqual([3, ...Array.from({ length: ROW_FILES - 1 }, (_, at) => 4 + at)]);
     expect(
-      files.findRoom(
+      files.findSpace(
         1,
         () => true,
         () => new Set(),
@@ -454,7 +454,7 @@ describe("a store's value files", () => {
     ).toBe(false);
     expect(files.choose(new Set(), () => true).files[0]).toBe(4);
     expect(
-      files.findRoom(
+      files.findSpace(
         1,
         () => true,
         () => new Set(),

@@ -8,35 +8,38 @@ import type { Invocation } from "../runner/runner.ts";
 import type { Clock } from "./clock.ts";
 
 /**
- * The options of a call of a method. Without `timeoutMs`, a call fails when the cluster has made no progress for 5 seconds;
- * the time that methods take does not count.
+ * The options of a method call. Without `timeoutMs`, a call fails once the cluster has made no progress for 5 seconds;
+ * time spent running methods does not count.
  */
 export type ObjectCallOptions = Pick<WaitOptions, "signal" | "timeoutMs">;
 
-/** The options of a call of a method that is listed in `reads`. */
+/** The options of a call to a method listed in `reads`. */
 export type ObjectReadOptions = ObjectCallOptions & Pick<QueryOptions, "consistency">;
 
-/** What a call counts for besides its arguments, in bytes. */
+/** The overhead charged for a call on top of its arguments, in bytes. */
 const CALL_BYTES = 256;
-/** The shortest time between two checks of all deadlines. */
+/** The minimum interval between deadline checks. */
 const CHECK_MS = 5;
-/** A call whose deadline is this near to that of the request in flight waits for its error, which names the cause. */
+/**
+ * A call whose deadline is this close to that of the request in flight waits for that request's error, which names the
+ * cause.
+ */
 const SLACK_MS = 100;
 
-/** A call from when the app makes it until its promise is settled. */
+/** A call, from its submission until its promise is settled. */
 export interface Call extends Invocation {
   readonly options: ObjectReadOptions;
   readonly bytes: number;
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: unknown) => void;
-  /** Counts the calls of an executor. */
+  /** The call's sequence number within its executor. */
   number: number;
-  madeAt: number;
+  submittedAt: number;
   isSettled: boolean;
   onAbort: (() => void) | undefined;
 }
 
-/** The calls that wait or run, with their deadlines and signals. */
+/** The queued and running calls, with their deadlines and signals. */
 export class CallQueue {
   readonly #clock: Clock;
   readonly #maxBytes: number;
@@ -46,7 +49,7 @@ export class CallQueue {
   #taken: readonly Call[] = [];
   #unsettled = 0;
   #bytes = 0;
-  /** When the cluster last made progress; Infinity while the executor waits for nothing but its runner. */
+  /** When the cluster last made progress; Infinity while the executor is waiting only for its runner. */
   #progressAt = 0;
   /** The deadline of the request in flight. */
   #requestEndsAt = Number.NEGATIVE_INFINITY;
@@ -66,7 +69,7 @@ export class CallQueue {
     return this.#unsettled === 0;
   }
 
-  /** The calls that wait, in order. Some may be settled. */
+  /** The queued calls, in order. Some may already be settled. */
   get waiting(): readonly Call[] {
     return this.#waiting;
   }
@@ -88,11 +91,11 @@ export class CallQueue {
       whenAborted(signal, call.onAbort);
     }
     call.number = ++this.last;
-    call.madeAt = this.#clock.now();
+    call.submittedAt = this.#clock.now();
     this.#unsettled++;
     this.#bytes += call.bytes + CALL_BYTES;
     this.#waiting.push(call);
-    this.#checkAt(call.madeAt + timeoutOf(call));
+    this.#checkAt(call.submittedAt + timeoutOf(call));
   }
 
   /** Takes the first unsettled calls, up to the one with the number `last`. They stay taken until `putBack`. */
@@ -104,7 +107,7 @@ export class CallQueue {
     return this.#taken;
   }
 
-  /** Lets the taken calls from this place on wait again, unless they are settled. Nothing of them can be committed. */
+  /** Requeues the unsettled taken calls from this position on. None of their changes can be committed. */
   putBack(from = 0): void {
     const open = this.#taken.slice(from).filter(isOpen);
     this.#taken = this.#taken.slice(0, from);
@@ -120,17 +123,17 @@ export class CallQueue {
     if (this.#settle(call)) call.reject(error);
   }
 
-  /** Rejects a call with the error of a request to the cluster, which had a timeout of its own. */
+  /** Rejects a call with the error of a request to the cluster, which had its own timeout. */
   fail(call: Call, error: unknown): void {
     this.reject(call, error instanceof RaftError ? restated(error, timeoutOf(call)) : error);
   }
 
-  /** Rejects the calls that wait. */
+  /** Rejects the queued calls. */
   rejectWaiting(error: unknown): void {
     for (const call of this.#waiting.splice(0)) this.reject(call, error);
   }
 
-  /** The executor begins to wait for its runner only, which does not count against default deadlines. */
+  /** Suspends the default deadlines while the executor is waiting only for its runner. */
   pause(): void {
     this.#progressAt = Number.POSITIVE_INFINITY;
   }
@@ -140,7 +143,7 @@ export class CallQueue {
     this.#progressAt = this.#clock.now() + extraMs;
   }
 
-  /** The timeout for a request to the cluster: the time that is left to the most patient of these calls. */
+  /** The timeout for a request to the cluster: the time until the latest deadline among these calls. */
   timeoutFor(calls: readonly Call[]): number {
     const now = this.#clock.now();
     let latest = now;
@@ -149,7 +152,7 @@ export class CallQueue {
     return Math.ceil(latest - now);
   }
 
-  /** Rejects the waiting calls that are overdue with the error of a request that has failed. */
+  /** Rejects the overdue queued calls with the error of a failed request. */
   expire(error: RaftError): void {
     const now = this.#clock.now() + CHECK_MS;
     for (const call of this.#waiting) if (this.#deadlineOf(call) <= now) this.fail(call, error);
@@ -163,8 +166,10 @@ export class CallQueue {
     this.#timer = undefined;
   }
 
-  #deadlineOf({ madeAt, options: { timeoutMs } }: Call): number {
-    return timeoutMs === undefined ? Math.max(madeAt, this.#progressAt) + PLAIN.timeoutMs : madeAt + timeoutMs;
+  #deadlineOf({ submittedAt, options: { timeoutMs } }: Call): number {
+    return timeoutMs === undefined
+      ? Math.max(submittedAt, this.#progressAt) + PLAIN.timeoutMs
+      : submittedAt + timeoutMs;
   }
 
   #settle(call: Call): boolean {
@@ -189,7 +194,7 @@ export class CallQueue {
   /** Rejects the calls that are overdue. */
   async #check(): Promise<void> {
     const now = this.#clock.now();
-    // If the app has blocked its thread, timers fire before the answers that have arrived meanwhile are read.
+    // If the app has blocked its thread, timers fire before the replies that arrived in the meantime are read.
     await this.#clock.nextIteration();
     this.#timer?.cancel();
     this.#timer = undefined;

@@ -1,16 +1,19 @@
 import { clearTimeout, nextTurn, performance, setTimeout } from "../../timers.ts";
 
-/** The time of an executor. The simulator has its own. */
+/** An executor's clock. The simulator supplies its own. */
 export interface Clock {
-  /** Milliseconds of a clock that never goes back. */
+  /** Monotonic time in milliseconds. */
   now(): number;
-  /** Calls `task` after a while. @returns a function that cancels that. */
+  /**
+   * Calls `task` after `ms` milliseconds.
+   * @returns a function that cancels the timer.
+   */
   after(ms: number, task: () => void): () => void;
-  /** Resolves when the event loop has had an iteration. */
+  /** Resolves in the next event loop iteration. */
   nextIteration(): Promise<void>;
 }
 
-/** The longest delay that a timer of Node accepts. */
+/** The longest delay that Node's timers accept. */
 const MAX_MS = 2 ** 31 - 1;
 
 export const REAL_CLOCK: Clock = {

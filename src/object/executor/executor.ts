@@ -9,25 +9,25 @@ import { deserialize } from "../values/copy.ts";
 import { isObject } from "../values/format.ts";
 import { type Call, CallQueue } from "./call-queue.ts";
 import type { Clock } from "./clock.ts";
-import { notApplied, type Patience, type StoreClient } from "./store-client.ts";
+import { notApplied, type StoreClient, type Timeouts } from "./store-client.ts";
 
-/** The most calls in a batch. */
+/** The maximum number of calls in a batch. */
 const BATCH_CALLS = 1_024;
-/** Reads need no I/O, so a loop of them would starve the event loop. It gets an iteration after this time. */
+/** Reads need no I/O, so a loop of them would starve the event loop. The executor yields after this long. */
 const YIELD_MS = 2;
-/** How long a local read waits for its place in the order before it is answered from the committed state. */
+/** How long a local read waits in the queue before it is answered from the committed state. */
 const PEEK_MS = 20;
-/** The turn that an executor asks for, besides twice the time that its last attempt took. */
+/** The base length of the turn that an executor requests; twice the duration of its last attempt is added. */
 const TURN_MS = 250;
-/** The pause after a request has failed. */
+/** The delay before retrying a failed request. */
 const RETRY_MS = 10;
-/** How long opening waits for each answer of the cluster, whose peers may have a long log to apply first. */
+/** The timeout of each request while opening; the peers may have a long log to apply first. */
 const OPEN_MS = 60_000;
 
-/** Calls fail when the runner's thread has ended so often in a row before it could run them. */
+/** Calls fail once the runner's thread has died this many times in a row before it could run them. */
 const MAX_LOSSES = 3;
 
-/** Errors of a request that the next attempt need not meet. */
+/** Request errors that are worth retrying. */
 const TRANSIENT: ReadonlySet<RaftErrorCode> = new Set([
   "ERR_TIMEOUT",
   "ERR_NOT_LEADER",
@@ -36,29 +36,29 @@ const TRANSIENT: ReadonlySet<RaftErrorCode> = new Set([
   "ERR_SESSION_EXPIRED",
 ]);
 
-/** The surroundings of an {@link Executor}. */
+/** The dependencies and limits of an {@link Executor}. */
 export interface ExecutorOptions {
   readonly runner: Runner;
   readonly store: StoreClient;
   readonly clock: Clock;
-  /** For results. */
+  /** The classes for decoding results. */
   readonly classes: Classes;
   readonly maxPendingBytes: number;
-  /** Whether it is certain at this moment that no other executor can commit. Undefined if the object is shared. */
+  /** Whether no other executor can commit right now. Undefined if the object is shared. */
   readonly isAlone: (() => boolean) | undefined;
-  /** Why the cluster does not answer at present, for the errors of calls that time out. */
+  /** Why the cluster is currently not responding, for the errors of calls that time out. */
   readonly trouble?: () => Trouble;
 }
 
 /**
- * Runs the calls of an app on an instance, and commits what they have changed. It repeats one cycle: bring the instance up
- * to date, run the waiting calls as a batch, commit the batch, release the outcomes.
+ * Runs an app's calls on an instance and commits their changes. It repeats one cycle: bring the instance up to date,
+ * run the queued calls as a batch, commit the batch, release the outcomes.
  *
  * Invariants:
- * - At most one commit is in flight. Without it, the instance is the committed state at `store.version`.
- * - A commit applies only if the object still has that version. After a conflict its calls run again.
- * - An outcome is released when the state that the call saw is committed, and was the latest at some moment after the call
- *   was made. So calls are linearizable.
+ * - At most one commit is in flight. Apart from that commit, the instance is the committed state at `store.version`.
+ * - A commit applies only if the object still has that version. After a conflict, its calls run again.
+ * - An outcome is released once the state that the call saw is committed, and was the latest at some point after the
+ *   call was made. Calls are therefore linearizable.
  */
 export class Executor {
   readonly #options: ExecutorOptions;
@@ -66,23 +66,23 @@ export class Executor {
   readonly #store: StoreClient;
   readonly #clock: Clock;
   readonly #queue: CallQueue;
-  /** Whether the instance is loaded and what `adopt` made of it is committed. */
+  /** Whether the instance is loaded and the changes from `adopt` are committed. */
   #isAdopted = false;
   /** Whether a commit may be applied without this executor's knowledge. */
-  #isInDoubt: boolean;
+  #isIndeterminate: boolean;
   /** Whether this executor is in the store's queue for a turn. */
   #isQueued = false;
   /** The calls up to this number were made before the instance was last known to be the latest state. */
   #current = 0;
-  /** How long the last commit took from the beginning of its batch, if it had a conflict. */
+  /** The time from the start of the last batch to the end of its commit, if that commit had a conflict. */
   #attemptMs = 0;
-  /** How often the runner's thread has ended since it last ran a batch, through no call's fault. */
+  /** How many times the runner's thread has died since it last ran a batch, with no call to blame. */
   #losses = 0;
   #wake: (() => void) | undefined;
   #cancelPeek: (() => void) | undefined;
   #yieldedAt = 0;
   /** Why no more calls are accepted. */
-  #refusal: RaftError | undefined;
+  #stopReason: RaftError | undefined;
   #stopped: Promise<void> | undefined;
 
   constructor(options: ExecutorOptions) {
@@ -92,21 +92,21 @@ export class Executor {
     this.#clock = options.clock;
     this.#queue = new CallQueue(options.clock, options.maxPendingBytes, options.trouble);
     // The directory's last owner may have left a turn or staged parts.
-    this.#isInDoubt = options.isAlone !== undefined;
+    this.#isIndeterminate = options.isAlone !== undefined;
   }
 
   /**
-   * Loads the object, creates or migrates it if necessary, and begins to serve calls.
-   * @throws RaftError `ERR_MACHINE_MODULE` if the class cannot go on with the state; the errors of `Session`.
+   * Loads the object, creates or migrates it if necessary, and starts serving calls.
+   * @throws RaftError `ERR_MACHINE_MODULE` if the class is incompatible with the stored state; the errors of `Session`.
    */
   async open(): Promise<void> {
     let timeoutMs = OPEN_MS;
     const progress = (extraMs = 0) => {
       timeoutMs = OPEN_MS + extraMs;
     };
-    const patience = { timeoutMs: () => timeoutMs, progress };
+    const timeouts = { timeoutMs: () => timeoutMs, progress };
     try {
-      do await this.#prepare("linearizable", patience);
+      do await this.#prepare("linearizable", timeouts);
       while (!this.#isReady);
     } catch (error) {
       throw error instanceof RunnerLost ? error.error : error;
@@ -116,16 +116,16 @@ export class Executor {
 
   /** Adds a call. @throws RaftError `ERR_STOPPED`, and as `CallQueue.add` does. */
   submit(call: Call): void {
-    if (this.#refusal !== undefined) throw this.#refusal;
+    if (this.#stopReason !== undefined) throw this.#stopReason;
     this.#queue.add(call);
     this.#wake?.();
     this.#wake = undefined;
     if (isLocal(call)) this.#peekSoon();
   }
 
-  /** Refuses further calls with this error. Resolves when the earlier ones are settled and the runner is closed. */
+  /** Rejects further calls with this error. Resolves once the earlier calls are settled and the runner is closed. */
   stop(reason: RaftError): Promise<void> {
-    this.#refusal ??= reason;
+    this.#stopReason ??= reason;
     this.#stopped ??= this.#finish();
     return this.#stopped;
   }
@@ -145,8 +145,8 @@ export class Executor {
   async #serve(): Promise<void> {
     const queue = this.#queue;
     for (;;) {
-      if (queue.isEmpty && this.#refusal === undefined) await new Promise<void>((wake) => (this.#wake = wake));
-      if (queue.isEmpty && this.#refusal !== undefined) return;
+      if (queue.isEmpty && this.#stopReason === undefined) await new Promise<void>((wake) => (this.#wake = wake));
+      if (queue.isEmpty && this.#stopReason !== undefined) return;
       try {
         if (this.#clock.now() - this.#yieldedAt > YIELD_MS) await this.#yield();
         await this.#cycle();
@@ -167,8 +167,8 @@ export class Executor {
     if (queue.isEmpty) return;
     // A commit checks the version anyway, so before a write a local read suffices. It avoids most conflicts.
     const isExact = isAlone !== undefined || queue.waiting.every((call) => call.isRead && !isLocal(call));
-    if (this.#isReady && !this.#isInDoubt && !this.#isQueued && isAlone?.()) this.#current = queue.last;
-    else await this.#prepare(isExact ? "linearizable" : "local", this.#patienceOf(queue.waiting));
+    if (this.#isReady && !this.#isIndeterminate && !this.#isQueued && isAlone?.()) this.#current = queue.last;
+    else await this.#prepare(isExact ? "linearizable" : "local", this.#timeoutsOf(queue.waiting));
     if (!this.#isReady) return;
 
     const taken = queue.take(BATCH_CALLS, isExact ? this.#current : queue.last);
@@ -194,22 +194,22 @@ export class Executor {
   }
 
   /** Brings the instance up to date. It is not ready afterwards if a conflict or a lost instance needs another attempt. */
-  async #prepare(consistency: Consistency, patience: Patience): Promise<void> {
-    if (this.#isInDoubt) await this.#leaveQueue(patience.timeoutMs());
-    if (this.#runner.isLoaded) await this.#catchUp(consistency, patience);
-    else await this.#load(patience);
-    this.#isInDoubt = false;
+  async #prepare(consistency: Consistency, timeouts: Timeouts): Promise<void> {
+    if (this.#isIndeterminate) await this.#leaveQueue(timeouts.timeoutMs());
+    if (this.#runner.isLoaded) await this.#catchUp(consistency, timeouts);
+    else await this.#load(timeouts);
+    this.#isIndeterminate = false;
     if (this.#isAdopted || !this.#runner.isLoaded) return;
     const began = this.#clock.now();
     const batch = await this.#paused(() => this.#runner.adopt());
     if (isEmpty(batch)) this.#runner.keep();
-    this.#isAdopted = isEmpty(batch) || (await this.#commit(batch, began, patience));
-    if (this.#isAdopted && this.#isQueued) await this.#leaveQueue(patience.timeoutMs());
+    this.#isAdopted = isEmpty(batch) || (await this.#commit(batch, began, timeouts));
+    if (this.#isAdopted && this.#isQueued) await this.#leaveQueue(timeouts.timeoutMs());
   }
 
-  async #load({ timeoutMs, progress }: Patience): Promise<void> {
+  async #load({ timeoutMs, progress }: Timeouts): Promise<void> {
     const last = this.#queue.last;
-    // It goes on when the calls have given up, or else calls with short timeouts could never succeed.
+    // Loading continues after the calls have timed out; otherwise calls with short timeouts could never succeed.
     const stored = await this.#store.readAll({ timeoutMs: () => Math.max(timeoutMs(), PLAIN.timeoutMs), progress });
     this.#isAdopted = false;
     await this.#paused(() => this.#runner.load(stored.rows, stored.mayRepeat));
@@ -218,50 +218,50 @@ export class Executor {
   }
 
   /** Applies what others have committed to the instance, or loads a new one. */
-  async #follow({ rows, version }: Changes, patience: Patience): Promise<void> {
-    if (rows === undefined || !this.#runner.isLoaded) return this.#load(patience);
+  async #follow({ rows, version }: Changes, timeouts: Timeouts): Promise<void> {
+    if (rows === undefined || !this.#runner.isLoaded) return this.#load(timeouts);
     if (rows !== "") await this.#paused(() => this.#runner.patch(rows));
     this.#store.version = version;
   }
 
-  /** Follows what others have committed. If this executor is queued, it goes on doing so until its turn has come. */
-  async #catchUp(consistency: Consistency, patience: Patience): Promise<void> {
+  /** Follows what others have committed. If this executor is queued, it keeps following until it has the turn. */
+  async #catchUp(consistency: Consistency, timeouts: Timeouts): Promise<void> {
     const store = this.#store;
     const last = this.#queue.last;
-    let changes = await store.changes({ consistency, timeoutMs: patience.timeoutMs() });
+    let changes = await store.changes({ consistency, timeoutMs: timeouts.timeoutMs() });
     for (let holder = "", until = 0; ; ) {
       const { turn, index } = changes;
-      await this.#follow(changes, patience);
+      await this.#follow(changes, timeouts);
       if (consistency !== "local") this.#current = Math.max(this.#current, last);
       if (!this.#isQueued || !this.#runner.isLoaded || turn === undefined || turn[0] === store.id) return;
       if (turn[0] !== holder) [holder, until] = [turn[0], this.#clock.now() + turn[1]];
       const timeoutMs = Math.max(0, until - this.#clock.now());
-      patience.progress(timeoutMs);
+      timeouts.progress(timeoutMs);
       const next = await store.changes({ consistency: "local", minIndex: index + 1, timeoutMs }).catch(unlessTransient);
-      patience.progress();
+      timeouts.progress();
       // The holder may have died. The next commit ends its turn.
       if (next === undefined) return;
       changes = next;
     }
   }
 
-  /** Releases the outcomes of calls that have changed nothing, as far as they saw the latest state. */
+  /** Releases the outcomes of calls that changed nothing, provided that they saw the latest state. */
   async #releaseUnchanged(calls: readonly Call[], outcomes: readonly Outcome[]): Promise<void> {
     const stale = calls.findIndex((call) => call.number > this.#current && !isLocal(call));
     this.#release(calls, stale < 0 ? outcomes : outcomes.slice(0, stale));
     if (stale < 0) return;
     const last = this.#queue.last;
-    const patience = this.#patienceOf(calls);
-    const changes = await this.#store.changes({ consistency: "linearizable", timeoutMs: patience.timeoutMs() });
+    const timeouts = this.#timeoutsOf(calls);
+    const changes = await this.#store.changes({ consistency: "linearizable", timeoutMs: timeouts.timeoutMs() });
     if (changes.version === this.#store.version) this.#release(calls, outcomes);
-    else await this.#follow(changes, patience);
+    else await this.#follow(changes, timeouts);
     this.#current = Math.max(this.#current, last);
   }
 
-  /** @returns false if the calls must run again, as far as they are not rejected. */
+  /** @returns false if the calls that were not rejected must run again. */
   async #commitCalls(batch: Batch, calls: readonly Call[], began: number): Promise<boolean> {
     try {
-      return await this.#commit(batch, began, this.#patienceOf(calls));
+      return await this.#commit(batch, began, this.#timeoutsOf(calls));
     } catch (error) {
       const { code, outcome } = error as RaftError;
       if (code === "ERR_SESSION_EXPIRED" && outcome === "not-applied") return false;
@@ -271,18 +271,18 @@ export class Executor {
   }
 
   /** Commits a batch, or rolls it back. @param began when the batch began to run. @returns false after a conflict. */
-  async #commit(batch: Batch, began: number, patience: Patience): Promise<boolean> {
+  async #commit(batch: Batch, began: number, timeouts: Timeouts): Promise<boolean> {
     const last = this.#queue.last;
     const turnMs = Math.ceil(TURN_MS + 2 * Math.max(this.#attemptMs, this.#clock.now() - began));
     let isApplied = false;
     try {
-      isApplied = await this.#store.commit(batch, turnMs, patience);
-      patience.progress();
+      isApplied = await this.#store.commit(batch, turnMs, timeouts);
+      timeouts.progress();
       this.#isQueued = !isApplied;
-      // A turn must last for staging too, which this attempt has measured.
+      // A turn must also cover staging, which this attempt has measured.
       this.#attemptMs = isApplied ? 0 : this.#clock.now() - began;
     } catch (error) {
-      this.#isInDoubt ||= (error as RaftError).outcome === "unknown";
+      this.#isIndeterminate ||= (error as RaftError).outcome === "unknown";
       throw error;
     } finally {
       this.#yieldedAt = this.#clock.now();
@@ -298,7 +298,7 @@ export class Executor {
     await this.#store.release(this.#options.isAlone !== undefined, timeoutMs);
   }
 
-  /** Handles the error that has ended a cycle. The calls that it has left unsettled are not applied. */
+  /** Handles the error that aborted a cycle. The calls that it left unsettled were not applied. */
   async #recover(thrown: unknown): Promise<void> {
     const queue = this.#queue;
     queue.putBack();
@@ -340,7 +340,10 @@ export class Executor {
     }
   }
 
-  /** Rejects the call that has ended the runner's thread. The others run again. @returns whether there is one. */
+  /**
+   * Rejects the call that killed the runner's thread; the others run again.
+   * @returns whether a call was to blame.
+   */
   #blame(lost: unknown, calls: readonly Call[]): boolean {
     const call = lost instanceof RunnerLost ? calls[lost.culprit ?? -1] : undefined;
     if (call === undefined) return false;
@@ -349,7 +352,7 @@ export class Executor {
     return true;
   }
 
-  #patienceOf(calls: readonly Call[]): Patience {
+  #timeoutsOf(calls: readonly Call[]): Timeouts {
     return { timeoutMs: () => this.#queue.timeoutFor(calls), progress: (ms) => this.#queue.progress(ms) };
   }
 

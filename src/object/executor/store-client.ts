@@ -21,7 +21,7 @@ import {
 
 /** How much longer the last command of a staged commit may take for each MiB, in milliseconds. */
 const FINISH_MS_PER_MIB = 1_000;
-/** More than the bytes of a command besides its rows, and of an event besides its text. */
+/** Upper bounds on the encoding overhead of a command and of an event, in bytes. */
 const COMMAND_OVERHEAD = 192;
 const EVENT_OVERHEAD = 5;
 
@@ -31,11 +31,11 @@ export interface Channel {
   read(query: Query, options: QueryOptions): Promise<{ readonly answer: unknown; readonly index: number }>;
 }
 
-/** The patience of those who wait for a series of requests. */
-export interface Patience {
+/** The timeouts for a series of requests. */
+export interface Timeouts {
   /** The timeout of the next request, in milliseconds. */
   timeoutMs(): number;
-  /** A request was answered. The next one may take `extraMs` longer than usual. */
+  /** Reports that a request was answered. The next one may take `extraMs` longer than usual. */
   progress(extraMs?: number): void;
 }
 
@@ -44,7 +44,7 @@ export class StoreClient {
   readonly #channel: Channel;
   readonly #partBytes: number;
   #commits = 0;
-  /** Differs from that of every other executor, past or present. */
+  /** Unique among all executors, past and present. */
   readonly id: string;
   /** The version of the object that the executor's instance has, without the batch in flight. */
   version: Version = ABSENT;
@@ -62,26 +62,29 @@ export class StoreClient {
     return { ...(answer as Changes), index };
   }
 
-  /** Reads all rows, linearizably. If the object is written to meanwhile, the changes since the first page follow. */
-  async readAll(patience: Patience): Promise<{ rows: Lines[]; mayRepeat: boolean; version: Version }> {
+  /**
+   * Reads all rows, linearizably. If the object is written to during the read, the changes since the first page are
+   * appended.
+   */
+  async readAll(timeouts: Timeouts): Promise<{ rows: Lines[]; mayRepeat: boolean; version: Version }> {
     const rows: Lines[] = [];
     const versions = new Set<Version>();
     for (let from: string | undefined = ""; from !== undefined; ) {
       // Within a session, later pages reflect at least what the first one does.
       const options = {
         consistency: rows.length === 0 ? "linearizable" : "local",
-        timeoutMs: patience.timeoutMs(),
+        timeoutMs: timeouts.timeoutMs(),
       } as const;
       const page = (await this.#channel.read({ ask: "rows", object: SINGLETON, from }, options)).answer as RowPage;
-      patience.progress();
+      timeouts.progress();
       rows.push(page.rows);
       versions.add(page.version);
       from = page.next;
     }
     const [first = ABSENT] = versions;
     if (versions.size === 1) return { rows, mayRepeat: false, version: first };
-    const later = await this.changes({ consistency: "local", timeoutMs: patience.timeoutMs() }, first);
-    if (later.rows === undefined) return this.readAll(patience);
+    const later = await this.changes({ consistency: "local", timeoutMs: timeouts.timeoutMs() }, first);
+    if (later.rows === undefined) return this.readAll(timeouts);
     return { rows: [...rows, later.rows], mayRepeat: true, version: later.version };
   }
 
@@ -90,34 +93,34 @@ export class StoreClient {
    * @param turnMs how long others are to wait for this executor after a conflict.
    * @returns false after a conflict.
    */
-  async commit({ rows, events }: Batch, turnMs: number, patience: Patience): Promise<boolean> {
+  async commit({ rows, events }: Batch, turnMs: number, timeouts: Timeouts): Promise<boolean> {
     const id = `${this.id}.${(++this.#commits).toString(36)}`;
     const commit: Commit = [COMMIT, this.id, id, turnMs, [[SINGLETON, this.version, rows, events]]];
     const bytes = events.reduce((sum, text) => sum + Buffer.byteLength(text) + EVENT_OVERHEAD, Buffer.byteLength(rows));
-    const last = bytes <= this.#partBytes ? commit : await this.#stage(id, pack(commit), patience);
-    const { result } = await this.#channel.propose(last, { timeoutMs: patience.timeoutMs() });
+    const last = bytes <= this.#partBytes ? commit : await this.#stage(id, pack(commit), timeouts);
+    const { result } = await this.#channel.propose(last, { timeoutMs: timeouts.timeoutMs() });
     if (result === true) this.version = id;
     return result === true;
   }
 
-  /** Gives up this executor's turn. When it has resolved, no earlier commit of this session can be applied any more. */
+  /** Releases this executor's turn. Once this resolves, no earlier commit of this session can still be applied. */
   async release(isAlone: boolean, timeoutMs: number): Promise<void> {
     await this.#channel.propose([RELEASE, this.id, isAlone], { timeoutMs });
   }
 
   /** @returns the command that applies the parts. */
-  async #stage(id: Version, bytes: Uint8Array, patience: Patience): Promise<Command> {
+  async #stage(id: Version, bytes: Uint8Array, timeouts: Timeouts): Promise<Command> {
     const size = this.#partBytes;
     const parts = Math.ceil(bytes.length / size);
     for (let part = 0; part < parts; part++) {
       const command: Command = [STAGE, this.id, id, part, bytes.subarray(part * size, (part + 1) * size)];
-      await this.#channel.propose(command, { timeoutMs: patience.timeoutMs() }).catch((error: RaftError) => {
-        // Whatever has become of the part, the commit is not applied.
+      await this.#channel.propose(command, { timeoutMs: timeouts.timeoutMs() }).catch((error: RaftError) => {
+        // Whatever happened to the part, the commit was not applied.
         throw notApplied(error);
       });
-      patience.progress();
+      timeouts.progress();
     }
-    patience.progress((bytes.length / (1 << 20)) * FINISH_MS_PER_MIB);
+    timeouts.progress((bytes.length / (1 << 20)) * FINISH_MS_PER_MIB);
     return [FINISH, this.id, id, parts];
   }
 }

@@ -4,9 +4,9 @@ const CLOSED =
   "the state of a replicated object is changed by its methods alone: " +
   "not by one that is listed in `reads`, and not after the method has returned";
 
-/** A part of the state whose changes can be taken back. It has a number for each thing in it that may change. */
+/** A part of the state whose changes can be undone. It identifies each mutable item by a number. */
 export interface Undoable {
-  /** Makes the thing with this number what it was before. */
+  /** Restores the item with this number to its previous value. */
   putBack(number: number, before: unknown): void;
 }
 
@@ -19,8 +19,8 @@ interface Change {
 }
 
 /**
- * The changes that the present call has made to the state, so that they can be taken back if it throws. All fields and collections
- * of an object share one instance.
+ * The undo log of the current call, used if the call throws. All fields and collections of an object share one
+ * instance.
  */
 export class Changes {
   /** The number of the last call. */
@@ -28,9 +28,12 @@ export class Changes {
   #isOpen = false;
   #latest: Change | undefined;
   /** See `whenKept`. */
-  #tidy: (() => void)[] = [];
+  #cleanup: (() => void)[] = [];
 
-  /** The number of the present call. @throws TypeError if there is none that may change the state. */
+  /**
+   * The number of the current call.
+   * @throws TypeError if no call that may change the state is running.
+   */
   get call(): number {
     if (!this.#isOpen) throw new Misuse(CLOSED);
     return this.last;
@@ -42,33 +45,36 @@ export class Changes {
     this.#isOpen = true;
   }
 
-  /** Notes what a thing is before it changes. @throws TypeError as `call` does. */
+  /**
+   * Records an item's value before it changes.
+   * @throws TypeError as `call` does.
+   */
   add(part: Undoable, number: number, before: unknown): void {
     if (!this.#isOpen) throw new Misuse(CLOSED);
     this.#latest = { part, number, before, earlier: this.#latest };
   }
 
-  /** Has something tidied up when the changes are kept. If they are taken back, it never is. */
-  whenKept(tidy: () => void): void {
-    this.#tidy.push(tidy);
+  /** Schedules a cleanup for when the changes are kept. It is dropped if they are undone. */
+  whenKept(cleanup: () => void): void {
+    this.#cleanup.push(cleanup);
   }
 
   /** Ends the call, and keeps its changes. */
   keep(): void {
     this.#isOpen = false;
     this.#latest = undefined;
-    if (this.#tidy.length === 0) return;
-    for (const tidy of this.#tidy) tidy();
-    this.#tidy = [];
+    if (this.#cleanup.length === 0) return;
+    for (const cleanup of this.#cleanup) cleanup();
+    this.#cleanup = [];
   }
 
-  /** Ends the call, and takes back all of its changes, the last one first. */
-  takeBack(): void {
+  /** Ends the call and undoes all of its changes, in reverse order. */
+  undo(): void {
     this.#isOpen = false;
     for (let change = this.#latest; change !== undefined; change = change.earlier) {
       change.part.putBack(change.number, change.before);
     }
     this.#latest = undefined;
-    this.#tidy = [];
+    this.#cleanup = [];
   }
 }

@@ -4,22 +4,22 @@ import { createRequire, isBuiltin } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 
-// Finds out which code a module is: its own text, and that of all that it imports. The files are read and not run.
+// Fingerprints a module's code: its own text and that of everything it imports. The files are read, not run.
 
-/** What stands behind `import`, `from` or `require`. That it also finds some in comments does no harm. */
+/** The specifier after `import`, `from` or `require`. False matches in comments are harmless. */
 const SPECIFIER = /\b(?:import|from|require)\s*\(?\s*(["'])([^"'\n]+)\1/g;
 /** TypeScript may import `x.ts` as `x.js`. */
 const JAVASCRIPT = /\.([cm]?)js$/;
 
 /**
- * A hash of a module and of all that it imports, the same wherever the files lie. Of an installed package only the `package.json`
- * counts, which has the version, and those of the packages that it depends on.
+ * A hash of a module and everything it imports, independent of where the files are. For an installed package, only its
+ * `package.json`, which has the version, and those of its dependencies count.
  */
 export function hashCode(href: string): string {
   if (!href.startsWith("file:")) return hash(href);
   const found = new Set([realpathSync(fileURLToPath(href))]);
   const hashes: string[] = [];
-  // The loop comes to the files that it adds, too.
+  // The loop also visits the files that it adds.
   for (const file of found) {
     const text = readFileSync(file, "utf8");
     hashes.push(hash(text));
@@ -39,7 +39,7 @@ function importsOf(file: string, text: string): string[] {
     if (isBuiltin(specifier)) return [];
     const isPackage = !/^(\.|\/|#|file:)/.test(specifier);
     const installed = isPackage ? packageOf(file, specifier) : undefined;
-    // A package of the same workspace is a link to its sources, which change while its version stays.
+    // A workspace package is a link to its sources, which change while its version stays the same.
     if (installed && /[\\/]node_modules[\\/]/.test(realpathSync(installed))) return [installed];
     return resolve(file, specifier) ?? installed ?? [];
   });
@@ -52,7 +52,7 @@ function dependenciesOf(file: string, text: string): string[] {
   return Object.keys(dependencies).flatMap((name) => packageOf(file, name) ?? []);
 }
 
-/** The file that an import leads to. Undefined if Node cannot tell, or it is no import. */
+/** The file that an import resolves to. Undefined if Node cannot resolve it, or it is not an import. */
 function resolve(file: string, specifier: string): string | undefined {
   const require = createRequire(file);
   const path = specifier.startsWith(".") ? fileURLToPath(new URL(specifier, pathToFileURL(file))) : specifier;
@@ -60,7 +60,7 @@ function resolve(file: string, specifier: string): string | undefined {
     try {
       return require.resolve(candidate.startsWith("file:") ? fileURLToPath(candidate) : candidate);
     } catch {
-      // The next one may be there.
+      // Try the next candidate.
     }
   }
   return undefined;

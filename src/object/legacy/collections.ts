@@ -3,11 +3,11 @@ import { Entries } from "./entries.ts";
 import { keep, read } from "./kept.ts";
 import { checkKey } from "./values.ts";
 
-// The `Map` and the `Set` in a field of a replicated object. To a method they are like any other.
+// The `Map` and `Set` in a field of a replicated object. To a method they behave like ordinary ones.
 
 const inspected = Symbol.for("nodejs.util.inspect.custom");
 
-/** A collection whose changes can be taken back, and which can be frozen for a snapshot. */
+/** A collection whose changes can be undone, and which can be frozen for a snapshot. */
 export type TrackedCollection = TrackedMap | TrackedSet;
 
 export class TrackedMap extends Map<unknown, unknown> {
@@ -158,7 +158,7 @@ export class TrackedSet extends Set<unknown> {
   }
 }
 
-// Methods of later versions of Node, which look past the entries: a plain copy answers in the set's place.
+// These methods of newer Node versions would bypass `#entries`, so they run on a plain copy.
 for (const name of [
   ...["union", "intersection", "difference", "symmetricDifference"],
   ...["isSubsetOf", "isSupersetOf", "isDisjointFrom"],

@@ -1,6 +1,6 @@
 import type { Changes, Undoable } from "./changes.ts";
 
-/** How many entries a block has: few, since a call copies each block that it changes. */
+/** The number of entries per block. It is small, since a call copies each block that it changes. */
 const BLOCK_ENTRIES = 8;
 /** The slot of a block's first key. The key's value is in the next slot, then comes the next key. */
 const FIRST_KEY = 1;
@@ -8,8 +8,8 @@ const BLOCK_SLOTS = FIRST_KEY + 2 * BLOCK_ENTRIES;
 /** Fills the slot of a key that was deleted, or has not been added yet. */
 const NO_KEY = Symbol("no key");
 /**
- * What the number says that `putBack` is given: from 0 on it is that of a block, and this one stands for the whole collection. Those
- * below are of single values: `VALUE - place`.
+ * The encoding of the number passed to `putBack`: 0 and above is a block, `ALL` is the whole collection, and `VALUE -
+ * place` is a single value.
  */
 const ALL = -1;
 const VALUE = -2;
@@ -18,28 +18,28 @@ const VALUE = -2;
 type Block = unknown[];
 
 /**
- * Keys with values, in the order in which they were added, as a `Map` has them.
+ * Keys and values in insertion order, like a `Map`.
  *
- * A call that adds or deletes makes a copy of the block first, and leaves the block of before as it was. So it is undone by putting back
- * the blocks of before, with every entry in its old place. A list of all blocks is a frozen view of the entries: from then on a call
- * makes a copy of each of them before it replaces a value, too.
+ * Blocks are copy-on-write: a call that adds or deletes copies the block first. It is undone by restoring the old
+ * blocks, with every entry in its old place. A list of all blocks is a frozen view of the entries; once one exists, a
+ * call also copies a block before it replaces a value.
  */
 export class Entries implements Undoable {
   readonly #changes: Changes;
-  /** The call that has made the collection. To undo that call, the whole collection is dropped. */
-  readonly #madeBy: number;
+  /** The call that created the collection. Undoing that call drops the whole collection. */
+  readonly #createdBy: number;
   /** The place of each key: how many were added before it. Each block has the entries of eight places. */
   #places = new Map<unknown, number>();
   /** By number, in ascending order. There is none for eight places without entries. */
   #blocks = new Map<number, Block>();
   /** The place of the next entry. */
   #end = 0;
-  /** The last call before the last `freeze`. The frozen view has the blocks that it and earlier calls have made. */
+  /** The last call before the last `freeze`. The frozen view holds the blocks created by it and by earlier calls. */
   #lastFrozen = 0;
 
   constructor(changes: Changes) {
     this.#changes = changes;
-    this.#madeBy = changes.last;
+    this.#createdBy = changes.last;
   }
 
   get size(): number {
@@ -55,7 +55,10 @@ export class Entries implements Undoable {
     return place === undefined ? undefined : this.#blocks.get(blockOf(place))?.[slotOf(place) + 1];
   }
 
-  /** Gives a key another value. @returns false if there is no such key. */
+  /**
+   * Replaces a key's value.
+   * @returns false if there is no such key.
+   */
   replace(key: unknown, value: unknown): boolean {
     const place = this.#places.get(key);
     if (place === undefined) return false;
@@ -70,7 +73,7 @@ export class Entries implements Undoable {
     return true;
   }
 
-  /** Adds a key that is not there yet. */
+  /** Adds a key that does not exist yet. */
   add(key: unknown, value: unknown): void {
     const place = this.#end;
     const block = this.#write(blockOf(place));
@@ -99,7 +102,7 @@ export class Entries implements Undoable {
     this.#blocks = new Map();
   }
 
-  /** The entries as they are when they are reached, with those that are added meanwhile. */
+  /** A live iterator: it yields current values, and includes entries added during the iteration. */
   *[Symbol.iterator](): Generator<[key: unknown, value: unknown], undefined> {
     for (const number of this.#blocks.keys()) {
       for (let slot = FIRST_KEY; slot < BLOCK_SLOTS; slot += 2) {
@@ -121,12 +124,12 @@ export class Entries implements Undoable {
     else this.#putValueBack(VALUE - number, before);
   }
 
-  /** The block of this number, to which the present call may write. */
+  /** The block with this number, made writable for the current call. */
   #write(number: number): Block {
     const { call } = this.#changes;
     const before = this.#blocks.get(number);
     if (before?.[0] === call) return before;
-    if (call !== this.#madeBy) this.#changes.add(this, number, before);
+    if (call !== this.#createdBy) this.#changes.add(this, number, before);
     const block = before?.slice() ?? new Array<unknown>(BLOCK_SLOTS).fill(NO_KEY);
     block[0] = call;
     this.#blocks.set(number, block);

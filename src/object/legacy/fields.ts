@@ -4,7 +4,7 @@ import { type TrackedCollection, TrackedMap, TrackedSet } from "./collections.ts
 import { keep, read, spoil } from "./kept.ts";
 import type { FrozenField } from "./state-format.ts";
 
-/** The state of an object: its fields by name, in the order in which the constructor made them. */
+/** The state of an object: its fields by name, in the order in which the constructor created them. */
 export type Fields = ReadonlyMap<string, Field>;
 
 /** One field of an object. */
@@ -33,7 +33,7 @@ export class Field implements Undoable {
     this.#kept = before;
   }
 
-  /** Goes on with the value that the field had in an earlier instance. */
+  /** Takes over the field's value from an earlier instance. */
   takeOver(before: Field): void {
     this.#kept = before.#kept;
   }
@@ -59,8 +59,8 @@ function collect(from: object, collection: TrackedCollection): TrackedCollection
 }
 
 /**
- * Replaces each field of a new instance by a getter and a setter, which note every change. Methods notice no difference.
- * @throws TypeError for a value that cannot be a part of the state, with its path.
+ * Replaces each field of a new instance with a getter and a setter that record every change, transparently to methods.
+ * @throws TypeError with the path of a value that cannot be part of the state.
  */
 export function trackFields(instance: object, changes: Changes): Fields {
   const fields = new Map<string, Field>();

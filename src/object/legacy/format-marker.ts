@@ -6,14 +6,16 @@ import type { PeerId } from "../../raft/message.ts";
 import { isFull } from "../../storage/files/free-space.ts";
 
 /**
- * No peer can have this name. It is not hidden, so that it is removed and copied with the stores, and file watchers do not
- * take it for source code.
+ * No peer can have this name. It is not a hidden file, so that it is removed and copied along with the stores, and file
+ * watchers do not mistake it for source code.
  */
 const MARKER_FILE = "object@format";
 
-/** How far the upgrade of a directory has come. A directory without a marker is checked, so losing one costs only time. */
+/**
+ * The progress of a directory's upgrade. A directory without a marker is checked, so losing the marker only costs time.
+ */
 export interface Marker {
-  /** The cluster that it is about. A restored backup has another id. */
+  /** The cluster that the marker refers to. A restored backup has a different id. */
   readonly cluster: string;
   /** 2: the peers have snapshots of that format. */
   readonly format: 1 | 2;

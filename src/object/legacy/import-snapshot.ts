@@ -19,7 +19,7 @@ import { serialize } from "../values/copy.ts";
 import { Encoder } from "../values/encoder.ts";
 import { EVENTS_FIELD, type Head, readRecord, type StateBuilder } from "./state-format.ts";
 
-/** What the version of an imported object begins with. A hash of the snapshot follows. */
+/** The prefix of an imported object's version. A hash of the snapshot follows. */
 export const IMPORTED = "imported ";
 
 const NO_CLASSES = new Classes();
@@ -56,7 +56,7 @@ export class ObjectImport implements SnapshotImport, StateBuilder {
     const { version, lastEvent } = this.#head;
     const fields = this.#fields;
     this.#records = [[FORMAT, 1]];
-    // No constructor has run, or it has left nothing.
+    // No constructor has run, or it created no fields.
     if (fields.length === 0 && lastEvent === 0) return this.#records;
     this.#addRow(ROOT_KEY, JSON.stringify({ version, fields, declared: fields.map(([name]) => name) } satisfies Shape));
     this.#addRow(NEXT_KEY, String(this.#nextId));

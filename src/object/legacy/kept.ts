@@ -1,7 +1,7 @@
 import { Misuse } from "./misuse.ts";
 import { copyValue, type Form } from "./values.ts";
 
-// Values as the state of an object holds them: frozen. So a snapshot may share them, and nothing changes unnoticed.
+// Values as an object's state holds them: frozen, so that a snapshot can share them and nothing changes unnoticed.
 
 const FROZEN =
   "a value in a replicated object is frozen: put a changed copy in its place, " +
@@ -23,10 +23,13 @@ class Unfrozen {
   }
 }
 
-/** Whether the value that is copied now has typed arrays in it. */
+/** Whether the value being copied contains typed arrays. */
 let hasBytes = false;
 
-/** How `keep` copies a value. It freezes the original too: a change to that would be lost, which is worse than an error. */
+/**
+ * How `keep` copies a value. It freezes the original too: a change to it would be silently lost, which is worse than an
+ * error.
+ */
 const KEPT: Form = {
   array: freezeBoth,
   object: freezeBoth,
@@ -42,7 +45,7 @@ const KEPT: Form = {
   bigint: (value) => value,
 };
 
-/** Makes the state's own copy of a value. For the parameters and errors see `copyValue`. */
+/** Creates the state's own copy of a value. For the parameters and errors, see `copyValue`. */
 export function keep(value: unknown, name: string, key?: unknown): unknown {
   if (typeof value === "number") return value === 0 ? 0 : value;
   hasBytes = false;
@@ -50,7 +53,7 @@ export function keep(value: unknown, name: string, key?: unknown): unknown {
   return hasBytes ? new Unfrozen(kept) : kept;
 }
 
-/** What a method finds in the place of a value that {@link keep} has returned. */
+/** What a method sees for a value that {@link keep} returned. */
 export function read(kept: unknown): unknown {
   return kept instanceof Unfrozen ? copyValue(kept.value, "", KEPT) : kept;
 }
@@ -65,7 +68,7 @@ function frozenCopy(copy: object, from: object, kind: object): object {
   return Object.setPrototypeOf(copy, kind);
 }
 
-/** Makes a `Map`, `Set` or `Date` of which the state has a copy refuse changes. */
+/** Makes a `Map`, `Set` or `Date` immutable once the state has a copy of it. */
 export function spoil(original: object): void {
   const prototype: unknown = Object.getPrototypeOf(original);
   if (prototype === Map.prototype) Object.setPrototypeOf(original, FROZEN_MAP);

@@ -1,4 +1,4 @@
-/** A method does what a method of a replicated object must not do. It is a mistake in the class, unlike other errors. */
+/** A method broke the rules for methods of a replicated object. Unlike other errors, this is a bug in the class. */
 export class Misuse extends TypeError {
   override readonly name = "TypeError";
 }

@@ -3,17 +3,19 @@ import type { Code } from "../../hosts/layout.ts";
 import { construct } from "../../machine/command-clock.ts";
 import { importClass } from "../../machine/load.ts";
 import { hashCode } from "./code.ts";
-import { watchForLater } from "./synchronous.ts";
+import { detectDeferredWork } from "./synchronous.ts";
 
 /** Which class replays the calls, and how; see `UpgradeOptions`. */
 export interface ObjectSpec {
   /** The URL of the module whose default export is the class. */
   readonly class: string;
-  /** What the constructor is given. */
+  /** The constructor's argument. */
   readonly argument: unknown;
   readonly ignoreCodeHash: boolean;
   readonly skipEntries: readonly number[];
-  /** On etcd: the code that the prefix names, since only a host with that code is let in. The log has the hashes too. */
+  /**
+   * On etcd: the code recorded under the prefix, since only a host with that code may join. The log has the hashes too.
+   */
   readonly posesAs: Code | undefined;
 }
 
@@ -30,7 +32,7 @@ export interface Method {
 /** The user's class, as a peer has loaded it. */
 export interface ObjectClass {
   readonly name: string;
-  /** Says which code it is: other files or another argument give another hash. */
+  /** Identifies the code: different files or a different argument give a different hash. */
   readonly code: string;
   readonly version: number;
   /** By name, the methods that an app can call. */
@@ -45,7 +47,7 @@ const NOT_REMOTE = ["constructor", "migrate"];
 /** @throws RaftError `ERR_MACHINE_MODULE` for a module that cannot be loaded. */
 export async function loadObjectClass(spec: ObjectSpec, leftOut: readonly string[]): Promise<ObjectClass> {
   const loaded: unknown = await importClass(spec.class, leftOut);
-  watchForLater();
+  detectDeferredWork();
   const Class = loaded as (new (argument: unknown) => Instance) & { version?: number };
   const { name, version = 0 } = Class;
   const argument = inspect(spec.argument, { depth: null, maxArrayLength: null, maxStringLength: null });
@@ -54,7 +56,7 @@ export async function loadObjectClass(spec: ObjectSpec, leftOut: readonly string
   return { name, code, version, methods: methodsOf(Class.prototype), make, spec };
 }
 
-/** Those of base classes included. */
+/** Includes inherited methods. */
 function methodsOf(prototype: object): Map<string, Method> {
   const methods = new Map<string, Method>();
   for (let owner = prototype; owner !== Object.prototype && owner !== null; owner = Object.getPrototypeOf(owner)) {

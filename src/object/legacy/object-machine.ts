@@ -21,11 +21,11 @@ import { callNow } from "./synchronous.ts";
 /** The command that names the code of the calls after it. */
 interface Begin {
   readonly begin: string;
-  /** The random numbers of all further calls follow from it. Undefined: the last seed stays. */
+  /** The seed for the random numbers of all further calls. If undefined, the previous seed stays. */
   readonly seed?: number;
 }
 
-/** How many events are kept for apps that have not heard of them. */
+/** How many events are retained for apps that have not received them. */
 const MAX_EVENTS = 10_000;
 
 /** The state of an object. A peer has it even if it lacks the code to call the methods. */
@@ -36,10 +36,10 @@ interface State extends Head {
 }
 
 /**
- * The state machine of format 1, reduced to what turns a log of format 1 into a snapshot. Each call must have exactly
- * the effect that it had there. Its client is gone, so there are no results.
+ * The state machine of format 1, reduced to what is needed to turn a format 1 log into a snapshot. Each call must have
+ * exactly its original effect. Its client is gone, so there are no results.
  *
- * It refuses calls that other code has made, since it might come to another state.
+ * It refuses calls that were made with other code, since replaying them might produce a different state.
  */
 export default class ObjectMachine implements StateMachine, Undoable {
   readonly version: number;
@@ -49,8 +49,8 @@ export default class ObjectMachine implements StateMachine, Undoable {
   #state: State;
   /** Undefined while the state belongs to other code. */
   #object: Instance | undefined;
-  /** Why the class has last failed to take over the state. */
-  #misfit: string | undefined;
+  /** Why the class last failed to take over the state. */
+  #mismatch: string | undefined;
 
   static [LOAD](spec: ObjectSpec, leftOut: readonly string[]): Promise<ObjectClass> {
     return loadObjectClass(spec, leftOut);
@@ -85,7 +85,7 @@ export default class ObjectMachine implements StateMachine, Undoable {
     }
     if (typeof command[0] === "number") throw new CannotApply(IS_UPGRADED);
     if (this.#class.spec.skipEntries.includes(index)) return;
-    if (this.#object === undefined) throw this.#refusal(index, this.#misfit);
+    if (this.#object === undefined) throw this.#refusal(index, this.#mismatch);
     if (this.#state.seed !== undefined) setCommandSeed(this.#state.seed);
     for (const call of (Array.isArray(command[0]) ? command : [command]) as unknown[][]) {
       beginStep();
@@ -96,7 +96,10 @@ export default class ObjectMachine implements StateMachine, Undoable {
     }
   }
 
-  /** Does something that may change the state. If it throws, nothing has changed. @returns what it threw. */
+  /**
+   * Runs work that may change the state. If it throws, its changes are undone.
+   * @returns what it threw.
+   */
   #attempt<Given>(work: (given: Given) => void, given: Given): unknown {
     this.#changes.begin();
     try {
@@ -104,14 +107,14 @@ export default class ObjectMachine implements StateMachine, Undoable {
       this.#changes.keep();
       return undefined;
     } catch (error) {
-      this.#changes.takeBack();
+      this.#changes.undo();
       return error;
     }
   }
 
   #tryBegin(command: Begin): void {
     const error = this.#attempt(this.#begin, command);
-    this.#misfit = error instanceof Error ? error.message : undefined;
+    this.#mismatch = error instanceof Error ? error.message : undefined;
   }
 
   query(): undefined {}
@@ -164,7 +167,10 @@ export default class ObjectMachine implements StateMachine, Undoable {
     checkResult(isGenerator(returned) ? this.#takeEvents(returned) : returned, method.label);
   };
 
-  /** Runs a method to its end. What it yields are events. @returns what the method returns. */
+  /**
+   * Runs a generator method to completion, recording what it yields as events.
+   * @returns the method's result.
+   */
   #takeEvents(method: Iterator<unknown>): unknown {
     for (;;) {
       const { done, value } = method.next();
@@ -186,7 +192,9 @@ export default class ObjectMachine implements StateMachine, Undoable {
     this.#state = before as State;
   }
 
-  /** Has the code with this hash run all further calls. With `ignoreCodeHash` the class stands in for any code. */
+  /**
+   * Switches to the code with this hash for all further calls. With `ignoreCodeHash`, the class stands in for any code.
+   */
   readonly #begin = ({ begin: code, seed = this.#state.seed }: Begin): void => {
     const before = this.#state;
     const { version, spec } = this.#class;
@@ -203,9 +211,9 @@ export default class ObjectMachine implements StateMachine, Undoable {
   };
 
   /**
-   * Makes an instance that continues with the fields of an earlier one.
-   * @param next the code that the class stands for.
-   * @throws Error if the class has other fields or another version, and cannot migrate the state.
+   * Creates an instance that takes over the fields of an earlier one.
+   * @param next the code that the class stands in for.
+   * @throws Error if the class has different fields or a different version, and cannot migrate the state.
    */
   #make({ code, version, fields: before }: State, next: string): { instance: Instance; fields: Fields } {
     const { name, make, version: own } = this.#class;
@@ -224,14 +232,14 @@ export default class ObjectMachine implements StateMachine, Undoable {
     return { instance, fields };
   }
 
-  #refusal(index: number, misfit: string | undefined): CannotApply {
+  #refusal(index: number, mismatch: string | undefined): CannotApply {
     const { name, spec } = this.#class;
     const advice =
-      misfit === undefined
+      mismatch === undefined
         ? "its files or its argument have changed since. Give the class as it was in `upgrade.module` and " +
           "`upgrade.argument`. If it still behaves as it did, set `upgrade.ignoreCodeHash` instead: a class that imports " +
           "flotilla always needs that"
-        : `${misfit}. Give the class as it was in \`upgrade.module\``;
+        : `${mismatch}. Give the class as it was in \`upgrade.module\``;
     return new CannotApply(
       `${NEEDS_REPLAY} from entry ${index} on, and ${name} of ${spec.class} cannot replay them: ${advice}. ${SEE_MANUAL}`,
     );

@@ -10,21 +10,24 @@ import type { ObjectSpec } from "./object-class.ts";
 import { NEEDS_REPLAY, SEE_MANUAL } from "./refusals.ts";
 
 /**
- * How to replay the calls that a flotilla of object format 1 has left in a log, as after a kill or in the backup of a running app. Other
- * data is opened without these options; see docs/guides/upgrading.md.
+ * How to replay calls that a flotilla with object format 1 left in a log, for example after a kill or in a backup of a
+ * running app. Other data opens without these options; see docs/guides/upgrading.md.
  */
 export interface UpgradeOptions {
-  /** The module of the class that made the calls. Default: the module that `replicate` is given. */
+  /** The module of the class that made the calls. Default: the module passed to `replicate`. */
   readonly module?: URL | string | undefined;
-  /** What the constructor of that class was given. Default: the option `argument` of `replicate`. */
+  /** The argument that was passed to that class's constructor. Default: the option `argument` of `replicate`. */
   readonly argument?: unknown;
   /** Whether to replay the calls although the class's files or its argument have changed. Default false. */
   readonly ignoreCodeHash?: boolean | undefined;
-  /** The indexes of log entries whose calls are dropped, because one of them hangs. The error names the index. */
+  /**
+   * The indexes of log entries whose calls are dropped because one of them hangs; the error names the index. Default:
+   * none.
+   */
   readonly skipEntries?: readonly number[] | undefined;
 }
 
-/** The checked options. `class` is undefined if the class is given directly and no module is named. */
+/** The validated options. `class` is undefined if the class is passed directly and no module is named. */
 export type Upgrade = Omit<ObjectSpec, "class" | "posesAs"> & { readonly class: string | undefined };
 
 const EXPECTED = "an object with module, argument, ignoreCodeHash and skipEntries";

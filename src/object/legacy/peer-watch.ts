@@ -15,18 +15,21 @@ const REQUEST_MS = 250;
 const VERSION: Query = { ask: "changes", object: SINGLETON, since: ABSENT };
 
 /**
- * Leads the peers of a cluster without clients to the end of their logs. The work grows with the data, so there is no
- * timeout: each wait ends when its peer fails. Methods throw the error of a peer when no majority is left.
+ * Drives the peers of a cluster without clients to the end of their logs. The work grows with the data, so there is no
+ * timeout: each wait ends when its peer fails. Methods throw a peer's error once no majority is left.
  */
 export class PeerWatch {
   /** Why peers have dropped out. */
   readonly failures = new Map<PeerId, RaftError>();
   readonly #supervisor: Supervisor;
   readonly #restarts: boolean;
-  #hasEnded = false;
+  #hasStopped = false;
   #index = 0;
 
-  /** @param restarts whether the supervisor starts a dead peer again. @param signal ends the watch. */
+  /**
+   * @param restarts whether the supervisor restarts dead peers.
+   * @param signal stops the watch.
+   */
   constructor(supervisor: Supervisor, restarts: boolean, signal: AbortSignal) {
     this.#restarts = restarts;
     this.#supervisor = supervisor;
@@ -35,7 +38,7 @@ export class PeerWatch {
 
   /** Waits until each peer has applied all committed entries, or has failed. */
   async catchUp(): Promise<void> {
-    // The event of a peer that has failed before now is gone. Another start reports the error again.
+    // The event of a peer that failed earlier was missed. Starting it again reports the error again.
     for (const peer of this.#supervisor.peers) peer.start().catch((error) => this.#onFailedStart(peer, error));
     const session = this.#supervisor.session();
     while (this.#index === 0) {
@@ -72,7 +75,7 @@ export class PeerWatch {
   }
 
   #check(): void {
-    if (this.#hasEnded) throw new RaftError("ERR_STOPPED", "the cluster has ended during its upgrade");
+    if (this.#hasStopped) throw new RaftError("ERR_STOPPED", "the cluster stopped during its upgrade");
     const errors = [...this.failures.values()];
     // The entry is committed, so the other peers would hang too.
     const stuck = errors.find(({ code }) => code === "ERR_MACHINE_STUCK");
@@ -82,7 +85,7 @@ export class PeerWatch {
     throw errors.find(({ code }) => code === "ERR_MACHINE_MODULE") ?? errors[0];
   }
 
-  /** A peer that has merely died is started again, and `given-up` follows if that does not help. */
+  /** A peer that merely crashed is restarted, and `given-up` follows if that does not help. */
   #onFailedStart(peer: Peer, error: RaftError): void {
     if (!this.#restarts || error.code === "ERR_STORAGE_FULL" || error.code === "ERR_WEDGED")
       this.failures.set(peer.id, error);
@@ -93,7 +96,7 @@ export class PeerWatch {
       const error = failureIn(event, this.#restarts);
       if (error !== undefined && "peer" in event) this.failures.set(event.peer as PeerId, error);
     }
-    this.#hasEnded = true;
+    this.#hasStopped = true;
   }
 }
 
@@ -104,7 +107,7 @@ function failureIn(event: ClusterEvent, restarts: boolean): RaftError | undefine
     case "snapshot-failed":
       return event.error;
     case "wedged":
-      return new RaftError("ERR_WEDGED", `${event.peer} hangs in native code and cannot be ended`);
+      return new RaftError("ERR_WEDGED", `${event.peer} is stuck in native code and cannot be terminated`);
     case "crash":
       return !restarts || event.error?.code === "ERR_MACHINE_STUCK" ? event.error : undefined;
     default:
@@ -112,7 +115,7 @@ function failureIn(event: ClusterEvent, restarts: boolean): RaftError | undefine
   }
 }
 
-/** Whatever keeps a request from ever succeeding is also reported by an event. */
+/** Any permanent failure is also reported by an event, so a failed request can simply be retried. */
 function orRetry(error: unknown): Promise<undefined> {
   if (error instanceof RaftError) return delay(POLL_MS, undefined);
   throw error;

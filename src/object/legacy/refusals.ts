@@ -3,20 +3,20 @@ import { RaftError } from "../../base/errors.ts";
 // Why data of format 1 is not opened. Errors from other threads keep only their codes and messages, so these are
 // distinguished by their text.
 
-/** The object store has met a command of format 1. */
+/** The object store encountered a command of format 1. */
 export const NEEDS_REPLAY = "the log has calls of an earlier flotilla";
 
-/** The old machine has met a command of format 2. */
+/** The old machine encountered a command of format 2. */
 export const IS_UPGRADED = "the object is upgraded already";
 
 export const SEE_MANUAL = "See docs/guides/upgrading.md in the package";
 
-/** Whether the error has this text. A host or a peer that has ended repeats the message of the cause. */
+/** Whether the error's message contains this text. A host or peer that has stopped repeats the message of the cause. */
 export function says(error: unknown, text: string): boolean {
   return error instanceof RaftError && error.message.includes(text);
 }
 
-/** Adds the way out to an error of the replay. */
+/** Adds advice on how to recover to a replay error. */
 export function explainReplay(error: unknown): unknown {
   if (!(error instanceof RaftError) || says(error, SEE_MANUAL)) return error;
   const [, index] = /applying the entry at index (\d+)/.exec(error.message) ?? [];

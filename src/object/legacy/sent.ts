@@ -2,8 +2,8 @@ import { types } from "node:util";
 import { MAX_DEPTH } from "../../machine/codec.ts";
 import { copyValue, type Form } from "./values.ts";
 
-// Values on their way: arguments, results and snapshots. The codec of commands knows plain data, Date, Uint8Array and bigints of 64
-// bits. All else goes as an object whose field TAG names its kind.
+// Values in transit: arguments, results and snapshots. The command codec supports plain data, Date, Uint8Array and
+// 64-bit bigints. Everything else is sent as an object whose field TAG names its kind.
 
 const TAG = "\0";
 
@@ -21,7 +21,7 @@ const SENT: Form = {
   bigint: (value) => (BigInt.asIntN(64, value) === value ? value : { [TAG]: "BigInt", of: String(value) }),
 };
 
-/** The most levels of a result. */
+/** The maximum nesting depth of a result. */
 const MAX_LEVELS = MAX_DEPTH - 16;
 
 /** A copy of a value, which the codec can encode. @throws TypeError for a value that cannot be sent, see `copyValue`. */
@@ -34,14 +34,14 @@ export function checkResult(value: unknown, name: string): void {
   if (isDeeper(send(value, name), MAX_LEVELS)) throw new TypeError(`${name}: a value nested too deep cannot be sent`);
 }
 
-/** Whether what `send` has made has more levels than this. A `Map` takes three. */
+/** Whether the output of `send` is nested deeper than this. A `Map` takes three levels. */
 function isDeeper(sent: unknown, levels: number): boolean {
   if (typeof sent !== "object" || sent === null || types.isUint8Array(sent)) return false;
   return levels === 0 || Object.values(sent).some((inner) => isDeeper(inner, levels - 1));
 }
 
 /**
- * Turns what `send` has made, and the codec has decoded, into the value again. It changes the decoded objects, so nobody may use them
+ * Restores a value from the decoded output of `send`. It modifies the decoded objects, which must not be used
  * afterwards.
  */
 export function receive(sent: unknown): unknown {

@@ -14,20 +14,20 @@ import { receive, send } from "./sent.ts";
  * The last collection has the events by position. Equal states give equal bytes.
  */
 const FORMAT = 1;
-/** Few, since the entries of a record are encoded in one go. */
+/** Small, since the entries of a record are encoded in one go. */
 const ENTRIES_PER_RECORD = 16;
 
 /** The name under which the events are stored. */
 export const EVENTS_FIELD = "";
 
-/** What a snapshot says of the object besides its fields. */
+/** The metadata of a snapshot: everything but the object's fields. */
 export interface Head {
-  /** The code that has carried out the calls so far; see `ObjectClass.code`. Undefined: there is no object yet. */
+  /** The code that executed the calls so far; see `ObjectClass.code`. Undefined if there is no object yet. */
   readonly code: string | undefined;
   /** The class's version, whose fields these are. */
   readonly version: number;
   readonly lastEvent: number;
-  /** The random numbers of calls follow from it, see `Begin`. Undefined: an earlier version has begun the log. */
+  /** The seed for the calls' random numbers; see `Begin`. Undefined if an earlier version began the log. */
   readonly seed: number | undefined;
 }
 
@@ -45,7 +45,7 @@ export function encodeState(head: Head, fields: readonly FrozenField[]): Iterabl
   return joinRows(records(head, fields));
 }
 
-/** Each record is valid only until the next one is made. */
+/** Each record is valid only until the next one is generated. */
 function* records(head: Head, fields: readonly FrozenField[]): Generator<Uint8Array> {
   yield packBriefly([0, FORMAT, head.code, head.version, head.lastEvent, head.seed]);
   for (const field of fields) {
@@ -63,7 +63,7 @@ function* records(head: Head, fields: readonly FrozenField[]): Generator<Uint8Ar
   }
 }
 
-/** Is told what a snapshot holds, in order. */
+/** Receives the content of a snapshot, in order. */
 export interface StateBuilder {
   head(head: Head): void;
   value(name: string, value: unknown): void;

@@ -1,27 +1,27 @@
 import { promiseHooks } from "node:v8";
 import { Misuse } from "./misuse.ts";
 
-// A method has to do all of its work before it returns: what comes later would come at another moment on each peer.
+// A method must do all of its work before it returns: deferred work would run at a different time on each peer.
 
-/** Functions that call others later. */
-const LATER = ["setTimeout", "setInterval", "setImmediate", "queueMicrotask", "fetch"] as const;
+/** Functions that defer work. */
+const DEFERRING = ["setTimeout", "setInterval", "setImmediate", "queueMicrotask", "fetch"] as const;
 
 const LATE =
   "it has to do all of its work before it returns. Do what takes time in the app, and pass the result to the method";
 
-let isDone = false;
+let isInstalled = false;
 let isCalling = false;
-/** The promises that the present call has made. */
-const made: Promise<unknown>[] = [];
+/** The promises that the current call has created. */
+const created: Promise<unknown>[] = [];
 
-/** Makes this thread notice when a method leaves work for later. */
-export function watchForLater(): void {
-  if (isDone) return;
-  isDone = true;
+/** Makes this thread detect methods that defer work. */
+export function detectDeferredWork(): void {
+  if (isInstalled) return;
+  isInstalled = true;
   promiseHooks.onInit((promise) => {
-    if (isCalling) made.push(promise);
+    if (isCalling) created.push(promise);
   });
-  for (const name of LATER) refuseInCalls(globalThis, name);
+  for (const name of DEFERRING) refuseInCalls(globalThis, name);
   refuseInCalls(process, "nextTick");
 }
 
@@ -35,18 +35,21 @@ function refuseInCalls<Owner extends object>(owner: Owner, name: keyof Owner & s
   Object.defineProperty(owner, name, { value, configurable: true, writable: true });
 }
 
-/** Calls a method. @throws TypeError if it has made a promise, and what it throws */
+/**
+ * Calls a method.
+ * @throws TypeError if it created a promise; whatever it throws.
+ */
 export function callNow<Given, Result>(call: (given: Given) => Result, given: Given): Result {
   isCalling = true;
   try {
     const result = call(given);
-    if (made.length === 0) return result;
+    if (created.length === 0) return result;
   } catch (error) {
-    if (made.length === 0) throw error;
+    if (created.length === 0) throw error;
   } finally {
     isCalling = false;
   }
-  // Nobody waits for them, and a rejection that nobody handles would end the peer.
-  for (const promise of made.splice(0)) promise.catch(() => {});
+  // Nothing awaits them, and an unhandled rejection would crash the peer.
+  for (const promise of created.splice(0)) promise.catch(() => {});
   throw new Misuse(`a promise in a method: ${LATE}`);
 }

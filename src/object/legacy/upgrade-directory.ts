@@ -11,10 +11,10 @@ import { PeerWatch } from "./peer-watch.ts";
 import { explainReplay, NEEDS_REPLAY, says } from "./refusals.ts";
 
 /*
- * The object store imports a snapshot of format 1 by itself, and refuses calls of that format in a log. So the upgrade is:
+ * The object store imports a format 1 snapshot automatically, and refuses calls of that format in a log. So the upgrade is:
  *
  * 1. If a majority refuses its logs, the old machine replays them and takes snapshots.
- * 2. Peers that still refuse, or have come to another state than the others, get a copy of another peer's store.
+ * 2. Peers that still refuse, or whose state differs from the others', get a copy of another peer's store.
  * 3. All peers take snapshots of format 2, which the old machine refuses. It would ignore commits in a log.
  * 4. The marker is written.
  *
@@ -59,16 +59,16 @@ function clusterIn(directory: string): string | undefined {
 
 async function upgradeDirectory(directory: string, cluster: string, upgrading: Upgrading): Promise<void> {
   const { options } = upgrading;
-  let odd = readMarker(directory, cluster)?.rebuilding ?? [];
+  let divergent = readMarker(directory, cluster)?.rebuilding ?? [];
   for (let hasReplayed = false; ; ) {
-    if (odd.length > 0) await rebuild(directory, cluster, odd);
+    if (divergent.length > 0) await rebuild(directory, cluster, divergent);
     try {
-      odd = await running(options, sealUnlessOdd);
-      if (odd.length === 0) return;
+      divergent = await running(options, sealUnlessDivergent);
+      if (divergent.length === 0) return;
     } catch (error) {
       if (hasReplayed || !says(error, NEEDS_REPLAY)) throw error;
       await replay(upgrading);
-      [odd, hasReplayed] = [[], true];
+      [divergent, hasReplayed] = [[], true];
     }
   }
 }
@@ -80,18 +80,18 @@ async function replay({ options, stuckMs, upgrade }: Upgrading): Promise<void> {
 }
 
 /** @returns the peers that must be rebuilt first: a minority, since no more can be rebuilt at once. */
-async function sealUnlessOdd(supervisor: Supervisor, watch: PeerWatch): Promise<readonly PeerId[]> {
+async function sealUnlessDivergent(supervisor: Supervisor, watch: PeerWatch): Promise<readonly PeerId[]> {
   const refusing = [...watch.failures].flatMap(([peer, error]) => (says(error, NEEDS_REPLAY) ? [peer] : []));
-  const odd = [...refusing, ...dissenters(await watch.versions())];
-  if (odd.length === 0) await seal(supervisor, watch);
-  return odd.slice(0, majority(supervisor.peers.length) - 1);
+  const divergent = [...refusing, ...divergentPeers(await watch.versions())];
+  if (divergent.length === 0) await seal(supervisor, watch);
+  return divergent.slice(0, majority(supervisor.peers.length) - 1);
 }
 
 /**
- * The peers whose state is not the most common one. In format 1 each peer ran the methods, so a class that was not
- * deterministic has left different states. The store relies on equal ones.
+ * The peers whose state differs from the most common one. In format 1 each peer ran the methods, so a non-deterministic
+ * class left divergent states. The store requires identical ones.
  */
-function dissenters(versions: ReadonlyMap<PeerId, Version>): PeerId[] {
+function divergentPeers(versions: ReadonlyMap<PeerId, Version>): PeerId[] {
   const all = [...versions.values()];
   const countOf = (version: Version) => all.filter((other) => other === version).length;
   const [common] = all.toSorted((one, other) => countOf(other) - countOf(one));
@@ -103,7 +103,7 @@ async function seal({ directory, cluster }: Supervisor, watch: PeerWatch): Promi
   writeMarker(directory, { cluster, format: 2 });
 }
 
-/** A rebuild that is interrupted leaves a peer without a store, so the marker says that it must be repeated. */
+/** An interrupted rebuild leaves a peer without a store, so the marker records that it must be repeated. */
 async function rebuild(directory: string, cluster: string, peers: readonly PeerId[]): Promise<void> {
   const { rebuildPeers } = await import("../../actors/backup/rebuild.ts");
   writeMarker(directory, { cluster, format: 1, rebuilding: peers });
@@ -115,7 +115,9 @@ async function rebuild(directory: string, cluster: string, peers: readonly PeerI
 
 type Work<Result> = (supervisor: Supervisor, watch: PeerWatch) => Promise<Result>;
 
-/** Runs a cluster for one step. Its peers are expected to fail, which the app's logger and recordings are not to show. */
+/**
+ * Runs a cluster for one step. Its peers are expected to fail, which is kept out of the app's logger and recordings.
+ */
 async function running<Result>(options: SupervisorOptions, work: Work<Result>): Promise<Result> {
   const quiet = { logger: undefined, record: undefined, trace: false } as const;
   const supervisor = await Supervisor.start({ ...options, ...quiet, restart: {}, snapshotEvery: 0 });
@@ -127,12 +129,12 @@ async function running<Result>(options: SupervisorOptions, work: Work<Result>): 
 }
 
 async function watching<Result>(supervisor: Supervisor, restarts: boolean, work: Work<Result>): Promise<Result> {
-  const over = new AbortController();
+  const done = new AbortController();
   try {
-    const watch = new PeerWatch(supervisor, restarts, over.signal);
+    const watch = new PeerWatch(supervisor, restarts, done.signal);
     await watch.catchUp();
     return await work(supervisor, watch);
   } finally {
-    over.abort();
+    done.abort();
   }
 }

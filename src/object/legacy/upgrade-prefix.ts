@@ -11,12 +11,13 @@ import { replayMachine, type Upgrade } from "./options.ts";
 import { explainReplay, IS_UPGRADED, NEEDS_REPLAY, SEE_MANUAL, says } from "./refusals.ts";
 
 /*
- * A host of the object store takes over a prefix by itself if no batches follow the last snapshot, and imports that. Otherwise
- * a host with the old machine replays the batches and writes a snapshot: when it stops, or when a host of the store asks
- * for the handover. Writing a snapshot is atomic, so a kill leaves either the old state or the new one.
+ * A host of the object store takes over a prefix automatically if no batches follow the last snapshot, and imports that
+ * snapshot. Otherwise a host with the old machine replays the batches and writes a snapshot, either when it stops or
+ * when a host of the store requests the handover. Writing a snapshot is atomic, so a kill leaves either the old state
+ * or the new one.
  */
 
-/** Several hosts may replay at once, and each leave the snapshot to another. Then they try again after a random pause. */
+/** Several hosts may replay at once and each leave the snapshot to another. They then retry after a random delay. */
 const MAX_ATTEMPTS = 10;
 const MAX_PAUSE_MS = 1_000;
 /** Longer than the lease of a host that has died. */
@@ -47,7 +48,7 @@ export async function startUpgradedHost(upgrading: Upgrading): Promise<Host> {
     try {
       return await startStore(upgrading.options);
     } catch (error) {
-      // A prefix that was moved from a directory does not name its code, so there the store meets the calls itself.
+      // A prefix that was moved from a directory does not record its code, so the store runs into the calls itself.
       const isMoved = says(error, NEEDS_REPLAY);
       if (!isMoved && !says(error, NO_FORMER_HOST)) throw error;
       const status = await statusOf(upgrading.options.etcd);
@@ -74,7 +75,7 @@ async function startStore(options: HostOptions): Promise<Host> {
   }
 }
 
-/** Returns without an error if another host has got further meanwhile. */
+/** Returns without an error if another host has made progress in the meantime. */
 async function replay({ options, stuckMs, upgrade }: Upgrading, { code, progress }: Status): Promise<void> {
   const machine = replayMachine(upgrade, code);
   // Only a host that is alone writes a snapshot when it stops.

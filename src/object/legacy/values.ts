@@ -2,12 +2,15 @@ import { inspect, types } from "node:util";
 import { isPlain, MAX_DEPTH } from "../../machine/codec.ts";
 import { isWellFormed } from "../../machine/well-formed.ts";
 
-// The values that fields, arguments and results may hold, and the one way to go through them.
+// The values that fields, arguments and results may hold, and the single traversal over them.
 
 /** How deep values may nest. A call, a result or a snapshot adds a few levels to those of the value. */
 const MAX_VALUE_DEPTH = MAX_DEPTH - 6;
 
-/** How `copyValue` makes copies: a function for each kind of object. It is given the copied contents, and the original as `from`. */
+/**
+ * How `copyValue` builds copies: one function per kind of object, which receives the copied contents and the original
+ * as `from`.
+ */
 export interface Form {
   readonly array: (items: unknown[], from: object) => unknown;
   readonly object: (fields: Record<string, unknown>, from: object) => unknown;
@@ -18,15 +21,17 @@ export interface Form {
   readonly bigint: (value: bigint) => unknown;
 }
 
-/** The path of the value that is being copied, for errors: a name, and a key for each level. What follows is of earlier paths. */
+/**
+ * The path of the value being copied, for errors: a name, then a key for each level. Elements beyond that are stale.
+ */
 const steps: unknown[] = [];
 
 /**
- * Copies a value, piece by piece. The copy has nothing that would get lost on the way to another peer or in a snapshot: -0 becomes 0, a
- * hole in an array `undefined`, and symbol keys are left out.
- * @param name the beginning of the path in errors.
- * @param key the next step of that path, if the value lies in a collection of this name.
- * @throws TypeError with the path for anything but plain data: an instance of a class, a function, a symbol, a circle.
+ * Deep-copies a value, normalising whatever would be lost on the way to another peer or in a snapshot: -0 becomes 0,
+ * array holes become `undefined`, and symbol keys are dropped.
+ * @param name the start of the path in errors.
+ * @param key the next step of that path, if the value is in a collection of this name.
+ * @throws TypeError with the path, for anything but plain data: a class instance, a function, a symbol or a cycle.
  */
 export function copyValue(value: unknown, name: string, form: Form, key?: unknown): unknown {
   steps[0] = name;
@@ -59,7 +64,7 @@ function copy(value: unknown, depth: number, form: Form): unknown {
 }
 
 function copyObject(value: object, depth: number, form: Form): unknown {
-  if (depth > MAX_VALUE_DEPTH) throw refused(`an object nested more than ${MAX_VALUE_DEPTH} deep, or in a circle,`, 2);
+  if (depth > MAX_VALUE_DEPTH) throw refused(`an object nested more than ${MAX_VALUE_DEPTH} deep, or in a cycle,`, 2);
   if (Array.isArray(value)) {
     const items: unknown[] = [];
     for (let at = 0; at < value.length; at++) {
@@ -97,7 +102,7 @@ function copyObject(value: object, depth: number, form: Form): unknown {
   throw refused(`an instance of ${name || "a class"}`, depth);
 }
 
-/** An object cannot be a key: every peer has a copy of its own, and would not find the entry with it. */
+/** An object cannot be a key: every peer has its own copy, with which it would not find the entry. */
 function copyKey(key: unknown, depth: number, bigint: Form["bigint"]): unknown {
   if (typeof key === "string") return checkText(key, depth);
   if (typeof key === "number") return key === 0 ? 0 : key;

@@ -16,8 +16,8 @@ export function withSource(href: string): string {
 }
 
 /**
- * Completes what the thread of a class has said of it. Arguments and results may be instances of the classes that it lists,
- * so if there are any, the app's thread imports the module too.
+ * Completes the description that the class's thread sent. Arguments and results may be instances of the classes that it
+ * lists, so if there are any, the app's thread imports the module too.
  * @throws RaftError `ERR_MACHINE_MODULE`
  */
 export async function describeModule(href: string, { hasClasses, ...sent }: SentDescription): Promise<Description> {

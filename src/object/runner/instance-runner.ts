@@ -10,7 +10,7 @@ import { isObject } from "../values/format.ts";
 import { Misuse } from "../values/refusal.ts";
 import type { Batch, Invocation, Outcome, Runner } from "./runner.ts";
 
-/** A batch ends when its changes and events have so many characters, when it has so many events, or after this time. */
+/** The limits of a batch: characters of changes and events, number of events, and running time. */
 const BATCH_LENGTH = 256 << 10;
 const BATCH_EVENTS = 1_024;
 const BATCH_MS = 20;
@@ -20,15 +20,15 @@ const SYNCHRONOUS =
 
 const NEWER = "deploy that version or a later one, or restore a backup from before the migration";
 
-/** The surroundings of an {@link InstanceRunner}. */
+/** The options of an {@link InstanceRunner}. */
 export interface InstanceRunnerOptions {
   readonly class: ObjectClass;
   /** The constructor gets a copy. */
   readonly argument: unknown;
-  /** Milliseconds of a clock that never goes back. */
+  /** Monotonic time in milliseconds. */
   readonly now: () => number;
-  /** Runs the user's code, for the call at this place in the batch; -1 stands for the constructor and `migrate`. */
-  readonly enter?: <Result>(place: number, code: () => Result) => Result;
+  /** Runs the user's code for the call at this position in the batch; -1 stands for the constructor and `migrate`. */
+  readonly enter?: <Result>(position: number, code: () => Result) => Result;
 }
 
 /** Runs methods on an instance in this thread. */
@@ -88,9 +88,7 @@ export class InstanceRunner implements Runner {
         );
       }
       if (isOlder && typeof migrate !== "function") {
-        throw new Error(
-          `the state is of version ${from}, and this is version ${version}: write \`migrate(from, old)\``,
-        );
+        throw new Error(`the state has version ${from}, but this is version ${version}: write \`migrate(from, old)\``);
       }
       this.#hasMigrated = isOlder;
       if (stored === undefined) this.#events.push(...events);
@@ -146,7 +144,7 @@ export class InstanceRunner implements Runner {
     try {
       this.#enter(-1, () => this.#invoke(migrate, "migrate", instance, [from, old]));
     } catch (cause) {
-      const message = `migrate() from version ${from} has failed, and nothing has changed: ${String(cause)}`;
+      const message = `migrate() from version ${from} failed, and nothing was changed: ${String(cause)}`;
       throw new Error(message, { cause });
     }
   }
@@ -168,14 +166,14 @@ export class InstanceRunner implements Runner {
     return outcomes;
   }
 
-  #runOne(state: ObjectState, { method: name, given, isRead }: Invocation, place: number): Outcome {
+  #runOne(state: ObjectState, { method: name, given, isRead }: Invocation, position: number): Outcome {
     const { methods, classes } = this.#class;
     const { length: events } = this.#events;
     const call = (): Outcome => {
       const method = methods.get(name);
       if (method === undefined) throw new Misuse(`there is no method ${name}`);
       const values = typeof given === "string" ? (deserialize(given, classes) as unknown[]) : given;
-      const result = this.#enter(place, () => this.#invoke(method, name, state.root.instance, values));
+      const result = this.#enter(position, () => this.#invoke(method, name, state.root.instance, values));
       if (isRead && this.#events.length > events)
         throw new Misuse(`${name}() is listed in \`reads\`, and emits an event`);
       if (result === state.root.instance)
@@ -190,9 +188,9 @@ export class InstanceRunner implements Runner {
     }
   }
 
-  /** Runs a method to its end. What a generator yields are events. */
+  /** Runs a method to completion. The values that a generator yields are events. */
   #invoke(method: Method, name: string, instance: object, given: readonly unknown[]): unknown {
-    // It is not even started: it would go on after the call was undone.
+    // An async method is not even started, since it would continue after the call was undone.
     if (Reflect.get(method, Symbol.toStringTag)?.startsWith("Async"))
       throw new Misuse(`${name}() is async: ${SYNCHRONOUS}`);
     let result: unknown = Reflect.apply(method, instance, given);
@@ -203,16 +201,16 @@ export class InstanceRunner implements Runner {
       result = step.value;
     }
     if (!isObject(result) || !types.isPromise(result)) return result;
-    // The caller gets the error below, and a rejection that nobody handles would end the process.
+    // The caller gets the error below, and an unhandled rejection would crash the process.
     result.catch(() => {});
-    throw new Misuse(`${name}() has returned a promise: ${SYNCHRONOUS}`);
+    throw new Misuse(`${name}() returned a promise: ${SYNCHRONOUS}`);
   }
 
-  #enter<Result>(place: number, code: () => Result): Result {
+  #enter<Result>(position: number, code: () => Result): Result {
     const { enter } = this.#options;
     this.#thread.emit = this.#emit;
     try {
-      return enter === undefined ? code() : enter(place, code);
+      return enter === undefined ? code() : enter(position, code);
     } finally {
       this.#thread.emit = undefined;
     }
@@ -244,7 +242,9 @@ export class InstanceRunner implements Runner {
   }
 }
 
-/** Whether a value is serialized when it enters or leaves a call. Functions and symbols are, so that they are refused. */
+/**
+ * Whether a value is serialized when it enters or leaves a call. Functions and symbols are, so that they get rejected.
+ */
 export function isCopied(value: unknown): boolean {
   return isObject(value) || typeof value === "function" || typeof value === "symbol";
 }

@@ -17,7 +17,7 @@ import {
 } from "./thread-protocol.ts";
 import { sendThrown } from "./thrown.ts";
 
-// The thread of a class that was given by its module: loads it, and then serves a `ThreadRunner`.
+// The thread for a class that was passed as a module: loads the class, then serves a `ThreadRunner`.
 
 async function main({ module, argument, calls: memory, leftOut }: RunnerData, app: MessagePort): Promise<void> {
   const calls = new MachineCalls(memory, 0);
@@ -34,9 +34,9 @@ async function main({ module, argument, calls: memory, leftOut }: RunnerData, ap
     calls.leave();
   }
   let time = 0;
-  const enter = <Result>(place: number, code: () => Result): Result => {
+  const enter = <Result>(position: number, code: () => Result): Result => {
     time = Math.max(time, wallNow());
-    calls.enter("apply", place);
+    calls.enter("apply", position);
     beginCommand({ index: 0, time });
     try {
       return code();

@@ -5,13 +5,13 @@ import type { Classes } from "../values/classes.ts";
 /** A call of a method. */
 export interface Invocation {
   readonly method: string;
-  /** The arguments: themselves if none is an object, or else serialized. */
+  /** The arguments: as they are if all are primitives, otherwise serialized. */
   readonly given: readonly unknown[] | string;
   /** Whether the method is listed in `reads`. */
   readonly isRead: boolean;
 }
 
-/** How a call has ended: with a result that is no object, with a serialized one, or with an error. */
+/** The outcome of a call: a primitive result, a serialized result, or an error. */
 export type Outcome =
   | string
   | number
@@ -22,9 +22,11 @@ export type Outcome =
   | { readonly serialized: string }
   | { readonly thrown: unknown };
 
-/** What some calls have done. */
+/** The effects of running a batch of calls. */
 export interface Batch {
-  /** Those of the first calls. A batch ends early when it gets large or slow, and the other calls have not run. */
+  /**
+   * The outcomes of a prefix of the calls. A batch ends early when it gets large or slow, and the rest have not run.
+   */
   readonly outcomes: readonly Outcome[];
   readonly rows: Lines;
   readonly events: readonly string[];
@@ -52,13 +54,16 @@ export interface Runner {
   /** Applies what other executors have committed. If one has migrated the object, the instance is lost. */
   patch(rows: Lines): void | Promise<void>;
   /**
-   * Makes the stored object one of this class: adds the constructor's new fields, and migrates. It must be committed before
-   * the first `run` of an instance.
+   * Adapts the stored object to this class: adds the constructor's new fields, and migrates. The result must be
+   * committed before the instance's first `run`.
    * @throws RaftError `ERR_MACHINE_MODULE`
    */
   adopt(): Batch | Promise<Batch>;
   run(calls: readonly Invocation[]): Batch | Promise<Batch>;
-  /** Runs reads on the committed state, while a batch is in flight. @returns the outcomes of the first of them. */
+  /**
+   * Runs reads on the committed state while a batch is in flight.
+   * @returns the outcomes of a prefix of them.
+   */
   peek(calls: readonly Invocation[]): readonly Outcome[] | Promise<readonly Outcome[]>;
   keep(): void;
   rollBack(): void | Promise<void>;
@@ -67,9 +72,9 @@ export interface Runner {
   close(): void | Promise<void>;
 }
 
-/** Thrown by a runner whose thread has ended. Nothing of the operation remains. */
+/** Thrown by a runner whose thread has died. The operation had no effect. */
 export class RunnerLost {
-  /** The place of the call that was running, among those of the operation. */
+  /** The position of the running call among those of the operation. */
   readonly culprit: number | undefined;
   readonly error: RaftError;
 

@@ -20,11 +20,11 @@ import { receiveThrown, type SentThrown } from "./thrown.ts";
 /** How long a call may take once the app is stopping, if `stuckMs` sets no limit. */
 const STOPPING_STUCK_MS = 10_000;
 
-/** The surroundings of a {@link ThreadRunner}. */
+/** The options of a {@link ThreadRunner}. */
 export interface ThreadRunnerOptions extends Pick<RunnerData, "module" | "argument"> {
-  /** How long the user's code may run at a time; 0 for any time. */
+  /** How long the user's code may run at a time; 0 for no limit. */
   readonly stuckMs: number;
-  /** Called when the thread has ended by itself. */
+  /** Called when the thread exits unexpectedly. */
   readonly onLost: (error: RaftError) => void;
 }
 
@@ -35,11 +35,11 @@ interface Thread {
   /** The requests without a reply, in order. */
   readonly waiting: { readonly resolve: (reply: RunnerReply) => void; readonly reject: (lost: RunnerLost) => void }[];
   unwatch: () => void;
-  /** Why it is ending. */
+  /** Why the thread is terminating. */
   error: RaftError | undefined;
 }
 
-/** Runs methods in a thread of their own. If a method hangs or ends the thread, the next `load` starts another one. */
+/** Runs methods in a dedicated thread. If a method hangs or kills the thread, the next `load` starts a new one. */
 export class ThreadRunner implements Runner {
   readonly #options: ThreadRunnerOptions;
   readonly #preloads = new Preloads(appFlags().preloads);
@@ -67,7 +67,7 @@ export class ThreadRunner implements Runner {
       this.#preloads.haveWorked();
       return reply.result as SentDescription;
     }
-    await this.#end();
+    await this.#terminate();
     const error = receiveThrown(reply.failure) as RaftError;
     if (!reply.mayNeedPreloads || this.#preloads.leftOut.length === 0) throw error;
     this.#preloads.need(error);
@@ -97,7 +97,7 @@ export class ThreadRunner implements Runner {
   }
 
   keep(): void {
-    // If the thread has ended, the next instance is loaded from what is committed.
+    // If the thread has died, the next instance is loaded from the committed state.
     this.#request(["keep"]).catch(() => {});
   }
 
@@ -113,10 +113,10 @@ export class ThreadRunner implements Runner {
 
   close(): Promise<void> {
     this.#isClosed = true;
-    return this.#end();
+    return this.#terminate();
   }
 
-  async #end(): Promise<void> {
+  async #terminate(): Promise<void> {
     const thread = this.#thread;
     if (thread === undefined) return;
     thread.error ??= stopped();
@@ -160,7 +160,7 @@ export class ThreadRunner implements Runner {
       thread.waiting.shift()?.resolve(reply);
     });
     worker.on("error", (cause: unknown) => {
-      const message = `the object's thread has ended: ${cause instanceof Error ? cause.message : String(cause)}`;
+      const message = `the object's thread crashed: ${cause instanceof Error ? cause.message : String(cause)}`;
       thread.error ??= new RaftError("ERR_MACHINE_THREW", message, { cause });
     });
     worker.on("exit", (code) => this.#onExit(thread, code));
@@ -169,7 +169,7 @@ export class ThreadRunner implements Runner {
   #watch(thread: Thread): void {
     const stuckMs = this.#stuckMs;
     thread.unwatch = watchCalls(thread.calls, stuckMs, () => {
-      const message = `the object's thread was ended: its code has not returned within stuckMs, ${stuckMs} ms`;
+      const message = `the object's thread was terminated: its code did not return within stuckMs, ${stuckMs} ms`;
       thread.error ??= new RaftError("ERR_MACHINE_STUCK", message);
       void thread.worker.terminate();
     });
@@ -179,7 +179,7 @@ export class ThreadRunner implements Runner {
     unwatch();
     this.#thread = undefined;
     this.isLoaded = false;
-    const error = known ?? new RaftError("ERR_MACHINE_THREW", `the object's thread has ended with exit code ${code}`);
+    const error = known ?? new RaftError("ERR_MACHINE_THREW", `the object's thread exited with code ${code}`);
     const { index } = calls.current;
     const lost = new RunnerLost(index === NO_CALL ? undefined : index, error);
     for (const { reject } of waiting) reject(lost);

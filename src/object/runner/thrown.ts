@@ -2,10 +2,10 @@ import { types } from "node:util";
 import { RaftError } from "../../base/errors.ts";
 import { isObject } from "../values/format.ts";
 
-// What a method throws in its own thread travels to the app's as data. `structuredClone` would drop an error's name and
-// properties, and refuse the whole error for one function in it.
+// What a method throws in its dedicated thread is sent to the app's thread as data. `structuredClone` would drop an
+// error's name and properties, and reject the whole error if it contained a function.
 
-/** Values that are nested deeper are left out, so that no stack overflows. */
+/** Values nested more deeply are dropped, to avoid a stack overflow. */
 const MAX_DEPTH = 200;
 
 const BUILT_IN = { Error, EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError, RaftError };
@@ -50,7 +50,10 @@ export function receiveThrown({ value, errors }: SentThrown): unknown {
   });
 }
 
-/** Copies an object in a way of its own, or returns undefined. It must `register` the copy before it copies any part. */
+/**
+ * A custom copier, which returns undefined for objects that it does not handle. It must `register` the copy before
+ * copying any part.
+ */
 type Special = (original: object, register: (copy: object) => object, copy: (inner: unknown) => unknown) => unknown;
 
 /** Copies a value with its cycles. Instances of classes become plain objects. */

@@ -10,19 +10,19 @@ import { restamp, type Stamp } from "./stamp.ts";
 import { type Collection, Entry, Table } from "./table.ts";
 import { observerOf } from "./tracked-collection.ts";
 
-/** A Map or a Set becomes a table if it is the value of a field, or has so many entries. */
+/** A Map or a Set becomes a table if it is the value of a field, or has at least this many entries. */
 const TABLE_SIZE = 128;
 
-/** An encoding while it is made. */
+/** An encoding in progress. */
 interface Draft extends Stamp {
   text: string;
   refs: readonly Node[];
 }
 
 /**
- * Encodes the rows that a call has touched, as they are now. A pass starts from the touched rows that are certainly alive,
- * and follows references. An object that it meets twice becomes a node, and the pass is repeated. Touched rows that the
- * last pass has not reached no longer exist.
+ * Encodes the current content of the rows that a call has touched. A pass starts from the touched rows that are
+ * certainly alive, and follows references. An object that it encounters twice becomes a node, and the pass is repeated.
+ * Touched rows that the last pass did not reach no longer exist.
  */
 export class Capture extends Encoder {
   readonly #graph: Graph;
@@ -30,7 +30,7 @@ export class Capture extends Encoder {
   /** The rows that this pass has reached, in order. */
   #drafts: Draft[] = [];
   #draft: Draft | undefined;
-  /** Of each touched node: how often touched rows referred to it before the call. Reached nodes are removed. */
+  /** For each touched node, the number of references from touched rows before the call. Reached nodes are removed. */
   readonly #unreached = new Map<Node, number>();
   /** The touched entries of tables that are not reached yet. */
   readonly #waiting = new Map<Table, Entry[]>();
@@ -94,7 +94,7 @@ export class Capture extends Encoder {
     if (node instanceof Table) for (const entry of this.#waiting.get(node) ?? []) this.#enqueue(entry);
   }
 
-  /** The entries of a table go with it, and so may the nodes that they refer to. */
+  /** A table's entries are dropped with it, and possibly the nodes that they refer to. */
   #dropTables(): void {
     const { length } = this.#graph.touched;
     for (const node of this.#unreached.keys()) if (node instanceof Table) this.#graph.touchEntries(node);
@@ -136,7 +136,7 @@ export class Capture extends Encoder {
       const before = restamp(value, draft);
       const isOurs = before?.owner === graph;
       const isShared = isOurs && before.pass === this.#pass;
-      // The call got the object from outside the state, as from a module's constant, and another row holds it too.
+      // The call got the object from outside the state, such as a module-level constant, and another row holds it too.
       if (isOurs && before.row.stored === before) this.#include(before.row);
       if (!isShared && !isForced && !this.#isLarge(value)) return undefined;
       this.#mustRepeat ||= isShared;
@@ -181,7 +181,7 @@ export class Capture extends Encoder {
   }
 }
 
-/** Whether this is a Map or a Set as its constructor makes it, of any realm. */
+/** Whether this is a plain Map or Set, from any realm. */
 function canBeTable(value: unknown): value is Collection {
   const kind = types.isMap(value) ? "Map" : types.isSet(value) ? "Set" : undefined;
   if (kind === undefined || !Object.isExtensible(value) || Object.keys(value as object).length > 0) return false;

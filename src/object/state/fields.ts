@@ -19,7 +19,7 @@ export class Field extends Row {
   }
 }
 
-/** A property of the instance, and the field behind it. */
+/** A property of the instance, and its backing field. */
 interface Property {
   readonly name: string;
   readonly field: Field;

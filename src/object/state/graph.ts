@@ -5,7 +5,7 @@ import { Table } from "./table.ts";
 
 const OUTSIDE =
   "the state of a replicated object was changed after its method had returned: " +
-  "do what takes time in the app, and pass the result to a method";
+  "do asynchronous work in the app, and pass the result to a method";
 
 /** The rows of one instance, and which of them the running call has touched. */
 export class Graph implements Tracker {
@@ -13,7 +13,9 @@ export class Graph implements Tracker {
   readonly fields = new Map<number, Field>();
   readonly nodes = new Map<number, Node>();
   readonly #byValue = new Map<object, Node>();
-  /** Invariant: with a row it has all nodes that the row refers to, since the call can reach those too. */
+  /**
+   * Invariant: if it contains a row, it contains all nodes that the row refers to, since the call can reach those too.
+   */
   touched: Row[] = [];
   /** The tables that the running call has read from fields. */
   accessed: Table[] = [];
@@ -53,8 +55,8 @@ export class Graph implements Tracker {
   }
 
   /**
-   * Touches the nodes that no field leads to, so that the next capture removes them. Reference counts miss only those in a
-   * cycle through an entry of a table, since a call does not touch all entries.
+   * Touches the nodes that are unreachable from any field, so that the next capture removes them. Reference counting
+   * misses only those in a cycle through a table entry, since a call does not touch all entries.
    */
   touchUnreachable(): void {
     const reached = new Set<Row>(this.fields.values());

@@ -11,7 +11,7 @@ import { Entry, Table } from "./table.ts";
 
 const READ_ONLY = "a method that is listed in `reads` must not change the state";
 
-/** What a batch has made of a row. Either text may be a removal. */
+/** A batch's change to a row. Either text may be a removal. */
 interface Change {
   readonly key: string;
   readonly before: string;
@@ -29,7 +29,7 @@ export class ObjectState {
   readonly #classes: Classes;
   readonly #capture: Capture;
   readonly #pages = new Pages();
-  /** The rows that the open batch has changed, and what each was before it. */
+  /** The rows that the open batch has changed, with their previous encodings. */
   #dirty: { readonly row: Row; readonly before: Encoding | undefined }[] = [];
   #sealed: readonly Change[] = [];
   /** `Graph.nextId` as it is committed, and as the sealed batch has it. */
@@ -37,7 +37,9 @@ export class ObjectState {
   #sealedNextId = 0;
   /** How many characters the transactions of the open batch have encoded for rows that changed. */
   changedLength = 0;
-  /** False after an undo has failed, as for an object that the call froze. The instance must be replaced then. */
+  /**
+   * False after an undo has failed, for example on an object that the call froze. The instance must then be replaced.
+   */
   isSound = true;
 
   /** @param instance loses its properties; the fields come from `patch` and from transactions. */
@@ -76,7 +78,10 @@ export class ObjectState {
     }
   }
 
-  /** Within a transaction: sets what the root row says of the class, and removes rows that nothing leads to. */
+  /**
+   * Within a transaction: records the class's version and declared fields in the root row, and removes unreachable
+   * rows.
+   */
   declare(version: number, declared: readonly string[]): void {
     this.#graph.touch(this.root);
     this.root.version = version;
@@ -111,14 +116,14 @@ export class ObjectState {
     return this.#sealedNextId === this.#storedNextId ? lines : lines + lineOf(NEXT_KEY, String(this.#sealedNextId));
   }
 
-  /** The sealed batch is committed. */
+  /** Called when the sealed batch has been committed. */
   keep(): void {
     this.#pages.keep();
     this.#storedNextId = this.#sealedNextId;
     this.#sealed = [];
   }
 
-  /** The sealed batch is not committed. */
+  /** Undoes the sealed batch, which was not committed. */
   rollBack(): void {
     this.#move(this.#sealed, "before");
     this.#pages.discard();
@@ -134,14 +139,14 @@ export class ObjectState {
     return result;
   }
 
-  /** Applies committed rows, of which each key occurs once. */
+  /** Applies committed rows. Each key must occur only once. */
   patch(rows: RowSource): void {
     // It stays false if the rows are damaged.
     this.isSound = false;
     this.isSound = new Patch(this.#graph, this.#classes, false).apply(this.#pages.read(rows));
   }
 
-  /** Ends the tracking of collections, which a module's variable may still hold. */
+  /** Stops tracking collections, which a module-level variable may still hold. */
   close(): void {
     for (const node of this.#graph.nodes.values()) if (node instanceof Table) node.release();
   }
@@ -154,7 +159,7 @@ export class ObjectState {
     this.isSound = new Patch(this.#graph, this.#classes, side === "before").apply(rows);
   }
 
-  /** Finds what the running call has changed. It changes no row's `stored` until nothing can fail any more. */
+  /** Finds the running call's changes. No row's `stored` is modified until nothing can fail any more. */
   #record(isReadOnly: boolean): void {
     const graph = this.#graph;
     graph.isOpen = false;
@@ -176,7 +181,7 @@ export class ObjectState {
     for (const encoding of encodings) this.#store(encoding.row, encoding);
   }
 
-  /** Looks for changes to the call's tables that their methods have not seen, and removes them as far as possible. */
+  /** Detects changes to the call's tables that bypassed their methods, and reverts them as far as possible. */
   #inspectTables(): Refusal | undefined {
     const { accessed, touched } = this.#graph;
     let refusal: Refusal | undefined;

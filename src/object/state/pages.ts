@@ -11,7 +11,7 @@ const PAGE_PREFIX = "p";
 
 /** About how many characters a page has. A row up to twice as long has no pages. */
 const PAGE_LENGTH = 4_096;
-/** How far from where it is expected an old page is looked for. */
+/** How far from its expected offset to search for an old page. */
 const REACH = 16_384;
 
 interface Page {
@@ -26,7 +26,7 @@ export class Pages {
   /** The same for the rows of the commit in flight. */
   readonly #pending = new Map<string, readonly Page[]>();
 
-  /** The lines that store a row's new text or its removal. They count after `keep`. */
+  /** The lines that store a row's new text or its removal. They take effect here after `keep`. */
   write(key: string, text: string): Lines {
     const isLong = text.length > 2 * PAGE_LENGTH && !text.startsWith(REMOVED);
     const before = this.#committed.size > 0 ? this.#committed.get(key) : undefined;
@@ -42,18 +42,21 @@ export class Pages {
     return lines;
   }
 
-  /** What was written is committed. */
+  /** Called when the written lines have been committed. */
   keep(): void {
     for (const [key, pages] of this.#pending) this.#set(key, pages);
     this.discard();
   }
 
-  /** What was written is not committed. */
+  /** Called when the written lines were not committed. */
   discard(): void {
     if (this.#pending.size > 0) this.#pending.clear();
   }
 
-  /** Takes committed rows. @returns the same with whole texts in the place of lists and pages. */
+  /**
+   * Reads committed rows.
+   * @returns the same rows, with page lists and pages replaced by whole texts.
+   */
   read(rows: RowSource): RowSource {
     const texts = new Map<string, string>();
     const lists = new Map<string, string>();
@@ -116,7 +119,7 @@ function divide(text: string, old: readonly Page[]): Page[] {
       start = cut;
     }
   };
-  /** The length of the old pages that were not found since the last one that was. */
+  /** The total length of the old pages that were not found since the last match. */
   let missed = 0;
   for (const page of old) {
     const at = find(page.text, text, start, missed);

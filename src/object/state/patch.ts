@@ -21,15 +21,17 @@ import {
 } from "./rows.ts";
 import { Entry, Table } from "./table.ts";
 
-/** The text that removes a row. That of an entry has the entry's key, since a table cannot find an entry by its id. */
+/**
+ * The text that removes a row. For an entry it includes the entry's key, since a table cannot find an entry by its id.
+ */
 export function removalOf({ row, refs }: Encoding): string {
   if (!(row instanceof Entry)) return REMOVED;
   return REMOVED + JSON.stringify(isObject(row.item) ? { $: "ref", of: refs[0]?.id } : encodePrimitive(row.item));
 }
 
 /**
- * Makes an instance what some rows say. This one operation loads an object, undoes a call, rolls back a batch, and applies
- * what other executors have written. An instance of this class is used once.
+ * Updates an instance to match a set of rows. This one operation loads an object, undoes a call, rolls back a batch,
+ * and applies other executors' writes. Each `Patch` is used once.
  */
 export class Patch {
   readonly #graph: Graph;
@@ -37,7 +39,7 @@ export class Patch {
   readonly #isRewind: boolean;
   /** The nodes that the row being decoded refers to. */
   #refs: Node[] = [];
-  /** Of each table: the id of the entry that was appended last, and the lowest id of those that are out of order. */
+  /** Per table: the id of the last appended entry, and the lowest id among those that are out of order. */
   readonly #lastIds = new Map<Table, number>();
   readonly #misplaced = new Map<Table, number>();
   #isComplete = true;
@@ -55,8 +57,8 @@ export class Patch {
   }
 
   /**
-   * Applies rows, of which each key occurs once.
-   * @returns false if some object could not be changed in place. The instance must be loaded anew then.
+   * Applies rows. Each key must occur only once.
+   * @returns false if some object could not be changed in place, in which case the instance must be reloaded.
    */
   apply(rows: RowSource): boolean {
     const graph = this.#graph;
@@ -95,7 +97,10 @@ export class Patch {
     return this.#finish();
   }
 
-  /** Makes the rows that a call has touched what they were before it. @returns as `apply` does. */
+  /**
+   * Restores the rows that a call has touched to their state before the call.
+   * @returns as `apply` does.
+   */
   undo(touched: readonly Row[]): boolean {
     const graph = this.#graph;
     for (const row of touched) {

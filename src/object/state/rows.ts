@@ -46,14 +46,14 @@ export interface Shape {
   readonly declared: readonly string[];
 }
 
-/** Calls `visit` with the key and the text of each of some rows. It can be called repeatedly. */
+/** Calls `visit` with the key and text of each row in a set. It can be called repeatedly. */
 export type RowSource = (visit: (key: string, text: string) => void) => void;
 
 /** One encoding of a row. */
 export interface Encoding {
   readonly row: Row;
   readonly text: string;
-  /** The nodes that the text refers to, in its order, as often as it does. */
+  /** The nodes that the text refers to, in order and with repetitions. */
   readonly refs: readonly Node[];
 }
 
@@ -67,12 +67,12 @@ export abstract class Row {
   isTouched = false;
   /** Whether the running call has deleted this field or entry. */
   isDeleted = false;
-  /** Whether the present batch has changed it. */
+  /** Whether the current batch has changed it. */
   isDirty = false;
 
   abstract get key(): string;
 
-  /** Replaces `stored`, and keeps the reference counts right. */
+  /** Replaces `stored` and updates the reference counts. */
   store(encoding: Encoding | undefined): void {
     for (const node of this.stored?.refs ?? NO_REFS) node.references--;
     for (const node of encoding?.refs ?? NO_REFS) node.references++;
@@ -84,7 +84,7 @@ export abstract class Row {
 export class Node extends Row {
   readonly id: number;
   readonly value: object;
-  /** How often stored rows refer to it. */
+  /** The number of references from stored rows. */
   references = 0;
 
   constructor(id: number, value: object) {
@@ -102,9 +102,12 @@ export class Node extends Row {
 export interface Tracker {
   /** Whether a call is running. */
   readonly isOpen: boolean;
-  /** Notes that the running call can change a row. @throws TypeError if no call is running. */
+  /**
+   * Records that the running call may change a row.
+   * @throws TypeError if no call is running.
+   */
   touch(row: Row): void;
-  /** Notes that the running call has got hold of a table, which tracks its entries itself. */
+  /** Records that the running call has obtained a table, which tracks its own entries. */
   access(table: Node): void;
   newId(): number;
 }

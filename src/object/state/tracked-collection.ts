@@ -1,10 +1,10 @@
 import { types } from "node:util";
 import { isObject } from "../values/format.ts";
 
-// Intercepts the methods of one Map or Set by hidden properties of its own. Its prototype and its contents stay as they
-// are, so `instanceof`, `structuredClone`, deep comparisons and debuggers see an ordinary collection.
+// Intercepts the methods of one Map or Set through non-enumerable own properties. Its prototype and contents are
+// unchanged, so `instanceof`, `structuredClone`, deep comparisons and debuggers see an ordinary collection.
 
-/** Is notified before a collection is used. */
+/** Notified before a collection is used. */
 export interface Observer {
   /** The collection itself is about to be handed out. */
   onAccess(): void;
@@ -109,7 +109,7 @@ function mapMethods() {
 function setMethods() {
   const { add } = Set.prototype;
   const shared = sharedMethods(Set.prototype);
-  /** These hand out items without iterating, so a copy that was made by iterating answers in the set's place. */
+  /** These methods expose items without iterating, so they run on a copy that is built by iterating. */
   const ofCopy = (name: string) =>
     function (this: AnySet, other: unknown): unknown {
       const copy = new Set(this);

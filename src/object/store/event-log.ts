@@ -2,14 +2,14 @@ import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { EVENTS, eventKey } from "./keys.ts";
 import type { EventPage } from "./protocol.ts";
 
-/** How many events are kept for readers that are behind, and how many characters they may have together. */
+/** The maximum number of events retained for lagging readers, and their maximum total length in characters. */
 const MAX_EVENTS = 10_000;
 const MAX_LENGTH = 32 << 20;
 /** The limits of one answer. It has at least one event. */
 const PAGE_EVENTS = 256;
 const PAGE_LENGTH = 1 << 20;
 
-/** The positions of the first and the last event that are kept, and the length of their texts together. */
+/** The positions of the first and last retained events, and the total length of their texts. */
 export type KeptEvents = readonly [first: number, last: number, length: number];
 
 /** What is stored for an event. */

@@ -20,7 +20,7 @@ export function versionKey(object: string): string {
   return `v/${object}`;
 }
 
-/** What the keys of an object's rows begin with. */
+/** The key prefix of an object's rows. */
 export function rowPrefix(object: string): string {
   return `r/${object}\0`;
 }

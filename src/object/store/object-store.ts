@@ -32,7 +32,7 @@ import { currentTurn, leaveQueue, takeTurn } from "./turns.ts";
 
 /** About how many characters a page of rows has. A replica answers it within a few milliseconds. */
 const PAGE_LENGTH = 128 << 10;
-/** After so many rows of a commit the replica reports progress, so that a large commit does not count as stuck. */
+/** The replica reports progress after this many rows of a commit, so that a large commit does not count as stuck. */
 const ROWS_PER_STEP = 4_096;
 
 /** The options of {@link ObjectStore}. */
@@ -41,7 +41,9 @@ export interface ObjectStoreOptions {
   readonly isShared: boolean;
 }
 
-/** The state machine under replicated objects: rows of text and a version for each object. It runs no code of the app. */
+/**
+ * The state machine behind replicated objects: rows of text and a version for each object. It runs no application code.
+ */
 export default class ObjectStore implements DurableStateMachine<Command, boolean, Query> {
   readonly durable = true;
   /** Format 2. In format 1 this number was the `version` of the user's class, so it must exceed all of those. */
@@ -90,7 +92,7 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
         return true;
       }
       default:
-        throw new TypeError(`${inspect(command)} is no command of the object store: call the object's methods`);
+        throw new TypeError(`${inspect(command)} is not a command of the object store: call the object's methods`);
     }
   }
 
@@ -105,7 +107,7 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
       case "events":
         return readEventPage(state, query.after);
       default:
-        throw new TypeError(`${inspect(query)} is no query of the object store: call the object's methods`);
+        throw new TypeError(`${inspect(query)} is not a query of the object store: call the object's methods`);
     }
   }
 

@@ -1,5 +1,5 @@
-// The commands and queries of the object store. Commands are arrays that begin with a number, which tells them from the
-// calls in a log of format 1.
+// The commands and queries of the object store. Commands are arrays that begin with a number, which distinguishes them
+// from the calls in a format 1 log.
 
 /**
  * Changes to rows as text: a line for each, with the row's key, a tab and the row's text. A text that begins with
@@ -47,7 +47,7 @@ export type Stage = readonly [op: 1, executor: string, id: Version, part: number
 /** Applies the commit whose parts were staged. The result is that of the commit, or false if parts are missing. */
 export type Finish = readonly [op: 2, executor: string, id: Version, parts: number];
 
-/** Gives up the executor's turn and its staged parts, and with `isAlone` those of all executors. */
+/** Releases the executor's turn and its staged parts; with `isAlone`, those of all executors. */
 export type Release = readonly [op: 3, executor: string, isAlone: boolean];
 
 export type Command = Commit | Stage | Finish | Release;
@@ -68,7 +68,7 @@ export type Query =
 /** The answer to "changes". */
 export interface Changes {
   readonly version: Version;
-  /** What leads from the version that was asked about to this one; undefined if the replica no longer knows. */
+  /** The changes from the requested version to this one; undefined if the replica no longer has them. */
   readonly rows: Lines | undefined;
   /** Whose turn it is, if any executor waits. */
   readonly turn: Turn | undefined;
@@ -87,6 +87,6 @@ export interface EventPage {
   /** The position of the first of them; the others follow. */
   readonly first: number;
   readonly events: readonly string[];
-  /** The position of the last event that there is. */
+  /** The position of the latest event. */
   readonly last: number;
 }

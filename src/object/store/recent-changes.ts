@@ -1,6 +1,6 @@
 import type { Lines, Version } from "./protocol.ts";
 
-/** How many characters of changes are kept, and what a commit counts for besides its rows. */
+/** How many characters of changes are retained, and the overhead charged per commit. */
 const MAX_LENGTH = 16 << 20;
 const OVERHEAD = 256;
 

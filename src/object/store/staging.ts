@@ -4,7 +4,7 @@ import type { Finish, Stage, Version } from "./protocol.ts";
 
 // A commit that is too large for one command is stored in parts, which have no effect until the last command.
 
-/** Parts are dropped when their executor has added none for so long. It has probably died. */
+/** Parts are dropped when their executor has added none for this long, since it has probably died. */
 const ABANDONED_MS = 600_000;
 
 /** A commit that is being staged: how many parts have arrived, and when the last one did. */

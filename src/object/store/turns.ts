@@ -2,9 +2,9 @@ import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { TURNS } from "./keys.ts";
 import type { Turn } from "./protocol.ts";
 
-// With optimistic commits alone, an executor that is busy wins every conflict and the others starve. So one that loses
-// joins a queue, and while there is a queue only its head may commit. A turn expires by the log's time, since its holder
-// may have died. Turns affect fairness only: safety rests on versions.
+// With optimistic concurrency alone, a busy executor wins every conflict and the others starve. So an executor that
+// loses joins a queue, and while the queue is not empty only its head may commit: it has the turn. A turn expires by
+// the log's time, since its holder may have died. Turns affect only fairness; safety rests on versions.
 
 /** The queue, and since when its head has had the turn. */
 type Turns = readonly [queue: readonly Turn[], since: number];
@@ -16,7 +16,7 @@ export function currentTurn(state: StateReader): Turn | undefined {
 
 /**
  * Decides whether an executor may commit, and updates the queue.
- * @param isCurrent whether its commit expects the present versions.
+ * @param isCurrent whether its commit expects the current versions.
  */
 export function takeTurn(state: StateWriter, turn: Turn, isCurrent: boolean, time: number): boolean {
   const stored = state.get(TURNS) as Turns | undefined;
@@ -24,7 +24,7 @@ export function takeTurn(state: StateWriter, turn: Turn, isCurrent: boolean, tim
   const [executor] = turn;
   let [queue, since] = stored ?? [[], time];
   const [head] = queue;
-  // The log's time stands still after a clock was set back. An executor in the queue has waited out the turn by its own.
+  // The log's time stands still after a clock is set back. A queued executor has waited out the turn on its own clock.
   const isOver = time - since >= (head?.[1] ?? 0) || queue.some(([waiting]) => waiting === executor);
   if (head !== undefined && head[0] !== executor && isOver) [queue, since] = [queue.slice(1), time];
   const isGranted = isCurrent && (queue[0]?.[0] ?? executor) === executor;

@@ -22,8 +22,8 @@ export class Classes {
   }
 
   /**
-   * The stored name of a listed class that is called as this one. The app may hold another copy of a class than the
-   * executor does, under a test runner or after a hot reload.
+   * The stored name of the listed class with this class name. Under a test runner or after a hot reload, the app may
+   * hold a different copy of a class than the executor.
    */
   nameOfCopy(className: string): string | undefined {
     for (const [prototype, name] of this.#names)
@@ -46,7 +46,7 @@ export class Classes {
   }
 }
 
-/** A prototype that throws when a method or a getter of the missing class may be meant. */
+/** A prototype that throws on any access that may be meant for a method or getter of the missing class. */
 function placeholderOf(name: string): object {
   const get = (target: object, key: string | symbol, receiver: unknown) => {
     if (typeof key === "symbol" || key in target || PROBED.has(key)) return Reflect.get(target, key, receiver);

@@ -16,7 +16,10 @@ export function serialize(value: unknown, name: string, classes: Classes): strin
   return serializeSized(value, name, classes).text;
 }
 
-/** Like {@link serialize}. `bytes` is the least size of the value in any encoding, so that limits do not depend on this one. */
+/**
+ * Like {@link serialize}. `bytes` is a lower bound on the value's size in any encoding, so that limits do not depend on
+ * this one.
+ */
 export function serializeSized(value: unknown, name: string, classes: Classes): { text: string; bytes: number } {
   try {
     const encoder = new CopyEncoder(classes);

@@ -107,8 +107,7 @@ export abstract class Encoder {
     if (types.isTypedArray(value)) return this.#bytes(value);
     const kind = types.isMap(value) ? "Map" : types.isSet(value) ? "Set" : types.isDate(value) ? "Date" : undefined;
     if (kind === undefined || (this.#isExact && !isDirectInstance(value, kind))) throw notListed(value);
-    if (this.#isExact && Object.keys(value).length > 0)
-      throw new Refusal(value, `a ${kind} with properties of its own`);
+    if (this.#isExact && Object.keys(value).length > 0) throw new Refusal(value, `a ${kind} with extra properties`);
     if (kind === "Date") return { $: kind, of: Date.prototype.getTime.call(value) };
     const encode = (inner: unknown) => this.encode(inner, depth);
     if (kind === "Set") return { $: kind, of: Array.from(Set.prototype.values.call(value), encode) };
@@ -119,7 +118,7 @@ export abstract class Encoder {
     const kind = Buffer.isBuffer(view) ? "Buffer" : view[Symbol.toStringTag];
     if (!KINDS_OF_BYTES.test(this.#isExact ? classNameOf(Object.getPrototypeOf(view)) : kind)) throw notListed(view);
     if (this.#isExact && !isDeepStrictEqual(view, view.subarray())) {
-      throw new Refusal(view, `a ${kind} with properties of its own`);
+      throw new Refusal(view, `a ${kind} with extra properties`);
     }
     this.onBytes(view);
     return {
@@ -153,13 +152,18 @@ export function hasSymbols(value: object): boolean {
   return Object.getOwnPropertySymbols(value).length > 0;
 }
 
-/** The JSON text of a value that is no object. @throws Refusal as `encodePrimitive` does. */
+/**
+ * The JSON text of a primitive.
+ * @throws Refusal as `encodePrimitive` does.
+ */
 export function primitiveText(value: unknown): string {
   const json = encodePrimitive(value);
   return typeof json === "number" ? `${json}` : JSON.stringify(json);
 }
 
-/** Whether a Map, Set or Date is of no subclass. That of a test's fake timers does not count as one. */
+/**
+ * Whether a Map, Set or Date is not an instance of a subclass. The Date of a test's fake timers does not count as one.
+ */
 function isDirectInstance(value: object, kind: string): boolean {
   const prototype: object = Object.getPrototypeOf(value);
   return classNameOf(prototype) === kind || prototype === Date.prototype || value.constructor?.name === kind;

@@ -1,7 +1,7 @@
 import { inspect, types } from "node:util";
 import { isObject } from "./format.ts";
 
-/** A method does what a method of a replicated object must not do. Unlike other errors, it is a bug in the class. */
+/** A method broke the rules for methods of a replicated object. Unlike other errors, this is a bug in the class. */
 export class Misuse extends TypeError {
   override readonly name = "TypeError";
 }

@@ -16,51 +16,50 @@ import { corrupt } from "../tables/codec.ts";
  *            8 u32 length    of the data, at most 1 MiB
  *           12     data
  *
- * The blocks are one header, then the state, then the log, and one end mark. Each checksum also covers everything
- * before it, so it shows missing and repeated blocks too.
+ * The blocks are a header, the state, the log and an end marker, in that order. Each checksum also covers everything
+ * before it, so it also detects missing and duplicated blocks.
  */
 const MAGIC = Buffer.from("flotilla");
 const FORMAT = 1;
 const PREFIX_BYTES = 12;
 const BLOCK_HEADER_BYTES = 12;
-/** The largest block. It must fit into memory before its checksum can be verified. */
+/** The maximum block size. A block must be buffered in full before its checksum can be verified. */
 const MAX_BLOCK_BYTES = 1 << 20;
 
-/** What the data of a block is. */
+/** The kind of data in a block. */
 const BlockKind = {
   /** A {@link BackupHeader} as JSON. */
   header: 1,
   /** The next part of the state, in the format of a peer's snapshot; see machine/snapshot-content.ts. */
   state: 2,
   /**
-   * The next part of the log: batches, one directly after the other. Their positions and checksums have no meaning; see
-   * raft/entry.ts.
+   * The next part of the log: batches, back to back. Their positions and checksums are meaningless; see raft/entry.ts.
    */
   log: 3,
-  /** No data. A backup without this block was cut off. */
+  /** No data. A backup without this block is truncated. */
   end: 4,
 } as const;
 type BlockKind = keyof typeof BlockKind;
 
 /** The first block of a backup. It describes what follows. */
 export interface BackupHeader {
-  /** The version of flotilla that made the backup. */
+  /** The version of flotilla that created the backup. */
   readonly flotilla: string;
-  /** When the backup was begun, in ISO 8601. */
+  /** When the backup was started, in ISO 8601. */
   readonly time: string;
   /** The id of the cluster that was backed up. A cluster that is restored from the backup gets a new one. */
   readonly cluster: string;
-  /** The clusters that this one was made from, by backups of each other. Missing if there are none. */
+  /** The clusters that this one descends from through successive restores. Absent if there are none. */
   readonly former?: readonly { readonly cluster: string; readonly lastIndex: number }[] | undefined;
   /** The peers of the cluster that was backed up. */
   readonly peers: readonly string[];
   /** The URL of the state machine's module. Missing for the key-value map, and if the URL is unknown. */
   readonly machine?: string | undefined;
-  /** The latest term that any peer knew. */
+  /** The highest term that any peer had seen. */
   readonly currentTerm: number;
   /**
-   * The last entry that the state includes. Null if there is no state; the log then begins with entry 2, after the
-   * configuration. With the index 0 it is the initial state, which has no bytes, and the log begins with entry 1.
+   * The last entry that the state includes. Null if there is no state, in which case the log begins with entry 2, after
+   * the configuration. Index 0 denotes the initial state, which has no bytes; the log then begins with entry 1.
    */
   readonly state: BackupState | null;
   /** The last entry of the log, or of the state if no entries follow it. */
@@ -70,14 +69,14 @@ export interface BackupHeader {
 /** The fields of {@link SnapshotInfo} that a restored cluster needs. */
 export type BackupState = Pick<SnapshotInfo, "index" | "term" | "time" | "version" | "bytes">;
 
-/** The state of a backup whose entry 1 is no configuration, as in a log that hosts have written. */
+/** The state of a backup whose entry 1 is not a configuration, as in a log written by hosts. */
 export const INITIAL_STATE: BackupState = { index: 0, term: 0, time: 0, version: 0, bytes: 0 };
 
-/** Makes the bytes of a backup. Call `begin` first, `end` last, and write the results in order. */
+/** Encodes a backup. Call `begin` first and `end` last, and write the results in order. */
 export class BackupEncoder {
   #checksum = 0;
 
-  /** Makes the beginning of a backup. */
+  /** Encodes the magic number, the format and the header. */
   begin(header: BackupHeader): Uint8Array[] {
     const prefix = new Uint8Array(PREFIX_BYTES);
     prefix.set(MAGIC);
@@ -86,14 +85,14 @@ export class BackupEncoder {
     return [prefix, ...this.#block("header", Buffer.from(JSON.stringify(header)))];
   }
 
-  /** Makes blocks of the data, as many as necessary. The data is not copied. */
+  /** Splits the data into as many blocks as necessary, without copying it. */
   *content(kind: "state" | "log", data: Uint8Array): Generator<Uint8Array[]> {
     for (let at = 0; at < data.byteLength; at += MAX_BLOCK_BYTES) {
       yield this.#block(kind, data.subarray(at, at + MAX_BLOCK_BYTES));
     }
   }
 
-  /** Makes the end mark. */
+  /** Encodes the end marker. */
   end(): Uint8Array[] {
     return this.#block("end", new Uint8Array());
   }
@@ -119,44 +118,44 @@ interface Block {
 }
 
 /**
- * Reads the blocks of a backup up to the end mark, and checks each one before it returns it. If the caller stops early,
- * the source stays open.
- * @throws RaftError `ERR_STORAGE_CORRUPT`, which says what is wrong and where; `ERR_STORAGE_LOST` when the backup has a
- * later format; the errors of the source.
+ * Reads the blocks of a backup up to the end marker, verifying each before yielding it. If the caller stops early, the
+ * source stays open.
+ * @throws RaftError `ERR_STORAGE_CORRUPT`, which says what is wrong and where; `ERR_STORAGE_LOST` if the backup has a
+ * newer format; any error from the source.
  */
 export async function* readBlocks(source: AsyncIterable<Uint8Array>): AsyncGenerator<Block, void> {
   const bytes = new ByteReader(source);
   const prefix = await bytes.take(PREFIX_BYTES);
   if (prefix === undefined || !isBackup(prefix)) {
-    throw corrupt("it is no backup of flotilla; one that was compressed has to be unpacked first");
+    throw corrupt("not a flotilla backup; if it is compressed, decompress it first");
   }
   const format = getUint32(prefix, MAGIC.byteLength);
   if (format !== FORMAT) {
-    const text = `the backup is of format ${format}, and this version of flotilla reads format ${FORMAT}`;
+    const text = `the backup has format ${format}, but this version of flotilla reads format ${FORMAT}`;
     throw new RaftError("ERR_STORAGE_LOST", text);
   }
   let checksum = crc32(prefix);
   for (;;) {
     const at = bytes.position;
-    const broken = (why: string) => corrupt(`the backup is broken at byte ${at}: ${why}`);
+    const broken = (why: string) => corrupt(`the backup is corrupt at byte ${at}: ${why}`);
     const header = await bytes.take(BLOCK_HEADER_BYTES);
-    if (header === undefined) throw cutOff(bytes.position);
+    if (header === undefined) throw truncated(bytes.position);
     const kind = (Object.keys(BlockKind) as BlockKind[]).find((name) => BlockKind[name] === getUint32(header, 4));
     const length = getUint32(header, 8);
     if (kind === undefined || length > MAX_BLOCK_BYTES) throw broken("no block begins there");
     const data = await bytes.take(length);
-    if (data === undefined) throw cutOff(bytes.position);
+    if (data === undefined) throw truncated(bytes.position);
     checksum = crc32(data, crc32(header.subarray(4), checksum));
     if (checksum !== getUint32(header, 0)) throw broken("a block fails its checksum");
     if (kind === "end") break;
     yield { kind, data };
   }
   const end = bytes.position;
-  if ((await bytes.take(1)) !== undefined) throw corrupt(`the backup ends at byte ${end}, and something follows it`);
+  if ((await bytes.take(1)) !== undefined) throw corrupt(`the backup ends at byte ${end}, but more data follows`);
 }
 
-function cutOff(position: number): RaftError {
-  return corrupt(`the backup was cut off: it ends at byte ${position}, before its end mark`);
+function truncated(position: number): RaftError {
+  return corrupt(`the backup is truncated: it ends at byte ${position}, before its end marker`);
 }
 
 /** Reads a stream in pieces of any length. */
@@ -174,7 +173,7 @@ class ByteReader {
     return this.#position;
   }
 
-  /** Reads the next bytes into a buffer of their own. Undefined if the stream ends before. */
+  /** Reads the next bytes into a new buffer. Undefined if the stream ends first. */
   async take(byteLength: number): Promise<Uint8Array | undefined> {
     const taken = new Uint8Array(byteLength);
     for (let filled = 0; filled < byteLength; ) {

@@ -29,10 +29,10 @@ async function flushCopies(path: string): Promise<void> {
 }
 
 /**
- * Makes a store for one peer from the store of another. Log and snapshot are the same, but the identity, the vote and
- * the incarnation are those given here. On return the new store is on the disk.
- * @param from the folder of the store to copy. It must be sound, and not open.
- * @param to the folder of the new store. It must not exist yet.
+ * Creates a store for one peer by copying another's. The log and the snapshot are the same; the identity, the vote and
+ * the incarnation are those given here. The new store is durable on return.
+ * @param from the folder of the store to copy, which must be intact and not open.
+ * @param to the folder of the new store, which must not exist yet.
  */
 export async function copyStore(
   from: string,

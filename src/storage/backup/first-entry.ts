@@ -6,11 +6,11 @@ import { batchWrite, termWrite } from "../tables/layout.ts";
 import type { BackupPart, OpenBackup } from "./read-backup.ts";
 
 /**
- * Creates a store that has entry 1 of a backup in the place of the configuration, so that all entries keep their indexes.
- * Raft only needs entry 1 to be the same in all stores of a cluster, and these are copies of one. The voters are in a record
- * of their own.
- * @param backup one whose log begins with entry 1.
- * @returns the rest of the backup, which begins with entry 2.
+ * Creates a store whose entry 1 is that of a backup instead of the configuration, so that all entries keep their
+ * indexes. Raft only requires entry 1 to be identical in all stores of a cluster, and they are all copies of this one.
+ * The voters are stored in a separate record.
+ * @param backup a backup whose log begins with entry 1.
+ * @returns the rest of the backup, starting at entry 2.
  */
 export async function storeFirstEntry({ header, parts }: OpenBackup, options: LmdbStoreOptions): Promise<OpenBackup> {
   const iterator = parts[Symbol.asyncIterator]();
@@ -32,7 +32,7 @@ async function createStore(entry: Batch, options: LmdbStoreOptions): Promise<voi
   const records = await openJournaled(options);
   try {
     const writes = [batchWrite(entry, 0), termWrite(entry, 0)];
-    // These tables are only appended to, so the old records go first, as in a truncation.
+    // These tables are append-only, so the old records are deleted first, as in a truncation.
     records.commit([...writes.map((write) => ({ ...write, value: undefined })), ...writes]);
   } finally {
     await records.close();

@@ -11,14 +11,14 @@ export type BackupPart =
 /** A backup whose header was read. */
 export interface OpenBackup {
   readonly header: BackupHeader;
-  /** The rest of the backup. Each part is checked when the caller asks for it. Can be read only once. */
+  /** The rest of the backup. Each part is verified as it is read. Can be iterated only once. */
   readonly parts: AsyncIterable<BackupPart>;
 }
 
 /**
- * Reads the header of a backup. The caller closes the source.
- * @throws RaftError `ERR_STORAGE_CORRUPT`, which says what is wrong and where; `ERR_STORAGE_LOST` when the backup has a
- * later format; the errors of the source. Reading `parts` throws the same errors.
+ * Reads the header of a backup. The caller must close the source.
+ * @throws RaftError `ERR_STORAGE_CORRUPT`, which says what is wrong and where; `ERR_STORAGE_LOST` if the backup has a
+ * newer format; any error from the source. Iterating `parts` throws the same errors.
  */
 export async function openBackup(source: AsyncIterable<Uint8Array>): Promise<OpenBackup> {
   const blocks = readBlocks(source);
@@ -54,10 +54,10 @@ async function* partsOf(
   if (next !== lastIndex + 1) throw corrupt(`the backup ends with entry ${next - 1}, but its header says ${lastIndex}`);
 }
 
-/** Where a batch says how long it is. */
+/** The offset of the length field in a batch's header. */
 const BYTE_LENGTH_AT = 4;
 
-/** Puts batches together whose bytes arrive in pieces. */
+/** Reassembles batches whose bytes arrive in pieces. */
 class BatchAssembler {
   #pieces: Uint8Array[] = [];
   #pieceBytes = 0;

@@ -17,12 +17,12 @@ export interface RestoredStore {
   readonly configuration: Configuration;
 }
 
-/** About how many bytes one save writes. */
+/** The approximate number of bytes per save. */
 const SAVE_BYTES = 1 << 20;
 
 /**
- * Creates a peer's store from a backup. On return the store is on the disk. If this throws, the folder is useless.
- * @throws RaftError as the parts of the backup, `LmdbStore.open` and `Store.save` do.
+ * Creates a peer's store from a backup. The store is durable on return. If this throws, the folder is unusable.
+ * @throws RaftError as reading the backup's parts, `LmdbStore.open` and `Store.save` do.
  */
 export async function restoreStore(
   backup: OpenBackup,
@@ -32,25 +32,25 @@ export async function restoreStore(
   const { header, parts } = backup.header.state?.index === 0 ? await storeFirstEntry(backup, options) : backup;
   const store = await LmdbStore.open(options);
   try {
-    const filler = new Filler(store, header, configuration);
+    const loader = new BackupLoader(store, header, configuration);
     for await (const part of parts) {
-      if (part.kind === "state") filler.addState(part.data);
-      else filler.addLog(part.batches);
+      if (part.kind === "state") loader.addState(part.data);
+      else loader.addLog(part.batches);
     }
-    filler.end(hardState);
+    loader.end(hardState);
   } finally {
     await store.close();
   }
 }
 
 /** Writes the content of a backup into a new store, in saves of about 1 MiB. */
-class Filler {
+class BackupLoader {
   readonly #store: Store;
   readonly #header: BackupHeader;
   readonly #configuration: Configuration;
   #chunks: SnapshotChunk[] = [];
   #batches: Batch[] = [];
-  /** The size of the chunks and batches that wait for the next save. */
+  /** The size of the chunks and batches buffered for the next save. */
   #bytes = 0;
   /** The number of chunks that the state has so far. */
   #chunkCount = 0;

@@ -6,17 +6,17 @@ import type { ReadableRecords } from "../tables/records.ts";
 import { chunkAt } from "../tables/snapshot-records.ts";
 import { BackupEncoder, type BackupHeader, INITIAL_STATE } from "./backup-format.ts";
 
-/** The fields of a backup's header that the caller must know, since they are not in the store. */
+/** The fields of a backup's header that the caller must supply, since the store does not have them. */
 export type BackupOrigin = Omit<BackupHeader, "state" | "lastIndex">;
 
 /** About how many bytes of the log are read at a time. */
 const LOG_BYTES = 256 << 10;
 
 /**
- * Makes a backup of a store: the current snapshot, and the log after it. This is also right for a durable state
- * machine. The entries that its own state has in addition are in the log.
- * @param records the store at one moment.
- * @throws RaftError `ERR_STORAGE_CORRUPT` when a record is missing or damaged.
+ * Encodes a backup of a store: the current snapshot and the log after it. This also covers a durable state machine,
+ * since the entries that it has applied beyond the snapshot are in the log.
+ * @param records a consistent view of the store.
+ * @throws RaftError `ERR_STORAGE_CORRUPT` if a record is missing or damaged.
  */
 export function* backupOf(records: ReadableRecords, origin: BackupOrigin): Generator<readonly Uint8Array[], void> {
   const pointer = readMeta(records, "snapshot");
@@ -51,13 +51,13 @@ function stateOf({ index, term, time, version, bytes }: NonNullable<BackupHeader
   return { index, term, time, version, bytes };
 }
 
-/** Reads the log from entry `first` on, some batches at a time. */
+/** Reads the log starting at entry `first`, a few batches at a time. */
 function* batchesFrom(records: ReadableRecords, log: LogBounds, first: number): Generator<Batch[]> {
   for (let next = first; next <= log.lastIndex; ) {
     const batches = readBatches(records, log, next, LOG_BYTES);
-    const [begun, ...others] = batches;
+    const [head, ...others] = batches;
     // The first batch may begin before that entry.
-    if (begun !== undefined) yield [sliceBatch(begun, next, begun.lastIndex), ...others];
+    if (head !== undefined) yield [sliceBatch(head, next, head.lastIndex), ...others];
     next = (batches.at(-1)?.lastIndex ?? log.lastIndex) + 1;
   }
 }

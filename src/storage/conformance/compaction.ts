@@ -18,7 +18,7 @@ export const compactionCases: readonly CaseBody[] = [
     }),
   ),
   {
-    name: "keeps entries that the snapshot includes, if the log was compacted less far",
+    name: "keeps entries that the snapshot includes, if the log was not compacted that far",
     async body(fixture) {
       const subject = await withLog(fixture);
       takeSnapshot(subject, 9, 4);

@@ -135,7 +135,7 @@ export const logCases: readonly CaseBody[] = [
     },
   },
   {
-    name: "returns each batch in a buffer of its own, which the caller may free",
+    name: "returns each batch in its own buffer, which the caller may free",
     async body(fixture) {
       const subject = await begin(fixture);
       appendTwoBatches(subject);

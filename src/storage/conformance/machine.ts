@@ -41,7 +41,7 @@ function textOf(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString("latin1");
 }
 
-/** Saves changes of the state, and notes in the subject which entries the state now includes. */
+/** Saves changes to the state, and records in the subject which entries the state now includes. */
 function change(subject: Subject, index: number, records: Readonly<Record<string, string | undefined>>): void {
   const applied = { index, time: 1_000 + index, version: 2 };
   const list = Object.entries(records).map(([key, value]) => ({

@@ -74,7 +74,7 @@ export const openingCases: readonly CaseBody[] = [
     },
   },
   {
-    name: "does nothing when an empty save is made",
+    name: "does nothing on an empty save",
     async body(fixture) {
       const subject = new Subject(await fixture.open(NEW_STORE));
       subject.store.save(EMPTY_SAVE);
@@ -112,7 +112,7 @@ export const openingCases: readonly CaseBody[] = [
     }),
   ),
   {
-    name: "refuses other voters than it was made for, and names both lists",
+    name: "refuses voters other than those it was created for, and names both lists",
     async body(fixture) {
       await (await fixture.open(NEW_STORE)).close();
       const configuration = { voters: ["a", "b"] };

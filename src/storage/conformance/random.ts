@@ -14,7 +14,7 @@ import {
 const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8];
 const STEPS = 80;
 
-/** What kinds of saves a test makes. */
+/** The kinds of saves that a test performs. */
 interface Mixture {
   readonly what: string;
   readonly snapshots: boolean;
@@ -29,7 +29,7 @@ const MIXTURES: readonly Mixture[] = [
   { what: " with large snapshots", snapshots: true, entryBytes: 30_000, chunkBytes: 200_000 },
 ];
 
-/** Tests that make random saves, crashes and restarts, and compare the store with arrays in memory. */
+/** Tests that perform random saves, crashes and restarts, and compare the store with an in-memory model. */
 export const randomCases: readonly CaseBody[] = MIXTURES.flatMap(({ what, snapshots, entryBytes, chunkBytes }) =>
   SEEDS.map((seed) => ({
     name: `contains what random saves${what} have written, seed ${seed}`,

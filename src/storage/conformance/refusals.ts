@@ -31,7 +31,7 @@ export const refusalCases: readonly CaseBody[] = [
     const chunks = subject.numbered(CHUNKS.slice(1));
     subject.store.save({ ...EMPTY_SAVE, chunks, snapshot: subject.infoOf(CHUNKS) });
   }),
-  refusal("refuses a snapshot of another size than the staged chunks", (subject) => {
+  refusal("refuses a snapshot whose size differs from that of the staged chunks", (subject) => {
     const chunks = subject.numbered(CHUNKS);
     const snapshot = subject.infoOf(CHUNKS);
     subject.store.save({ ...EMPTY_SAVE, chunks, snapshot: { ...snapshot, bytes: snapshot.bytes + 1 } });
@@ -59,7 +59,7 @@ export const refusalCases: readonly CaseBody[] = [
   refusal("refuses to truncate entries that the snapshot includes", (subject) => {
     subject.store.save({ ...EMPTY_SAVE, truncateFrom: 10 });
   }),
-  refusal("refuses to reset the log to another entry than the snapshot's last", (subject) => {
+  refusal("refuses to reset the log to an entry other than the snapshot's last", (subject) => {
     subject.store.save({ ...EMPTY_SAVE, resetTo: subject.infoOf(CHUNKS, 13) });
   }),
 ];

@@ -44,7 +44,7 @@ export const snapshotCases: readonly CaseBody[] = [
     },
   },
   {
-    name: "returns each chunk in a buffer of its own, which the caller may free",
+    name: "returns each chunk in its own buffer, which the caller may free",
     async body(fixture) {
       const subject = await withLog(fixture);
       takeSnapshot(subject, 13, undefined, CHUNKS);

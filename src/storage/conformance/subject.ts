@@ -16,9 +16,9 @@ import type { TermRun } from "../../raft/log.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import type { AppliedState, Store, StoreOptions } from "../store.ts";
 
-/** A place for one store, which does not exist at first. */
+/** An isolated location for one store, initially empty. */
 export interface StoreFixture {
-  /** Opens the store, or creates it. The test has closed the store that it opened before. */
+  /** Opens or creates the store. The test has closed any store that it opened before. */
   open(options: StoreOptions): Promise<Store>;
   /** Simulates a crash and a restart: drops the open store without closing it, and opens it again. */
   reopen(options: StoreOptions): Promise<Store>;
@@ -26,7 +26,7 @@ export interface StoreFixture {
   destroy(): Promise<void>;
 }
 
-/** Makes places for stores that do not affect each other. */
+/** Creates fixtures that are independent of each other. */
 export interface StoreFactory {
   create(): Promise<StoreFixture>;
 }
@@ -37,7 +37,7 @@ export interface ConformanceCase {
   run(): Promise<void>;
 }
 
-/** A test that still needs a place for its store. */
+/** A test that is not yet bound to a fixture. */
 export interface CaseBody {
   readonly name: string;
   body(fixture: StoreFixture): Promise<void>;
@@ -50,7 +50,7 @@ export const NEW_STORE: StoreOptions = {
 };
 export const EXISTING_STORE: StoreOptions = { ...NEW_STORE, born: true };
 
-/** Makes `byteLength` bytes. Different seeds make different bytes. */
+/** Generates `byteLength` bytes. Different seeds give different bytes. */
 export function dataOf(seed: number, byteLength: number): Uint8Array {
   const data = new Uint8Array(byteLength);
   for (let at = 0; at < byteLength; at++) data[at] = (seed * 31 + at * 7) & 0xff;
@@ -84,8 +84,8 @@ interface Base {
 }
 
 /**
- * A store under test, with what it must contain. Each save is made in the store and in the fields of this object, and
- * `check` compares the two. The expected batches and chunks are copies, made before the store sees the originals.
+ * A store under test, with a model of its expected content. Each save is applied to both, and `check` compares them.
+ * The model's batches and chunks are copied before the store sees the originals.
  */
 export class Subject {
   store: Store;
@@ -159,7 +159,7 @@ export class Subject {
     this.store.save({ ...save, batches });
   }
 
-  /** Makes the next batch of the log, and expects the store to have it from now on. */
+  /** Creates the next batch of the log and adds it to the model. */
   prepare(data: readonly Uint8Array[], term: number): Batch {
     const at = { firstIndex: this.lastIndex + 1, term, time: 1_000 + this.lastIndex };
     const batch = stampBatch(packEntries(EntryKind.command, data), at);
@@ -194,7 +194,7 @@ export class Subject {
     });
   }
 
-  /** Continues with the store after it was opened again. Staged chunks are lost then. */
+  /** Switches to the reopened store, which has lost its staged chunks. */
   reopened(store: Store): void {
     this.store = store;
     this.staged = [];

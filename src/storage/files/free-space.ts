@@ -1,26 +1,26 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** The errors of a disk that is full, and of a user who has used up a quota. */
+/** The error codes for a full disk and an exhausted quota. */
 const FULL = new Set<unknown>(["ENOSPC", "EDQUOT"]);
 
-/** Whether `error` is an error of the file system that means that there is no room. */
+/** Whether `error` is a file system error that means there is no space left. */
 export function isFull(error: unknown): boolean {
   return FULL.has((error as { code?: unknown } | undefined)?.code);
 }
 
 /**
- * How much room a disk must have before a store is opened. A new store needs less, and so do most saves. So a peer that
- * has stopped because the disk was full starts again only when there is room to continue for a while.
+ * The free space required to open a store. A new store needs less, and so do most saves; the margin ensures that a peer
+ * that stopped on a full disk restarts only when it can keep running for a while.
  */
 const MIN_FREE_BYTES = 1 << 20;
 
 /**
- * Checks that the disk of the folder `path` has room, by writing a file and removing it. The free space that a system
- * reports may not be available to this user.
- * @throws the errors of the file system, when there is no room or the folder cannot be written to.
+ * Checks that there is free space for the folder `path`, by writing a file and removing it. The free space that the
+ * system reports may not be available to this user.
+ * @throws a file system error if there is no space or the folder is not writable.
  */
-export function checkRoom(path: string): void {
+export function checkFreeSpace(path: string): void {
   const probe = join(path, "probe");
   writeZeros(probe, MIN_FREE_BYTES);
   rmSync(probe);
@@ -41,11 +41,12 @@ export function writeZeros(file: string, byteLength: number): void {
 }
 
 /**
- * Returns the error of {@link checkRoom} if the disk has no room. Undefined if it has, or if there is another error.
+ * The error from {@link checkFreeSpace} if the disk is full. Undefined if it is not, or the check fails for another
+ * reason.
  */
-export function noRoomError(path: string): unknown {
+export function diskFullError(path: string): unknown {
   try {
-    checkRoom(path);
+    checkFreeSpace(path);
     return undefined;
   } catch (error) {
     return isFull(error) ? error : undefined;

@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import { RaftError } from "../../base/errors.ts";
 import type { Durability } from "../store.ts";
 
-/** Whether Node.js lets this process flush files. With `--permission` it does not, whatever files may be written. */
+/** Whether Node.js allows this process to fsync. Under `--permission` it does not, whichever files are writable. */
 export function canFlush(): boolean {
   try {
     fsyncSync(-1);
@@ -27,14 +27,14 @@ export function checkFlushes(durability: Durability): void {
 }
 
 /**
- * Waits until the content of an open file is on the disk. Does nothing where Node.js forbids that: only durability
- * `process` works there, and it promises nothing after a power failure.
+ * Flushes an open file to disk. Does nothing where Node.js forbids that: only durability `process` works there, and it
+ * guarantees nothing after a power failure.
  */
 export function syncOpen(descriptor: number): void {
   if (canFlush()) fsyncSync(descriptor);
 }
 
-/** Waits until the content of a file is on the disk. */
+/** Flushes a file's content to disk. */
 export function syncFile(path: string): void {
   const descriptor = openSync(path, process.platform === "win32" ? "r+" : "r");
   try {
@@ -45,8 +45,8 @@ export function syncFile(path: string): void {
 }
 
 /**
- * Waits until the names of the files in a folder are on the disk, if the system can do that. Syncing a file does not
- * include its name.
+ * Flushes a folder's directory entries to disk, if the system supports that. Flushing a file does not make its name
+ * durable.
  */
 export function syncFolder(folder: string): void {
   let descriptor: number;
@@ -66,13 +66,13 @@ export function syncFolder(folder: string): void {
   }
 }
 
-/** Waits until the names in a new folder, and its own name, are on the disk. */
+/** Flushes the directory entries of a new folder and of its parent. */
 export function syncNewFolder(folder: string): void {
   syncFolder(folder);
   syncFolder(dirname(folder));
 }
 
-/** The code of an error of the file system, such as ENOENT. */
+/** The code of a file system error, such as ENOENT. */
 export function codeOf(error: unknown): string | undefined {
   return (error as NodeJS.ErrnoException | undefined)?.code;
 }

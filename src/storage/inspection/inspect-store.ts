@@ -12,10 +12,10 @@ import type { StoreReport } from "./store-report.ts";
 export type StoreInspection = Partial<Pick<ReadingTask, "depth" | "entries" | "backup">> & ReadingOptions;
 
 /**
- * Reads a store in a process of its own, and changes nothing in it. The store may be in use, in this process or
- * another. It may also be damaged, and is then read as far as possible.
+ * Reads a store in a child process, without modifying it. The store may be in use by this process or another. A damaged
+ * store is read as far as possible.
  * @param path the store's folder.
- * @throws RaftError `ERR_STORAGE_FAILED` when its files cannot be read; `ERR_ABORTED` when the signal aborts.
+ * @throws RaftError `ERR_STORAGE_FAILED` if its files cannot be read; `ERR_ABORTED` if the signal is aborted.
  */
 export async function inspectStore(
   path: string,
@@ -39,8 +39,8 @@ export function isStore(path: string): boolean {
 }
 
 /**
- * Copies the files one after the other.
- * @throws RaftError `ERR_STORAGE_FAILED` when the store is written to meanwhile.
+ * Copies the files one by one.
+ * @throws RaftError `ERR_STORAGE_FAILED` if the store is written to during the copy.
  */
 async function copyUnchanged(path: string, copy: string): Promise<void> {
   const before = fileStamps(path);
@@ -50,7 +50,7 @@ async function copyUnchanged(path: string, copy: string): Promise<void> {
   throw new RaftError("ERR_STORAGE_FAILED", text);
 }
 
-/** A text that changes with every write to the store. */
+/** A fingerprint that changes with every write to the store. */
 function fileStamps(path: string): string {
   return filesOf(path)
     .map((file) => {

@@ -12,7 +12,7 @@ import { EMPTY_REPORT, type EntryReport, type ReadingDepth, type StoreReport } f
 
 /** How many keys are read at a time. */
 const KEYS_PER_READ = 1_000;
-/** How many records are read between two chances for a pause. */
+/** How many records are read between yields. */
 const PAUSE_EVERY = 256;
 const MAX_PROBLEMS = 20;
 
@@ -25,9 +25,9 @@ export interface InspectOptions {
 }
 
 /**
- * Reads a store and reports what is in it. With depth `all` it reads every table record, verifies the checksums, and
- * checks that the records match each other.
- * @yields the report so far, and how much of the work is done, from 0 to 1. The caller may pause then.
+ * Reads a store and reports its content. With depth `all`, it reads every table record, verifies the checksums, and
+ * checks that the records are consistent.
+ * @yields the report so far and the fraction of the work done, from 0 to 1, giving the caller a chance to pause.
  */
 export function* inspectRecords(
   records: RecordReader,
@@ -60,7 +60,7 @@ class Inspection {
     const format = this.#meta("format");
     this.#set({ format });
     if (format !== undefined && format > FORMAT) {
-      const remark = `written by a newer version, in format ${format}, of which nothing is known here`;
+      const remark = `written by a newer version, in format ${format}, which this version cannot read`;
       this.#set({ remarks: [...this.#report.remarks, remark] });
       return;
     }
@@ -148,12 +148,12 @@ class Inspection {
       const isUsed = key >= firstIndex + shift;
       const batch = this.#check(() => this.#batch(key, isUsed ? key - shift : undefined), isUsed);
       if (isUsed && batch !== undefined) {
-        // The store does not say at which position a log begins whose first entry is entry 1.
+        // The store does not record the start position of a log that begins with entry 1.
         if (isFirst && firstIndex === 1) next = { ...next, position: batchPosition(batch) };
         this.#checkOrder(batch, next);
         if (bounds !== undefined && termAt(bounds, batch.firstIndex) !== batch.term) {
           this.#problem(
-            `the entries ${batch.firstIndex}..${batch.lastIndex} have another term than the table "terms" says`,
+            `the entries ${batch.firstIndex}..${batch.lastIndex} have a term that disagrees with the table "terms"`,
           );
         }
         next = {
@@ -191,7 +191,7 @@ class Inspection {
     const { firstIndex, lastIndex, term, time } = batch;
     if (firstIndex !== next.index) this.#problem(`the entries ${next.index}..${firstIndex - 1} of the log are missing`);
     else if (batchPosition(batch) !== next.position || term < next.term || time < next.time) {
-      this.#problem(`the entries ${firstIndex}..${lastIndex} of the log do not fit those before them`);
+      this.#problem(`the entries ${firstIndex}..${lastIndex} of the log are inconsistent with those before them`);
     }
   }
 
@@ -241,7 +241,7 @@ class Inspection {
     const { info } = pointer;
     if (chunks === info.chunks && bytes === info.bytes) return;
     this.#problem(
-      `the snapshot of ${info.index} has ${chunks} chunks with ${bytes} sound bytes, of ${info.chunks} and ${info.bytes}`,
+      `the snapshot of ${info.index} has ${chunks} chunks with ${bytes} intact bytes, expected ${info.chunks} and ${info.bytes}`,
     );
   }
 

@@ -4,28 +4,28 @@ import { OverlaidRecords } from "../journal/overlaid.ts";
 import { type Place, Places } from "../journal/places.ts";
 import { journalPointer, readPending } from "../journal/recovery.ts";
 import { readPlace } from "../journal/value-files.ts";
+import { withoutCommits } from "../lmdb/commit-lock.ts";
 import { brokenFile } from "../lmdb/lmdb-records.ts";
 import { MAX_TABLES, placesIn, readerOf, type Tables } from "../lmdb/lmdb-tables.ts";
 import { loadLmdb } from "../lmdb/load-lmdb.ts";
-import { whileNobodyCommits } from "../lmdb/turns.ts";
 import type { ReadableRecords, Table } from "../tables/records.ts";
 
 /** The records of a store, as they were when it was opened. */
 export interface RecordReader extends ReadableRecords {
-  /** About how many records the table has. */
+  /** The approximate number of records in the table. */
   count(table: Table): number;
-  /** Says why the records in the journal could not be read, if there should be any. */
+  /** Why the journal's records could not be read, if some were expected. */
   readonly journalProblem: string | undefined;
   close(): Promise<void>;
 }
 
 /**
- * Opens a store to read it. LMDB trusts what it reads, so a damaged store can end the process here or at any read.
- * @param path the store's folder. It must contain a data file. If it has no lock file, LMDB creates one.
- * @param isShared whether others may have the store open and write to it, in this process or another. A commit of
- * theirs then waits until the store is open.
- * @throws RaftError `ERR_STORAGE_CORRUPT` when LMDB finds that the file is damaged; `ERR_STORAGE_FAILED` when another
- * process does not end its commit; the errors of LMDB and of the file system.
+ * Opens a store read-only. LMDB trusts what it reads, so a damaged store can crash the process here or on any read.
+ * @param path the store's folder, which must contain a data file. If it has no lock file, LMDB creates one.
+ * @param isShared whether a writer, in this process or another, may have the store open. Its commits then wait until
+ * this call has opened the store.
+ * @throws RaftError `ERR_STORAGE_CORRUPT` if LMDB finds the file damaged; `ERR_STORAGE_FAILED` if another process does
+ * not finish its commit; LMDB and file system errors.
  */
 export async function openForReading(path: string, isShared = true): Promise<RecordReader> {
   const { open } = await loadLmdb();
@@ -39,10 +39,10 @@ export async function openForReading(path: string, isShared = true): Promise<Rec
         maxDbs: MAX_TABLES,
       }),
     );
-  const root = isShared ? await whileNobodyCommits(path, openRoot) : openRoot();
+  const root = isShared ? await withoutCommits(path, openRoot) : openRoot();
   try {
     const tables = openTables(root);
-    const { records, places, journalProblem, transaction } = readAtOneMoment(root, tables, path);
+    const { records, places, journalProblem, transaction } = readConsistently(root, tables, path);
     return {
       get: (table, key) => {
         const place = places.find(table, key);
@@ -66,11 +66,11 @@ export async function openForReading(path: string, isShared = true): Promise<Rec
   }
 }
 
-/** How many times to read the journal, if the store's writer moves its records into the tables meanwhile. */
+/** How many times to read the journal if the writer keeps moving its records into the tables. */
 const MAX_ATTEMPTS = 10;
 
-/** Reads the tables as they are now, with the records of the journal laid over them. */
-function readAtOneMoment(root: Root, tables: Partial<Tables>, path: string) {
+/** Takes a consistent view of the tables, overlaid with the journal's records. */
+function readConsistently(root: Root, tables: Partial<Tables>, path: string) {
   for (let attempt = 1; ; attempt++) {
     const transaction = root.useReadTransaction();
     const base = { ...readerOf(tables, transaction), freeze: refuseToFreeze };
@@ -83,7 +83,7 @@ function readAtOneMoment(root: Root, tables: Partial<Tables>, path: string) {
       return { records, places, journalProblem, transaction };
     } catch (error) {
       const problem = brokenFile(error) ?? error;
-      // An error of the system says nothing about the state of the store.
+      // A system error says nothing about the state of the store.
       if (!(problem instanceof RaftError)) throw problem;
       journalProblem = problem.message;
     }

@@ -13,11 +13,11 @@ import {
 } from "../lmdb/page-format.ts";
 
 /*
- * Checks the pages of an LMDB file. LMDB trusts its pages: a wrong number in one can make it read or write outside its
- * memory, which ends the process. This code reads the pages as plain bytes, so a damaged page can do no harm here. It
- * finds everything that could mislead LMDB: a page that does not match its position, a page that is used twice, a page
- * that is in use and listed as free, and meta pages that do not follow each other. It does not check the content of the
- * records.
+ * Validates the pages of an LMDB file. LMDB trusts its pages: a wrong number in one can make it read or write out of
+ * bounds and crash the process. This code reads the pages as plain bytes, so a damaged page is harmless here. It
+ * detects everything that could mislead LMDB: a page that does not match its position, a page that is used twice, a
+ * page that is both in use and on the free list, and meta pages that are not consecutive. It does not check the content
+ * of the records.
  */
 
 /** No file can have this many pages. */
@@ -28,17 +28,17 @@ const MAX_MAP_BYTES = 2 ** 47;
 const MAX_DEPTH = 32;
 const MAX_PROBLEMS = 20;
 
-/** The number of the file's last transaction, and what is wrong with its pages. The list is empty if they are sound. */
+/** The file's last transaction, and the problems found in its pages. The list is empty if they are intact. */
 export interface PagesReport {
   readonly transaction: number;
   readonly problems: readonly string[];
 }
 
 /**
- * Checks the pages of the store in the folder `path`. If the store may be written to meanwhile, the result is only
- * valid when `transaction` is the same before and after; see {@link PagesReport}.
+ * Validates the pages of the store in the folder `path`. If the store may be written to concurrently, the result is
+ * valid only if `transaction` is the same before and after; see {@link PagesReport}.
  * @param depth with `metas`, only the two meta pages are checked.
- * @yields how much of the work is done, from 0 to 1. The caller may pause then.
+ * @yields the fraction of the work done, from 0 to 1, giving the caller a chance to pause.
  */
 export function* checkPages(path: string, depth: "all" | "metas"): Generator<number, PagesReport> {
   const descriptor = openSync(dataFile(path), "r");
@@ -61,22 +61,23 @@ function checkMetas(descriptor: number, problems: string[]): Meta | undefined {
   const bytes = fstatSync(descriptor).size;
   const [first, second] = readMetas(descriptor);
   if (first === undefined || second === undefined) {
-    problems.push("the meta pages are not those of a database of LMDB");
+    problems.push("the meta pages are not those of an LMDB database");
     return undefined;
   }
   const meta = first.transaction > second.transaction ? first : second;
   // Transactions write the two pages alternately, so their numbers differ by one. In a new file both are 0.
   const [even, odd] = [first.transaction, second.transaction];
-  const inTurn = (even === 0 && odd === 0) || (Math.abs(even - odd) === 1 && even % 2 === 0);
-  if (!inTurn) problems.push(`the meta pages are of transactions ${even} and ${odd}, which do not follow each other`);
-  const same = (["number", "flags", "version", "pageSize", "freeFlags", "mainFlags"] as const).filter(
+  const areConsecutive = (even === 0 && odd === 0) || (Math.abs(even - odd) === 1 && even % 2 === 0);
+  if (!areConsecutive)
+    problems.push(`the meta pages are of transactions ${even} and ${odd}, which are not consecutive`);
+  const differing = (["number", "flags", "version", "pageSize", "freeFlags", "mainFlags"] as const).filter(
     (field) => field !== "number" && first[field] !== second[field],
   );
-  if (same.length > 0) problems.push(`the meta pages differ in ${same.join(", ")}`);
+  if (differing.length > 0) problems.push(`the meta pages differ in ${differing.join(", ")}`);
   if (first.number !== 0 || second.number !== 1) problems.push("the meta pages have the wrong numbers");
   for (const { lastPage, mapBytes } of [first, second]) {
     if (lastPage >= MAX_PAGES || mapBytes > MAX_MAP_BYTES) {
-      problems.push(`a meta page speaks of ${lastPage} pages and ${mapBytes} bytes, in a file of ${bytes}`);
+      problems.push(`a meta page claims ${lastPage} pages and ${mapBytes} bytes, in a file of ${bytes}`);
     }
   }
   return meta;
@@ -84,16 +85,16 @@ function checkMetas(descriptor: number, problems: string[]): Meta | undefined {
 
 const META_BYTES = 168;
 /**
- * How many times to try to read both meta pages. A busy store commits some thousand times a second, and reading them
+ * How many times to try reading both meta pages. A busy store commits a few thousand times a second, and reading them
  * takes microseconds.
  */
-const MAX_READINGS = 1_000;
+const MAX_ATTEMPTS = 1_000;
 
-/** Reads both meta pages as of one moment. If a writer has changed the first one meanwhile, reads them again. */
+/** Reads both meta pages consistently, retrying if a writer changes the first one in between. */
 function readMetas(descriptor: number): readonly [Meta | undefined, Meta | undefined] {
   let first = parseMeta(read(descriptor, 0, META_BYTES));
   let second: Meta | undefined;
-  for (let reading = 0; first !== undefined && reading < MAX_READINGS; reading++) {
+  for (let attempt = 0; first !== undefined && attempt < MAX_ATTEMPTS; attempt++) {
     second = parseMeta(read(descriptor, first.pageSize, META_BYTES));
     const again = parseMeta(read(descriptor, 0, META_BYTES));
     if (again?.transaction === first.transaction) break;
@@ -176,9 +177,9 @@ class PageWalk {
     const { pageSize, transaction } = this.#meta;
     const bytes = read(this.#descriptor, number * pageSize, pageSize);
     const page = parsePage(bytes, kind);
-    const isSound =
+    const isValid =
       typeof page !== "string" && page.number === number && page.flags === kind && page.transaction <= transaction;
-    if (isSound) return page;
+    if (isValid) return page;
     const why = typeof page === "string" ? page : "its header is wrong";
     this.#problem(`page ${number} of ${name} is broken: ${why}`);
     return undefined;
@@ -200,8 +201,8 @@ class PageWalk {
   }
 
   /**
-   * Checks the pages that a long value has for itself.
-   * @returns where the value begins in the file, if it has such pages.
+   * Checks the overflow pages of a long value.
+   * @returns the value's offset in the file, if it has overflow pages.
    */
   #overflow({ bytes }: Page, { overflow, valueBytes }: Page["nodes"][number]): number | undefined {
     if (overflow === undefined) return undefined;
@@ -210,14 +211,14 @@ class PageWalk {
     const name = `a record on page ${u64(bytes, 0)}`;
     if (!this.#use(name, number, pages)) return undefined;
     const header = read(this.#descriptor, number * pageSize, PAGE_HEADER_BYTES);
-    const isSound =
+    const isValid =
       u64(header, 0) === number &&
       u64(header, 8) <= this.#meta.transaction &&
       transaction <= this.#meta.transaction &&
       header.readUInt16LE(18) === PageFlag.overflow &&
       header.readUInt32LE(20) === pages &&
       PAGE_HEADER_BYTES + valueBytes <= pages * pageSize;
-    if (!isSound) {
+    if (!isValid) {
       this.#problem(`page ${number}, with the value of ${name}, is broken: its header is wrong`);
       return undefined;
     }
@@ -231,9 +232,8 @@ class PageWalk {
   }
 
   /**
-   * Checks the lists of free pages. A list is a count, and then that many words. A word is the number of a free page;
-   * or it is negative, says how many consecutive pages are free, and is followed by the first of them; or it is 0 and
-   * has no meaning.
+   * Checks the free lists. A list is a count followed by that many words. A positive word is the number of a free page;
+   * a negative word is the length of a run of free pages, and is followed by the first of them; 0 is padding.
    */
   #checkFree(lists: readonly FreeList[]): void {
     let before = 0;
@@ -243,9 +243,7 @@ class PageWalk {
       const words = Math.floor(value.byteLength / 8);
       const count = words === 0 ? 0 : u64(value, 0);
       if (count > words - 1) {
-        this.#problem(
-          `list ${key} of free pages has room for less than its ${count} words, in ${value.byteLength} bytes`,
-        );
+        this.#problem(`list ${key} of free pages is too short for its ${count} words: ${value.byteLength} bytes`);
         continue;
       }
       for (let at = 1; at <= count; at++) {

@@ -6,34 +6,34 @@ import type { Durability } from "../store.ts";
 import { readingProgram } from "./reading-program.ts";
 import { EMPTY_REPORT, type EntryReport, type ReadingDepth, type StoreReport } from "./store-report.ts";
 
-/** What the process that reads a store has to do. */
+/** The task of the child process that reads a store. */
 export interface ReadingTask {
   /** The store's folder. */
   readonly path: string;
   readonly depth: ReadingDepth;
   /**
-   * Set to check a store before a peer opens it. The store must not be in use then. If it is sound, one record is
-   * written again, with this durability, to test that writing works. Without this option nothing is written.
+   * Set this to check a store before a peer opens it; the store must not be in use. If it is intact, one record is
+   * rewritten with this durability, to test that writing works. Without this option nothing is written.
    */
   readonly write?: Durability | undefined;
   /** The first and the last log entry to return. Only with depth `all`. */
   readonly entries?: readonly [from: number, to: number] | undefined;
-  /** Makes a backup and writes it to `output`, if the store was found to be sound. */
+  /** Writes a backup to `output`, if the store is found to be intact. */
   readonly backup?: BackupOrigin | undefined;
 }
 
 /** What the process reports. */
 export type ReadingEvent =
-  /** The process is about to open the store. If it dies after this, the store is the reason. */
+  /** The process is about to open the store. If it dies after this, the store is to blame. */
   | { readonly kind: "begun" }
-  /** What was found so far. Sent before a step that may end the process. */
+  /** The findings so far. Sent before a step that may crash the process. */
   | { readonly kind: "found"; readonly report: StoreReport }
-  /** What was found so far, and how much of the work is done. */
+  /** The findings so far, and the fraction of the work done. */
   | { readonly kind: "progress"; readonly part: number; readonly report: StoreReport }
   | { readonly kind: "entries"; readonly entries: readonly EntryReport[] }
   | { readonly kind: "done"; readonly report: StoreReport }
   /**
-   * The system has refused to read the store, or to write the backup. This says nothing about the state of the store.
+   * A system error prevented reading the store or writing the backup. This says nothing about the state of the store.
    */
   | {
       readonly kind: "failed";
@@ -45,32 +45,30 @@ export type ReadingEvent =
     };
 
 export interface ReadingOptions {
-  /** Ends the process when it aborts. */
+  /** Aborting it kills the process. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Called several times a second with the part of the work that is done, from 0 to 1. Never called if the work is done
+   * Called several times a second with the fraction of the work done, from 0 to 1. Not called if the work finishes
    * sooner.
    */
   readonly onProgress?: ((part: number) => void) | undefined;
-  /** Called with the entries that the task asks for, in order. */
+  /** Called with the requested entries, in order. */
   readonly onEntries?: ((entries: readonly EntryReport[]) => void) | undefined;
   /** Where the backup goes: a file descriptor, or a function that is called with a stream to read it from. */
   readonly output?: number | ((stream: Readable) => void) | undefined;
 }
 
-/**
- * The signals with which a process ends that has followed a damaged page. Any other signal was sent by another process.
- */
+/** The signals that kill a process which has followed a damaged page. Any other signal came from another process. */
 const CRASHES: ReadonlySet<string> = new Set(["SIGBUS", "SIGSEGV", "SIGABRT", "SIGFPE", "SIGILL", "SIGTRAP", "SIGSYS"]);
 
 /**
- * Reads a store in a process of its own, since a damaged page can end the process that reads it. The store may be in
- * use, unless the task asks for a write.
- * @returns what was found. If the store has ended the process, this is what was found before, with a problem that says
- * so.
- * @throws RaftError `ERR_STORAGE_FAILED` when the store could not be read for another reason: the process could not be
- * started, it was killed, or the files cannot be opened; `ERR_STORAGE_FULL` when the task asks for a write and the disk
- * is full; either of them when the backup cannot be written; `ERR_ABORTED` when the signal aborts.
+ * Reads a store in a child process, since a damaged page can crash its reader. The store may be in use, unless the task
+ * includes a write.
+ * @returns the findings. If the store crashed the process, these are the findings up to then, plus a problem that
+ * reports the crash.
+ * @throws RaftError `ERR_STORAGE_FAILED` if the store could not be read for another reason: the process could not be
+ * started, it was killed, or the files cannot be opened; `ERR_STORAGE_FULL` if the task includes a write and the disk
+ * is full; either of them if the backup cannot be written; `ERR_ABORTED` if the signal is aborted.
  */
 export async function readStore(task: ReadingTask, options: ReadingOptions = {}): Promise<StoreReport> {
   const { signal } = options;
@@ -87,8 +85,7 @@ export async function readStore(task: ReadingTask, options: ReadingOptions = {})
 
 function start(task: ReadingTask, { output }: ReadingOptions): ChildProcess {
   const { module, execArgv } = readingProgram();
-  // The process gets none of the options that this one was started with, such as preloaded modules or the debugger's
-  // port.
+  // The child inherits none of this process's options, such as preloaded modules or the debugger's port.
   const { NODE_OPTIONS: _, ...env } = process.env;
   try {
     const child = fork(module, [JSON.stringify(task)], {
@@ -114,29 +111,29 @@ function outcome(child: ChildProcess, task: ReadingTask, options: ReadingOptions
     child.stderr?.setEncoding("utf8").on("data", (text: string) => {
       stderr = (stderr + text).slice(-STDERR_LENGTH);
     });
-    child.on("message", (notice: ReadingEvent) => {
-      switch (notice.kind) {
+    child.on("message", (event: ReadingEvent) => {
+      switch (event.kind) {
         case "begun":
           begun = true;
           break;
         case "found":
-          report = notice.report;
+          report = event.report;
           break;
         case "progress":
-          report = notice.report;
-          onProgress?.(notice.part);
+          report = event.report;
+          onProgress?.(event.part);
           break;
         case "entries":
-          onEntries?.(notice.entries);
+          onEntries?.(event.entries);
           break;
         case "done":
-          end = () => resolve(notice.report);
+          end = () => resolve(event.report);
           break;
         case "failed":
-          end = () => reject(refused(task, notice));
+          end = () => reject(errorOf(task, event));
           break;
         default:
-          notice satisfies never;
+          event satisfies never;
       }
     });
     // Emitted instead of "close" if the process could not be started.
@@ -149,22 +146,22 @@ function outcome(child: ChildProcess, task: ReadingTask, options: ReadingOptions
       if (signal?.aborted) reject(aborted(task));
       else if (end !== undefined) end();
       else if (begun && (killedBy === null || CRASHES.has(killedBy))) {
-        const problem = `reading the store killed the process that did it (${how})`;
+        const problem = `the store crashed the process that was reading it (${how})`;
         resolve({ ...report, problems: [...report.problems, problem] });
-      } else reject(failed(task, `the process that reads it was ended (${how}) ${lastLine(stderr)}`));
+      } else reject(failed(task, `the process that reads it was terminated (${how}) ${errorLine(stderr)}`));
     });
   });
 }
 
 const STDERR_LENGTH = 4_096;
 
-/** The line with the message, in what Node prints about an uncaught error. */
-function lastLine(stderr: string): string {
+/** Extracts the message line from what Node prints for an uncaught error. */
+function errorLine(stderr: string): string {
   return /^\w*Error.*$/m.exec(stderr)?.[0] ?? "";
 }
 
-function refused(task: ReadingTask, notice: ReadingEvent & { kind: "failed" }): RaftError {
-  const { what, message, code, isFull } = notice;
+function errorOf(task: ReadingTask, event: ReadingEvent & { kind: "failed" }): RaftError {
+  const { what, message, code, isFull } = event;
   const cause = code === undefined ? undefined : Object.assign(new Error(message), { code });
   if (what === "store") return isFull ? full(task, message) : failed(task, message, cause);
   return new RaftError(isFull ? "ERR_STORAGE_FULL" : "ERR_STORAGE_FAILED", `the backup cannot be written: ${message}`);
@@ -176,9 +173,9 @@ function failed({ path }: ReadingTask, why: string, cause?: unknown): RaftError 
 }
 
 function full({ path }: ReadingTask, why: string): RaftError {
-  return new RaftError("ERR_STORAGE_FULL", `the store at ${path} is not opened while its disk is full: ${why}`);
+  return new RaftError("ERR_STORAGE_FULL", `the store at ${path} cannot be opened while its disk is full: ${why}`);
 }
 
 function aborted({ path }: ReadingTask): RaftError {
-  return new RaftError("ERR_ABORTED", `the reading of the store at ${path} was ended`);
+  return new RaftError("ERR_ABORTED", `reading the store at ${path} was aborted`);
 }

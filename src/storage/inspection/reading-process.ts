@@ -14,20 +14,19 @@ import type { ReadingEvent, ReadingTask } from "./read-store.ts";
 import { StdoutError, writeOut } from "./stdout.ts";
 import { EMPTY_REPORT, type EntryReport, type StoreReport } from "./store-report.ts";
 
-// The program that reads a store, in a process that a damaged store may end at any moment. See read-store.ts, which
-// starts it.
+// The child process that reads a store; a damaged store may crash it at any moment. read-store.ts starts it.
 
-/** How long to work without a pause. In a pause the process notices that the one that started it has died. */
-const MAX_TURN_MS = 50;
+/** How long to work before yielding to the event loop, which is when the process notices that its parent has died. */
+const MAX_SLICE_MS = 50;
 const REPORT_EVERY_MS = 250;
-/** About how much of the work it is to check the pages, from 0 to 1. */
-const PAGES_PART = 0.2;
-/** How many times to check the pages, if the store is written to meanwhile. */
+/** The approximate fraction of the work spent checking pages. */
+const PAGES_FRACTION = 0.2;
+/** How many times to check the pages if the store is being written to. */
 const MAX_ATTEMPTS = 3;
 
-// Ctrl+C in a terminal reaches this process too. The process that started it decides what to do then.
+// Ctrl+C in a terminal reaches this process too. The parent decides how to handle it.
 process.on("SIGINT", () => {});
-// The process that started this one has died.
+// The parent has died.
 process.on("disconnect", () => process.exit());
 
 class Reading {
@@ -45,8 +44,8 @@ class Reading {
     const { path, write } = this.#task;
     if (!(await this.#hasFile())) return;
     await this.#pages();
-    // An inspection continues as far as possible. But if a peer is to use the store, one problem is enough to refuse
-    // it.
+    // An inspection continues as far as possible, but one problem is enough to reject a store that a peer is about to
+    // use.
     if (this.report.problems.length > 0 && write !== undefined) return;
     await send({ kind: "found", report: this.report });
     await this.#records();
@@ -80,12 +79,12 @@ class Reading {
     for (let attempt = 1; ; attempt++) {
       const walk = checkPages(path, depth === "all" ? "all" : "metas");
       let step = walk.next();
-      for (; !step.done; step = walk.next()) await this.#pauseIfDue(step.value * PAGES_PART);
+      for (; !step.done; step = walk.next()) await this.#pauseIfDue(step.value * PAGES_FRACTION);
       const { transaction, problems } = step.value;
-      const isStill = write !== undefined || transactionOf(path) === transaction;
-      if (isStill || problems.length === 0) return this.#problem(...problems);
+      const isUnchanged = write !== undefined || transactionOf(path) === transaction;
+      if (isUnchanged || problems.length === 0) return this.#problem(...problems);
       if (attempt < MAX_ATTEMPTS) continue;
-      this.#remark("its pages were not checked, since it was written to all the time; its records were");
+      this.#remark("its pages were not checked, since it was being written to continuously; its records were");
       return;
     }
   }
@@ -102,7 +101,7 @@ class Reading {
       let step = walk.next();
       for (; !step.done; step = walk.next()) {
         this.report = merged(problems, remarks, step.value.report);
-        await this.#pauseIfDue(PAGES_PART + (1 - PAGES_PART) * step.value.part);
+        await this.#pauseIfDue(PAGES_FRACTION + (1 - PAGES_FRACTION) * step.value.part);
       }
       this.report = merged(problems, remarks, step.value);
       if (backup !== undefined && this.report.problems.length === 0) await this.#backUp(records, backup);
@@ -120,9 +119,9 @@ class Reading {
   }
 
   /**
-   * Tests writing by setting a record to the value that it has. This uses LMDB's list of free pages, and goes all the
-   * way to the disk. It does not touch the journal: this process may live a moment longer than the app, and another one
-   * may be using the store by then.
+   * Tests writing by rewriting a record with its current value. This exercises LMDB's free list and goes all the way to
+   * the disk. It does not touch the journal: this process may briefly outlive the app, and another process may be using
+   * the store by then.
    */
   async #write(path: string, durability: Durability): Promise<void> {
     const records = await openEnvironment({ path, durability, gate: noGate });
@@ -133,7 +132,7 @@ class Reading {
       if (value !== undefined) records.commit([{ table: "meta", key: "format", value }]);
     } catch (error) {
       if (isCorrupt(error)) throw error;
-      // Probably the disk is full. The store is sound, and opening it reports the error if it is still there.
+      // The disk is probably full. The store is intact, and opening it will report the error if it persists.
       this.#remark(`it could not be written to: ${error instanceof Error ? error.message : String(error)}`);
     } finally {
       await records.close().catch(() => {});
@@ -143,11 +142,11 @@ class Reading {
   /** Sends a report if one is due, and pauses if this process has worked for long enough. */
   async #pauseIfDue(part: number): Promise<void> {
     const now = performance.now();
-    if (this.#entries.length >= ENTRIES_PER_NOTICE) await this.#sendEntries();
+    if (this.#entries.length >= ENTRIES_PER_EVENT) await this.#sendEntries();
     if (now - this.#reportedAt >= REPORT_EVERY_MS) {
       await send({ kind: "progress", part, report: this.report });
       this.#reportedAt = now;
-    } else if (now - this.#pausedAt < MAX_TURN_MS) return;
+    } else if (now - this.#pausedAt < MAX_SLICE_MS) return;
     await pause();
     this.#pausedAt = performance.now();
   }
@@ -158,7 +157,7 @@ class Reading {
   }
 }
 
-const ENTRIES_PER_NOTICE = 1_000;
+const ENTRIES_PER_EVENT = 1_000;
 
 function merged(problems: readonly string[], remarks: readonly string[], report: StoreReport): StoreReport {
   return { ...report, problems: [...problems, ...report.problems], remarks: [...remarks, ...report.remarks] };
@@ -173,11 +172,11 @@ function isCorrupt(error: unknown): error is RaftError {
   return error instanceof RaftError && error.code === "ERR_STORAGE_CORRUPT";
 }
 
-function send(notice: ReadingEvent): Promise<void> {
+function send(event: ReadingEvent): Promise<void> {
   return new Promise((resolve) => {
     if (process.send === undefined) resolve();
-    // An error means that the other process has gone, which the event "disconnect" reports too.
-    else process.send(notice, undefined, {}, () => resolve());
+    // An error means that the parent is gone, which the "disconnect" event also reports.
+    else process.send(event, undefined, {}, () => resolve());
   });
 }
 
@@ -193,10 +192,10 @@ try {
     const { report } = reading;
     await send({ kind: "done", report: { ...report, problems: [...report.problems, message] } });
   } else {
-    const isOfBackup = error instanceof StdoutError;
-    const cause = isOfBackup ? error.cause : error;
+    const isBackupError = error instanceof StdoutError;
+    const cause = isBackupError ? error.cause : error;
     const { code } = cause as { readonly code?: string | number };
-    await send({ kind: "failed", what: isOfBackup ? "backup" : "store", message, code, isFull: isFull(cause) });
+    await send({ kind: "failed", what: isBackupError ? "backup" : "store", message, code, isFull: isFull(cause) });
   }
 }
 process.exit();

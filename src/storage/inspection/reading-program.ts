@@ -2,7 +2,7 @@ import { fileURLToPath } from "node:url";
 import { checkHome, isSource, ownModule, resolvePackage } from "../../home.ts";
 
 /**
- * The program of the process that reads a store, and the options that Node needs to run it: under tsx and vitest it is
+ * The entry point of the process that reads a store, and the Node options needed to run it: under tsx and vitest it is
  * TypeScript.
  */
 export function readingProgram(): { readonly module: string; readonly execArgv: string[] } {

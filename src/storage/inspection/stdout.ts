@@ -6,14 +6,14 @@ export class StdoutError extends Error {
 }
 
 const STDOUT = 1;
-// Errors reach the caller of `writeOut`. Without a listener they would end the process too.
+// Errors reach the caller of `writeOut`. Without a listener they would also crash the process.
 process.stdout.on("error", () => {});
 let isFile: boolean | undefined;
 
 /**
- * Writes all bytes to stdout. Resolves when the system has them. If stdout is a file, `process.stdout` would not notice
- * that a full disk has taken only a part.
- * @throws StdoutError when stdout is closed, or the disk fails.
+ * Writes all bytes to stdout, and resolves once the system has accepted them. If stdout is a file, `process.stdout`
+ * would not notice a short write on a full disk.
+ * @throws StdoutError if stdout is closed or the disk fails.
  */
 export async function writeOut(parts: readonly Uint8Array[]): Promise<void> {
   isFile ??= fstatSync(STDOUT).isFile();

@@ -6,9 +6,7 @@ import type { AppliedState, StoreIdentity } from "../store.ts";
 
 /** What is in a store, as plain data. A field is undefined if it cannot be read, and `problems` says why. */
 export interface StoreReport {
-  /**
-   * The version of the layout of the tables. If it is later than this version of flotilla knows, nothing else is read.
-   */
+  /** The version of the table layout. If it is newer than this version of flotilla supports, nothing else is read. */
   readonly format: number | undefined;
   readonly identity: StoreIdentity | undefined;
   /** How many times a peer has opened the store. */
@@ -22,8 +20,8 @@ export interface StoreReport {
   /** Which entries the state of a durable state machine includes. Also undefined if there is no such state. */
   readonly applied: AppliedState | undefined;
   /**
-   * The number of table records whose checksums are right and wrong. `unused` counts those among them that only wait to
-   * be removed.
+   * The numbers of table records with valid and invalid checksums. `unused` counts those among them that are awaiting
+   * removal.
    */
   readonly records: { readonly good: number; readonly bad: number; readonly unused: number };
   /** What is wrong with the store. Empty if nothing was found. Only the first problems are listed. */
@@ -39,7 +37,7 @@ export interface LogReport {
   readonly lastIndex: number;
   /** The terms of all entries, in order. The first run also covers the entry before `firstIndex`. */
   readonly terms: readonly TermRun[];
-  /** The number of batches, and their size together. Undefined if they were not all read. */
+  /** The number of batches and their total size in bytes. Undefined if they were not all read. */
   readonly batches: number | undefined;
   readonly bytes: number | undefined;
 }

@@ -13,7 +13,7 @@ export function journalFile(path: string): string {
 
 /**
  * Reads a whole journal file. Undefined if the file is missing or has the wrong size.
- * @throws the errors of the file system.
+ * @throws file system errors.
  */
 export function journalBytes(path: string): Uint8Array | undefined {
   const file = journalFile(path);
@@ -22,29 +22,24 @@ export function journalBytes(path: string): Uint8Array | undefined {
   return bytes.byteLength === JOURNAL_BYTES ? bytes : undefined;
 }
 
-/**
- * A journal file. It has its full size from the beginning, so that a write never has to allocate blocks of the disk.
- */
+/** A journal file. It is preallocated, so that a write never has to allocate disk blocks. */
 export class JournalFile {
   readonly #descriptor: number;
 
   /**
-   * Opens the file. Creates it anew if it is missing or has the wrong size.
-   * @throws the errors of the file system. An old journal may be lost then.
+   * Opens the file, recreating it if it is missing or has the wrong size.
+   * @throws file system errors, after which an old journal may be lost.
    */
   constructor(path: string) {
     const file = journalFile(path);
-    if (!isWhole(file)) writeZeros(file, JOURNAL_BYTES);
+    if (!hasFullSize(file)) writeZeros(file, JOURNAL_BYTES);
     // An existing file is flushed too, since the process that created it may have died before it did so.
     syncFile(file);
     syncFolder(path);
     this.#descriptor = openSync(file, "r+");
   }
 
-  /**
-   * Writes the bytes of `journal` from `from` up to `to` to the same positions in the file. On return they are on the
-   * disk.
-   */
+  /** Writes the range [`from`, `to`) of `journal` to the same offsets in the file. It is durable on return. */
   write(journal: Uint8Array, from: number, to: number): void {
     for (let at = from; at < to; ) at += writeSync(this.#descriptor, journal, at, to - at, at);
     fdatasyncSync(this.#descriptor);
@@ -55,6 +50,6 @@ export class JournalFile {
   }
 }
 
-function isWhole(file: string): boolean {
+function hasFullSize(file: string): boolean {
   return statSync(file, { throwIfNoEntry: false })?.size === JOURNAL_BYTES;
 }

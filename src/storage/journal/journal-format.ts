@@ -6,8 +6,8 @@ import type { JournalPointer } from "../tables/layout.ts";
 import { isLongTable, type LongTable, type RecordWrite, type Table } from "../tables/records.ts";
 
 /*
- * The format of the journal. The file consists of blocks. Each commit is one journal record, which begins at the
- * beginning of a block, so that no write touches the bytes of an earlier commit.
+ * The format of the journal. The file consists of blocks. Each commit is one journal record, which starts on a
+ * block boundary, so that no write touches the bytes of an earlier commit.
  *
  *     record   0 u32 checksum    CRC-32 of the bytes after it
  *              4 u32 length      of the record, without the long values after it
@@ -20,17 +20,19 @@ import { isLongTable, type LongTable, type RecordWrite, type Table } from "../ta
  *                    length      u32, of the value; missing in a removal
  *                    value       missing in a removal
  *
- * All numbers are little-endian. When the tables have all records, the next one is written to the first block again.
- * Records that are left from before are recognized by their lower numbers.
+ * All numbers are little-endian. Once all records are in the tables, the journal wraps to its first block.
+ * Stale records are recognized by their lower numbers.
  *
  * A record with long values is written to a value file instead. It has the next number of the same sequence. In place
  * of each long value it has only the checksum, which is the first four bytes of that value. The long values begin at
- * the next block, one directly after the other, and stay there after the tables have the record.
+ * the next block, back to back, and stay there after the record has been moved into the tables.
  */
 
-/** The size of a block: what a disk writes at once, and what the system caches as one page. */
+/** The block size: the unit that a disk writes and the system caches as one page. */
 export const BLOCK_BYTES = 4_096;
-/** The version of this format. Only the version of flotilla that wrote a journal of another format can read it. */
+/**
+ * The version of this format. A journal in another format can be read only by the version of flotilla that wrote it.
+ */
 export const JOURNAL_FORMAT = 3;
 /** The size of a journal's id. */
 export const ID_BYTES = 8;
@@ -62,7 +64,7 @@ const MIN_LONG_BYTES = 2 << 10;
 export interface LongValue {
   readonly table: LongTable;
   readonly key: number;
-  /** Where the value begins, counted from the beginning of the buffer that has the record. */
+  /** The value's offset in the buffer that contains the record. */
   readonly at: number;
   readonly byteLength: number;
 }
@@ -70,7 +72,7 @@ export interface LongValue {
 /** A journal record, in the journal or in a value file. */
 export interface JournalRecord {
   readonly number: number;
-  /** The values are views of the journal's bytes. In place of long values they are empty. */
+  /** The values are views of the journal's bytes. Long values are empty here. */
   readonly writes: readonly RecordWrite[];
   readonly long: readonly LongValue[];
   /** The first block after the record and its long values. */
@@ -98,10 +100,10 @@ export function recordBytes(writes: readonly RecordWrite[]): number {
 }
 
 /**
- * Writes a journal record into `journal`.
- * @param at the beginning of a block.
- * @param keepsLong whether to treat long values like all others. If false, the caller writes them after the record.
- * @returns undefined if there is not enough room. The bytes from `at` on may have changed then.
+ * Encodes a journal record into `journal`.
+ * @param at the start of a block.
+ * @param keepsLong whether to inline long values like all others. If false, the caller writes them after the record.
+ * @returns undefined if the record does not fit. The bytes from `at` on may have been overwritten in that case.
  */
 export function encodeJournalRecord(
   journal: Uint8Array,
@@ -111,8 +113,8 @@ export function encodeJournalRecord(
   writes: readonly RecordWrite[],
   keepsLong = true,
 ): JournalRecord | undefined {
-  const room = journal.byteLength;
-  if (at + WRITES_AT > room) return undefined;
+  const capacity = journal.byteLength;
+  if (at + WRITES_AT > capacity) return undefined;
   const written: RecordWrite[] = [];
   const longValues: Omit<LongValue, "at">[] = [];
   let next = at + WRITES_AT;
@@ -120,7 +122,7 @@ export function encodeJournalRecord(
     const { table, key, value, append } = write;
     const isSeparate = !keepsLong && isLong(write);
     const textKey = typeof key === "string" ? keyBytes(key) : undefined;
-    if (next + writeBytes(textKey, value, isSeparate) > room) return undefined;
+    if (next + writeBytes(textKey, value, isSeparate) > capacity) return undefined;
     journal[next++] =
       TABLES.indexOf(table) |
       (append === true ? APPEND_BIT : 0) |
@@ -160,8 +162,8 @@ export function encodeJournalRecord(
 }
 
 /**
- * Reads the journal record that begins at `at`. Undefined if there is none, if it is damaged or cut off, or if it
- * belongs to another journal.
+ * Decodes the journal record at `at`. Undefined if there is none, if it is damaged or truncated, or if it belongs to
+ * another journal.
  */
 export function decodeJournalRecord(journal: Uint8Array, at: number, id: Uint8Array): JournalRecord | undefined {
   const number = numberAt(journal, at, id);
@@ -203,11 +205,11 @@ export function decodeJournalRecord(journal: Uint8Array, at: number, id: Uint8Ar
     next += byteLength;
   }
   const places = placeLongValues(end, longValues);
-  const areWhole = places.long.every(({ table, key, at: from, byteLength }, nth) => {
+  const areIntact = places.long.every(({ table, key, at: from, byteLength }, nth) => {
     const value = journal.subarray(from, from + byteLength);
     return value.byteLength === byteLength && isSealed(table, key, value, longValues[nth]?.checksum ?? 0);
   });
-  return areWhole ? { number, writes, ...places } : undefined;
+  return areIntact ? { number, writes, ...places } : undefined;
 }
 
 /**
@@ -219,7 +221,7 @@ function numberAt(journal: Uint8Array, at: number, id: Uint8Array): number {
   return getFloat64(journal, at + NUMBER_AT);
 }
 
-/** Says where the long values of a record are that ends at `recordEnd`. */
+/** Computes the offsets of the long values that follow a record ending at `recordEnd`. */
 function placeLongValues(
   recordEnd: number,
   longValues: readonly Omit<LongValue, "at">[],
@@ -241,17 +243,17 @@ function writeBytes(textKey: Uint8Array | undefined, value: Uint8Array | undefin
 }
 
 /**
- * Reads the journal records that the tables do not have yet, in order. A last record that is cut off is ignored: its
- * commit never returned, so nobody was told that it was written.
+ * Reads, in order, the journal records that are not in the tables yet. A torn last record is ignored: its commit never
+ * returned, so it was never acknowledged.
  *
- * A record is written only after the one before it is on the disk. The last one can be readable and still not be on the
- * disk: the process may have died before the flush, or the flush may have failed. After a failed flush Linux treats the
- * pages as written, so reads return data that the disk never got, and no later flush writes it. So the last record is
- * returned with its long values included, and the caller has to write them again in another place.
+ * A record is written only after its predecessor is durable. The last one may be readable without being durable: the
+ * process may have died before the flush, or the flush may have failed. After a failed flush Linux marks the pages
+ * clean, so reads return data that never reached the disk, and no later flush writes it. The last record is therefore
+ * returned with its long values inlined, and the caller must rewrite them elsewhere.
  * @param values the content of the value files in the pointer's row. A missing file is empty.
- * @param upTo records after this one may follow a gap. When the files are read while the store is written to, they may
- * be found although earlier ones were missed. By default every gap is an error.
- * @throws RaftError `ERR_STORAGE_CORRUPT` when a record is missing or damaged, and a later one exists.
+ * @param upTo records after this one may follow a gap: a reader that races with the writer may see them while missing
+ * earlier ones. By default every gap is an error.
+ * @throws RaftError `ERR_STORAGE_CORRUPT` if a record is missing or damaged and a later one exists.
  */
 export function readJournal(
   journal: Uint8Array,
@@ -288,7 +290,7 @@ export function readJournal(
       if (number <= last || number > upTo) continue;
       const stray = decodeJournalRecord(part.bytes, part.at, id);
       if (stray === undefined) continue;
-      throw corrupt(`the journal has a record ${stray.number}, but record ${last + 1} before it is missing or broken`);
+      throw corrupt(`the journal has a record ${stray.number}, but record ${last + 1} before it is missing or damaged`);
     }
   }
   return records.map((record, nth) => (nth === records.length - 1 ? withLongValues(record, lastBytes) : record));

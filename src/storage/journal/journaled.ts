@@ -30,26 +30,26 @@ import { journalPointer, readPending } from "./recovery.ts";
 import { ValueFiles } from "./value-files.ts";
 
 /**
- * A commit whose long values take at least this many bytes together is written to a value file. Its long values are
- * then written once, and not first to the journal and again to the tables.
+ * A commit whose long values total at least this many bytes is written to a value file. Its long values are then
+ * written only once, rather than to the journal and again to the tables.
  */
 const MIN_BYTES_FOR_VALUE_FILE = 8 << 10;
 /**
- * A commit whose other values take at least this many bytes together goes directly into the tables. With that much
- * data, the second flush of LMDB makes little difference.
+ * A commit whose other values total at least this many bytes goes directly into the tables. With that much data, LMDB's
+ * second flush makes little difference.
  */
 const MIN_BYTES_FOR_TABLES = 128 << 10;
-/** The most removals that may be pending. Each makes reading a range of keys a little slower. */
+/** The maximum number of pending removals. Each slows down range reads a little. */
 const MAX_PENDING_REMOVALS = 1_024;
 /** About how many bytes one transaction moves from the value files into the tables. */
 const MOVE_BYTES = 16 << 20;
 
 /**
- * Opens the tables of the store in the folder `path`, and recovers what the journal and the value files have in
- * addition. With durability `disk`, the returned records use a journal. LMDB waits for the disk twice in each commit,
- * first for its pages and then for the meta page that refers to them. A journal waits once.
- * @throws RaftError `ERR_STORAGE_CORRUPT`; `ERR_STORAGE_LOST` when another version of flotilla left a journal that is
- * still needed; the errors of LMDB and of the file system.
+ * Opens the tables of the store in the folder `path`, and recovers any further writes from the journal and the value
+ * files. With durability `disk`, the returned records use a journal: an LMDB commit flushes twice, first its pages and
+ * then the meta page that refers to them, whereas the journal flushes once.
+ * @throws RaftError `ERR_STORAGE_CORRUPT`; `ERR_STORAGE_LOST` if another version of flotilla left a journal that is
+ * still needed; LMDB and file system errors.
  */
 export async function openJournaled(options: EnvironmentOptions): Promise<Records> {
   const { path, durability, gate } = options;
@@ -66,10 +66,10 @@ export async function openJournaled(options: EnvironmentOptions): Promise<Record
     const files = { journal: gate.run(() => new JournalFile(path)), values: new ValueFiles(path, gate) };
     try {
       const id = randomBytes(ID_BYTES);
-      const row = files.values.choose(places.files, () => base.isRead());
-      // This commit gives the tables all records of the old journal, and names a new one.
+      const row = files.values.choose(places.files, () => base.hasReaders());
+      // This commit moves all records of the old journal into the tables, and points to a new journal.
       base.commit([...writes, metaWrite("journal", pointerOf(id, 0, row))], places.takeChanges());
-      files.values.removeUnused(places.files, () => base.isRead(), Number.POSITIVE_INFINITY);
+      files.values.removeUnused(places.files, () => base.hasReaders(), Number.POSITIVE_INFINITY);
       return new JournaledRecords(base, files, places, id, gate);
     } catch (error) {
       gate.run(() => files.journal.close());
@@ -103,7 +103,7 @@ function moveLongValues(base: TableRecords, files: ValueFiles, places: Places): 
     if (bytes >= MOVE_BYTES) commit();
   }
   commit();
-  files.clear(() => base.isRead());
+  files.clear(() => base.hasReaders());
 }
 
 interface Files {
@@ -112,13 +112,13 @@ interface Files {
 }
 
 /**
- * Tables with a journal in front of them.
+ * Tables behind a write-ahead journal.
  *
- * A commit is one write to the journal. Its writes are then pending: they are also kept in memory, until the journal is
- * full. Then one transaction puts all pending writes into the tables, together with the number of the last journal
- * record.
+ * A commit is one write to the journal. Its writes are then pending: they are also kept in memory until the journal is
+ * full. At that point one transaction checkpoints all pending writes into the tables, together with the number of the
+ * last journal record.
  *
- * Long values are written to a value file. They stay there, and the table `places` says where they are.
+ * Long values are written to a value file and stay there; the table `places` records where they are.
  */
 class JournaledRecords implements Records {
   readonly #base: TableRecords;
@@ -128,7 +128,7 @@ class JournaledRecords implements Records {
   readonly #gate: Gate;
   /** The content of the journal file. The values of pending writes are views of it. */
   readonly #journal = new Uint8Array(JOURNAL_BYTES);
-  /** The memory that records of value files share for their headers. */
+  /** A buffer reused for the headers of records in value files. */
   readonly #block = new Uint8Array(BLOCK_BYTES);
   readonly #overlaid: OverlaidRecords;
   /** The number of the last journal record, or of the last commit that bypassed the journal. */
@@ -136,7 +136,7 @@ class JournaledRecords implements Records {
   /** Where the next record begins in the journal. */
   #at = 0;
   #hasFailed = false;
-  readonly #isRead = () => this.#base.isRead();
+  readonly #hasReaders = () => this.#base.hasReaders();
 
   constructor(base: TableRecords, files: Files, places: Places, id: Buffer, gate: Gate) {
     this.#base = base;
@@ -156,7 +156,7 @@ class JournaledRecords implements Records {
         if (isLong(write)) long += bytes;
         else short += bytes;
       }
-      if (short >= MIN_BYTES_FOR_TABLES) this.#movePending(writes);
+      if (short >= MIN_BYTES_FOR_TABLES) this.#checkpoint(writes);
       else if (long >= MIN_BYTES_FOR_VALUE_FILE) this.#appendLong(writes, long, short);
       else this.#append(writes);
     } catch (error) {
@@ -191,8 +191,8 @@ class JournaledRecords implements Records {
   }
 
   /**
-   * Puts the pending writes into the tables, so that the next start needs no journal. After a failed commit they are
-   * left where they are: they are on the disk, and the next start recovers them.
+   * Checkpoints the pending writes, so that the next start needs no journal. After a failed commit they are left in the
+   * journal: they are durable, and the next start recovers them.
    */
   async close(): Promise<void> {
     try {
@@ -217,7 +217,7 @@ class JournaledRecords implements Records {
       ? encodeJournalRecord(this.#journal, this.#at, this.#id, this.#number + 1, writes)
       : undefined;
     if (record === undefined) {
-      this.#movePending(writes);
+      this.#checkpoint(writes);
       return;
     }
     this.#gate.run(() => this.#files.journal.write(this.#journal, this.#at, record.end));
@@ -231,8 +231,9 @@ class JournaledRecords implements Records {
     const bytes = roundUpToBlock(recordBytes(writes));
     // Short values stay in the header while they are pending.
     const header = short === 0 && bytes === BLOCK_BYTES ? this.#block.fill(0) : new Uint8Array(bytes);
-    if (this.#overlaid.removals >= MAX_PENDING_REMOVALS) this.#movePending([]);
-    while (!values.findRoom(header.byteLength + long, this.#isRead, () => this.#places.files)) this.#movePending([]);
+    if (this.#overlaid.removals >= MAX_PENDING_REMOVALS) this.#checkpoint([]);
+    while (!values.findSpace(header.byteLength + long, this.#hasReaders, () => this.#places.files))
+      this.#checkpoint([]);
     const record = encodeJournalRecord(header, 0, this.#id, this.#number + 1, writes, false);
     invariant(record !== undefined, () => `a record takes more than its ${header.byteLength} bytes`);
     const parts: Uint8Array[] = [header];
@@ -248,14 +249,14 @@ class JournaledRecords implements Records {
   }
 
   /**
-   * Puts the pending writes into the tables, and `writes` after them, and starts the journal again. `writes` count as a
-   * journal record and get a number. Later records therefore only continue tables that have `writes`.
+   * Moves the pending writes into the tables, followed by `writes`, and restarts the journal. `writes` counts as a
+   * journal record and gets a number, so later records can only be replayed onto tables that contain it.
    */
-  #movePending(writes: readonly RecordWrite[]): void {
+  #checkpoint(writes: readonly RecordWrite[]): void {
     this.#number++;
     this.#places.update(writes);
     const { values } = this.#files;
-    const row = values.choose(this.#places.files, this.#isRead);
+    const row = values.choose(this.#places.files, this.#hasReaders);
     const pointer = pointerOf(this.#id, this.#number, row);
     this.#base.commit(
       [...this.#overlaid.writes(), ...writes, metaWrite("journal", pointer)],
@@ -263,7 +264,7 @@ class JournaledRecords implements Records {
     );
     this.#overlaid.clear();
     this.#at = 0;
-    values.removeUnused(this.#places.files, this.#isRead);
+    values.removeUnused(this.#places.files, this.#hasReaders);
   }
 }
 

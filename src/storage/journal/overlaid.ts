@@ -17,7 +17,7 @@ import { MachineChanges } from "./machine-changes.ts";
  */
 type Changes = Map<string | number, Uint8Array | undefined>;
 
-/** Records with pending writes laid over them. They can be read as if the writes had been carried out. */
+/** Records overlaid with pending writes. Reads behave as if the writes had been applied. */
 export class OverlaidRecords implements ReadableRecords {
   readonly #base: ReadableRecords;
   readonly #changes: Readonly<Record<Exclude<Table, "machine">, Changes>> = {
@@ -33,14 +33,11 @@ export class OverlaidRecords implements ReadableRecords {
     snapshot: new SortedNumbers(),
   };
   readonly #machine = new MachineChanges();
-  /**
-   * All writes to the tables with number keys. They are kept in order, since an append needs the smaller keys to be
-   * there first.
-   */
+  /** All writes to the tables with numeric keys, in order, since an append requires the smaller keys to exist first. */
   readonly #numbered = new Set<RecordWrite>();
   /**
-   * The appends that are the only pending write to their keys. The underlying records do not have such a key, so they
-   * need to hear of neither the append nor its removal. A busy peer compacts most of its log while it is pending.
+   * Appends that are the only pending write to their key. The underlying records do not have such a key, so an append
+   * and its removal cancel out. A busy peer compacts most of its log while it is still pending.
    */
   readonly #appends: Readonly<Record<NumberedTable, Map<number, RecordWrite>>> = {
     log: new Map(),
@@ -53,7 +50,7 @@ export class OverlaidRecords implements ReadableRecords {
     this.#base = base;
   }
 
-  /** The number of pending removals. Each makes reading a little slower. */
+  /** The number of pending removals. Each slows down reads a little. */
   get removals(): number {
     return this.#removals;
   }
@@ -98,10 +95,7 @@ export class OverlaidRecords implements ReadableRecords {
     this.#removals = 0;
   }
 
-  /**
-   * The writes that the underlying records need in order to contain everything. Keys of `meta` and `machine` come only
-   * once.
-   */
+  /** The writes that bring the underlying records up to date. Each key of `meta` and `machine` occurs only once. */
   writes(): RecordWrite[] {
     const meta = Array.from(this.#changes.meta, ([key, value]): RecordWrite => ({ table: "meta", key, value }));
     const machine = Array.from(this.#machine, ({ key, value }): RecordWrite => ({ table: "machine", key, value }));
@@ -167,7 +161,7 @@ export class OverlaidRecords implements ReadableRecords {
   }
 }
 
-/** Reads a page of `machine` as if `changes` had been carried out. */
+/** Reads a page of `machine` as if `changes` had been applied. */
 function mergedPage(
   base: Pick<FrozenTable, "page">,
   changes: MachineChanges,

@@ -17,8 +17,8 @@ export interface PlaceWrite {
 const NO_FILE = { file: 0, at: 0 };
 
 /**
- * The key in the table `places` for a value of another table. The keys of both tables share it: those of `log` are
- * even.
+ * The key in the table `places` for a value of another table. Keys of `log` map to even numbers, those of `snapshot` to
+ * odd.
  */
 function placeKey(table: LongTable, key: number): number {
   return 2 * key + (table === "snapshot" ? 1 : 0);
@@ -30,14 +30,14 @@ export function placedValue(key: number): { readonly table: LongTable; readonly 
 }
 
 /**
- * Says where all long values of a store are, and which value files are therefore in use. The tables `log` and
- * `snapshot` have empty values in their place.
+ * Tracks where all long values of a store are, and hence which value files are in use. The tables `log` and `snapshot`
+ * hold empty placeholders for them.
  */
 export class Places {
   readonly #places = new Map<number, Place>();
   /** How many values in each file are in use. */
   readonly #used = new Map<number, number>();
-  /** The keys whose latest place is not in the table `places` yet, and whether it has an earlier one. */
+  /** The keys whose latest place is not in the table `places` yet, and whether the table has an earlier one. */
   readonly #changed = new Map<number, boolean>();
 
   /** @param stored the content of the table `places`. */
@@ -59,9 +59,9 @@ export class Places {
   }
 
   /**
-   * Notes the changes of a commit. A value that it writes or removes loses its old place.
-   * @param long the long values that the commit has written to a value file.
-   * @param from the value file, and the position in it from which `at` of each long value is counted.
+   * Records the changes of a commit. A value that it overwrites or removes loses its old place.
+   * @param long the long values that the commit wrote to a value file.
+   * @param from the value file, and the offset in it that each long value's `at` is relative to.
    */
   update(writes: readonly RecordWrite[], long: readonly LongValue[] = [], from = NO_FILE): void {
     if (this.#places.size > 0) {

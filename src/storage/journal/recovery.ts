@@ -8,8 +8,8 @@ import { type Place, Places } from "./places.ts";
 import { valueFileBytes } from "./value-files.ts";
 
 /**
- * Reads which journal belongs to the tables. Null if the store was closed or never had a journal. A journal file has no
- * meaning then.
+ * Reads the pointer to the tables' journal. Null if the store was closed or never had a journal, in which case any
+ * journal file is ignored.
  */
 export function journalPointer(tables: Pick<ReadableRecords, "get">): JournalPointer | null {
   const record = tables.get("meta", "journal");
@@ -27,36 +27,36 @@ export interface Pending {
 /**
  * Reads what the store in the folder `path` contains in addition to its tables.
  * @param stored the content of the table `places`.
- * @param isWritten whether the store may be written to at the same time.
+ * @param hasWriter whether the store may be written to at the same time.
  * @throws RaftError `ERR_STORAGE_CORRUPT`; `ERR_STORAGE_LOST` when another version of flotilla wrote the journal.
  */
 export function readPending(
   path: string,
   pointer: JournalPointer | null,
   stored: Iterable<readonly [key: number, place: Place]>,
-  isWritten: boolean,
+  hasWriter: boolean,
 ): Pending {
   const places = new Places(stored);
-  const records = pointer === null ? [] : pendingRecords(path, pointer, isWritten);
+  const records = pointer === null ? [] : pendingRecords(path, pointer, hasWriter);
   for (const { writes, long, file } of records) places.update(writes, long, { file, at: 0 });
   return { writes: records.flatMap(({ writes }) => writes), places };
 }
 
-function pendingRecords(path: string, pointer: JournalPointer, isWritten: boolean): RecordInFile[] {
+function pendingRecords(path: string, pointer: JournalPointer, hasWriter: boolean): RecordInFile[] {
   if (pointer.format !== JOURNAL_FORMAT) {
-    const text = `its journal was written by another version, in format ${pointer.format}; this one knows ${JOURNAL_FORMAT}`;
+    const text = `its journal was written by another version, in format ${pointer.format}; this version supports ${JOURNAL_FORMAT}`;
     throw new RaftError("ERR_STORAGE_LOST", `the store was not closed, and ${text}`);
   }
   const read = () => {
     const journal = journalBytes(path);
-    if (journal === undefined) throw corrupt("the store was not closed, and its journal is not there, or was cut off");
+    if (journal === undefined) throw corrupt("the store was not closed, and its journal is missing or truncated");
     return { journal, values: pointer.values.files.map((file) => valueFileBytes(path, file)) };
   };
   let { journal, values } = read();
   let upTo: number | undefined;
-  if (isWritten) {
-    // The files were read one after the other, so a later one may have a record whose predecessor was written to an
-    // earlier one after that was read. Reading all files again finds every record up to this number.
+  if (hasWriter) {
+    // The files were read one by one, so a later file may hold a record whose predecessor was written to an earlier
+    // file after we read it. Rereading all files finds every record up to this number.
     upTo = recordsIn(journal, values, Buffer.from(pointer.id, "hex"));
     ({ journal, values } = read());
   }

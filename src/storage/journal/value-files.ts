@@ -19,20 +19,22 @@ import type { ValueRow } from "../tables/layout.ts";
 import { BLOCK_BYTES, roundUpToBlock } from "./journal-format.ts";
 import type { Place } from "./places.ts";
 
-/** The size at which a value file is full. Only a single commit that is larger makes a larger file. */
+/** The size at which a value file is full. A file is larger only if a single commit is. */
 export const VALUE_FILE_BYTES = 4 << 20;
 /**
- * How many files a row has. After each row a transaction of the tables is necessary, which waits for the disk twice.
- * But a start after a crash has to read the whole row.
+ * The number of files in a row, the sequence of files that the store fills between checkpoints. Each row costs a table
+ * transaction, which flushes twice; but recovery after a crash has to read the whole row.
  */
 export const ROW_FILES = 16;
-/** A row ends before its first new file if so many others are unused: a transaction costs less than to make these. */
+/**
+ * A row ends before its first new file if this many others are unused: a transaction is cheaper than creating files.
+ */
 const ENOUGH_UNUSED = 3;
 
 const NAME = /^values\.(\d+)$/;
 /**
- * A short record that makes its file longer makes it this much longer still, with zeros. The next records then go to blocks that the file
- * has, and their flushes need not wait for the file system's own records.
+ * When a short record extends its file, this many zero bytes are preallocated after it. The following records then go
+ * to existing blocks, and their flushes need not wait for file system metadata.
  */
 const GROWTH_BYTES = 256 << 10;
 const MAX_SHORT_BYTES = GROWTH_BYTES / 4;
@@ -77,7 +79,7 @@ export function readPlace(path: string, { file, at, byteLength }: Place): Uint8A
   try {
     for (let read = 0; read < byteLength; ) {
       const more = readSync(descriptor, bytes, read, byteLength - read, at + read);
-      if (more === 0) throw corrupt(`the value file ${valueFile(path, file)} was cut off`);
+      if (more === 0) throw corrupt(`the value file ${valueFile(path, file)} is truncated`);
       read += more;
     }
     return bytes;
@@ -87,8 +89,8 @@ export function readPlace(path: string, { file, at, byteLength }: Place): Uint8A
 }
 
 /**
- * The value files of a store. The store fills them in the order of a row, which the tables name. When the row is full,
- * another is chosen. Files without used values then come first, and are overwritten from the beginning.
+ * The value files of a store. They are filled in the order of a row, which is recorded in the tables. When the row is
+ * full, a new one is chosen; files with no live values come first, and are overwritten from the start.
  */
 export class ValueFiles {
   readonly #path: string;
@@ -109,14 +111,13 @@ export class ValueFiles {
   }
 
   /**
-   * Chooses another row. The next commit to the tables must store the result. A file that is not full remains the first
-   * one.
+   * Chooses a new row, which the next commit to the tables must store. A file that is not yet full stays first.
    * @param used the files that are in use after that commit.
-   * @param isRead whether a reader may still need the values that were in use before.
+   * @param hasReaders whether a reader may still need values that were in use before.
    */
-  choose(used: ReadonlySet<number>, isRead: () => boolean): ValueRow {
+  choose(used: ReadonlySet<number>, hasReaders: () => boolean): ValueRow {
     const current = this.#row.slice(0, 1);
-    const free = isRead() ? [] : this.#unused(used, current);
+    const free = hasReaders() ? [] : this.#unused(used, current);
     const files = [...current, ...free].slice(0, ROW_FILES);
     const highest = Math.max(0, ...this.#existing, ...current);
     for (let number = highest + 1; files.length < ROW_FILES; number++) files.push(number);
@@ -125,13 +126,13 @@ export class ValueFiles {
   }
 
   /**
-   * Removes files that are neither in use nor in the row. Call it after the commit to the tables that names the row.
-   * @param most how many files to remove at most. The default is one, since a log grows until it is compacted, and then
-   * needs the files again: writing to blocks that a file already has is twice as fast.
+   * Removes files that are neither in use nor in the row. Call it after the commit that stores the row.
+   * @param limit the maximum number of files to remove. The default is one, since a compacted log grows again and will
+   * need the files: overwriting existing blocks is twice as fast as allocating new ones.
    */
-  removeUnused(used: ReadonlySet<number>, isRead: () => boolean, most = 1): void {
-    const unused = this.#unused(used, this.#row).slice(0, most);
-    if (unused.length > 0 && !isRead()) this.#remove(unused);
+  removeUnused(used: ReadonlySet<number>, hasReaders: () => boolean, limit = 1): void {
+    const unused = this.#unused(used, this.#row).slice(0, limit);
+    if (unused.length > 0 && !hasReaders()) this.#remove(unused);
   }
 
   #unused(used: ReadonlySet<number>, row: readonly number[]): number[] {
@@ -139,27 +140,27 @@ export class ValueFiles {
   }
 
   /**
-   * Finds room for a journal record with its long values, in the current file or the next one of the row.
-   * @param isRead as for `choose`. A reader that began before the last commit to the tables may need what would be
-   * overwritten.
+   * Finds space for a journal record and its long values, in the current file or the next one in the row.
+   * @param hasReaders as for `choose`. A reader that began before the last commit to the tables may need the data that
+   * would be overwritten.
    * @param used the files that are in use.
-   * @returns false if there is no room. Then call `choose`.
+   * @returns false if there is no space, in which case the caller must call `choose`.
    */
-  findRoom(byteLength: number, isRead: () => boolean, used: () => ReadonlySet<number>): boolean {
+  findSpace(byteLength: number, hasReaders: () => boolean, used: () => ReadonlySet<number>): boolean {
     if (this.#at > 0 && this.#at + byteLength > VALUE_FILE_BYTES) {
       this.close();
       this.#row = this.#row.slice(1);
       this.#at = 0;
       const isNew = !this.#existing.has(this.#row[0] ?? 0);
-      if (isNew && this.#unused(used(), this.#row).length >= ENOUGH_UNUSED && !isRead()) this.#row = [];
+      if (isNew && this.#unused(used(), this.#row).length >= ENOUGH_UNUSED && !hasReaders()) this.#row = [];
     }
     const [file] = this.#row;
-    if (file !== undefined && this.#at === 0 && this.#existing.has(file) && isRead()) this.#row = [];
+    if (file !== undefined && this.#at === 0 && this.#existing.has(file) && hasReaders()) this.#row = [];
     return this.#row.length > 0;
   }
 
   /**
-   * Writes a journal record and its long values to where `findRoom` has found room. On return they are on the disk.
+   * Writes a journal record and its long values to the space found by `findSpace`. They are durable on return.
    * @returns where the record begins.
    */
   write(parts: readonly Uint8Array[]): { readonly file: number; readonly at: number } {
@@ -189,9 +190,9 @@ export class ValueFiles {
     return this.#gate.run(() => readPlace(this.#path, place));
   }
 
-  /** Removes all files. None may be in use. @param isRead as for `choose`. */
-  clear(isRead: () => boolean): void {
-    if (this.#existing.size > 0 && !isRead()) this.#remove([...this.#existing]);
+  /** Removes all files. None may be in use. @param hasReaders as for `choose`. */
+  clear(hasReaders: () => boolean): void {
+    if (this.#existing.size > 0 && !hasReaders()) this.#remove([...this.#existing]);
   }
 
   close(): void {
@@ -222,7 +223,7 @@ export class ValueFiles {
 }
 
 function writeAll(descriptor: number, parts: readonly Uint8Array[], position: number): void {
-  // One call mostly writes everything.
+  // One call usually writes everything.
   let written = writevSync(descriptor, parts, position);
   let start = 0;
   for (const part of parts) {

@@ -4,43 +4,43 @@ import { join } from "node:path";
 import { dataFile } from "./lmdb-file.ts";
 
 /*
- * With durability `process`, the data file is flushed only after the store was closed. If the system cannot write its
- * cached pages then, it reports the error only once: Linux treats the pages as written, and the next flush succeeds
- * without them. So a mark, an empty file in the store's folder, exists from before a flush until it has succeeded. If
- * the mark exists already, the whole data file must be written again.
+ * With durability `process`, the data file is flushed only after the store is closed. If writeback fails, the system
+ * reports the error only once: Linux marks the pages clean, and the next flush succeeds without them. So a marker, an
+ * empty file in the store's folder, is created before a flush and removed once it has succeeded. If the marker already
+ * exists, the whole data file must be rewritten.
  */
 
 const READ_BYTES = 1 << 20;
 
-function markFile(path: string): string {
+function markerFile(path: string): string {
   return join(path, "unflushed");
 }
 
 /** Whether the last flush of the store in the folder `path` has failed or was interrupted. */
 export function isFlushInDoubt(path: string): boolean {
-  return existsSync(markFile(path));
+  return existsSync(markerFile(path));
 }
 
 /**
- * Waits until the data file in the folder `path` is on the disk, including everything that was written to it before.
- * The store must not be written to meanwhile.
- * @throws the errors of the file system. The next attempt then writes the whole file again.
+ * Flushes the data file in the folder `path`, including everything written to it earlier. The store must not be written
+ * to during the call.
+ * @throws file system errors. The next attempt then rewrites the whole file.
  */
 export async function flushDataFile(path: string): Promise<void> {
   const isInDoubt = isFlushInDoubt(path);
-  if (!isInDoubt) await writeFile(markFile(path), "");
+  if (!isInDoubt) await writeFile(markerFile(path), "");
   const file = await open(dataFile(path), "r+");
   try {
-    if (isInDoubt) await writeAgain(file);
+    if (isInDoubt) await rewrite(file);
     await file.sync();
   } finally {
     await file.close();
   }
-  await rm(markFile(path));
+  await rm(markerFile(path));
 }
 
-/** Reads the whole file and writes it to the same positions, so that the system flushes all of its pages. */
-async function writeAgain(file: FileHandle): Promise<void> {
+/** Rewrites the whole file in place, so that all of its pages are dirty and get flushed. */
+async function rewrite(file: FileHandle): Promise<void> {
   const piece = new Uint8Array(READ_BYTES);
   for (let at = 0; ; ) {
     const { bytesRead } = await file.read(piece, 0, READ_BYTES, at);

@@ -1,6 +1,6 @@
 import { accessSync, closeSync, constants, mkdirSync, openSync, readSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { checkRoom, writeZeros } from "../files/free-space.ts";
+import { checkFreeSpace, writeZeros } from "../files/free-space.ts";
 import { corrupt } from "../tables/codec.ts";
 import { LMDB_MAGIC } from "./page-format.ts";
 
@@ -9,41 +9,45 @@ export function dataFile(path: string): string {
   return join(path, "data.mdb");
 }
 
-/** LMDB's lock file in the folder `path`. All processes that use the database find each other through it. */
+/** LMDB's lock file in the folder `path`, through which all processes that use the database coordinate. */
 export function lockFile(path: string): string {
   return join(path, "lock.mdb");
 }
 
-/** Whether the folder `path` contains a data file. @throws the errors of the file system, if it cannot tell. */
+/**
+ * Whether the folder `path` contains a data file.
+ * @throws a file system error if that cannot be determined.
+ */
 export function hasDataFile(path: string): boolean {
-  return isThere(dataFile(path));
+  return exists(dataFile(path));
 }
 
 /**
- * Replaces LMDB's lock file in the folder `path`, if there is one. A paused process keeps its locks in the old one. Nobody could write
- * to the database until it goes on, nor use it at all under the same process id, and in containers that is mostly 1.
+ * Replaces LMDB's lock file in the folder `path`, if there is one. A paused process keeps its locks in the old file.
+ * Until it resumed, no process could write to the database, and none with the same pid could use it at all; in
+ * containers the pid is usually 1.
  */
 export function renewLockFile(path: string): void {
-  if (!isThere(lockFile(path))) return;
+  if (!exists(lockFile(path))) return;
   rmSync(lockFile(path));
   writeZeros(lockFile(path), LOCK_BYTES);
 }
 
-function isThere(file: string): boolean {
+function exists(file: string): boolean {
   return statSync(file, { throwIfNoEntry: false }) !== undefined;
 }
 
 /**
- * Creates the folder of a store if it is missing, and checks that LMDB can open what is there. LMDB can end the whole
- * process if it cannot, so everything that can be checked before is checked here.
- * @throws RaftError `ERR_STORAGE_CORRUPT` when the data file is of another kind or was cut off; the errors of the file
- * system when there is no access or no room.
+ * Creates a store's folder if it is missing, and checks that LMDB can open its content. LMDB can crash the whole
+ * process if it cannot, so everything that can be checked in advance is checked here.
+ * @throws RaftError `ERR_STORAGE_CORRUPT` if the data file is truncated or not an LMDB file; a file system error if
+ * access is denied or the disk is full.
  */
 export function prepareFolder(path: string): void {
   mkdirSync(path, { recursive: true });
   accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK);
-  checkRoom(path);
-  if (isThere(lockFile(path))) accessSync(lockFile(path), constants.R_OK | constants.W_OK);
+  checkFreeSpace(path);
+  if (exists(lockFile(path))) accessSync(lockFile(path), constants.R_OK | constants.W_OK);
   else writeZeros(lockFile(path), LOCK_BYTES);
   if (!hasDataFile(path)) return;
   const descriptor = openSync(dataFile(path), "r+");
@@ -55,8 +59,8 @@ export function prepareFolder(path: string): void {
 }
 
 /**
- * The size of LMDB's lock file. LMDB maps the file into memory, and the process would end when it uses a page for which
- * the disk has no room. So the file gets its full size first.
+ * The size of LMDB's lock file. LMDB maps it into memory, and touching a page that a full disk cannot back would crash
+ * the process, so the file is preallocated.
  */
 const LOCK_BYTES = 16_384;
 
@@ -76,7 +80,7 @@ function checkMetaPages(descriptor: number, file: string): void {
   for (const meta of [0, 1]) {
     if (meta === 1) length = readSync(descriptor, words, 0, META_BYTES, words[PAGE_SIZE_AT / 4] ?? 0);
     if (length < META_BYTES || words[MAGIC_AT / 4] !== LMDB_MAGIC) {
-      throw corrupt(`${file} is not a database of LMDB, or it was cut off`);
+      throw corrupt(`${file} is truncated or not an LMDB database`);
     }
   }
 }

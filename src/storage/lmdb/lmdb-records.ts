@@ -1,18 +1,18 @@
 import type { RootDatabase } from "lmdb";
 import { RaftError } from "../../base/errors.ts";
-import { noRoomError } from "../files/free-space.ts";
+import { diskFullError } from "../files/free-space.ts";
 import type { Gate } from "../gate.ts";
 import type { Place, PlaceWrite } from "../journal/places.ts";
 import { deferToScope } from "../read-scope.ts";
 import type { Durability } from "../store.ts";
 import { corrupt } from "../tables/codec.ts";
 import type { FrozenTable, Records, RecordWrite } from "../tables/records.ts";
+import { CommitLock } from "./commit-lock.ts";
 import { encodePlace, MAX_TABLES, openTables, pageOf, placesIn, readerOf, type Tables } from "./lmdb-tables.ts";
 import { loadLmdb } from "./load-lmdb.ts";
 import { keyBytes } from "./machine-keys.ts";
-import { WriterTurns } from "./turns.ts";
 
-/** The errors of LMDB that mean that its file is damaged: page not found, corrupted, version mismatch, invalid. */
+/** The LMDB errors that mean its file is damaged: page not found, corrupted, version mismatch, invalid. */
 const BROKEN_FILE = new Set<unknown>([-30797, -30796, -30794, -30793]);
 
 /**
@@ -20,7 +20,7 @@ const BROKEN_FILE = new Set<unknown>([-30797, -30796, -30794, -30793]);
  */
 export function brokenFile(error: unknown): RaftError | undefined {
   if (!(error instanceof Error && "code" in error && BROKEN_FILE.has(error.code))) return undefined;
-  return corrupt(`the database is broken: ${error.message}`, error);
+  return corrupt(`the database is damaged: ${error.message}`, error);
 }
 
 /** Which LMDB environment to open, and how; see `LmdbStoreOptions`. */
@@ -37,10 +37,10 @@ export interface TableRecords extends Records {
   /** Reads the whole table `places`. */
   places(): [key: number, place: Place][];
   /**
-   * Whether any read transaction is open, in this process or another one. It may see the tables as they were before.
-   * Frozen tables do not count, since they read nothing from value files.
+   * Whether any read transaction is open, in this process or another. It may see an older version of the tables. Frozen
+   * tables do not count, since they read nothing from value files.
    */
-  isRead(): boolean;
+  hasReaders(): boolean;
 }
 
 /**
@@ -59,22 +59,22 @@ export async function openEnvironment({ path, durability, gate }: EnvironmentOpt
   const root = native(() =>
     open<Uint8Array, string | number>({
       path,
-      // Otherwise lmdb takes a folder with a dot in its name for a file.
+      // Otherwise lmdb mistakes a folder with a dot in its name for a file.
       noSubdir: false,
       encoding: "binary",
-      // A commit becomes visible only when it is durable. And lmdb then adds no exit listener.
+      // A commit becomes visible only when it is durable. This also keeps lmdb from adding an exit listener.
       overlappingSync: false,
       noSync: durability === "process",
       maxDbs: MAX_TABLES,
     }),
   );
   try {
-    const turns = new WriterTurns(path);
+    const commitLock = new CommitLock(path);
     try {
-      const tables = native(() => turns.run(() => openTables(root)));
-      return lmdbRecords(root, tables, native, ABORT, path, turns);
+      const tables = native(() => commitLock.run(() => openTables(root)));
+      return lmdbRecords(root, tables, native, ABORT, path, commitLock);
     } catch (error) {
-      turns.close();
+      commitLock.close();
       throw error;
     }
   } catch (error) {
@@ -89,7 +89,7 @@ function lmdbRecords(
   native: <T>(call: () => T) => T,
   ABORT: unknown,
   path: string,
-  turns: WriterTurns,
+  commitLock: CommitLock,
 ): TableRecords {
   /**
    * Makes a native call that reads, and then resets lmdb's read transaction. lmdb would otherwise do that from a timer,
@@ -135,7 +135,7 @@ function lmdbRecords(
       return frozen;
     },
     places: () => reading(() => placesIn(tables.places)),
-    isRead: () =>
+    hasReaders: () =>
       native(() => {
         // Removes the readers of dead processes from the list.
         root.readerCheck();
@@ -153,10 +153,10 @@ function lmdbRecords(
         });
       let result: unknown;
       try {
-        result = native(() => turns.run(transaction));
+        result = native(() => commitLock.run(transaction));
       } catch (error) {
-        // LMDB reports an I/O error when the disk has room for only a part of a write.
-        throw error instanceof RaftError ? error : (noRoomError(path) ?? error);
+        // LMDB reports a short write on a full disk as an I/O error.
+        throw error instanceof RaftError ? error : (diskFullError(path) ?? error);
       }
       if (result === ABORT) throw corrupt("the tables on disk have changed since the store was opened");
     },
@@ -166,7 +166,7 @@ function lmdbRecords(
       try {
         await native(() => root.close());
       } finally {
-        turns.close();
+        commitLock.close();
       }
     },
   };

@@ -14,14 +14,17 @@ import { keyBytes, keyText } from "./machine-keys.ts";
 /** The tables in LMDB. The keys of `machine` are bytes; see machine-keys.ts. */
 export interface Tables extends Readonly<Record<Exclude<Table, "machine">, Database<Uint8Array, string | number>>> {
   readonly machine: Database<Uint8Array, Uint8Array>;
-  /** Says where the long values of `log` and `snapshot` are, which have empty values instead; see places.ts. */
+  /** The locations of the long values of `log` and `snapshot`, which hold empty placeholders; see places.ts. */
   readonly places: Database<Uint8Array, number>;
 }
 
 /** The six tables of a store, and the one in which LMDB keeps their names. */
 export const MAX_TABLES = 7;
 
-/** Has lmdb lend its own buffer, from which a value is copied into Node's pool. A buffer for each value costs more than the read. */
+/**
+ * Makes lmdb lend its internal buffer, from which values are copied into Node's pool. Allocating a buffer per value
+ * costs more than the read.
+ */
 const POOLED = {
   decoderCopies: true,
   decoder: {
@@ -36,7 +39,7 @@ const POOLED = {
 
 /** Opens the tables, or creates them. */
 export function openTables(root: RootDatabase<Uint8Array, string | number>): Tables {
-  // Keys have lmdb's ordered encoding. The alternative is 32-bit integers, for which indexes can become too large.
+  // Keys use lmdb's ordered encoding. The alternative, 32-bit integers, is too small for indexes.
   const table = (name: Table) => root.openDB<Uint8Array, string | number>({ name, encoding: "binary" });
   const machine = root.openDB<Uint8Array, Uint8Array>({
     name: "machine",
@@ -55,7 +58,7 @@ export function openTables(root: RootDatabase<Uint8Array, string | number>): Tab
   };
 }
 
-/** Makes a record of `places`. */
+/** Encodes a record of `places`. */
 export function encodePlace(key: number, { file, at, byteLength }: Place): Uint8Array {
   return encodeRecord("places", key, [file, at, byteLength]);
 }

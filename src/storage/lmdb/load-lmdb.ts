@@ -2,8 +2,8 @@ import { createRequire } from "node:module";
 import { pathToFileURL } from "node:url";
 
 /**
- * Loads lmdb, a native library. Call this inside the gate. The package has one file for `require`, but a dozen modules
- * for `import`: a thread loads it in 45 ms instead of 75.
+ * Loads lmdb, a native library. Call this inside the gate. `require` is preferred because it loads one file where
+ * `import` loads a dozen: 45 ms per thread instead of 75.
  */
 export async function loadLmdb(): Promise<Pick<typeof import("lmdb"), "open" | "ABORT">> {
   const require = createRequire(import.meta.url);

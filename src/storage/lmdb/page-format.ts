@@ -1,5 +1,5 @@
 /*
- * The pages of LMDB's data format 2, on a little-endian machine with 64 bits:
+ * The pages of LMDB's data format 2, on a 64-bit little-endian machine:
  *
  *     page    0 u64 number      its own
  *             8 u64 transaction that wrote it
@@ -11,7 +11,7 @@
  *             6 u16 key's size
  *             8     key and value
  *
- * If a value has pages of its own, the node has their number, transaction and count instead. If the value is a table,
+ * If a value is on overflow pages, the node has their number, transaction and count instead. If the value is a table,
  * the node has the root of its tree.
  */
 export const PAGE_HEADER_BYTES = 24;
@@ -60,7 +60,7 @@ export interface Page {
 }
 
 interface Node {
-  /** How many bytes of the page the node takes. */
+  /** The node's size in the page, in bytes. */
   readonly bytes: number;
   readonly keyAt: number;
   readonly keyBytes: number;
@@ -68,18 +68,18 @@ interface Node {
   readonly child: number;
   readonly valueAt: number;
   readonly valueBytes: number;
-  /** The pages that contain the value, if it has pages of its own. */
+  /** The overflow pages that contain the value, if any. */
   readonly overflow: { readonly number: number; readonly transaction: number; readonly pages: number } | undefined;
   /** The tree of the table, if the value is a table. */
   readonly tree: Tree | undefined;
 }
 
-/** Reads a number of 64 bits. It is inexact beyond 2^53. */
+/** Reads a 64-bit number, which is inexact beyond 2^53. */
 export function u64(bytes: Buffer, at: number): number {
   return bytes.readUInt32LE(at) + bytes.readUInt32LE(at + 4) * 2 ** 32;
 }
 
-/** Reads a meta page. Undefined if it is none. */
+/** Parses a meta page. Undefined if the bytes are not one. */
 export function parseMeta(bytes: Buffer): Meta | undefined {
   if (bytes.byteLength < 168) return undefined;
   const pageSize = bytes.readUInt32LE(48);
@@ -111,26 +111,29 @@ function parseTree(bytes: Buffer, at: number): Tree {
   return { depth: bytes.readUInt16LE(at + 6), root: u64(bytes, at + 40) };
 }
 
-/** Reads a page. @returns a text that says what is wrong, if its nodes cannot be read. */
+/**
+ * Parses a page.
+ * @returns a description of the problem if its nodes cannot be read.
+ */
 export function parsePage(bytes: Buffer, kind: number): Page | string {
-  if (bytes.byteLength < 512) return "it is cut off";
-  const room = bytes.byteLength - PAGE_HEADER_BYTES;
+  if (bytes.byteLength < 512) return "it is truncated";
+  const capacity = bytes.byteLength - PAGE_HEADER_BYTES;
   const lower = bytes.readUInt16LE(20);
   const upper = bytes.readUInt16LE(22);
-  if (lower % 2 !== 0 || lower > upper || upper > room) return `its free space is from ${lower} to ${upper}`;
+  if (lower % 2 !== 0 || lower > upper || upper > capacity) return `its free space is from ${lower} to ${upper}`;
   const nodes: Node[] = [];
   let taken = 0;
   for (let at = 0; at < lower; at += 2) {
     const offset = bytes.readUInt16LE(PAGE_HEADER_BYTES + at);
     const node =
-      offset < upper || offset + NODE_HEADER_BYTES > room
+      offset < upper || offset + NODE_HEADER_BYTES > capacity
         ? undefined
         : parseNode(bytes, PAGE_HEADER_BYTES + offset, kind);
-    if (node === undefined) return `its record ${at / 2} is not within it`;
+    if (node === undefined) return `its record ${at / 2} is out of bounds`;
     taken += node.bytes;
     nodes.push(node);
   }
-  if (taken > room - upper) return "its records overlap";
+  if (taken > capacity - upper) return "its records overlap";
   if (nodes.length === 0) return "it is empty";
   return {
     number: u64(bytes, 0),

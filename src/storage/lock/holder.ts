@@ -7,15 +7,12 @@ import { wallNow } from "../../timers.ts";
 import { probe } from "./liveness-socket.ts";
 
 /**
- * The holder of a directory, as the lock file describes it: the thread to which the directory belongs. Version 4c49051
- * reads and writes only the fields up to `token`.
+ * The thread that owns a directory, as described by the lock file. Version 4c49051 reads and writes only the fields up
+ * to `token`.
  */
 export interface Holder {
   readonly pid: number;
-  /**
-   * When the process started, in clock ticks since the machine started. It distinguishes processes that had the same id
-   * one after the other. Undefined without /proc.
-   */
+  /** When the process started, in clock ticks since boot, which detects pid reuse. Undefined without /proc. */
   readonly processStart?: string | undefined;
   readonly bootId?: string | undefined;
   readonly thread: number;
@@ -23,32 +20,30 @@ export interface Holder {
   readonly token: string;
   /** The id of the holder. It remains the same when the holder replaces its lock file by a new one. */
   readonly owner?: string | undefined;
-  /** The set of processes among which `pid` identifies the process. Each container has its own. */
+  /** The pid namespace in which `pid` is valid. Each container has its own. */
   readonly pidNamespace?: string | undefined;
   readonly host?: string | undefined;
-  /** The name of the door that the holder's thread has opened in the directory; see liveness-socket.ts. */
+  /** The name of the liveness socket that the holder's thread has opened in the directory; see liveness-socket.ts. */
   readonly door?: string | undefined;
   /** Whether the directory was created only for this holder, and is removed with it; see temporary-folders.ts. */
   readonly isTemporary?: boolean | undefined;
   /** Whether the holder has found that no other machine can reach the directory. */
   readonly isLocal?: boolean | undefined;
-  /** A time stamp that the holder renews; see lock-keeper.ts. */
+  /** The heartbeat: a timestamp that the holder renews; see lock-keeper.ts. */
   readonly beat?: string | undefined;
 }
 
-/** After this time without a new beat, a holder is certainly dead, whatever else is unknown; see lock-keeper.ts. */
+/** After this long without a heartbeat, a holder is considered dead, whatever else is unknown; see lock-keeper.ts. */
 const SILENT_MS = 6_000;
 /**
- * The same for a holder whose process seems to have ended, if other machines can reach the directory. It is the time of
- * two missing beats. Virtual machines that are copies of each other have the same boot id and process ids, so the
- * process may be alive on another one.
+ * The same timeout for a holder whose process appears to have exited, if other machines can reach the directory: two
+ * missed heartbeats. Cloned virtual machines share their boot id and pids, so the process may be alive on another one.
  */
 const GONE_MS = 2_500;
 
 /**
- * The holders in this thread, by their `owner`. All copies of this module in the thread share the set, also those of
- * other versions. It distinguishes a lock in use from one that an earlier supervisor in the same thread has left
- * behind.
+ * The holders in this thread, by `owner`. All copies of this module in the thread share the set, including other
+ * versions. It distinguishes a live lock from one that an earlier supervisor in the same thread left behind.
  */
 const REGISTRY = Symbol.for("flotilla.directoryLocks");
 export function heldHere(): Set<string> {
@@ -81,7 +76,7 @@ export function parseHolder(text: string): Holder | undefined {
     const holder = JSON.parse(text) as Holder;
     if (Number.isInteger(holder.pid) && /^[\w-]+$/.test(holder.token)) return holder;
   } catch {
-    // The text was cut off, or is not from a lock file.
+    // The text is truncated, or is not from a lock file.
   }
   return undefined;
 }
@@ -94,7 +89,7 @@ export function readHolder(file: string): Holder | undefined {
   const text = readIfThere(file);
   const holder = text === undefined ? undefined : parseHolder(text);
   if (text === undefined || holder !== undefined) return holder;
-  throw new RaftError("ERR_STORAGE_CORRUPT", `${file} does not say who holds it; remove it if no process does`);
+  throw new RaftError("ERR_STORAGE_CORRUPT", `${file} does not identify its holder; remove it if no process holds it`);
 }
 
 /** The holder of a directory. Undefined if there is no readable lock file. */
@@ -117,27 +112,27 @@ export function readIfThere(file: string): string | undefined {
 }
 
 /**
- * For how many milliseconds the holder of `directory` must be silent until it is certainly dead. 0 if it is dead
- * already, Infinity if it is alive.
+ * How many milliseconds the holder of `directory` must go without a heartbeat before it is considered dead: 0 if it is
+ * known to be dead, Infinity if it is known to be alive.
  *
- * The process id can only prove that the holder is dead. A living process may have its directory elsewhere, and this
- * lock may be a copy that was made together with the folder. The door proves both, but a closed door means a dead
- * thread only on the holder's own machine. If the holder and this thread both find the directory on a local disk, then
+ * The pid can only prove that the holder is dead: a live process may have its directory elsewhere, and this lock may
+ * have been copied along with the folder. The liveness socket can prove either, but a refused connection means a dead
+ * thread only on the holder's own machine. If both the holder and this thread find the directory on a local disk, then
  * they are on the same machine, or the lock was copied, or the machine was restarted.
  */
 export async function patienceWith(directory: string, holder: Holder): Promise<number> {
   if (holder.beat === undefined) {
     // Version 4c49051 gives only the process id, which means nothing in another container.
     if (isOtherBoot(holder)) return 0;
-    if (!hasEnded(holder)) return Number.POSITIVE_INFINITY;
+    if (!hasExited(holder)) return Number.POSITIVE_INFINITY;
     return isInContainer() ? SILENT_MS : 0;
   }
-  const isGone = isNeighbour(holder) && hasEnded(holder);
-  const isAlone = holder.isLocal === true && isLocal(directory) && (hasBoots() || isSameSystem(holder));
+  const isGone = sharesPidNamespace(holder) && hasExited(holder);
+  const isAlone = holder.isLocal === true && isLocal(directory) && (hasBootIds() || isSameSystem(holder));
   if (isGone && isAlone) return 0;
-  const answer = holder.door === undefined ? "missing" : await probe(directory, holder.door);
-  if (answer === "open") return Number.POSITIVE_INFINITY;
-  if (answer === "closed" && isAlone) return 0;
+  const liveness = holder.door === undefined ? "missing" : await probe(directory, holder.door);
+  if (liveness === "open") return Number.POSITIVE_INFINITY;
+  if (liveness === "closed" && isAlone) return 0;
   return isGone ? GONE_MS : SILENT_MS;
 }
 
@@ -147,23 +142,23 @@ export function describeHolder(holder: Holder): string {
   const name = `process ${pid}`;
   if (holder.beat !== undefined) {
     if (!isSameSystem(holder)) return `${name} on the host ${host}`;
-    if (!isNeighbour(holder)) return `${name} of another container, ${host}`;
+    if (!sharesPidNamespace(holder)) return `${name} of another container, ${host}`;
   }
   if (pid !== process.pid) return processOf(pid).isStopped ? `${name}, which was stopped by a signal` : name;
   return `${name}, which is this one${thread === threadId ? "" : `, in its thread ${thread}`}`;
 }
 
-/** A new beat. All have the same length, so that each can overwrite the one before in the file. */
+/** A new heartbeat. All have the same length, so that each can overwrite the previous one in place. */
 export function beatNow(): string {
   return String(wallNow()).padStart(BEAT_CHARACTERS, "0");
 }
 const BEAT_CHARACTERS = 16;
 
-/** Where the beat begins in a lock file, counted from the file's end. */
+/** The heartbeat's offset from the end of a lock file. */
 export const BEAT_FROM_END = BEAT_CHARACTERS + '"}'.length;
 
-/** Whether the system has an id for each boot, which also distinguishes machines. Otherwise host names have to do. */
-function hasBoots(): boolean {
+/** Whether the system has boot ids, which also distinguish machines. Otherwise host names are used. */
+function hasBootIds(): boolean {
   return readBootId() !== undefined;
 }
 
@@ -178,17 +173,14 @@ export function isElsewhere(directory: string, holder: Holder): boolean {
 }
 
 /**
- * Whether the holder seems to be on this machine, and not from before its last boot. A container may have a boot id of
- * its own.
+ * Whether the holder appears to be on this machine, and from its current boot. A container may have its own boot id.
  */
 function isSameSystem(holder: Holder): boolean {
-  return hasBoots() ? !isOtherBoot(holder) : holder.host === hostname();
+  return hasBootIds() ? !isOtherBoot(holder) : holder.host === hostname();
 }
 
-/**
- * Whether process ids mean the same to the holder and to this process. Version 4c49051 does not say, so it is assumed.
- */
-export function isNeighbour(holder: Holder): boolean {
+/** Whether the holder shares this process's pid namespace. Version 4c49051 does not record it, so it is assumed. */
+export function sharesPidNamespace(holder: Holder): boolean {
   if (holder.beat === undefined) return true;
   return isSameSystem(holder) && holder.pidNamespace === readPidNamespace();
 }
@@ -204,8 +196,8 @@ export function isProcess(pid: number): boolean {
   }
 }
 
-/** Whether the holder has ended. Only for a holder whose process ids mean the same here. */
-function hasEnded(holder: Holder): boolean {
+/** Whether the holder has exited. Only valid for a holder in this process's pid namespace. */
+function hasExited(holder: Holder): boolean {
   if (!isProcess(holder.pid)) return true;
   const now = processOf(holder.pid);
   if (now.isDead) return true;
@@ -227,8 +219,7 @@ function processOf(pid: number): { processStart?: string | undefined; isDead?: b
   const [state = "", threads, processStart] = [fields[0], Number(fields[17]), fields[19]];
   return {
     processStart,
-    // The process was killed, but its parent has not waited for it yet. While it has further threads, one of them may
-    // still be writing.
+    // A zombie: killed, but not yet reaped by its parent. While it has other threads, one of them may still be writing.
     isDead: ["Z", "X"].includes(state) && threads <= 1,
     isStopped: state === "T",
   };
@@ -243,7 +234,7 @@ export function readBootId(): string | undefined {
   }
 }
 
-/** The set of all processes of the machine. It has this name on every Linux. */
+/** The initial pid namespace, which contains all processes of the machine. It has this name on every Linux. */
 const FIRST_PID_NAMESPACE = "pid:[4026531836]";
 
 /** Whether there may be processes on this machine that this one cannot see. */
@@ -251,7 +242,7 @@ function isInContainer(): boolean {
   return ![undefined, FIRST_PID_NAMESPACE].includes(readPidNamespace());
 }
 
-/** The name of the set of processes that this one can see. Undefined if the system has only one such set. */
+/** The name of this process's pid namespace. Undefined if the system has no such namespaces. */
 function readPidNamespace(): string | undefined {
   try {
     return readlinkSync("/proc/self/ns/pid");

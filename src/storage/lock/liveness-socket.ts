@@ -2,20 +2,20 @@ import { chmodSync, closeSync, openSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 
 /*
- * A door is a Unix domain socket in a folder. A thread listens on it for as long as it lives, so that every process on
- * the same kernel can find out whether the thread is alive. This works across containers, where process ids have
- * different meanings. The thread does not have to answer: the kernel accepts a connection even while the thread is
- * blocked or stopped, and refuses it once the thread has ended. All threads that it had started have ended by then too,
- * since Node ends them first.
+ * A liveness socket is a Unix domain socket in a folder. A thread listens on it for as long as it lives, so that any
+ * process on the same kernel can probe whether the thread is alive. This works across containers, where pids are not
+ * comparable. The thread does not have to respond: the kernel accepts a connection even while the thread is blocked or
+ * stopped, and refuses it once the thread has exited. By then all threads that it started have exited too, since Node
+ * terminates them first.
  */
 
-/** What a knock finds out: the thread is alive, the thread has ended, or there is no door. */
+/** The result of a probe: the thread is alive, the thread has exited, or there is no socket. */
 export type Liveness = "open" | "closed" | "missing";
 
-/** A door that this thread has opened. */
+/** A liveness socket that this thread has opened. */
 export interface LivenessSocket {
   readonly name: string;
-  /** Closes the door and removes its file. */
+  /** Closes the socket and removes its file. */
   close(): void;
 }
 
@@ -27,17 +27,18 @@ const isWindows = process.platform === "win32";
 const net = () => process.getBuiltinModule("node:net");
 
 /**
- * Opens a door in a folder. It stays open until it is closed or this thread ends. It does not keep the thread alive.
- * @param name the name of the door's file. It must never have been used in this folder before.
- * @returns undefined if there can be no door, because the file system has no sockets or the path is too long.
+ * Opens a liveness socket in a folder. It stays open until it is closed or this thread exits, and does not keep the
+ * thread alive.
+ * @param name the socket's file name, which must never have been used in this folder before.
+ * @returns undefined if the file system does not support sockets or the path is too long.
  */
 export function openLivenessSocket(folder: string, name: string): LivenessSocket | undefined {
-  // When the thread ends, Node removes the file that the socket was bound to, by its name. The file is renamed below,
-  // so it remains, and the kernel refuses connections to it.
+  // When the thread exits, Node unlinks the path that the socket was bound to. The file is renamed below so that it
+  // survives, and the kernel then refuses connections to it.
   const bound = isWindows ? name : `${name}.new`;
   const server = net().createServer((socket) => socket.destroy());
-  // Whether the socket listens is checked below. An error while accepting a connection does not matter, since the
-  // kernel has already answered the knock.
+  // Whether the socket is listening is checked below. An error while accepting a connection is harmless, since the
+  // kernel has already answered the probe.
   server.on("error", () => {});
   const file = join(folder, name);
   const remove = (path: string) => {
@@ -45,8 +46,7 @@ export function openLivenessSocket(folder: string, name: string): LivenessSocket
   };
   try {
     withAddress(folder, bound, (address) => {
-      // Without this, the primary process of node:cluster would listen for its worker, and continue after the worker's
-      // death.
+      // Without this, the primary process of node:cluster would listen on behalf of its worker, and outlive it.
       server.listen({ path: address, exclusive: true });
     });
     if (!server.listening) {
@@ -73,13 +73,13 @@ export function openLivenessSocket(folder: string, name: string): LivenessSocket
   };
 }
 
-/** Finds out whether the thread that has opened a door is alive. */
+/** Probes whether the thread that opened a liveness socket is alive. */
 export async function probe(folder: string, name: string): Promise<Liveness> {
   for (;;) {
     const code = await connectTo(folder, name);
     switch (code) {
       case undefined:
-      // The thread is blocked, and too many connections are waiting for it.
+      // The thread is blocked, and its listen backlog is full.
       case "EAGAIN":
       // The file's permissions allow everybody to connect. So a security module has refused the connection, and it does
       // that only if a process listens.
@@ -88,10 +88,10 @@ export async function probe(folder: string, name: string): Promise<Liveness> {
         return "open";
       case "ECONNREFUSED":
         return "closed";
-      // The thread has ended while the connection waited. Try again.
+      // The thread exited while the connection was pending. Retry.
       case "ECONNRESET":
         break;
-      // On Windows the door is a named pipe, which disappears with the thread.
+      // On Windows the socket is a named pipe, which disappears with the thread.
       case "ENOENT":
         return isWindows ? "closed" : "missing";
       default:
@@ -129,7 +129,7 @@ function withAddress(folder: string, name: string, use: (address: string) => voi
     use(file);
     return;
   }
-  // On Linux an open folder has a short path of its own. Other systems do not have that path, so `use` fails there.
+  // On Linux, an open folder has a short path under /proc. Other systems lack that path, so `use` fails there.
   const descriptor = openSync(folder, "r");
   try {
     use(`/proc/self/fd/${descriptor}/${name}`);

@@ -20,9 +20,9 @@ export function corrupt(message: string, cause?: unknown): RaftError {
 }
 
 /**
- * Turns an error of the disk into the RaftError that a store throws. An error of flotilla's own is returned as it is.
- * @param what says what could not be done.
- * @param outcome what has become of the commands that the store was to write.
+ * Wraps a disk error in the RaftError that a store throws. flotilla's own errors are returned unchanged.
+ * @param what the operation that failed.
+ * @param outcome the outcome of the commands that the store was writing.
  */
 export function storageError(what: string, cause: unknown, outcome: Outcome = "not-applied"): unknown {
   if (cause instanceof RaftError || cause instanceof InvariantError) return cause;
@@ -31,12 +31,12 @@ export function storageError(what: string, cause: unknown, outcome: Outcome = "n
   return new RaftError(code, `${what}: ${reason}`, { cause, outcome });
 }
 
-/** The batches whose checksum is right unless it is 0. In one that an app gives to a store, anything may stand there. */
+/** Batches whose checksum is either 0 or correct. In a batch supplied by an app, the field may contain anything. */
 const trusted = new WeakSet<Batch>();
 
 /**
- * Notes that only flotilla's peers have written to a batch, so that it keeps a checksum that it has. A follower then stores its leader's,
- * which also covers the way between the two.
+ * Marks a batch as written only by flotilla's peers, so that an existing checksum is kept. A follower then stores its
+ * leader's checksum, which also protects the batch in transit.
  */
 export function trustChecksum(batch: Batch): Batch {
   trusted.add(batch);
@@ -72,7 +72,7 @@ export function unsealBatch(index: number, record: Uint8Array): Batch {
 }
 
 /**
- * Whether a long value is whole, and belongs under this key.
+ * Whether a long value is intact and belongs under this key.
  * @param checksum the checksum that its journal record gives for it.
  */
 export function isSealed(table: LongTable, key: number, record: Uint8Array, checksum: number): boolean {
@@ -80,7 +80,7 @@ export function isSealed(table: LongTable, key: number, record: Uint8Array, chec
   return hasChecksum(record, table === "log" ? crc32(record.subarray(CHECKSUM_BYTES)) : checksumOf(table, key, record));
 }
 
-/** Makes a record of `meta`, `terms` or `places`. The value can be anything that JSON can express. */
+/** Encodes a record of `meta`, `terms` or `places`. The value can be anything that JSON can express. */
 export function encodeRecord(table: Table | "places", key: string | number, value: unknown): Uint8Array {
   const json = Buffer.from(JSON.stringify(value));
   const record = new Uint8Array(CHECKSUM_BYTES + json.byteLength);
@@ -101,8 +101,8 @@ export function decodeRecord(table: Table | "places", key: string | number, reco
 }
 
 /**
- * Makes a record of `snapshot`: the checksum, and then the chunk.
- * @param scratch the record is made in this buffer, if it is large enough.
+ * Encodes a record of `snapshot`: the checksum, followed by the chunk.
+ * @param scratch the buffer to build the record in, if it is large enough.
  */
 export function sealChunk(key: number, data: Uint8Array, scratch: Uint8Array): Uint8Array {
   return seal("snapshot", key, data, scratch);
@@ -113,7 +113,7 @@ export function unsealChunk(key: number, record: Uint8Array): Uint8Array | undef
   return unseal("snapshot", key, record);
 }
 
-/** Makes a record of `machine`: the checksum, and then the value. For `scratch` see {@link sealChunk}. */
+/** Encodes a record of `machine`: the checksum, followed by the value. For `scratch`, see {@link sealChunk}. */
 export function sealMachineRecord(key: string, value: Uint8Array, scratch = NO_SCRATCH): Uint8Array {
   return seal("machine", key, value, scratch);
 }

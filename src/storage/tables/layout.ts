@@ -23,13 +23,11 @@ export interface Meta {
   readonly journal: JournalPointer | null;
 }
 
-/**
- * Says which journal belongs to the tables, and which of its records the tables already have; see journal-format.ts.
- */
+/** Identifies the tables' journal, and how many of its records the tables already contain; see journal-format.ts. */
 export interface JournalPointer {
   /** The version of the journal's format. */
   readonly format: number;
-  /** The id of the journal in hexadecimal digits. Each opening of the store makes a new one. */
+  /** The journal's id in hexadecimal. A new one is generated each time the store is opened. */
   readonly id: string;
   /**
    * The number of the last journal record that the tables have. Journal records are numbered from 1. Commits that
@@ -48,9 +46,7 @@ export interface ValueRow {
   readonly at: number;
 }
 
-/**
- * Says where the log begins. Records before that are unused: they were compacted, or belong to a log that was reset.
- */
+/** Where the log begins. Earlier records are unused: they were compacted, or belong to a log that was reset. */
 export interface LogPointer {
   readonly firstIndex: number;
   /**
@@ -58,9 +54,7 @@ export interface LogPointer {
    * indexes that it had before. It then gets a greater shift, so that its keys come after all unused records.
    */
   readonly shift: number;
-  /**
-   * Where the entry before the first one ends in the log, and its time stamp. They are needed while the log is empty.
-   */
+  /** The end position and the timestamp of the entry before the first one. They are needed while the log is empty. */
   readonly position: number;
   readonly time: number;
 }

@@ -13,8 +13,8 @@ import type { ReadableRecords, RecordWrite } from "./records.ts";
 export type LogBounds = Omit<StoredLog, "lastTime"> & Pick<LogPointer, "shift">;
 
 /**
- * Creates the bounds of a log. Each appended batch needs new ones, and V8 takes much longer to copy an object with
- * `...` and extend it.
+ * Creates the bounds of a log. Each appended batch needs new ones, and V8 is much slower at spreading and extending an
+ * object.
  */
 function bounds(
   firstIndex: number,
@@ -50,7 +50,7 @@ export function meets(log: LogBounds, snapshot: SnapshotInfo | undefined): boole
 }
 
 /**
- * Reads consecutive batches, beginning with the one that contains entry `from`, until they take `maxBytes` or the log
+ * Reads consecutive batches, starting with the one that contains entry `from`, until they total `maxBytes` or the log
  * ends.
  */
 export function readBatches(records: ReadableRecords, log: LogBounds, from: number, maxBytes: number): Batch[] {
@@ -59,7 +59,7 @@ export function readBatches(records: ReadableRecords, log: LogBounds, from: numb
     from >= firstIndex && from <= lastIndex,
     () => `cannot read ${from} of a log of ${firstIndex}..${lastIndex}`,
   );
-  let batch = batchHolding(records, log, from);
+  let batch = batchContaining(records, log, from);
   const batches = [batch];
   let bytes = batch.bytes.byteLength;
   while (batch.lastIndex < lastIndex && bytes < maxBytes) {
@@ -82,7 +82,10 @@ export function planReset(writes: RecordWrite[], log: LogBounds, snapshot: Snaps
   return bounds(index + 1, index, [base], position, position, shift);
 }
 
-/** Deletes the entries from `from` on. @returns also the batch that is now the last one, cut off if necessary. */
+/**
+ * Deletes the entries from `from` on.
+ * @returns the new bounds and the batch that is now last, truncated if necessary.
+ */
 export function planTruncation(
   records: ReadableRecords,
   writes: RecordWrite[],
@@ -92,11 +95,11 @@ export function planTruncation(
   const { firstIndex, shift } = log;
   invariant(
     from >= firstIndex && from > 1,
-    () => `cannot truncate from entry ${from} on a log that begins at ${firstIndex}`,
+    () => `cannot truncate from entry ${from}: the log begins at ${firstIndex}`,
   );
   let kept: Batch | undefined;
   if (from > firstIndex) {
-    const whole = batchHolding(records, log, from - 1);
+    const whole = batchContaining(records, log, from - 1);
     kept = sliceBatch(whole, whole.firstIndex, from - 1);
     if (kept !== whole) writes.push({ table: "log", key: kept.firstIndex + shift, value: sealBatch(kept) });
   }
@@ -142,9 +145,9 @@ export function planCompaction(
   to: number,
   planned: readonly Batch[],
 ): LogBounds {
-  invariant(to <= log.lastIndex, () => `cannot compact up to entry ${to} a log that ends with entry ${log.lastIndex}`);
+  invariant(to <= log.lastIndex, () => `cannot compact up to entry ${to}: the log ends at ${log.lastIndex}`);
   const last =
-    planned.find((batch) => batch.firstIndex <= to && batch.lastIndex >= to) ?? batchHolding(records, log, to);
+    planned.find((batch) => batch.firstIndex <= to && batch.lastIndex >= to) ?? batchContaining(records, log, to);
   invariant(
     last.lastIndex === to,
     () => `cannot compact up to entry ${to}, in the middle of the batch ${last.firstIndex}..${last.lastIndex}`,
@@ -160,7 +163,7 @@ function endOf(batch: Batch): number {
 }
 
 /** Reads the batch that contains entry `index`. */
-function batchHolding(records: ReadableRecords, log: LogBounds, index: number): Batch {
+function batchContaining(records: ReadableRecords, log: LogBounds, index: number): Batch {
   const key = records.floor("log", index + log.shift);
   const batch = key === undefined ? undefined : batchAt(records, log, key - log.shift);
   if (batch === undefined || batch.lastIndex < index) throw corrupt(`entry ${index} of the log is missing`);

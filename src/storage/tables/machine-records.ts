@@ -45,8 +45,8 @@ export function pageOf(table: Pick<FrozenTable, "page">, side: Side, { from, to,
 }
 
 /**
- * Adds to `writes` what applied entries have changed.
- * @param scratch the records are made in this buffer, as far as it reaches.
+ * Adds the changes made by applied entries to `writes`.
+ * @param scratch the buffer to build the records in, as far as they fit.
  * @returns the new pointer, which is written with them.
  */
 export function planChange(
@@ -77,13 +77,13 @@ export class ReplacementPlan {
   /** The records that the next commit writes. */
   #writes: RecordWrite[] = [];
   #bytes = 0;
-  /** The memory in which they are made, as far as it reaches. A commit copies what it writes, so the next one uses it again. */
+  /** The buffer to build them in, as far as they fit. A commit copies what it writes, so the next one can reuse it. */
   readonly #scratch: Uint8Array;
   #filled = 0;
 
   /**
-   * @param before says where the present state is.
-   * @param commitBytes about how many bytes of content one commit writes.
+   * @param before the pointer to the current state.
+   * @param commitBytes the approximate number of bytes of content per commit.
    */
   constructor(before: MachinePointer | null, commitBytes = REPLACE_BYTES) {
     this.#side = otherSide(sideOf(before));
@@ -91,7 +91,10 @@ export class ReplacementPlan {
     this.#scratch = new Uint8Array(Math.min(commitBytes, REPLACE_BYTES));
   }
 
-  /** Adds records. Each result is one commit, to be made at once, and the last records wait for the next one. */
+  /**
+   * Adds records. Each yielded value is one commit, which must be made immediately; the remainder is buffered for the
+   * next.
+   */
   *add(content: Iterable<KeyedRecord>): Generator<readonly RecordWrite[], void> {
     for (const { key, value } of content) {
       this.#writes.push(recordWrite(this.#side + key, value, this.#scratch.subarray(this.#filled)));

@@ -12,16 +12,16 @@ import type { Bounds } from "./sweeping.ts";
 /** The version of the layout of all tables. A store with a later version is refused. */
 export const FORMAT = 1;
 
-/** What opening a store has found. */
+/** The result of opening a store. */
 export interface OpenedRecords {
   readonly state: StoredState;
   readonly bounds: Bounds;
 }
 
 /**
- * Opens the store in these tables, or creates it. Checks that it is the expected store, and that both ends of its log
- * are sound, and increments the incarnation. The rest of the log and the chunks of the snapshot are not read.
- * @throws RaftError `ERR_STORAGE_LOST`, `ERR_STORAGE_CORRUPT`, or `ERR_INVALID_OPTION` when the store has other voters.
+ * Opens or creates the store in these tables. Checks that it is the expected store and that both ends of its log are
+ * intact, and increments the incarnation. The rest of the log and the snapshot's chunks are not read.
+ * @throws RaftError `ERR_STORAGE_LOST`, `ERR_STORAGE_CORRUPT`, or `ERR_INVALID_OPTION` if the store has other voters.
  */
 export function openRecords(records: Records, options: StoreOptions): OpenedRecords {
   const used = records.get("meta", "format") !== undefined;
@@ -65,7 +65,7 @@ export function storeLost(identity: StoreIdentity): RaftError {
 
 function create(records: Records, { identity, configuration, born }: StoreOptions): void {
   if (born) throw storeLost(identity);
-  if (records.keysFrom("log", 0, 1).length > 0) throw corrupt("there is a log, but nothing says whose it is");
+  if (records.keysFrom("log", 0, 1).length > 0) throw corrupt("the store has a log, but no identity");
   const batch = bootstrapBatch(configuration);
   records.commit([
     metaWrite("format", FORMAT),
@@ -85,7 +85,7 @@ function checkFormat(format: number): void {
   if (format <= FORMAT) return;
   throw new RaftError(
     "ERR_STORAGE_LOST",
-    `the store was written by a newer version, in format ${format}; this one knows ${FORMAT}`,
+    `the store was written by a newer version, in format ${format}; this version supports ${FORMAT}`,
   );
 }
 
@@ -107,13 +107,13 @@ function checkConfiguration(stored: Configuration, wanted: Configuration): void 
   if (stored.voters.length === wanted.voters.length && wanted.voters.every((voter) => known.has(voter))) return;
   throw new RaftError(
     "ERR_INVALID_OPTION",
-    `the voters are ${JSON.stringify(wanted.voters)}, but the store was made for ${JSON.stringify(stored.voters)}`,
+    `the voters are ${JSON.stringify(wanted.voters)}, but the store was created for ${JSON.stringify(stored.voters)}`,
   );
 }
 
 /**
  * Finds the range of the log, and reads its first and its last batch.
- * @returns also the time stamp of the last entry.
+ * @returns also the timestamp of the last entry.
  * @throws RaftError `ERR_STORAGE_CORRUPT` when a batch is damaged, or when the log, its terms and the snapshot
  * contradict each other.
  */
@@ -163,5 +163,5 @@ function checkTerms(log: LogBounds, ends: Ends | undefined): void {
         newest?.term === ends.last.term &&
         newest.firstIndex <= ends.last.firstIndex;
   const ascending = terms.every(({ term }, at) => at === 0 || term > (terms[at - 1]?.term ?? 0));
-  if (!reachesBack || !fitsEnds || !ascending) throw corrupt(`there is ${describeLog(log)}, which do not fit it`);
+  if (!reachesBack || !fitsEnds || !ascending) throw corrupt(`inconsistent terms in ${describeLog(log)}`);
 }

@@ -33,10 +33,11 @@ const MAX_SCRATCH_BYTES = (1 << 20) + (1 << 10);
 const NO_BYTES = new Uint8Array();
 
 /**
- * A store whose data are records in tables. It is the base of all stores here, which differ in where the tables are.
+ * A store whose data is records in tables. It is the base class of all stores here, which differ only in where the
+ * tables are kept.
  *
- * A save is planned first: everything is read, cut and checksummed. Then one commit writes it, so that a transaction
- * only has to copy bytes.
+ * A save is planned first: everything is read, sliced and checksummed. One commit then writes it, so that the
+ * transaction only has to copy bytes.
  */
 export class RecordStore implements PeerStore {
   readonly state: StoredState;
@@ -49,10 +50,9 @@ export class RecordStore implements PeerStore {
   /** The new state of the state machine that is being written. Its side must not be swept. */
   #replacement: ReplacementPlan | undefined;
   /**
-   * The buffer in which the chunks of a save and the changes of a state machine get their checksums, if there is room for
-   * them. Each save uses it again, since a commit copies what it writes. With new buffers for each save, a large snapshot
-   * would take hundreds of megabytes of memory, which is slow to touch for the first time and keeps the garbage collector
-   * busy.
+   * The buffer in which a save's chunks and state machine changes are checksummed, if they fit. Every save reuses it,
+   * since a commit copies what it writes. With new buffers for each save, a large snapshot would allocate hundreds of
+   * megabytes, which cause page faults and garbage collection.
    */
   #scratch = NO_BYTES;
   /** The error of the first write that failed. All later writes throw it again. */
@@ -146,13 +146,13 @@ export class RecordStore implements PeerStore {
   #beginReplacement(): Replacement {
     const { machine } = this.#bounds;
     const commit = (writes: readonly RecordWrite[]) => this.#write(() => this.#records.commit(writes));
-    // An earlier replacement, or the state before the present one, may have left records on the other side.
+    // An earlier replacement, or the state before the current one, may have left records on the other side.
     const removal = () => planSideRemoval(this.#records, otherSide(sideOf(machine)));
     for (let writes = removal(); writes.length > 0; writes = removal()) commit(writes);
     const plan = new ReplacementPlan(machine, this.#replaceBytes);
     this.#replacement = plan;
     this.#unswept = new Set([...this.#unswept].filter((table) => table !== "machine"));
-    const expectCurrent = () =>
+    const assertCurrent = () =>
       invariant(this.#replacement === plan, () => "this replacement of the state has ended, or another one has begun");
     const end = () => {
       if (this.#replacement !== plan) return;
@@ -161,11 +161,11 @@ export class RecordStore implements PeerStore {
     };
     return {
       add(records) {
-        expectCurrent();
+        assertCurrent();
         for (const writes of plan.add(records)) commit(writes);
       },
       finish: (applied) => {
-        expectCurrent();
+        assertCurrent();
         const { writes, pointer } = plan.finish(applied);
         commit(writes);
         this.#bounds = { ...this.#bounds, machine: pointer };

@@ -39,11 +39,11 @@ export interface RecordWrite {
 export interface KeyRange {
   readonly from: string;
   readonly to: string;
-  /** The largest number of records to return. */
+  /** The maximum number of records to return. */
   readonly limit: number;
 }
 
-/** About how many bytes of values `page` returns at most. */
+/** The approximate maximum size of the values that `page` returns. */
 export const PAGE_BYTES = 1 << 20;
 
 /** A record of the table `machine`. */
@@ -52,18 +52,18 @@ export interface KeyedRecord {
   readonly value: Uint8Array;
 }
 
-/** The table `machine` as it was at one moment. Later commits do not change it. */
+/** A point-in-time view of the table `machine`. Later commits do not affect it. */
 export interface FrozenTable {
   /**
-   * The first `limit` records of a range. Fewer are returned at the end of the range, or when the values take more than
-   * about 1 MiB; but always one, if the range has any.
+   * The first `limit` records of a range. Returns fewer at the end of the range, or if the values exceed about 1 MiB,
+   * but at least one if the range is not empty.
    */
   page(range: KeyRange): KeyedRecord[];
-  /** Ends the view. Always call it, since the disk keeps the old content until then. Calling it again does nothing. */
+  /** Releases the view. Always call it, since the disk retains the old content until then. Idempotent. */
   release(): void;
 }
 
-/** Reads the tables of a store. The methods throw the errors of the disk. */
+/** Reads the tables of a store. The methods pass on disk errors. */
 export interface ReadableRecords {
   /** Copies the value of a record. The caller may change the copy. */
   get(table: Table, key: string | number): Uint8Array | undefined;
@@ -80,7 +80,7 @@ export interface ReadableRecords {
 
 /** Reads and writes the tables of a store. A store needs nothing else from its disk. */
 export interface Records extends ReadableRecords {
-  /** Carries out all writes in order, or none of them. On return they are durable. */
+  /** Applies all writes atomically and in order. They are durable on return. */
   commit(writes: readonly RecordWrite[]): void;
   close(): Promise<void>;
 }

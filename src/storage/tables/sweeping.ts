@@ -4,9 +4,7 @@ import { otherSide, planSideRemoval, sideOf } from "./machine-records.ts";
 import type { NumberedTable, ReadableRecords, RecordWrite, Table } from "./records.ts";
 import { keyAfterSnapshot, type SnapshotBounds } from "./snapshot-records.ts";
 
-/**
- * Says which records of each table are in use. All others are unused, and `planSweep` removes them little by little.
- */
+/** Which records of each table are in use. `planSweep` removes all others incrementally. */
 export interface Bounds {
   readonly log: LogBounds;
   readonly snapshots: SnapshotBounds;
@@ -17,8 +15,8 @@ export interface Bounds {
 export type SweptTable = Exclude<Table, "meta">;
 
 /**
- * How many unused records a commit removes at least, if there are as many. Chunks are large, so their number is
- * smaller.
+ * The minimum number of unused records that a commit removes, if that many exist. It is lower for chunks, which are
+ * large.
  */
 const MIN_REMOVALS: Readonly<Record<SweptTable, number>> = { log: 128, terms: 128, snapshot: 16, machine: 128 };
 
@@ -36,11 +34,11 @@ export function tablesWithUnused(before: Bounds, after: Bounds): SweptTable[] {
 }
 
 /**
- * Removes some unused records: at least twice as many as the commit adds, so that they become fewer.
+ * Removes some unused records: at least twice as many as the commit adds, so that the backlog shrinks.
  * @param tables the tables that may have unused records.
  * @param bounds the bounds before the commit.
- * @param added the other writes of the commit. They must not concern unused records.
- * @returns the removals, and the tables that may still have unused records after them.
+ * @param added the commit's other writes, which must not touch unused records.
+ * @returns the removals, and the tables that may still have unused records afterwards.
  */
 export function planSweep(
   records: ReadableRecords,
@@ -59,13 +57,13 @@ export function planSweep(
       continue;
     }
     const growth = added.reduce((sum, write) => sum + (write.table === table && write.value !== undefined ? 1 : 0), 0);
-    let room = Math.max(MIN_REMOVALS[table], 2 * growth);
+    let budget = Math.max(MIN_REMOVALS[table], 2 * growth);
     for (const [from, to] of unusedRanges(table, bounds)) {
       if (from >= to) continue;
-      const keys = records.keysFrom(table, from, room + 1).filter((key) => key < to);
-      if (keys.length > room) remaining.add(table);
-      for (const key of keys.slice(0, room)) writes.push({ table, key, value: undefined });
-      room -= Math.min(room, keys.length);
+      const keys = records.keysFrom(table, from, budget + 1).filter((key) => key < to);
+      if (keys.length > budget) remaining.add(table);
+      for (const key of keys.slice(0, budget)) writes.push({ table, key, value: undefined });
+      budget -= Math.min(budget, keys.length);
     }
   }
   return { writes, tables: remaining };

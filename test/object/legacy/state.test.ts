@@ -9,7 +9,7 @@ function call(changes: Changes, work: () => void, isKept = true): void {
   changes.begin();
   work();
   if (isKept) changes.keep();
-  else changes.takeBack();
+  else changes.undo();
 }
 
 const keys = fc.oneof(
@@ -230,7 +230,7 @@ describe("the fields of an object", () => {
   test("refuse a circle", () => {
     const circle: unknown[] = [];
     circle.push(circle);
-    expect(() => trackFields({ circle }, new Changes())).toThrow("in a circle");
+    expect(() => trackFields({ circle }, new Changes())).toThrow("in a cycle");
   });
 
   test("are changed by calls alone", () => {

@@ -4,12 +4,12 @@ import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { turnsFile, WriterTurns, whileNobodyCommits } from "../../src/storage/lmdb/turns.ts";
+import { CommitLock, slotFile, withoutCommits } from "../../src/storage/lmdb/commit-lock.ts";
 import { holderHere } from "../../src/storage/lock/holder.ts";
 import { openLivenessSocket } from "../../src/storage/lock/liveness-socket.ts";
+import type { ContenderData } from "./fixtures/lock-contender.ts";
 import { temporaryFolder } from "./fixtures/stores.ts";
 import { startThread } from "./fixtures/thread.ts";
-import type { TurnTakerData } from "./fixtures/turn-taker.ts";
 
 function folder(): string {
   const { path, remove } = temporaryFolder();
@@ -17,23 +17,23 @@ function folder(): string {
   return path;
 }
 
-function writer(path: string): WriterTurns {
-  const turns = new WriterTurns(path);
+function writer(path: string): CommitLock {
+  const turns = new CommitLock(path);
   onTestFinished(() => turns.close());
   return turns;
 }
 
 /** Writes a value as another process would. */
 function say(path: string, place: number, value: number): void {
-  const descriptor = openSync(turnsFile(path), "r+");
+  const descriptor = openSync(slotFile(path), "r+");
   writeSync(descriptor, Float64Array.of(value), 0, 8, 8 * place);
   closeSync(descriptor);
 }
 
-/** Starts a thread that takes its turn, and resolves during that turn. */
-async function another(role: TurnTakerData["role"], path: string): Promise<Int32Array> {
+/** Starts a thread that takes the lock, and resolves while it holds it. */
+async function another(role: ContenderData["role"], path: string): Promise<Int32Array> {
   const word = new Int32Array(new SharedArrayBuffer(4));
-  const thread = startThread("turn-taker", { path, role, ms: 200, word } satisfies TurnTakerData);
+  const thread = startThread("lock-contender", { path, role, ms: 200, word } satisfies ContenderData);
   const ended = once(thread, "exit");
   onTestFinished(async () => {
     expect(await ended).toEqual([0]);
@@ -55,7 +55,7 @@ it("opening the store waits for a commit", async () => {
   writer(path);
   const word = await another("commits", path);
   expect(Atomics.load(word, 0)).toBe(1);
-  expect(await whileNobodyCommits(path, () => Atomics.load(word, 0))).toBe(2);
+  expect(await withoutCommits(path, () => Atomics.load(word, 0))).toBe(2);
 });
 
 it("opening the store does not wait for a process that was killed during a commit", async () => {
@@ -63,7 +63,7 @@ it("opening the store does not wait for a process that was killed during a commi
   writer(path);
   const { pid } = spawnSync(process.execPath, ["--version"]);
   say(path, 0, pid);
-  expect(await whileNobodyCommits(path, () => "opened")).toBe("opened");
+  expect(await withoutCommits(path, () => "opened")).toBe("opened");
 });
 
 describe("if another container owns the directory, where process ids have another meaning", () => {
@@ -84,7 +84,7 @@ describe("if another container owns the directory, where process ids have anothe
     const { directory, path } = held();
     const door = openLivenessSocket(directory, "door");
     let isOpen = false;
-    const opened = whileNobodyCommits(path, () => {
+    const opened = withoutCommits(path, () => {
       isOpen = true;
     });
     for (let time = 0; time < 100; time++) await delay(1);
@@ -98,7 +98,7 @@ describe("if another container owns the directory, where process ids have anothe
     const { directory, path } = held();
     // The dead owner no longer listens on the socket.
     writeFileSync(join(directory, "door"), "");
-    expect(await whileNobodyCommits(path, () => "opened")).toBe("opened");
+    expect(await withoutCommits(path, () => "opened")).toBe("opened");
   });
 });
 
@@ -115,17 +115,17 @@ it("a commit waits only briefly for a process that was killed while it opened th
 
 it("opening a store that was never written creates no file", async () => {
   const path = folder();
-  expect(await whileNobodyCommits(path, () => "opened")).toBe("opened");
-  expect(existsSync(turnsFile(path))).toBe(false);
+  expect(await withoutCommits(path, () => "opened")).toBe("opened");
+  expect(existsSync(slotFile(path))).toBe(false);
 });
 
-it("a turn ends also if its function throws", async () => {
+it("the lock is released even if its function throws", async () => {
   const path = folder();
   const turns = writer(path);
   const fail = () => {
     throw new Error("no");
   };
   expect(() => turns.run(fail)).toThrow("no");
-  await expect(whileNobodyCommits(path, fail)).rejects.toThrow("no");
-  expect(readFileSync(turnsFile(path)).every((byte) => byte === 0)).toBe(true);
+  await expect(withoutCommits(path, fail)).rejects.toThrow("no");
+  expect(readFileSync(slotFile(path)).every((byte) => byte === 0)).toBe(true);
 });

@@ -6,18 +6,17 @@ import { delay, wallNow } from "../../timers.ts";
 import { writeZeros } from "../files/free-space.ts";
 
 /*
- * Opening an LMDB environment can damage it while another process commits. `mdb_env_open2` reads the number of the last
- * transaction from the data file, and then writes it into the lock file. If another process commits in between, its
- * transaction is forgotten. The next one gets the same number and overwrites pages that are in use, which damages the
- * store or ends the process. So the writer of a store and the processes that open it take turns.
+ * Opening an LMDB environment while another process commits can damage it. `mdb_env_open2` reads the last transaction
+ * number from the data file and then writes it into the lock file. If another process commits in between, its
+ * transaction is forgotten: the next one gets the same number and overwrites live pages, which damages the store or
+ * crashes the process. A store's writer and the processes that open it must therefore exclude each other.
  *
- * They find each other through a file of float64 numbers, called slots. The first slot has the id of the process that
- * is committing, or 0. Each of the others belongs to a process that is opening the store, and says when its turn ends
- * at the latest.
+ * They coordinate through a file of float64 slots. The first slot holds the pid of the committing process, or 0. Each
+ * of the others belongs to a process that is opening the store, and holds the expiry time of its lease.
  */
 
-/** The longest turn of a process that opens the store. If the process dies, nobody waits for it longer than this. */
-const TURN_MS = 2_000;
+/** The lease of a process that opens the store. If the process dies, the writer waits at most this long. */
+const LEASE_MS = 2_000;
 /** How long to wait for a commit. On a very busy disk, one can take seconds. */
 const MAX_WAIT_MS = 30_000;
 const POLL_MS = 1;
@@ -25,28 +24,28 @@ const SLOT_BYTES = 8;
 const OPENER_SLOTS = 511;
 const FILE_BYTES = (1 + OPENER_SLOTS) * SLOT_BYTES;
 
-/** The file of the slots, in the store's folder `path`. */
-export function turnsFile(path: string): string {
+/** The slot file in the store's folder `path`. */
+export function slotFile(path: string): string {
   return join(path, "turns");
 }
 
-/** The turns of the process that writes to a store. */
-export class WriterTurns {
+/** The writer's side of the lock. */
+export class CommitLock {
   readonly #descriptor: number;
 
-  /** @throws the errors of the file system. */
+  /** @throws file system errors. */
   constructor(path: string) {
-    const file = turnsFile(path);
+    const file = slotFile(path);
     if (!existsSync(file)) writeZeros(file, FILE_BYTES);
     this.#descriptor = openSync(file, "r+");
   }
 
-  /** Calls `commit` while no process opens the store. */
+  /** Calls `commit` while no process is opening the store. */
   run<T>(commit: () => T): T {
     try {
       writeSlot(this.#descriptor, 0, process.pid);
       while (isOpening(this.#descriptor)) {
-        // Both want a turn at the same time. The writer gives way.
+        // On contention, the writer backs off.
         writeSlot(this.#descriptor, 0, 0);
         pause();
         writeSlot(this.#descriptor, 0, process.pid);
@@ -63,26 +62,26 @@ export class WriterTurns {
 }
 
 /**
- * Calls `open`, which opens the store in the folder `path`, while no process commits to it.
- * @throws RaftError `ERR_STORAGE_FAILED` when a commit does not end; the errors of `open` and of the file system.
+ * Calls `open`, which opens the store in the folder `path`, while no process is committing to it.
+ * @throws RaftError `ERR_STORAGE_FAILED` if a commit does not finish; errors from `open` and the file system.
  */
-export async function whileNobodyCommits<T>(path: string, open: () => T): Promise<T> {
+export async function withoutCommits<T>(path: string, open: () => T): Promise<T> {
   // Without this file, the store was never opened for writing.
-  if (!existsSync(turnsFile(path))) return open();
-  const descriptor = openSync(turnsFile(path), "r+");
+  if (!existsSync(slotFile(path))) return open();
+  const descriptor = openSync(slotFile(path), "r+");
   const slot = findFreeSlot(descriptor);
   try {
     const deadline = wallNow() + MAX_WAIT_MS;
     for (;;) {
-      // The turn begins again in each round, so that there is a whole turn left when the commit has ended.
-      const until = wallNow() + TURN_MS;
+      // The lease is renewed on each attempt, so that a full lease remains when the commit finishes.
+      const until = wallNow() + LEASE_MS;
       writeSlot(descriptor, slot, until);
       const pid = readSlots(descriptor)[0] ?? 0;
       if (pid === 0) return open();
-      // A process that was killed during a commit has left its id in the slot. A new writer cannot have begun to commit
-      // since, as long as this turn lasts.
+      // A process that was killed during a commit leaves its pid in the slot. No new writer can have started a commit
+      // since, as long as this lease has not expired.
       if (!(await mayBeCommitting(path, pid)) && wallNow() < until) {
-        writeSlot(descriptor, slot, wallNow() + TURN_MS);
+        writeSlot(descriptor, slot, wallNow() + LEASE_MS);
         return open();
       }
       if (wallNow() > deadline) {
@@ -107,13 +106,13 @@ function readSlots(descriptor: number): Float64Array {
 }
 
 /**
- * Whether a slot is in use. A time that is too far away was written when the clock was wrong, by a process that has
+ * Whether a slot is in use. An expiry too far in the future was written under a wrong clock, by a process that has
  * died.
  */
 function isInUse(until: number | undefined): boolean {
   if (until === undefined || until === 0) return false;
   const now = wallNow();
-  return until > now && until <= now + TURN_MS;
+  return until > now && until <= now + LEASE_MS;
 }
 
 function isOpening(descriptor: number): boolean {
@@ -127,15 +126,17 @@ function findFreeSlot(descriptor: number): number {
   return slot;
 }
 
-/** Whether the process that has its id in the first slot may be alive. */
+/** Whether the process whose pid is in the first slot may be alive. */
 async function mayBeCommitting(path: string, pid: number): Promise<boolean> {
-  // Loaded only here, since peers only use `WriterTurns` and start sooner without this module.
-  const { findHolder, isNeighbour, isProcess, patienceWith } = await import("../lock/holder.ts");
-  // The process that writes to a store of a cluster owns the cluster's directory. If it runs in another container, its
-  // id means nothing here, but the lock of the directory shows whether it lives.
+  // Imported lazily, since peers only use `CommitLock` and start faster without this module.
+  const { findHolder, sharesPidNamespace, isProcess, patienceWith } = await import("../lock/holder.ts");
+  // The process that writes to a cluster's store owns the cluster's directory. If it runs in another container, its pid
+  // means nothing here, but the directory lock shows whether it is alive.
   const directory = dirname(path);
   const holder = findHolder(directory);
-  return holder === undefined || isNeighbour(holder) ? isProcess(pid) : (await patienceWith(directory, holder)) > 0;
+  return holder === undefined || sharesPidNamespace(holder)
+    ? isProcess(pid)
+    : (await patienceWith(directory, holder)) > 0;
 }
 
 function pause(): void {
