@@ -51,7 +51,7 @@ test("a migrate that throws changes nothing, and after one that succeeds the old
   await using old = await replicate(Total, { etcd });
   await old.object.add(1);
   const broken = migrating(() => JSON.parse("{"));
-  await expect(replicate(broken, { etcd })).rejects.toThrow("migrate() from version 0 has failed");
+  await expect(replicate(broken, { etcd })).rejects.toThrow("migrate() from version 0 failed");
   expect(await old.object.add(1)).toBe(2);
   await using next = await replicate(
     migrating(() => 10),

@@ -171,7 +171,7 @@ describe("a backup", () => {
     for (const [nth, start] of starts.slice(0, -1).entries()) {
       const end = starts[nth + 1] ?? 0;
       expect((await refusal(Buffer.concat([bytes.subarray(0, start), bytes.subarray(end)]))).message).toContain(
-        "broken",
+        "corrupt",
       );
       expect((await refusal(Buffer.concat([bytes.subarray(0, end), bytes.subarray(start)]))).message).toContain(
         "broken",

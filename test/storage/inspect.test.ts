@@ -292,7 +292,7 @@ describe("what is wrong with a file", () => {
     [
       "a meta page names more pages than a file can have",
       bytesAt(PAGE + 44, (m) => m.writeUInt32LE(2 ** 30)),
-      /speaks of/,
+      /claims/,
     ],
   ])("shows in the meta pages: %s", (_what, change, problem) => {
     for (const depth of ["all", "metas"] as const) {
