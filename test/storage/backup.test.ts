@@ -174,7 +174,7 @@ describe("a backup", () => {
         "corrupt",
       );
       expect((await refusal(Buffer.concat([bytes.subarray(0, end), bytes.subarray(start)]))).message).toContain(
-        "broken",
+        "corrupt",
       );
     }
   });
