@@ -1,19 +1,19 @@
 import { RaftError } from "../base/errors.ts";
 
-/** Where the first member listens. Each further member has the next port. */
+/** Where the first member listens. The others use the following ports. */
 export interface Address {
   readonly hosts: readonly string[];
-  /** 0: each member has a free one. */
+  /** 0: each member picks a free port. */
   readonly port: number;
   readonly isTls: boolean;
 }
 
-/** Whether only this machine reaches a host. */
+/** Whether a host is reachable only from this machine. */
 export function isLoopback(host: string): boolean {
   return /^(?:localhost|(?:::ffff:)?127\..*|::1)$/i.test(host);
 }
 
-/** The address of an HTTP or HTTPS URL that names its port; undefined for any other text. */
+/** Parses an HTTP or HTTPS URL with an explicit port; undefined for anything else. */
 export function addressOf(url: string): Address | undefined {
   // `URL` drops a port that is the default of its scheme.
   const [, port] = /^https?:\/\/[^/]+:(\d+)\/?$/i.exec(url) ?? [];
@@ -22,7 +22,7 @@ export function addressOf(url: string): Address | undefined {
   return { hosts: [hostname.replace(/^\[|\]$/g, "")], port: Number(port), isTls: protocol === "https:" };
 }
 
-/** The URL of a port at the first host of an address. */
+/** The URL of a port on the address's first host. */
 export function urlOf({ hosts: [host = ""], isTls }: Address, port: number): string {
   return `${isTls ? "https" : "http"}://${host.includes(":") ? `[${host}]` : host}:${port}`;
 }

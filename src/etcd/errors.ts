@@ -1,6 +1,6 @@
 import { RaftError, type RaftErrorCode } from "../base/errors.ts";
 
-/** The status codes of gRPC that are used here. */
+/** The gRPC status codes used here. */
 export const CODES = {
   OK: 0,
   CANCELLED: 1,
@@ -21,7 +21,7 @@ export const CODES = {
 
 export type Code = keyof typeof CODES;
 
-/** etcd's own texts, letter by letter: clients compare them. */
+/** etcd's error messages, verbatim: clients compare them. */
 export const ERRORS = {
   emptyKey: ["INVALID_ARGUMENT", "etcdserver: key is not provided"],
   keyNotFound: ["INVALID_ARGUMENT", "etcdserver: key not found"],
@@ -63,7 +63,7 @@ export const ERRORS = {
   timeoutDueToLeaderFail: ["UNAVAILABLE", "etcdserver: request timed out, possibly due to previous leader failure"],
 } as const satisfies Record<string, readonly [Code, string]>;
 
-/** A refusal as a client sees it: a status code of gRPC and a text. */
+/** An error as a client sees it: a gRPC status code and a message. */
 export class EtcdError extends Error {
   override readonly name = "EtcdError";
   readonly code: Code;
@@ -74,7 +74,7 @@ export class EtcdError extends Error {
   }
 }
 
-/** The error with one of etcd's texts. */
+/** Creates one of etcd's errors. */
 export function refusal(kind: keyof typeof ERRORS): EtcdError {
   const [code, text] = ERRORS[kind];
   return new EtcdError(code, text);
@@ -93,18 +93,18 @@ const OF_THE_CLUSTER: Partial<Record<RaftErrorCode, keyof typeof ERRORS>> = {
   ERR_STOPPED: "stopped",
 };
 
-/** What a client is told when a request has failed with this error. */
+/** Converts any error to the one that the client receives. */
 export function errorOf(error: unknown): EtcdError {
   if (error instanceof EtcdError) return error;
   if (!(error instanceof RaftError)) return new EtcdError("INTERNAL", String(error));
   const kind = OF_THE_CLUSTER[error.code];
   if (kind !== undefined) return refusal(kind);
-  // Of an error that the state machine has thrown only the text comes from its thread.
+  // Of an error thrown by the state machine, only the message crosses the thread boundary.
   const text = error.cause instanceof Error ? error.cause.message : error.message;
   return refusalOf(text);
 }
 
-/** The refusal that has this text. */
+/** The etcd error with this message. */
 export function refusalOf(text: string): EtcdError {
   return new EtcdError(codes.get(text) ?? "INTERNAL", text);
 }

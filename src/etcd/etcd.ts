@@ -22,7 +22,7 @@ import { Budget } from "./transport/budget.ts";
 import { Pause } from "./transport/pause.ts";
 import { Port } from "./transport/port.ts";
 
-/** A cluster that speaks etcd's v3 API, each peer at a port of its own. */
+/** A cluster that serves etcd's v3 API, with one port per peer. */
 export class Etcd {
   readonly supervisor: Supervisor;
   readonly #options: ServeOptions;
@@ -73,12 +73,12 @@ export class Etcd {
     });
   }
 
-  /** The URLs of the ports, in the order of the peers: the option `hosts` or `endpoints` of etcd's clients. */
+  /** The peers' URLs, in peer order. Pass them as the `hosts` or `endpoints` option of an etcd client. */
   get hosts(): readonly string[] {
     return this.#hosts;
   }
 
-  /** The URLs of the option `metricsUrls` with their actual ports: for each of them, one for each peer. */
+  /** The URLs of the `metricsUrls` option with their actual ports: one per peer for each configured URL. */
   get metricsUrls(): readonly string[] {
     return this.#metricsUrls;
   }
@@ -88,13 +88,13 @@ export class Etcd {
     return this.#hosts[this.#positionOf(id)] ?? "";
   }
 
-  /** Faults between the peers. What clients ask at the port of a peer reaches only those that the peer reaches. */
+  /** Injects faults between the peers. A request to a peer's port can reach only the peers that this peer can reach. */
   get faults(): Faults {
     return this.supervisor.faults;
   }
 
   /**
-   * Ends all connections to a peer's port and each new one, until it is reachable again. The peer itself goes on.
+   * Makes a peer's port unreachable, closing existing and new connections, or reachable again. The peer keeps running.
    * @throws RaftError `ERR_UNKNOWN_PEER`
    */
   setReachable(id: PeerId, isReachable: boolean): void {
@@ -106,18 +106,18 @@ export class Etcd {
     return this.supervisor.leader();
   }
 
-  /** Ends a lease at once, as if its time were over. @throws EtcdError when there is none with this id. */
+  /** Expires a lease immediately. @throws EtcdError if there is no lease with this id. */
   async expire(lease: bigint | number | string): Promise<void> {
     await this.#lessor.revoke(BigInt(lease));
   }
 
-  /** Compacts the history up to the present, so that nobody can read or watch what was before. */
+  /** Compacts the history up to the current revision, so that earlier revisions can no longer be read or watched. */
   async compact(): Promise<void> {
     const { member } = this.#fronts[0] as Front;
     await compactTo(member, await member.revision());
   }
 
-  /** Closes the ports. A cluster that `startEtcd` has started is stopped too. */
+  /** Closes the ports. A cluster started by `startEtcd` is stopped too. */
   stop(): Promise<void> {
     this.#stopped ??= this.#close();
     return this.#stopped;
@@ -165,13 +165,13 @@ export class Etcd {
       ID,
       name: peer.id,
       clientURLs: (this.#options.advertise ?? this.#hosts).slice(at, at + 1),
-      // The members speak to each other in memory. But clients expect a URL.
+      // The members communicate in memory, but clients expect a URL.
       peerURLs: this.#hosts.slice(at, at + 1),
     }));
   }
 
   async #follow(): Promise<void> {
-    // Before the states are read, so that no change is missed.
+    // Subscribe before reading the states, so that no change is missed.
     const events = this.supervisor.events({ signal: this.#end.signal });
     for (const front of this.#fronts) front.begin(await front.member.peer.status());
     for await (const event of events) {
@@ -193,7 +193,7 @@ export class Etcd {
   }
 }
 
-/** Opens the port of the peer at a position. @returns its URL. */
+/** Opens the port of the peer at `position`. @returns its URL. */
 async function listen(port: Port, address: Address, position: number): Promise<string> {
   return urlOf(address, await port.listen(address.hosts, address.port === 0 ? 0 : address.port + position));
 }

@@ -1,4 +1,4 @@
-/** `flotilla/etcd`: a cluster that speaks etcd's v3 API, for the clients of etcd. */
+/** `flotilla/etcd`: a cluster that serves etcd's v3 API to etcd clients. */
 
 export { EtcdError } from "./errors.ts";
 export { Etcd } from "./etcd.ts";

@@ -1,16 +1,16 @@
 import { RaftError } from "../base/errors.ts";
 
-/** What the clients of an etcd may ask, and how often it reports to them. Where etcd has the limit, the default is etcd's. */
+/** Limits on clients, and the interval of progress notifications. Limits that etcd also has use etcd's default. */
 export interface Limits {
-  /** The longest request that writes, in bytes. Default 1.5 MiB. */
+  /** The maximum size of a write request, in bytes. Default 1.5 MiB. */
   readonly maxRequestBytes: number;
-  /** The most operations of a transaction. Default 128. */
+  /** The maximum number of operations in a transaction. Default 128. */
   readonly maxTxnOps: number;
-  /** The size of all keys, with their history, at which nothing more can be put, in bytes. Default: none. */
+  /** The total size of all keys and their history at which puts are refused, in bytes. Default: no limit. */
   readonly quotaBackendBytes: number;
-  /** The most calls at a time of one connection. Default 10,000. */
+  /** The maximum number of concurrent calls per connection. Default 10,000. */
   readonly maxStreams: number;
-  /** The most connections to all ports together. Further ones are closed at once. Default 10,000. */
+  /** The maximum number of connections across all ports. Further ones are closed immediately. Default 10,000. */
   readonly maxConnections: number;
   /** The memory for the calls of one connection, in bytes: headers, requests and unread responses. At least 1 MiB. Default 128 MiB. */
   readonly maxConnectionBytes: number;
@@ -18,16 +18,16 @@ export interface Limits {
   readonly maxClientBytes: number;
   /** How long a client may leave a handshake or a request unfinished, in milliseconds. Default 20,000. */
   readonly requestTimeoutMs: number;
-  /** The most watchers of a member. Default 100,000. */
+  /** The maximum number of watchers per member. Default 100,000. */
   readonly maxWatchers: number;
   /**
-   * How often a watcher that wants to know is told how far it has come while nothing changes, in milliseconds. Default 600,000, which is
-   * ten minutes.
+   * The interval between progress notifications for idle watchers that request them, in milliseconds. Default 600,000
+   * (ten minutes).
    */
   readonly watchProgressNotifyMs: number;
 }
 
-/** {@link Limits}, of which each may be left out. */
+/** {@link Limits}, each of them optional. */
 export type LimitOptions = { readonly [Name in keyof Limits]?: Limits[Name] | undefined };
 
 /** Fills in the defaults. @throws RaftError `ERR_INVALID_OPTION` when a limit is not a number or is too small. */

@@ -59,13 +59,13 @@ import { readOnlyTxn, txn } from "./store/txn.ts";
 import { NewVersions } from "./store/versions.ts";
 import { View } from "./store/view.ts";
 
-/** For the option `machine` of a cluster that `serveEtcd` is to serve. */
+/** The `machine` option for a cluster to be served by `serveEtcd`. */
 export const etcdMachine: URL = ownModule("etcd/machine");
 
-/** Carries out a request of a user, both it and its response as bytes. */
+/** Executes a user's request. Request and response are encoded. */
 type Method<Keys extends View> = (keys: Keys, request: Uint8Array, user: Requester) => Uint8Array;
 
-/** The name of a user; "" when the client has not said who it is, and null for the servers themselves, which may do everything. */
+/** A user's name; "" for an anonymous client, and null for the servers themselves, which may do anything. */
 export type Requester = string | null;
 
 function method<Name extends keyof typeof PERMITS, Keys extends View = View>(
@@ -102,7 +102,7 @@ function needsPermit({ index }: View, user: Requester): user is string {
 }
 
 const COMMANDS = {
-  // Not by `method`, whose code all others share: V8 compiles this one for puts alone.
+  // Not built with `method`, whose code all the others share, so that V8 specializes this function for puts.
   Put(transaction, bytes, user) {
     const request = decodePut(bytes);
     if (needsPermit(transaction, user)) PERMITS.Put(new Access(transaction, user), request);
@@ -159,25 +159,28 @@ const QUERIES = {
   UserPassword: method("UserPassword", ({ state }, { name }) => ({ token: readUser(state, name)?.password ?? "" })),
 } as const satisfies Partial<Record<MethodName, Method<View>>>;
 
-/** A request: its method, its message, who makes it, and how many bytes of key-values its response may hold. Default: all. */
+/** A request: its method, message and user, and how many bytes of key-values its response may inline (default: all). */
 type Request<Name> = readonly [method: Name, request: Uint8Array, user: Requester, inlineBytes?: number];
 export type EtcdCommand = Request<keyof typeof COMMANDS>;
 export type EtcdQuery = Request<keyof typeof QUERIES | keyof typeof LONG_QUERIES>;
 /**
- * One step of a query, whose answer is null unless it was the last. The same step with the same ticket continues it. With the ticket "" it
- * is not kept, and a ticket alone ends it.
+ * One step of a query; the result is null unless it was the last. Repeating the step with the same ticket continues the
+ * query. With the ticket "" it is not retained, and a ticket without a query cancels it.
  */
 export type EtcdStep = { readonly ticket: string; readonly query?: Request<keyof typeof LONG_QUERIES> };
-/** A gap in a response: how many bytes of the response follow it, its length, and the RangePageRequest that begins to fill it. */
+/**
+ * A gap in a response: how many bytes of the response follow it, its length, and the first RangePageRequest that fills
+ * it.
+ */
 export type ResponseGap = readonly [fromEnd: number, bytes: number, request: Uint8Array];
-/** The revision after it, its message without a header, and the gaps in that. */
+/** The revision after the request, the response without its header, and the response's gaps. */
 export type EtcdResult = readonly [revision: number, response: Uint8Array, gaps?: readonly ResponseGap[]];
-/** What each of several commands has resulted in. For one that was refused it is the text of the EtcdError. */
+/** The results of a batch of commands. A refused command yields the message of its EtcdError. */
 export type EtcdResults = readonly (EtcdResult | string)[];
 
 /**
- * etcd's keys, their history, and the leases, in the stores of the peers. What is refused is thrown as an EtcdError, before anything
- * is written. Requests that come in together are one command, an array of theirs.
+ * etcd's keys, their history and the leases, kept in the peers' stores. A refusal is thrown as an EtcdError before
+ * anything is written. Requests that arrive together are batched into one command, as an array.
  */
 export default class EtcdMachine
   implements
@@ -237,7 +240,7 @@ export default class EtcdMachine
   }
 
   #open(state: StateReader): KeyIndex {
-    // The old index must be garbage while the new one grows.
+    // Let the old index be collected while the new one is built.
     this.#index = undefined;
     this.#suspended = new Suspended();
     this.#index = readIndex(state);
@@ -249,13 +252,13 @@ export default class EtcdMachine
     try {
       return resultOf(transaction, COMMANDS[name](transaction, request, user));
     } catch (error) {
-      // Nothing of what the entry has written stays, and the index may have more.
+      // The entry's writes are rolled back, so the index may be ahead of the store.
       if (!(error instanceof EtcdError)) this.#index = undefined;
       throw error;
     }
   }
 
-  /** Carries out one of several commands. That it is refused does not concern the others. */
+  /** Applies one command of a batch. Its refusal does not affect the others. */
   #writeNext(command: EtcdCommand, state: StateWriter, made: NewVersions): EtcdResult | string {
     beginStep();
     try {

@@ -3,41 +3,45 @@ import { invalidOption } from "../actors/parse-strictly.ts";
 import { type LimitOptions, limitsOf } from "./limits.ts";
 import type { KeptHistory } from "./member/auto-compaction.ts";
 
-/** Where an etcd listens, and what its clients may ask. */
+/** Where an etcd listens, and the limits on its clients. */
 export interface ServeOptions {
-  /** The address to listen on, or several. Default 127.0.0.1, which only this machine reaches. */
+  /** The address or addresses to listen on. Default 127.0.0.1, which is reachable only from this machine. */
   readonly host?: string | readonly string[] | undefined;
-  /** The port of the first peer; the others have the next ones. Default 0: each has a free one. */
+  /** The first peer's port; the others use the following ports. Default 0: each picks a free port. */
   readonly port?: number | undefined;
   /**
-   * Certificate and key, as `tls.createServer` of Node takes them. With `ca` and `requestCert: true` clients need a certificate too; when
-   * etcd's auth is enabled, its common name is the name of the user. Default: no TLS.
+   * The certificate and key, as for Node's `tls.createServer`. With `ca` and `requestCert: true`, clients need a
+   * certificate too; when auth is enabled, its common name is the user name. Default: no TLS.
    */
   readonly tls?: TlsOptions | undefined;
-  /** The URLs that clients are told when they ask for the members, in the order of the peers. Default: `hosts`. */
+  /** The client URLs advertised in the member list, in peer order. Default: `hosts`. */
   readonly advertise?: readonly string[] | undefined;
   /**
-   * The host names that requests by plain HTTP may have in their Host header, or ["*"] for all. gRPC and TLS are not affected. Default: when
-   * all of `host` is loopback, IP addresses, this machine's own names and those in `advertise`; otherwise all.
+   * The names that plain HTTP requests may have in their Host header, or ["*"] for all. gRPC and TLS are not affected.
+   * Default: if every `host` is loopback, IP addresses, this machine's own names and those in `advertise`; otherwise
+   * all.
    */
   readonly hostWhitelist?: readonly string[] | undefined;
   /**
-   * The origins of web pages that may use the JSON gateway, such as "http://localhost:3000", or ["*"] for all. Default: none when some of
-   * `host` is loopback; otherwise pages may send requests, but not read the responses.
+   * The origins of web pages that may use the JSON gateway, such as "http://localhost:3000", or ["*"] for all. Default:
+   * none if any `host` is loopback; otherwise pages may send requests, but not read the responses.
    */
   readonly cors?: readonly string[] | undefined;
   /**
-   * Further URLs that serve only `/metrics`, `/version` and the health checks, such as "http://127.0.0.1:2381". The port is that of the
-   * first peer, as in `port`. A URL with https uses `tls`. Default: none.
+   * Additional URLs that serve only `/metrics`, `/version` and the health checks, such as "http://127.0.0.1:2381". The
+   * port is the first peer's, as in `port`. An https URL uses `tls`. Default: none.
    */
   readonly metricsUrls?: readonly string[] | undefined;
   /** How much history stays readable. Default: all, until a client or `compact()` compacts it. */
   readonly keepHistory?: KeptHistory | undefined;
-  /** What clients may ask. */
+  /** Limits on clients. */
   readonly limits?: LimitOptions | undefined;
 }
 
-/** Checks the options before anything is started. A limit that does not exist gets a warning. @throws RaftError `ERR_INVALID_OPTION` */
+/**
+ * Validates the options before anything is started. An unknown limit produces a warning. @throws RaftError
+ * `ERR_INVALID_OPTION`
+ */
 export function checkServeOptions(options: ServeOptions): void {
   for (const name of ["advertise", "hostWhitelist", "cors", "metricsUrls"] as const) {
     const list: unknown = options[name] ?? [];

@@ -1,4 +1,4 @@
-/** Runs a limited number of tasks at a time, in the order of their arrival. */
+/** Runs a limited number of tasks at a time, in FIFO order. */
 export class Semaphore {
   #free: number;
   readonly #waiting = new Set<() => void>();
@@ -7,7 +7,7 @@ export class Semaphore {
     this.#free = slots;
   }
 
-  /** Runs a task when a slot is free. @throws the reason of `signal` if that aborts before; what the task throws. */
+  /** Runs a task when a slot is free. @throws the signal's reason if it aborts first; whatever the task throws. */
   async run<Result>(signal: AbortSignal, task: () => Promise<Result>): Promise<Result> {
     signal.throwIfAborted();
     if (this.#free > 0) this.#free--;

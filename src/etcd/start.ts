@@ -11,12 +11,13 @@ import { checkServeOptions, type ServeOptions } from "./options.ts";
 import { startFrom } from "./snapshot/start-from.ts";
 import { storedPeers } from "./stored-peers.ts";
 
-/** The options of {@link startEtcd}: those of `Supervisor.start` too. */
+/** The options of {@link startEtcd}, which include those of `Supervisor.start`. */
 export interface StartOptions extends ServeOptions, Omit<SupervisorOptions, "machine" | "maxCommandBytes"> {
   /**
-   * The path or `file:` URL of a file to start from: a snapshot of etcd (`etcdctl snapshot save`, or `member/snap/db` of an etcd that has
-   * stopped), or a backup of a cluster of `startEtcd`. It is imported if `directory` is empty or not given. A directory that was made from
-   * the same file is opened with all changes since; any other is refused. Default: none.
+   * The path or `file:` URL of a file to start from: an etcd snapshot (from `etcdctl snapshot save`, or
+   * `member/snap/db` of a stopped etcd), or a backup of a `startEtcd` cluster. It is imported if `directory` is empty
+   * or not given. A directory created from the same file is opened, with all changes made since; any other is refused.
+   * Default: none.
    */
   readonly snapshot?: string | URL | undefined;
 }
@@ -35,15 +36,20 @@ const OWN_OPTIONS = Object.keys({
   snapshot: true,
 } satisfies Record<Exclude<keyof StartOptions, keyof SupervisorOptions>, true>);
 
-/** The default of `snapshotEvery`, which is etcd's too. Each snapshot copies the whole history, so more of them would slow down puts. */
+/**
+ * The default of `snapshotEvery`, as in etcd. Each snapshot copies the whole history, so more frequent ones would slow
+ * down puts.
+ */
 const SNAPSHOT_EVERY = 100_000;
-/** The most bytes of a command beside its request. */
+/** The maximum overhead of a command beyond its request, in bytes. */
 const COMMAND_BYTES = 1_024;
 
 /**
- * Starts a cluster that speaks etcd's v3 API. `stop()` ends it.
- * A directory that holds a cluster keeps the names of its peers, unless `peers` has other names or another number.
- * @throws RaftError as `Supervisor.start` does, and with `snapshot` as `restore` does; the error of Node when a port cannot be had.
+ * Starts a cluster that serves etcd's v3 API. `stop()` stops it.
+ *
+ * A directory that holds a cluster keeps its peer names, unless `peers` specifies other names or another count.
+ * @throws RaftError as `Supervisor.start` does, and with `snapshot` as `restore` does; Node's error if a port cannot be
+ * bound.
  */
 export async function startEtcd(options: StartOptions = {}): Promise<Etcd> {
   checkServeOptions(options);
@@ -71,8 +77,9 @@ function pathOf(snapshot: unknown): string {
 }
 
 /**
- * Serves etcd's v3 API for a cluster that runs `etcdMachine`. `stop()` closes the ports, and the cluster goes on.
- * @throws RaftError `ERR_INVALID_OPTION` when the cluster runs another state machine; the error of Node when a port cannot be had.
+ * Serves etcd's v3 API for a cluster that runs `etcdMachine`. `stop()` closes the ports and leaves the cluster running.
+ * @throws RaftError `ERR_INVALID_OPTION` if the cluster runs another state machine; Node's error if a port cannot be
+ * bound.
  */
 export async function serveEtcd(supervisor: Supervisor, options: ServeOptions = {}): Promise<Etcd> {
   checkServeOptions(options);

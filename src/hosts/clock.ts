@@ -1,6 +1,6 @@
-/** The clocks of a host. A simulator has its own. */
+/** The clocks of a host. The simulator substitutes virtual ones. */
 export interface Clock {
-  /** Milliseconds of a clock that never goes back. */
+  /** Monotonic time in milliseconds. */
   now(): number;
   /** Milliseconds since 1970. */
   wall(): number;

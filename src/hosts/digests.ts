@@ -4,24 +4,24 @@ import type { Applied } from "../machine/apply.ts";
 
 /** How many batches back a host can compare. */
 const MAX_KEPT = 16_384;
-/** How many parts of one result count. A result may be circular. */
+/** The most values hashed per result, since a result may be circular. */
 const MAX_PARTS = 100_000;
 const MAX_DEPTH = 64;
-/** Longer texts are hashed natively. */
+/** Longer strings are hashed with the native CRC-32. */
 const MAX_SHORT_TEXT = 64;
 
 /** The digests of a generation's batches up to an index: of their keys, which differ after a restore of etcd, and of their results. */
 export type Mark = readonly [keys: number, index: number, results: number];
 
 /**
- * A running digest of a replica's results, by which hosts find out that they carry out the log differently. It begins anew with each
- * generation, since a host that loads a state has not seen the results before it.
+ * A running digest of a replica's results, with which hosts detect divergence. It restarts with each generation, since
+ * a host that loads a snapshot has not seen the earlier results.
  */
 export class Digests {
   #generation = 0;
   #keys = 0;
   #digest = 0;
-  /** The last mark of the generation before. */
+  /** The last mark of the previous generation. */
   #earlier: Mark | undefined;
   #latest: Mark | undefined;
   /** By index, in two halves, of which the older is dropped at once. */
@@ -33,7 +33,7 @@ export class Digests {
     return [this.#earlier, this.#latest].filter((mark) => mark !== undefined);
   }
 
-  /** A batch follows. @returns whether it is the first of its generation. */
+  /** Starts a batch. @returns whether it is the first of its generation. */
   begin(generation: number, key: string): boolean {
     const isFirst = generation !== this.#generation;
     if (isFirst) {
@@ -46,12 +46,12 @@ export class Digests {
     return isFirst;
   }
 
-  /** Of an error only the name counts: messages and stacks differ between machines and versions of Node. */
+  /** Only an error's name is hashed: messages and stacks differ between machines and versions of Node. */
   add({ result, threw }: Applied): void {
     this.#digest = mix(this.#digest, threw === undefined ? digestOf(result) : ~digestOf(threw.name));
   }
 
-  /** The batch has ended with this index. */
+  /** Ends the batch, whose last entry has this index. */
   end(index: number): void {
     const mark: Mark = [this.#keys, index, this.#digest];
     this.#latest = mark;
@@ -59,7 +59,7 @@ export class Digests {
     this.#recent.set(index, mark);
   }
 
-  /** Whether this host has had other results than those of a mark. False if it cannot tell. */
+  /** Whether this host's results differ from the mark. False if it has no comparable mark. */
   contradicts([keys, index, digest]: Mark): boolean {
     const own = this.#recent.get(index) ?? this.#older.get(index);
     return own !== undefined && own[0] === keys && own[2] !== digest;
@@ -75,13 +75,13 @@ const float = new Float64Array(1);
 const words = new Int32Array(float.buffer);
 let parts = 0;
 
-/** 32 bits that are the same for results that a client cannot tell apart. The order of an object's keys does not count. */
+/** A 32-bit hash that is equal for results that a client cannot distinguish. Key order is ignored. */
 function digestOf(result: unknown): number {
   parts = 0;
   try {
     return hash(result, 0);
   } catch {
-    // A getter has thrown, or the result is too large to count.
+    // A getter threw, or the result is too large to hash.
     return 0;
   }
 }

@@ -6,21 +6,21 @@ import { type Insistent, is } from "./etcd.ts";
 import { type Code, decodeJson, encodeJson, type Guard, isSameCode, type Layout, type Manifest } from "./layout.ts";
 import { type KeyValue, type Outline, readOutline } from "./stored-log.ts";
 
-/** How long the hosts with the former code may take for each part of their last state, in milliseconds. */
+/** How long hosts running the old code may take for each chunk of their final snapshot, in milliseconds. */
 const HAND_OVER_MS = 60_000;
 const LOOK_MS = 200;
 
-/** The beginning of an error's message, by which the upgrade of replicated objects recognizes it. */
+/** A message prefix that the upgrade of replicated objects matches on. */
 export const NO_FORMER_HOST =
   "the log in etcd has commands of another version of the state machine, and no host with that version is up";
 
-/** Where a host begins to read. */
+/** Where a host starts reading. */
 export interface Entrance {
   readonly outline: Outline;
   readonly guard: Guard;
   /** The revision of the guard. */
   readonly generation: number;
-  /** Undefined if no state was written yet. */
+  /** Undefined if no snapshot has been written yet. */
   readonly manifest: Manifest | undefined;
 }
 
@@ -38,11 +38,11 @@ interface Entering {
 /**
  * Finds the log, or creates it.
  *
- * New code must not carry out the commands of old code: it might come to another state. So a host with newer code closes
- * the log, waits until a host with the old code has written the state at its end, and begins behind that.
+ * New code must not apply commands written for old code, as it might reach a different state. So a host with newer code
+ * closes the log, waits until a host with the old code has written a final snapshot, and starts from that.
  * @throws RaftError `ERR_INVALID_OPTION` if the prefix holds something else; `ERR_MACHINE_MODULE` if this code is older
- * than that of the log, or no host with the code of the log is up to write its last state; `ERR_STORAGE_LOST` for the
- * format of a newer flotilla.
+ * than the log's, or no host with the log's code is up to write the final snapshot; `ERR_STORAGE_LOST` for the format
+ * of a newer flotilla.
  */
 export async function enter(entering: Entering): Promise<Entrance> {
   const { requests, layout, clock, code } = entering;
@@ -53,7 +53,7 @@ export async function enter(entering: Entering): Promise<Entrance> {
     if (found === undefined) {
       if (entering.cluster !== undefined) throw lost();
       await create(entering).catch(async (error) => {
-        // A full etcd can still be read, if the guard is there by now.
+        // A full etcd can still be read, so continue if the guard exists by now.
         if (!is(error, "noSpace") || (await readOutline(entering)).guard === undefined) throw error;
       });
       continue;
@@ -73,14 +73,14 @@ export async function enter(entering: Entering): Promise<Entrance> {
     const manifest = outline.manifest && decodeJson<Manifest>(layout.manifest, outline.manifest.value);
     if (isSameCode(guard.code, code)) {
       if (!guard.isClosing) return { outline, guard, generation: found.mod_revision, manifest };
-      // A host with newer code waits for the last state, or has died. With this host the log goes on.
+      // A host with newer code is waiting for the final snapshot, or has died. Reopen the log for this host.
       await put(entering, found, { ...guard, isClosing: false });
       continue;
     }
     refuseOtherKind(guard.code, code);
     const isLogEmpty = (outline.head?.mod_revision ?? 0) <= (manifest?.generation ?? 0);
     const { count: hosts } = await requests.call("Range", { ...layout.hosts, count_only: true });
-    // A deploy that has ended without a command or a state of its own can be rolled back.
+    // A deploy that ended without writing a command or a snapshot can be rolled back.
     const isUnused = isLogEmpty && hosts === 0 && manifest !== undefined && manifest.version < guard.code.version;
     refuseOlder(isUnused ? manifest.version : guard.code.version, guard.former, code);
     if (isLogEmpty) {
@@ -91,7 +91,7 @@ export async function enter(entering: Entering): Promise<Entrance> {
     const { count: chunks } = await requests.call("Range", { ...layout.chunks(0), count_only: true });
     if (chunks !== progress.chunks) progress = { chunks, at: clock.now() };
     if (hosts === 0 || clock.now() - progress.at > HAND_OVER_MS) {
-      // The last host may have written the state and stopped since the outline was read.
+      // The last host may have written the snapshot and stopped since the outline was read.
       if ((await readOutline(entering)).manifest?.mod_revision !== outline.manifest?.mod_revision) continue;
       if (guard.isClosing) await put(entering, found, { ...guard, isClosing: false });
       throw new RaftError(
@@ -104,7 +104,7 @@ export async function enter(entering: Entering): Promise<Entrance> {
   }
 }
 
-/** Another history has taken the place of the one that this host knows. Its app must decide whether it goes on with that. */
+/** The history that this host knows was replaced by another. The app must decide whether to continue with it. */
 export function lost(): RaftError {
   return new RaftError(
     "ERR_STORAGE_LOST",
@@ -148,7 +148,7 @@ async function create({ requests, layout, host, code }: Entering): Promise<void>
   if (!succeeded && created === undefined) throw occupied(other?.key ?? "");
 }
 
-/** The error of a prefix that holds something else. @param key one of its keys. */
+/** The error for a prefix that holds something else. @param key one of its keys. */
 export function occupied(key: string): RaftError {
   const name = Buffer.from(key, "latin1").toString();
   return new RaftError(
@@ -157,7 +157,7 @@ export function occupied(key: string): RaftError {
   );
 }
 
-/** Replaces the guard, unless somebody else has. @param head the revision that the head must still have. */
+/** Replaces the guard, unless another host already has. @param head the revision that the head must still have. */
 async function put(
   { requests, layout, host }: Entering,
   { mod_revision }: KeyValue,

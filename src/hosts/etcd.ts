@@ -3,7 +3,7 @@ import { ERRORS, EtcdError } from "../etcd/errors.ts";
 import type { Fields, Message, MethodName, RequestOf, ResponseOf } from "../etcd/proto/messages.ts";
 import type { Clock } from "./clock.ts";
 
-/** What a host needs of etcd. Behind it are the members of a cluster, or a model of one. */
+/** What a host needs from etcd. Implemented by a real cluster, and by a model in tests. */
 export interface Etcd {
   /**
    * @param timeoutMs how long the member may take. Default {@link ANSWER_MS}.
@@ -14,29 +14,31 @@ export interface Etcd {
     request: Fields<RequestOf<Name>>,
     timeoutMs?: number,
   ): Promise<Message<ResponseOf<Name>>>;
-  /** Has each member shrink its file, one after the other. @throws the EtcdError of the last one that failed. */
+  /** Defragments the members one at a time. @throws the EtcdError of the last one that failed. */
   defragment(): Promise<void>;
-  /** @returns a function that ends the watch, after which nothing is called any more. */
+  /** @returns a function that cancels the watch, after which no callback runs. */
   watch(request: Fields<"WatchCreateRequest">, watcher: Watcher): () => void;
-  /** From now on asks another member. */
+  /** Sends subsequent requests to the next member. */
   moveOn(): void;
 }
 
-/** Gets what a watch brings. */
+/** The callbacks of a watch. */
 export interface Watcher {
   readonly onResponse: (response: Message<"WatchResponse">) => void;
-  /** The watch has broken off, or was refused. */
+  /** The watch was interrupted or refused. */
   readonly onEnd: (error: EtcdError) => void;
 }
 
-/** How long a member may take to answer, in milliseconds. Then nobody knows whether it has applied the request. */
+/** The request timeout, in milliseconds. After it, the outcome of the request is indeterminate. */
 export const ANSWER_MS = 5_000;
 
 /**
- * The errors with which etcd ends a request for good. They are recognized by their texts: gRPC and proxies use the same status codes for
- * requests that may still be applied, and etcd does for those that are worth repeating, such as "too many requests".
+ * The errors with which etcd rejects a request permanently. They are matched by message, because status codes are
+ * ambiguous: gRPC and proxies use the same codes for requests that may still be applied, and etcd uses them for
+ * retryable errors such as "too many requests".
  *
- * All but `noSpace` come before any change. etcd applies the request that crosses its quota, and then answers `noSpace` (quotaApplierV3).
+ * All except `noSpace` are returned before any change. etcd applies the request that crosses its quota, and then
+ * returns `noSpace` (quotaApplierV3).
  */
 const REFUSALS = [
   "emptyKey",
@@ -52,44 +54,44 @@ const REFUSALS = [
   "noSpace",
 ] as const satisfies (keyof typeof ERRORS)[];
 
-/** Whether an error is this one of etcd. */
+/** Whether `error` is the given etcd error. */
 export function is(error: unknown, kind: keyof typeof ERRORS): boolean {
   return error instanceof EtcdError && error.message === ERRORS[kind][1];
 }
 
-/** Whether etcd will do nothing further for the request. After any other error it may still carry it out. */
+/** Whether etcd is finished with the request. After any other error it may still apply it. */
 export function isRefusal(error: unknown): error is EtcdError {
   if (!(error instanceof EtcdError)) return false;
-  // The server's gRPC says this before etcd has seen the request.
+  // The server's gRPC layer returns this before etcd sees the request.
   const isTooLong = error.message.startsWith("grpc: received message larger than max");
   // etcd 3.4 has no status code for a user without a password.
   const hasNoPassword = error.message.startsWith("auth: authentication failed");
   return isTooLong || hasNoPassword || REFUSALS.some((kind) => is(error, kind));
 }
 
-/** What the app is told when etcd has refused a request. */
+/** The error that the app receives when etcd refuses a request. */
 export function refusalOf(error: EtcdError): RaftError {
   const code = error.message === ERRORS.noSpace[1] ? "ERR_STORAGE_FULL" : "ERR_STORAGE_FAILED";
   return new RaftError(code, `etcd has refused the request: ${error.message}`, { cause: error });
 }
 
-/** The wait before a request is repeated, in milliseconds. It doubles each time. */
+/** The initial and maximum retry delay, in milliseconds. It doubles with each attempt. */
 export const RETRY_MS = [20, 1_000] as const;
-/** The longest time for a page over a slow link, in milliseconds. */
+/** The longest timeout for a page over a slow link, in milliseconds. */
 const MAX_PAGE_MS = 16 * ANSWER_MS;
 
-/** Repeats requests until etcd answers them. */
+/** Retries requests until etcd responds. */
 export class Insistent {
   readonly etcd: Etcd;
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
   readonly #patienceMs: number;
-  /** The time that the next large request gets. */
+  /** The timeout for the next large request. */
   #largeMs = ANSWER_MS;
 
   /**
-   * @param signal ends all waiting.
-   * @param patienceMs after so long a request is not repeated any more. Default: never.
+   * @param signal aborts the retries.
+   * @param retryForMs how long to keep retrying a request. Default: forever.
    */
   constructor(etcd: Etcd, clock: Clock, signal: AbortSignal, patienceMs = Number.POSITIVE_INFINITY) {
     this.etcd = etcd;
@@ -99,9 +101,10 @@ export class Insistent {
   }
 
   /**
-   * Makes a request that may be carried out twice.
-   * @param isLarge whether it or its answer has about a megabyte. Its timeout then follows the speed of the link.
-   * @throws EtcdError when it is refused, or that of the last attempt when the patience has ended; the reason of the signal.
+   * Sends a request that is safe to apply twice.
+   * @param isLarge whether the request or its response is about a megabyte. The timeout then adapts to the link's
+   * speed.
+   * @throws EtcdError if it is refused, or that of the last attempt after `retryForMs`; the signal's reason.
    */
   async call<Name extends MethodName>(
     method: Name,

@@ -2,28 +2,28 @@ import type { Insistent } from "./etcd.ts";
 import type { Layout } from "./layout.ts";
 import type { LogReader } from "./log-reader.ts";
 
-/** The surroundings of {@link HeadReads}. */
+/** The dependencies of {@link HeadReads}. */
 export interface HeadReadsOptions {
   readonly requests: Insistent;
   readonly layout: Layout;
   readonly reader: LogReader;
-  /** The query with this number may be answered from the present state. */
+  /** The query with this id may be answered from the current state. */
   readonly release: (id: number) => void;
   readonly onFailed: (error: unknown) => void;
 }
 
 /**
- * Finds out when linearizable queries may be answered: when this host has carried out the batch that was the last one
- * after the query had come. Everything that was acknowledged before the query is in the log up to there. One look at the
- * head of the log is enough for all queries that wait.
+ * Decides when linearizable queries may be answered: once this host has applied the batch that was the head of the log
+ * at some point after the query arrived. Everything acknowledged before the query is at or before that batch. One read
+ * of the head serves all waiting queries.
  */
 export class HeadReads {
   readonly #options: HeadReadsOptions;
-  /** The queries that wait for the next look. */
+  /** The queries waiting for the next read of the head. */
   #unasked: number[] = [];
   #isAsking = false;
   #isLookDue = false;
-  /** The queries that wait until this host has read a revision. */
+  /** The queries waiting for this host to reach a revision. */
   #waiting: { readonly revision: number; readonly ids: readonly number[] }[] = [];
 
   constructor(options: HeadReadsOptions) {
@@ -35,13 +35,13 @@ export class HeadReads {
     void this.#ask();
   }
 
-  /** Looks at the head without a query, so that a watch that has fallen silent is noticed. */
+  /** Reads the head even without a query, to detect a stalled watch. */
   look(): void {
     this.#isLookDue = true;
     void this.#ask();
   }
 
-  /** This host has carried out everything up to a revision. */
+  /** This host has applied everything up to `revision`. */
   reached(revision: number): void {
     while (this.#waiting[0] !== undefined && this.#waiting[0].revision <= revision) {
       for (const id of this.#waiting.shift()?.ids ?? []) this.#options.release(id);
@@ -60,7 +60,7 @@ export class HeadReads {
       const { kvs } = await requests.call("Range", { key: layout.head, keys_only: true });
       const revision = kvs[0]?.mod_revision ?? 0;
       if (revision < known) return reader.restored();
-      // A later look holds for earlier queries too. It is lower only if a restore has lost what they wait for.
+      // A later read is valid for earlier queries too. It is lower only if a restore lost the batch they wait for.
       this.#waiting = this.#waiting.map((waiting) => ({ ...waiting, revision: Math.min(waiting.revision, revision) }));
       if (ids.length > 0) this.#waiting.push({ revision, ids });
       this.reached(reader.revision);

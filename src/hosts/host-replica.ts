@@ -26,20 +26,20 @@ import { StateSchedule } from "./state-schedule.ts";
 import { StateWriter } from "./state-writer.ts";
 import { type KeyValue, Replaced, readChunks } from "./stored-log.ts";
 
-/** The number of the only client, the app's thread. */
+/** The id of the only client, the app's thread. */
 const APP = 1;
-/** How often a host looks whether another one has written the last state, in milliseconds. */
+/** How often a host checks whether another one has written the final snapshot, in milliseconds. */
 const HAND_OVER_LOOK_MS = 200;
-/** The same while it stops. */
+/** The same interval while the host is stopping. */
 const STOP_LOOK_MS = 20;
 
-/** The surroundings of a host's replica: a thread and a real etcd, or a simulator. */
+/** The environment of a host's replica: a thread and a real etcd, or a simulator. */
 export interface HostReplicaOptions {
   /** The name of the replica in the app. */
   readonly id: PeerId;
-  /** The name of this host in etcd, which no other thread has ever had. */
+  /** The name of this host in etcd, unique to this thread. */
   readonly host: string;
-  /** The id of the replicated state machine, if this host knows it from before. */
+  /** The id of the replicated state machine, if this host knows it from an earlier start. */
   readonly cluster: string | undefined;
   readonly etcd: Etcd;
   readonly layout: Layout;
@@ -51,22 +51,22 @@ export interface HostReplicaOptions {
   readonly compacts: boolean;
   /** See `EtcdSettings`. */
   readonly quotaBytes: number;
-  /** A state is written when the log since the last one has as many bytes as that, and at least this many. */
+  /** A snapshot is due when the log since the last one is as large as that snapshot, and at least this large. */
   readonly minLogBytes: number;
-  /** Whether the app wants to know what is applied. */
+  /** Whether to report applied entries to the app. */
   readonly trace: boolean;
   readonly reply: (replies: readonly ChannelReply[]) => void;
-  /** The replica cannot go on. */
+  /** The replica cannot continue. */
   readonly onFailed: (error: unknown) => void;
-  /** The host knows the id of the replicated state machine. No command was carried out yet. */
+  /** Called with the id of the replicated state machine, before any command is applied. */
   readonly onCluster: (cluster: string, past?: readonly FormerCluster[]) => void;
-  /** There is a new state in etcd, or this host has begun with one (`installed`). */
+  /** etcd has a new snapshot, or this host has started from one (`installed`). */
   readonly onState: (state: { readonly index: number; readonly bytes: number; readonly installed: boolean }) => void;
-  /** etcd is nearly full, and commands are refused with this error; undefined when there is room again. */
+  /** etcd is nearly full, and commands are refused with this error; undefined once there is space again. */
   readonly onFull: (error: RaftError | undefined) => void;
-  /** A part of a state was written. */
+  /** A snapshot chunk was written. */
   readonly onProgress: () => void;
-  /** Something that the operator should change. Each message comes once. */
+  /** Something that the operator should change. Each message is reported once. */
   readonly onWarning: (message: string) => void;
 }
 
@@ -78,8 +78,8 @@ interface Proposal extends Commands {
 }
 
 /**
- * The replica of a state machine on one host. It carries out the log in etcd, puts the app's commands there, and answers
- * the app's queries.
+ * The replica of a state machine on one host. It applies the log stored in etcd, appends the app's commands to it, and
+ * answers the app's queries.
  */
 export class HostReplica {
   readonly #options: HostReplicaOptions;
@@ -108,7 +108,7 @@ export class HostReplica {
   #isLeaving = false;
   /** The last entry whose result was published in a digest. */
   #published = 0;
-  /** Settles when the state for a host with newer code was written. */
+  /** Settles when the snapshot for a host with newer code has been written. */
   #handingOver: Promise<void> | undefined;
   #isTurnDue = false;
 
@@ -214,7 +214,7 @@ export class HostReplica {
   }
 
   /**
-   * Loads the state and the log, and goes on with them.
+   * Loads the snapshot and the log, and starts following the log.
    * @throws RaftError if the prefix holds something else, or the state of newer code; EtcdError.
    */
   async begin(): Promise<void> {
@@ -224,7 +224,7 @@ export class HostReplica {
       if (!isMember) {
         this.#joined = entrance.outline.revision;
         await this.#membership.begin();
-        // Not before: a new state machine needs a prefix without keys.
+        // Only now, because a new state machine needs an empty prefix.
         this.#presence.publish();
       }
       try {
@@ -232,7 +232,7 @@ export class HostReplica {
         break;
       } catch (error) {
         if (error instanceof Replaced) continue;
-        // Without this host's key, the former code may come back at once.
+        // Remove this host's key, so that the previous code can be restarted immediately.
         await this.#membership.end();
         throw error;
       }
@@ -245,7 +245,7 @@ export class HostReplica {
     this.#turnSoon();
   }
 
-  /** Takes a request of the app. `begin` must have resolved before. */
+  /** Handles a request from the app. `begin` must have resolved. */
   request(request: ChannelRequest): void {
     switch (request.kind) {
       case "propose":
@@ -266,42 +266,42 @@ export class HostReplica {
   }
 
   /**
-   * Ends the replica. The last host writes the state first, so that the next start may have another version of the state
-   * machine.
+   * Stops the replica. The last host writes a snapshot first, so that the next start may use another version of the
+   * state machine.
    */
   async end(): Promise<void> {
     if (this.#over.signal.aborted) return;
     this.#writer.end();
     this.#isLeaving = true;
-    // Without the state, the next start carries out the log again.
+    // Without the snapshot, the next start replays the log.
     await this.#writeLastState().catch(() => {});
     this.#stop();
     await this.#membership.end();
   }
 
-  /** Of hosts that stop together, each learns that the others stop too. The lock lets one of them write. */
+  /** Hosts that stop together each learn that the others are stopping too. The lock picks the one that writes. */
   async #writeLastState(): Promise<void> {
     const { clock, etcd, layout } = this.#options;
-    // These requests are made once, since nobody stops a host to wait for etcd.
+    // These requests are not retried: stopping must not wait for an unavailable etcd.
     const { reports } = await this.#presence.ask();
     const head = (await etcd.call("Range", { key: layout.head, keys_only: true })).kvs[0]?.mod_revision ?? 0;
     this.#reader.expect(head);
     const isLast = reports.every(({ isLeaving }) => isLeaving);
     for (;;) {
-      // A host with newer code waits for this state.
+      // A host with newer code may be waiting for this snapshot.
       await this.#handingOver;
-      // A state that this host has begun is of use to all.
+      // Finish a snapshot that is already in progress, since all hosts benefit.
       const isNeeded = this.#states.isWriting || (isLast && (this.#sizes.log > 0 || this.#reader.revision < head));
       if (!isNeeded || this.#over.signal.aborted) return;
       if (!this.#states.isWriting && this.#reader.revision >= head) {
         if (!this.#room.hasRoomForState || (await this.#writeState())) return;
       }
-      // The manifest is on its way, another host has the lock, or one that was killed still has it.
+      // The manifest is in flight, or the lock is held by another host, possibly a killed one.
       await clock.delay(STOP_LOOK_MS);
     }
   }
 
-  /** Ends the replica at once, as if its process had died. */
+  /** Stops the replica immediately, as if its process had died. */
   abandon(): void {
     this.#stop();
     this.#membership.abandon();
@@ -322,7 +322,7 @@ export class HostReplica {
   }
 
   async #load({ outline, guard, generation: present, manifest }: Entrance): Promise<void> {
-    // An earlier attempt may have installed a state, and a replica cannot go back.
+    // An earlier attempt may have installed a snapshot, and a replica cannot roll back.
     if ((manifest?.generation ?? 0) < this.#sizes.generation) throw restored();
     this.#guard = guard;
     this.#generation = present;
@@ -344,7 +344,10 @@ export class HostReplica {
     await this.#reader.begin(outline);
   }
 
-  /** Asks the other hosts for the log's time, and compares results with them. Without an answer, this host's wall clock is taken at its word. */
+  /**
+   * Requests the log's time from the other hosts, and compares results with them. If none replies, this host's wall
+   * clock is trusted.
+   */
   async #greet(): Promise<void> {
     const { clock } = this.#options;
     const { reports } = await this.#presence.ask().catch(() => ({ reports: [] }));
@@ -360,14 +363,14 @@ export class HostReplica {
     return { joined: this.#joined, time, marks: this.#digests.marks, isLeaving: this.#isLeaving };
   }
 
-  /** @throws RaftError `ERR_MACHINE_MODULE` if an earlier host has had other results. */
+  /** @throws RaftError `ERR_MACHINE_MODULE` if the results differ from those of a host that joined earlier. */
   #compare({ joined, time, marks }: Report, other: string): void {
     const { clock, host } = this.#options;
     if (time !== undefined && !this.#knowsTime) this.#time.advance(time, clock.now());
     const mark = marks.find((one) => this.#digests.contradicts(one));
     if (mark === undefined) return;
     if (joined > this.#joined || (joined === this.#joined && other > host)) {
-      // It finds the same in this host's report.
+      // The other host will find the same mismatch in this host's report, and stop.
       this.#presence.publish();
       return;
     }
@@ -378,7 +381,7 @@ export class HostReplica {
     );
   }
 
-  /** Called every few seconds. @param hasNewLease then this host's key is gone. */
+  /** Called every few seconds. @param hasNewLease if true, this host's key expired with the old lease. */
   #tick(hasNewLease: boolean): void {
     if (this.#over.signal.aborted) return;
     if (hasNewLease || this.#presence.isDue || this.#options.replica.lastApplied > this.#published)
@@ -396,7 +399,7 @@ export class HostReplica {
     this.#turnSoon();
   }
 
-  /** A new generation begins. See `LogWriter` for what that means for the commands under way. */
+  /** A new generation begins. See `LogWriter` for what that means for commands in flight. */
   #onGuard(kv: KeyValue): void {
     const guard = decodeJson<Guard>(kv.key, kv.value);
     this.#checkGuard(guard);
@@ -410,17 +413,17 @@ export class HostReplica {
     }
   }
 
-  /** @throws RaftError if this host may not carry out the batches under a guard. */
+  /** @throws RaftError if this host must not apply the batches under this guard. */
   #checkGuard({ cluster, code }: Guard): void {
     if (cluster !== this.cluster) throw lost();
     if (!isSameCode(code, this.#options.code)) throw replaced();
   }
 
-  /** A host with newer code waits for the state at the end of the log: writes it, unless another host does. */
+  /** Writes the final snapshot that a host with newer code is waiting for, unless another host does. */
   async #handOver(generation: number): Promise<void> {
     const isClosed = () => this.#generation === generation;
     while (this.#sizes.generation < generation) {
-      // The newer host has given up, and the log goes on.
+      // The newer host abandoned the upgrade, and the log is open again.
       if (!isClosed()) return;
       if (await this.#states.writeClosed(generation, isClosed, this.#sizes.generation)) break;
       await this.#options.clock.delay(HAND_OVER_LOOK_MS);
@@ -443,7 +446,7 @@ export class HostReplica {
     const isFirst = this.#digests.begin(generation, kv.key);
     let at = 0;
     for (const batch of parseBatches(entries)) {
-      // Those that were moved here from a directory keep their terms and times.
+      // Entries moved here from a directory keep their terms and times.
       this.#time.seen(Math.max(time, batch.time), clock.now(), clock.wall());
       this.#apply(batch.bytes, batch.term || generation, mine?.[at]);
       at++;
@@ -453,7 +456,7 @@ export class HostReplica {
     this.#sizes.addBatch(generation, kv.value.length);
     this.#headReads.reached(kv.mod_revision);
     if (!this.#isUp) return;
-    // With the last digest of the generation before.
+    // Publishes the final digest of the previous generation.
     if (isFirst) this.#presence.publish();
     this.#room.update();
     this.#schedule.grown(mine !== undefined);
@@ -465,7 +468,7 @@ export class HostReplica {
     const batch = stampBatch(packed, { firstIndex: index, term, time: this.#time.last });
     const applied: AppliedEntry[] = [];
     const entries = new EntryReader(batch, index);
-    /** A command that was repeated has its stored result, which need not be the same object on a host that has loaded a state. */
+    /** A duplicate command returns its stored result, which may differ in form on a host that loaded a snapshot. */
     const wereAsked: boolean[] = [];
     const results = replica.apply(entries, batch.lastIndex, (wasAsked) => {
       wereAsked.push(wasAsked);
@@ -495,7 +498,7 @@ export class HostReplica {
     this.#headReads.add(this.#queries.add(query));
   }
 
-  /** Answers queries and sends replies, once for everything that has arrived. */
+  /** Schedules one pass that answers queries and sends replies for everything that has arrived. */
   #turnSoon(): void {
     if (this.#isTurnDue) return;
     this.#isTurnDue = true;
@@ -514,7 +517,7 @@ export class HostReplica {
       await this.#writeState();
     } catch (error) {
       if (is(error, "noSpace")) this.#room.alarmed();
-      // After a refusal the log goes on until the commands stop.
+      // After a refusal, the log keeps growing until commands are refused too.
       else if (!isRefusal(error)) this.#fail(error);
     }
   }

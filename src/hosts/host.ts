@@ -18,15 +18,15 @@ import { checkHome } from "../home.ts";
 import { type HostOptions, parseHostOptions } from "./options.ts";
 import { ReplicaRunner } from "./replica-runner.ts";
 
-/** The wait for an answer before a session sends a command again. etcd needs about a second for another leader. */
+/** How long a session waits before resending a command. etcd needs about a second to elect a new leader. */
 const RETRY_MS = 3_000;
 
 /** The reason for a timeout while no request to etcd has failed. */
 const NO_ANSWER = withoutStack(() => new RaftError("ERR_TIMEOUT", "etcd has not answered"));
 
 /**
- * One of several hosts with the same replicated state. etcd orders their commands and keeps them; each host has a replica
- * in a thread of its own, which carries them out.
+ * One of several hosts that share a replicated state. etcd orders and stores their commands; each host applies them to
+ * its replica, which runs in a dedicated thread.
  */
 export class Host implements Engine {
   /** This host's replica. */
@@ -38,16 +38,16 @@ export class Host implements Engine {
   readonly #logger: HostOptions["logger"];
   /** Why requests to etcd fail. */
   #etcdTrouble: Trouble;
-  /** Why the replica takes no commands: its thread has ended, or etcd is nearly full. */
+  /** Why the replica accepts no commands: its thread has exited, or etcd is nearly full. */
   #replicaTrouble: Trouble;
   #stopped: Promise<void> | undefined;
 
   /**
-   * Joins the hosts that share the state machine of `etcd.prefix`, or creates it. Resolves when the replica has carried
-   * out the log.
+   * Joins the hosts that share the state machine at `etcd.prefix`, or creates it. Resolves when the replica has applied
+   * the log.
    * @throws RaftError `ERR_INVALID_OPTION`, also if the prefix holds something else; `ERR_MACHINE_MODULE` if the state
-   * machine cannot be loaded or is older than that of the log; `ERR_TIMEOUT` if no member of etcd answers. Then nothing
-   * is left running.
+   * machine cannot be loaded or is older than the log's; `ERR_TIMEOUT` if no member of etcd responds. Nothing is left
+   * running after a failure.
    */
   static async start(options: HostOptions): Promise<Host> {
     checkHome();
@@ -96,15 +96,12 @@ export class Host implements Engine {
     return this.#runner.cluster ?? "";
   }
 
-  /** Like `Supervisor.propose`. The result comes when the command is in etcd and this host has carried it out. */
+  /** Like `Supervisor.propose`. Resolves when the command is stored in etcd and this host has applied it. */
   propose<Result = unknown>(command: unknown, options?: ProposeOptions): Promise<Proposed<Result>> {
     return this.#calls.propose(command, options) as Promise<Proposed<Result>>;
   }
 
-  /**
-   * Like `Supervisor.query`. A linearizable answer costs one read of etcd for all queries that wait; a local one costs
-   * none.
-   */
+  /** Like `Supervisor.query`. All waiting linearizable queries share one read from etcd; a local query needs none. */
   async query<Answer = unknown>(query: unknown, options: QueryOptions = {}): Promise<Answer> {
     return (await this.#calls.query(query, options)).result as Answer;
   }
@@ -114,7 +111,7 @@ export class Host implements Engine {
     return this.#calls.session(options);
   }
 
-  /** Like `Supervisor.events`: those of this host. */
+  /** Like `Supervisor.events`, but only this host's events. */
   events(options: EventsOptions = {}): ClusterEvents {
     return this.#events.read(options, this.#stopped !== undefined);
   }
@@ -126,9 +123,9 @@ export class Host implements Engine {
   }
 
   /**
-   * Ends this host's replica and settles all waiting calls; the other hosts go on. If this is the last host, it writes
-   * the state to etcd first, so that the next start may have another version of the state machine. Further calls return
-   * the same promise.
+   * Stops this host's replica and settles all pending calls; the other hosts continue. The last host writes a snapshot
+   * to etcd first, so that the next start may use another version of the state machine. Further calls return the same
+   * promise.
    */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop(new RaftError("ERR_STOPPED", "the host was stopped"));
@@ -145,7 +142,7 @@ export class Host implements Engine {
     this.#events.end();
   }
 
-  /** Only the start and the end of a trouble are logged: its text changes with each member that is tried. */
+  /** Only the start and end of an outage are logged, because its message changes with each member tried. */
   #onTrouble(error: Trouble): void {
     const before = this.#etcdTrouble;
     this.#etcdTrouble = error;

@@ -3,14 +3,14 @@ import { RaftError } from "../base/errors.ts";
 import type { FormerCluster } from "../machine/command-clock.ts";
 
 /*
- * What a replicated state machine has in etcd. All keys begin with the prefix that the app has chosen:
+ * The keys of a replicated state machine in etcd, all under the prefix chosen by the app:
  *
- *     log/guard                    the class that the log is for; each put of this key begins a new generation
- *     log/manifest                 the last complete state
+ *     log/guard                    the code that applies the log; each put of this key begins a new generation
+ *     log/manifest                 the last complete snapshot
  *     log/<generation>/<host>/<n>  a batch of commands; <n> is its number, "+" and its bytes, or only its number
- *     head                         the key of the last batch; put in the same transaction as that
- *     state/<generation>/<n>       a part of a state
- *     lock                         the host that writes a state, with the lease of that host
+ *     head                         the key of the last batch; written in the same transaction
+ *     state/<generation>/<n>       a snapshot chunk
+ *     lock                         the host that is writing a snapshot, attached to its lease
  *     hosts/<host>                 the hosts that are up, with their leases; see presence.ts
  *
  * A generation is the revision of the guard. The log is the batches in the order of their revisions.
@@ -19,7 +19,7 @@ import type { FormerCluster } from "../machine/command-clock.ts";
 /** The format of the guard, the manifest and the batches. */
 const FORMAT = 1;
 
-/** The keys of one prefix. A key has one character for each byte, as everywhere in `src/etcd`. */
+/** The keys under one prefix. A key is a string with one character per byte, as everywhere in `src/etcd`. */
 export class Layout {
   readonly prefix: string;
   readonly guard: string;
@@ -27,7 +27,7 @@ export class Layout {
   readonly head: string;
   readonly lock: string;
 
-  /** @param prefix the prefix as the app has written it. */
+  /** @param prefix the prefix as given by the app. */
   constructor(prefix: string) {
     this.prefix = asKey(prefix);
     this.guard = `${this.prefix}log/guard`;
@@ -36,12 +36,12 @@ export class Layout {
     this.lock = `${this.prefix}lock`;
   }
 
-  /** @param bytes the length of its value, by which readers divide the log into pages. */
+  /** @param bytes the length of the value, which readers use to split the log into pages. */
   batch(generation: number, host: string, number: number, bytes: number): string {
     return `${this.prefix}log/${digits(generation)}/${asKey(host)}/${number}+${bytes}`;
   }
 
-  /** The bytes in the key of a batch; undefined if an earlier version has written it. */
+  /** The size recorded in a batch's key; undefined if an earlier version wrote it. */
   bytesOf(batch: string): number | undefined {
     const [, bytes] = /\+(\d+)$/.exec(batch) ?? [];
     return bytes === undefined ? undefined : Number(bytes);
@@ -56,7 +56,7 @@ export class Layout {
   /** The batches of the generations from `first` up to but not including `end`. */
   batches(first = 0, end?: number): { readonly key: string; readonly range_end: string } {
     const all = `${this.prefix}log/`;
-    // No digit comes behind "f", and the names of the other keys do.
+    // "g" sorts after every hex digit, and before "guard" and "manifest".
     return { key: all + digits(first), range_end: all + (end === undefined ? "g" : digits(end)) };
   }
 
@@ -64,7 +64,7 @@ export class Layout {
     return `${this.prefix}state/${digits(generation)}/${digits(number)}`;
   }
 
-  /** The parts of the states of the generations from `first` up to but not including `end`. */
+  /** The snapshot chunks of the generations from `first` up to but not including `end`. */
   chunks(first: number, end?: number): { readonly key: string; readonly range_end: string } {
     const all = `${this.prefix}state/`;
     return { key: all + digits(first), range_end: all + (end === undefined ? "g" : digits(end)) };
@@ -98,7 +98,7 @@ function asKey(text: string): string {
   return Buffer.from(text, "utf8").toString("latin1");
 }
 
-/** A number as text that orders as the number does. */
+/** Formats a number so that lexical order equals numeric order. */
 function digits(number: number): string {
   return number.toString(16).padStart(14, "0");
 }
@@ -110,7 +110,7 @@ function startingWith(prefix: string): { readonly key: string; readonly range_en
   return { key: prefix, range_end: end.slice(0, -1) + String.fromCharCode(end.charCodeAt(end.length - 1) + 1) };
 }
 
-/** Which code carries out the commands of a log. */
+/** Identifies the code that applies a log's commands. */
 export interface Code {
   /** The version of the state machine. */
   readonly version: number;
@@ -125,25 +125,26 @@ export function isSameCode(one: Code | null, other: Code): boolean {
 /** The value of the guard. */
 export interface Guard {
   readonly format: typeof FORMAT;
-  /** The id of the replicated state machine, drawn when the log was created. */
+  /** The id of the replicated state machine, chosen at random when the log was created. */
   readonly cluster: string;
   /** The clusters that it was moved from; see `seedCommands`. */
   readonly past?: readonly FormerCluster[];
-  /** Null after a move from a directory: the first host that comes says it. */
+  /** Null after a move from a directory, until the first host sets it. */
   readonly code: Code | null;
-  /** The hashes that `code` has had. A host with one of these is out of date. */
+  /** The previous hashes of `code`. A host with one of these is out of date. */
   readonly former: readonly string[];
-  /** Whether state and log are still being moved here. */
+  /** Whether a move into this prefix is still in progress. */
   readonly isFilling?: boolean;
   /**
-   * Whether a host with newer code waits for a last state by the present one. Then no more commands are taken.
+   * Whether a host with newer code is waiting for the current code's final snapshot. No commands are accepted
+   * meanwhile.
    */
   readonly isClosing: boolean;
-  /** The host that has put this value. */
+  /** The host that wrote this value. */
   readonly by: string;
 }
 
-/** The value of the manifest. Describes the state before a generation; see `SnapshotInfo`. */
+/** The value of the manifest. Describes the snapshot taken at the start of a generation; see `SnapshotInfo`. */
 export interface Manifest {
   readonly format: typeof FORMAT;
   readonly generation: number;

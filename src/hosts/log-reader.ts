@@ -5,43 +5,45 @@ import { is } from "./etcd.ts";
 import { decodeJson, type Manifest } from "./layout.ts";
 import { type KeyValue, type Outline, type Place, Replaced, readBatches, readOutline } from "./stored-log.ts";
 
-/** How long a member may be behind what others have told, in milliseconds. Then another one is watched. */
+/** How long the watched member may lag behind a known revision before another is watched, in milliseconds. */
 const MAX_LAG_MS = 2_000;
-/** The wait before a watch that has broken off is begun again, in milliseconds. It doubles each time. */
+/** The initial and maximum delay before an interrupted watch is restarted, in milliseconds. It doubles each time. */
 const RETRY_MS = [50, 2_000] as const;
 
-/** A put of the head or the guard. No other history has the same, since both values name a host. */
+/** A put of the head or the guard. It identifies a history, since both values name a host. */
 interface Seen {
   readonly revision: number;
   readonly value: string;
 }
 
-/** The surroundings of a log reader. */
+/** The dependencies of a {@link LogReader}. */
 export interface LogReaderOptions extends Place {
   readonly clock: Clock;
-  /** Takes the guards, manifests and batches in order. It must be synchronous. */
+  /** Receives the guards, manifests and batches in order. Must be synchronous. */
   readonly onPut: (kv: KeyValue) => void;
-  /** Takes a host's key, after the batches before it. Some are missed while there is no watch. */
+  /** Receives a host's key, after the batches that precede it. Updates are missed while there is no watch. */
   readonly onHost: (kv: KeyValue) => void;
-  /** Is shown the present guard before batches are read whose own guards were missed. It may throw. */
+  /** Receives the current guard before reading batches whose own guards were missed. May throw. */
   readonly onGap: (guard: KeyValue) => void;
   /** The index of the last command that was applied. */
   readonly lastApplied: () => number;
-  /** The log cannot be followed any further: this host must load the state anew. */
+  /** The log cannot be followed any further: this host must reload from the snapshot. */
   readonly onLost: (error: unknown) => void;
 }
 
 /**
- * Reads a log in the order of its revisions, and each put once.
+ * Reads a log in revision order, delivering each put exactly once.
  *
- * A watch goes on behind the last put that was read, at any member. After a break the history may be another one, if etcd
- * was restored from a backup. So before anything is taken from a new watch, the head and the guard are looked up in it.
+ * A watch resumes after the last put that was read, on any member. If etcd was restored from a backup during the
+ * interruption, the history may have diverged. So the head and the guard are verified before any event of a new watch
+ * is used.
  *
- * If that history was compacted, as it is whenever the log was idle for long, the present keys tell what was missed.
+ * If the history was compacted, as happens whenever the log is idle for long, the missed puts are read from the current
+ * keys.
  */
 export class LogReader {
   readonly #options: LogReaderOptions;
-  /** That of the last put of the log that was read in order. */
+  /** The revision of the last put that was read in order. */
   #revision = 0;
   /** All batches up to this one were read. It may be ahead of the watch: see `put`. */
   #head = seenOf(undefined);
@@ -50,13 +52,13 @@ export class LogReader {
   #endWatch = () => {};
   #retryMs: number = RETRY_MS[0];
   #isOver = false;
-  /** The latest revision that others have told of. */
+  /** The latest revision that is known to exist. */
   #expected = 0;
   #isLagWatched = false;
   #isCatchingUp = false;
   /** Whether nothing has arrived since another member was tried. */
   #hasLagged = false;
-  /** When a watch last brought something. */
+  /** When a watch last delivered a response. */
   #heardAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: LogReaderOptions) {
@@ -74,8 +76,9 @@ export class LogReader {
   }
 
   /**
-   * This host has put a batch into the log, when the key `head` was `previous`. If the batch named there was the last one
-   * read, this one need not come back with the watch first. No guard can be between them: the batch would have been refused.
+   * This host has appended a batch, and `previous` was the value of `head` before it. If that names the last batch
+   * read, the new one is delivered without waiting for the watch. No guard can lie between the two, or the put would
+   * have failed.
    */
   put(batch: KeyValue, previous: KeyValue | undefined): void {
     if (this.#isOver) return;
@@ -92,8 +95,8 @@ export class LogReader {
   }
 
   /**
-   * Reads the batches behind the outline's state, and then what follows.
-   * @throws Replaced, before anything was taken.
+   * Reads the batches after the outline's snapshot, and then follows the log.
+   * @throws Replaced, before anything was delivered.
    */
   async begin(outline: Outline): Promise<void> {
     const batches = await readBatches(this.#options, outline, this.#manifestOf(outline)?.generation ?? 0);
@@ -105,7 +108,7 @@ export class LogReader {
     this.#watch(outline.revision);
   }
 
-  /** Others have told of this revision. If it does not come soon, another member is watched. */
+  /** This revision is known to exist. If it does not arrive soon, another member is watched. */
   expect(revision: number): void {
     this.#expected = Math.max(this.#expected, revision);
     if (this.#isLagWatched || this.revision >= revision) return;
@@ -118,7 +121,7 @@ export class LogReader {
       if (this.revision < before && !this.#isCatchingUp && clock.now() - this.#heardAt >= MAX_LAG_MS) {
         requests.etcd.moveOn();
         this.#endWatch();
-        // Over a slow link, one response of a watch may take longer than that each time. Pages do not.
+        // Over a slow link, every watch response may exceed the lag limit, so fall back to paged reads.
         if (this.#hasLagged) this.#catchUp().catch((error) => this.#lose(error));
         else this.#watch(this.#revision);
         this.#hasLagged = true;
@@ -127,7 +130,7 @@ export class LogReader {
     });
   }
 
-  /** A linearizable read has found the head before a batch that was read earlier. */
+  /** A linearizable read returned a head older than a batch that was already read. */
   restored(): void {
     this.#lose(restored());
   }
@@ -147,7 +150,7 @@ export class LogReader {
   #watch(after: number): void {
     if (this.#isOver) return;
     const { requests, layout, clock } = this.#options;
-    /** What has arrived before the history was checked. Undefined afterwards. */
+    /** Responses buffered until the history has been verified. Undefined afterwards. */
     let early: Message<"WatchResponse">[] | undefined = [];
     let isCurrent = true;
     const end = () => {
@@ -219,8 +222,8 @@ export class LogReader {
   }
 
   /**
-   * Whether etcd's history has what was read, up to a revision at least. False if it was compacted.
-   * @throws RaftError `ERR_STORAGE_LOST` if it has something else; EtcdError.
+   * Whether etcd's history contains what was read, at least up to `after`. False if it was compacted.
+   * @throws RaftError `ERR_STORAGE_LOST` if it has diverged; EtcdError.
    */
   async #isSameHistory(after: number): Promise<boolean> {
     const { requests, layout } = this.#options;
@@ -237,7 +240,9 @@ export class LogReader {
     throw restored();
   }
 
-  /** Reads what was missed from the present keys, and watches from there. @throws RaftError if the state must be loaded anew. */
+  /**
+   * Reads what was missed from the current keys, and watches from there. @throws RaftError if the replica must reload.
+   */
   async #catchUp(): Promise<void> {
     const { onGap } = this.#options;
     this.#isCatchingUp = true;
@@ -267,7 +272,7 @@ export class LogReader {
     }
   }
 
-  /** Whether a put is unknown although the log was read past it, so that it is of another history. */
+  /** Whether a put is unknown although the log was read past it, which means that the history has diverged. */
   #wasSkipped(kv: KeyValue): boolean {
     const { guard, manifest } = this.#options.layout;
     if (kv.mod_revision > this.#revision) return false;
@@ -276,13 +281,14 @@ export class LogReader {
     return kv.mod_revision > this.#head.revision;
   }
 
-  /** The batches behind a head, if that is of the outline's history. */
+  /** The batches after `head`, provided that it belongs to the outline's history. */
   async #readBehind(head: Seen, outline: Outline, generation: number, isStateAhead: boolean): Promise<KeyValue[]> {
     if (seenOf(outline.head).revision <= head.revision) throw restored();
     if (isStateAhead) throw behind();
     const isDeleted = head.revision < generation;
     const batches = await readBatches(this.#options, outline, generation, isDeleted ? 0 : head.revision - 1);
-    // If the last batch that was read is gone, the state has the same index. Only the guard or manifest can show that it is the same.
+    // If the last batch read was deleted, the snapshot has the same index. Only the guard or the manifest can prove
+    // that it has the same history.
     if (isDeleted) {
       if (!isSame(this.#guard, outline.guard) && !isSame(this.#manifest, outline.manifest)) throw behind();
     } else if (head.revision > 0 && (batches[0]?.key !== head.value || batches[0].mod_revision !== head.revision)) {
@@ -296,7 +302,7 @@ export class LogReader {
   }
 }
 
-/** The error after which a host loads everything anew, in a new replica. */
+/** The error that makes a host reload everything into a new replica. */
 export function restored(): RaftError {
   return new RaftError(
     "ERR_STORAGE_LOST",

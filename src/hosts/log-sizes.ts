@@ -1,18 +1,18 @@
 import type { Manifest } from "./layout.ts";
 
-/** What a batch costs etcd beside its value, about. So many small batches make a state due, too. */
+/** etcd's approximate overhead per batch. Counting it lets many small batches trigger a snapshot too. */
 const BATCH_OVERHEAD_BYTES = 512;
 
-/** What the log has in etcd, in bytes. */
+/** What the log occupies in etcd, in bytes. */
 export interface Sizes {
-  /** The generation of the last state, or 0. */
+  /** The generation of the last snapshot, or 0. */
   readonly generation: number;
   readonly state: number;
-  /** The batches behind that state. */
+  /** The batches after that snapshot. */
   readonly log: number;
 }
 
-/** Counts the bytes of the last state, and of the batches that it does not replace. */
+/** Tracks the size of the last snapshot, and of the batches that it does not cover. */
 export class LogSizes implements Sizes {
   generation = 0;
   state = 0;

@@ -1,16 +1,16 @@
 /**
- * How much faster or slower than a host's monotonic clock the log's time may pass, as a part of the time that passes. So the log comes
- * near to the true time, and a host whose wall clock is an hour wrong does no harm in an hour.
+ * The largest fraction by which the log's time may run faster or slower than a host's monotonic clock. The log
+ * converges on the true time, but a host whose wall clock is an hour off cannot shift it by an hour within an hour.
  */
 const MAX_SLEW = 0.1;
 /** Clocks that differ by no more than this agree, in milliseconds. */
 const AGREEMENT_MS = 1_000;
 
 /**
- * The log's time, which commands see as their clock. Each host runs it on its monotonic clock, and steers it slowly towards its wall
- * clock. The time of an entry is the latest stamp of the batches up to it.
+ * The log's time, which commands see as their clock. Each host advances it with its monotonic clock, and slews it
+ * towards its wall clock. An entry's time is the latest stamp of the batches up to it.
  *
- * `now` is always of a clock that never goes back.
+ * `now` is always monotonic time.
  */
 export class LogTime {
   #last = 0;
@@ -24,8 +24,8 @@ export class LogTime {
   }
 
   /**
-   * A batch with this stamp was applied. It may have arrived late, so it does not set back a time that agrees with the wall clock. Any other
-   * follows it, or the host whose clock is most ahead would always win.
+   * A batch with this stamp was applied. It may have arrived late, so it does not set back a time that agrees with the
+   * wall clock. Any other time is reset to the stamp, or the host whose clock is furthest ahead would always win.
    */
   seen(time: number, now: number, wall: number): void {
     if (time <= this.#last) return;

@@ -5,7 +5,7 @@ import { type Etcd, is, isRefusal, RETRY_MS } from "./etcd.ts";
 import { encodeBatch, type Layout } from "./layout.ts";
 import type { KeyValue } from "./stored-log.ts";
 
-/** The most bytes of commands in one put, unless a single message has more. etcd refuses requests of 1.5 MiB. */
+/** The most command bytes per put, unless a single message is larger. etcd refuses requests of 1.5 MiB. */
 const MAX_PUT_BYTES = 1 << 20;
 
 /** Commands that arrived in one message, packed. */
@@ -19,18 +19,18 @@ interface Put<Given> {
   readonly commands: readonly Given[];
 }
 
-/** The surroundings of a log writer. */
+/** The dependencies of a {@link LogWriter}. */
 export interface LogWriterOptions<Given> {
   readonly etcd: Etcd;
   readonly layout: Layout;
   readonly clock: Clock;
-  /** The name of this host, which no other thread has ever had. */
+  /** The name of this host, unique to this thread. */
   readonly host: string;
   /** The time for the next batch. */
   readonly stamp: () => number;
   /** A batch was put into the log. `previous` is what the key `head` was before; undefined for the first batch. */
   readonly onPut: (batch: KeyValue, previous: KeyValue | undefined) => void;
-  /** A batch is in the log since an earlier attempt, whose answer was lost. */
+  /** An earlier attempt, whose response was lost, has already appended the batch. */
   readonly onFound: (revision: number) => void;
   /** etcd has reached its quota. */
   readonly onNoSpace: () => void;
@@ -39,14 +39,14 @@ export interface LogWriterOptions<Given> {
 }
 
 /**
- * Puts the commands of this host into the log, each once.
+ * Appends this host's commands to the log, each exactly once.
  *
- * One put is under way at a time, since two could overtake each other. Its transaction requires that the guard is of the
- * generation in the key, and that the key is absent. So it can be repeated until an answer comes: a late copy has no
- * effect, even when the log was deleted meanwhile, since the guard is put before that.
+ * Only one put is in flight at a time, since two could be reordered. Its transaction requires that the guard still has
+ * the key's generation, and that the key is absent. This makes it idempotent, so it is retried until a response
+ * arrives. A late duplicate has no effect even if the log was deleted meanwhile, because the guard changes first.
  *
- * A watch brings everything in order. So a batch that was not seen before a new guard will never be in the log, and its
- * commands go again.
+ * A watch delivers events in order. So a batch that was not seen before a new guard will never be in the log, and its
+ * commands are resent.
  */
 export class LogWriter<Given extends Commands> {
   readonly #options: LogWriterOptions<Given>;
@@ -74,7 +74,7 @@ export class LogWriter<Given extends Commands> {
     this.#next();
   }
 
-  /** A batch was seen in the log. @returns its commands if this host has written it. */
+  /** A batch was seen in the log. @returns its commands if this host wrote it. */
   seen(key: string): readonly Given[] | undefined {
     const put = this.#unseen.get(key);
     if (put === undefined) return undefined;
@@ -96,14 +96,14 @@ export class LogWriter<Given extends Commands> {
     this.#next();
   }
 
-  /** Takes back the commands that are not under way. */
+  /** Removes and returns the commands that are not in flight. */
   takeWaiting(): readonly Given[] {
     const waiting = this.#waiting;
     this.#waiting = [];
     return waiting;
   }
 
-  /** Ends all attempts. */
+  /** Stops all attempts. */
   end(): void {
     this.#isOver = true;
   }
@@ -150,7 +150,7 @@ export class LogWriter<Given extends Commands> {
       failure: [{ request_range: { key: put.key, keys_only: true } }],
     };
     const isOver = () => this.#isOver || this.#inFlight !== put;
-    /** Whether an attempt may still arrive, so that no refusal is the last word. */
+    /** Whether an earlier attempt may still be applied, in which case a refusal is not conclusive. */
     let isIndeterminate = false;
     for (let waitMs: number = RETRY_MS[0]; !isOver(); waitMs = Math.min(2 * waitMs, RETRY_MS[1])) {
       try {
@@ -166,7 +166,7 @@ export class LogWriter<Given extends Commands> {
         if (!(error instanceof EtcdError)) throw error;
         if (is(error, "noSpace")) onNoSpace();
         isIndeterminate ||= !isRefusal(error);
-        // The watch brings a batch that is in the log in spite of the error.
+        // If the batch is in the log despite the error, the watch delivers it.
         const isLost = !isIndeterminate && (!is(error, "noSpace") || (await this.#isAbsent(put, generation)));
         if (isOver()) return;
         if (isLost) {
@@ -181,7 +181,10 @@ export class LogWriter<Given extends Commands> {
     }
   }
 
-  /** Whether a batch is certainly not in the log. It is not a transaction, since a full etcd 3.4 refuses those that only read too. */
+  /**
+   * Whether a batch is certainly not in the log. Uses plain reads, since a full etcd 3.4 refuses even read-only
+   * transactions.
+   */
   async #isAbsent({ key }: Put<Given>, generation: number): Promise<boolean> {
     const { etcd, layout } = this.#options;
     try {

@@ -14,14 +14,14 @@ import { wallNow } from "../timers.ts";
 import { ANSWER_MS, type Etcd, is, isRefusal, type Watcher } from "./etcd.ts";
 import type { EtcdSettings } from "./settings.ts";
 
-/** How long a member may take to shrink its file, in milliseconds. */
+/** The timeout for defragmenting one member, in milliseconds. */
 const DEFRAGMENT_MS = 300_000;
 
 const OPTIONS: Grpc.ClientOptions = {
-  // A connection that carries nothing any more breaks after 15 seconds. etcd refuses more than one ping in 5 seconds.
+  // A dead connection is detected after 15 seconds. etcd refuses more than one ping per 5 seconds.
   "grpc.keepalive_time_ms": 10_000,
   "grpc.keepalive_timeout_ms": 5_000,
-  // A watch brings many puts in one message.
+  // A watch delivers many puts in one message.
   "grpc.max_receive_message_length": -1,
   "grpc.max_send_message_length": -1,
   "grpc.initial_reconnect_backoff_ms": 100,
@@ -47,15 +47,15 @@ const NAMES = new Map<number, Code>(Object.entries(CODES).map(([name, code]) => 
 
 /** The members of an etcd cluster. Requests go to one of them, until that fails. */
 export class Members implements Etcd {
-  /** Is told why requests fail, whenever that changes; undefined when they succeed again. */
+  /** Called whenever the reason why requests fail changes; with undefined when they succeed again. */
   onTrouble: (error: RaftError | undefined) => void = () => {};
   readonly #grpc: typeof Grpc;
   readonly #settings: EtcdSettings;
   readonly #credentials: Grpc.ChannelCredentials;
-  /** By their addresses. */
+  /** By address. */
   readonly #clients = new Map<string, Grpc.Client>();
   #at: number;
-  /** The last failure. A refusal lasts until a request of its kind succeeds, and any other until any does. */
+  /** The last failure. A refusal is cleared by a success of the same method, any other failure by any success. */
   #trouble: { readonly text: string; readonly refused: MethodName | undefined } | undefined;
   #token: Promise<string | undefined> | undefined;
 
@@ -85,7 +85,7 @@ export class Members implements Etcd {
       settings.credentials === undefined
         ? grpc.credentials.createInsecure()
         : grpc.credentials.createSsl(asBuffer(rootCertificate), asBuffer(privateKey), asBuffer(certChain));
-    // Not every host begins with the same member.
+    // Spread the hosts over the members.
     this.#at = Math.floor(Math.random() * settings.addresses.length);
   }
 
@@ -186,7 +186,7 @@ export class Members implements Etcd {
     this.onTrouble(undefined);
   }
 
-  /** Makes a request, and once more with a new token if etcd may have refused the old one. It has then changed nothing. */
+  /** Sends a request, and retries once with a new token if etcd may have refused the old one, which changes nothing. */
   async #withToken<Response>(request: (token: string | undefined) => Promise<Response>): Promise<Response> {
     const token = this.#authenticated();
     const value = await token;
@@ -211,7 +211,7 @@ export class Members implements Etcd {
     return client;
   }
 
-  /** The token of the user; undefined if there is none, or etcd asks for none. */
+  /** The user's token; undefined if no user is configured, or auth is disabled. */
   #authenticated(): Promise<string | undefined> {
     const { auth } = this.#settings;
     if (auth === undefined) return Promise.resolve(undefined);
@@ -243,7 +243,7 @@ export class Members implements Etcd {
     token: string | undefined,
     timeoutMs: number,
   ): Promise<Message<ResponseOf<Name>>> {
-    // Keeping a lease alive is the one request that is a stream. Each stands for itself here.
+    // LeaseKeepAlive is the only streaming request. Each call opens a new stream.
     if (name === "LeaseKeepAlive")
       return this.#keepAlive(address, request, token) as Promise<Message<ResponseOf<Name>>>;
     const [serialize, deserialize] = codec(name);
@@ -298,7 +298,10 @@ function codec<Name extends MethodName>(
   return [serialize, deserialize];
 }
 
-/** Whether a new token may help: the old one has expired, users were changed since, or auth was enabled after it was asked for. */
+/**
+ * Whether a new token may help: the old one has expired, users have changed, or auth was enabled since it was
+ * requested.
+ */
 function mayBeOutdated(error: unknown): boolean {
   return (
     error instanceof EtcdError &&

@@ -1,15 +1,15 @@
 import type { Clock } from "./clock.ts";
 import { type Insistent, is, isRefusal } from "./etcd.ts";
 
-/** How long a host counts as up after it was last heard of, in seconds. */
+/** How long a host counts as up after its last keep-alive, in seconds. */
 const TTL_SECONDS = 10;
 const KEEP_ALIVE_MS = 3_000;
 
 /**
- * Keeps a lease in etcd as long as this host is up.
+ * Holds a lease in etcd while this host is up.
  *
- * If the lease expires, because the process stood still, the host gets another one. What was kept under the old lease is
- * lost, so each use of it must name its `create_revision`.
+ * If the lease expires because the process was paused, the host obtains a new one. Keys attached to the old lease are
+ * lost, so every use of such a key must check its `create_revision`.
  */
 export class Membership {
   readonly #requests: Insistent;
@@ -25,7 +25,7 @@ export class Membership {
     this.#onTick = onTick;
   }
 
-  /** The present lease. There is none while etcd is too full to grant one; the host then reads the log without. */
+  /** The current lease. Undefined while etcd is too full to grant one; the host still reads the log. */
   get lease(): bigint | undefined {
     return this.#lease;
   }
@@ -65,7 +65,8 @@ export class Membership {
         const isAlive = ID !== undefined && (await this.#requests.etcd.call("LeaseKeepAlive", { ID })).TTL > 0;
         if (!isAlive && !this.#isOver) await this.#grant();
       } catch (error) {
-        // The next attempt may reach another member. Refusals, such as of a lost permission, end the host's other requests.
+        // The next attempt may reach another member. A refusal, such as a revoked permission, fails the host's other
+        // requests too.
         if (!isRefusal(error)) this.#requests.etcd.moveOn();
       }
       if (!this.#isOver) this.#onTick(this.#lease !== ID);

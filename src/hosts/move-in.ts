@@ -9,16 +9,16 @@ import { occupied } from "./entrance.ts";
 import { decodeJson, encodeBatch, encodeJson, type Guard } from "./layout.ts";
 import type { Place } from "./stored-log.ts";
 
-/** About how many bytes one put has. */
+/** The approximate size of one put. */
 const PUT_BYTES = 512 << 10;
 
 /** What was moved. */
 export interface MoveResult {
-  /** The id of the state machine at its new place. */
+  /** The id of the state machine at its destination. */
   readonly cluster: string;
   /** The index of its last command. */
   readonly lastIndex: number;
-  /** The bytes of its state and log. */
+  /** The size of its snapshot and log, in bytes. */
   readonly bytes: number;
 }
 
@@ -31,7 +31,7 @@ export class Mover {
   #chunks = 0;
   readonly #batches: string[] = [];
   #bytes = 0;
-  /** Of all that was written, in order. */
+  /** Covers everything written, in order. */
   #checksum = 0;
 
   constructor(place: Place) {
@@ -50,7 +50,7 @@ export class Mover {
       past: formerOf(header),
     };
     await this.#begin(guard);
-    // Without a state the backup begins with entry 2. The first one was the configuration of the peers.
+    // Without a snapshot the backup begins at entry 2. Entry 1 was the peers' configuration.
     if (header.state === null) await this.#addBatch(stampBatch(packEntries(EntryKind.noop, [new Uint8Array()]), FIRST));
     for await (const part of parts) {
       if (part.kind === "state") await this.#addChunk(part.data);
@@ -67,7 +67,7 @@ export class Mover {
     return { cluster: guard.cluster, lastIndex: header.lastIndex, bytes: this.#bytes };
   }
 
-  /** Takes the prefix. What an interrupted move has left there is deleted. */
+  /** Claims the prefix, deleting anything that an interrupted move left there. */
   async #begin(guard: Omit<Guard, "format">): Promise<void> {
     const { requests, layout } = this.#place;
     const value = encodeJson({ ...guard, isFilling: true });
@@ -103,7 +103,7 @@ export class Mover {
     await this.#add(key, value, [{ request_put: { key: layout.head, value: Buffer.from(key, "latin1") } }]);
   }
 
-  /** Puts a key, once: a late copy of the request must not change the order of the revisions. */
+  /** Puts a key at most once: a late duplicate of the request must not change the revision order. */
   async #add(key: string, value: Uint8Array, more: readonly Fields<"RequestOp">[] = []): Promise<void> {
     this.#checksum = crc32(value, this.#checksum);
     this.#bytes += value.length;
@@ -131,7 +131,7 @@ export class Mover {
       isLarge,
     );
     if (succeeded) return;
-    // An earlier attempt has succeeded and its answer was lost, unless the prefix is not ours any more.
+    // If the prefix is still ours, an earlier attempt succeeded and its response was lost.
     const guard = responses[0]?.response_range?.kvs[0];
     if (guard !== undefined && decodeJson<Guard>(guard.key, guard.value).cluster === this.#cluster) return;
     throw new RaftError("ERR_STORAGE_FAILED", "another move into the same prefix has begun");

@@ -14,16 +14,18 @@ import {
   readOutline,
 } from "./stored-log.ts";
 
-/** The names of the peers of a cluster that is made from the state in etcd. */
+/** The peers of a cluster that is created from the data in etcd. */
 const PEERS = ["p1", "p2", "p3"];
-/** How long the key of a killed host may stay, in milliseconds: its lease, and what an election in etcd adds to that. */
+/**
+ * How long a killed host's key may survive, in milliseconds: its lease, plus the extension from an election in etcd.
+ */
 const EXPIRY_MS = 13_000;
-/** How often the keys of the hosts are counted meanwhile, in milliseconds. */
+/** How often the hosts' keys are counted meanwhile, in milliseconds. */
 const LOOK_MS = 250;
 
 /**
- * The state in etcd and the log behind it, as a backup.
- * @throws RaftError `ERR_INVALID_OPTION` if hosts are up or no complete log is there; `ERR_STORAGE_LOST`; EtcdError
+ * Encodes the snapshot in etcd and the log after it as a backup.
+ * @throws RaftError `ERR_INVALID_OPTION` if hosts are up or no complete log exists; `ERR_STORAGE_LOST`; EtcdError
  */
 export async function* backupOf(place: Place): AsyncGenerator<Uint8Array> {
   await waitForNoHosts(place);
@@ -34,7 +36,7 @@ export async function* backupOf(place: Place): AsyncGenerator<Uint8Array> {
   } catch (error) {
     throw error instanceof Replaced ? hostHasCome() : error;
   }
-  // The backup would lack what such a host has acknowledged.
+  // If a host started meanwhile, the backup would lack the commands that it acknowledged.
   const hosts = await countHosts(place);
   const { head } = await readOutline(place);
   if (hosts > 0 || head?.mod_revision !== outline.head?.mod_revision) throw hostHasCome();
@@ -56,7 +58,7 @@ async function* encodeContent(place: Place, outline: Outline, encoder: BackupEnc
     former: guard.past,
     peers: PEERS,
     currentTerm: batches.at(-1)?.term ?? term,
-    // Without any entry, the new cluster begins as every other: with its configuration.
+    // Without any entries, the new cluster starts like any other: with its configuration.
     ...(lastIndex === 0 ? { state: null, lastIndex: 1 } : { state, lastIndex }),
   };
   yield* encoder.begin(header);
@@ -69,7 +71,7 @@ async function* encodeContent(place: Place, outline: Outline, encoder: BackupEnc
 }
 
 /**
- * Gives the entries behind a state the indexes, times and terms that the hosts have given them. Only a term that would
+ * Stamps the entries after a snapshot with the indexes, times and terms that the hosts gave them. A term that would
  * decrease is raised, since Raft forbids that: a generation may be lower than the terms that were moved to etcd.
  */
 function stampLog(log: readonly KeyValue[], state: BackupState, layout: Layout): Batch[] {
@@ -98,7 +100,7 @@ function guardOf({ guard: found }: Outline, layout: Layout): Guard {
   );
 }
 
-/** Waits until the leases of killed hosts have expired. A key that stays longer is that of a host which renews its lease. */
+/** Waits for the leases of killed hosts to expire. A key that outlasts the wait belongs to a live host. */
 async function waitForNoHosts(place: Place): Promise<void> {
   let hosts = await countHosts(place);
   for (const until = performance.now() + EXPIRY_MS; hosts > 0; hosts = await countHosts(place)) {

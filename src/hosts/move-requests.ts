@@ -2,28 +2,28 @@ import type { Fields, Message, MethodName, RequestOf, ResponseOf } from "../etcd
 import type { Clock } from "./clock.ts";
 import { type Etcd, Insistent } from "./etcd.ts";
 
-/** How long etcd may be silent, in milliseconds. */
+/** How long etcd may be unresponsive, in milliseconds. */
 export const PATIENCE_MS = 15_000;
 /** How long a request of about a megabyte may take while etcd answers small ones, in milliseconds. */
 const LARGE_PATIENCE_MS = 300_000;
-/** The time between two small requests beside a large one, in milliseconds. */
+/** The interval between probes during a large request, in milliseconds. */
 const PROBE_MS = 1_000;
 
-/** A clock whose waits a signal may end, so that no timer outlives a request. */
+/** A clock whose delays can be aborted, so that no timer outlives a request. */
 interface AbortableClock extends Clock {
   delay(ms: number, value?: undefined, options?: { readonly signal: AbortSignal }): Promise<void>;
 }
 
 /**
- * Repeats requests until etcd has been silent for {@link PATIENCE_MS}. Over a slow link a large request takes longer than
- * that, so small ones beside it tell whether etcd is there.
+ * Retries requests until etcd has been unresponsive for {@link MOVE_TIMEOUT_MS}. Over a slow link a large request takes
+ * longer than that, so small concurrent probes check that etcd is still reachable.
  */
 export class MoveRequests extends Insistent {
   readonly #clock: AbortableClock;
   readonly #signal: AbortSignal;
   readonly #key: string;
 
-  /** @param key one that the user may read. */
+  /** @param key a key that the user may read. */
   constructor(etcd: Etcd, clock: AbortableClock, signal: AbortSignal, key: string) {
     super(etcd, clock, signal, PATIENCE_MS);
     this.#clock = clock;
@@ -47,7 +47,7 @@ export class MoveRequests extends Insistent {
     }
   }
 
-  /** Rejects when etcd is silent, or with the reason of the signal. */
+  /** Rejects when etcd is unresponsive, or with the signal's reason. */
   async #probe(signal: AbortSignal): Promise<never> {
     const requests = new Insistent(this.etcd, this.#clock, signal, PATIENCE_MS);
     for (;;) {

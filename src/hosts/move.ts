@@ -21,11 +21,11 @@ export type { MoveResult };
 const CLOCK = { now: performance.now, wall: wallNow, delay };
 
 /**
- * Moves a stopped cluster from its directory to an empty prefix in etcd, with its sessions. `Host.start` then goes on with
- * it. The directory stays as it is, and a `Supervisor` can go on with that instead; the two know nothing of each other.
- * @throws RaftError `ERR_DIRECTORY_IN_USE`; `ERR_INVALID_OPTION` if the prefix has other keys; those of `backup`;
- * `ERR_STORAGE_FAILED` if etcd refuses a request, or does not have what was written; `ERR_TIMEOUT` if it does not answer
- * for 15 seconds.
+ * Moves a stopped cluster, including its sessions, from its directory to an empty prefix in etcd, where `Host.start`
+ * can continue it. The directory is left unchanged, so a `Supervisor` can still use it; the two copies are independent.
+ * @throws RaftError `ERR_DIRECTORY_IN_USE`; `ERR_INVALID_OPTION` if the prefix has other keys; the errors of `backup`;
+ * `ERR_STORAGE_FAILED` if etcd refuses a request, or does not return what was written; `ERR_TIMEOUT` if it does not
+ * respond for 15 seconds.
  */
 export async function moveToEtcd(
   directory: string,
@@ -37,7 +37,7 @@ export async function moveToEtcd(
     const lock = await lockDirectory(directory);
     try {
       const stream = new PassThrough();
-      // If it fails, it destroys the stream, and with that ends the reading.
+      // A failure destroys the stream, so the reader reports it.
       const written = makeBackup(directory, stream, { signal });
       written.catch(() => {});
       const moved = await new Mover(place).fill(await openBackup(stream));
@@ -50,10 +50,11 @@ export async function moveToEtcd(
 }
 
 /**
- * Makes a new cluster in an empty directory from the state and the log in etcd. All hosts must have ended, in whatever way;
- * it waits up to 13 seconds for the leases of those that were killed. What is in etcd stays there.
- * @throws RaftError `ERR_INVALID_OPTION` if hosts are up, nothing is there, or a move to the prefix is unfinished;
- * `ERR_TIMEOUT` if etcd does not answer for 15 seconds; `ERR_STORAGE_FAILED` if it refuses a request; those of `restore`.
+ * Creates a new cluster in an empty directory from the snapshot and the log in etcd. All hosts must have stopped or
+ * died; it waits up to 13 seconds for the leases of killed hosts to expire. The data in etcd is left unchanged.
+ * @throws RaftError `ERR_INVALID_OPTION` if hosts are up, the prefix is empty, or a move to the prefix is unfinished;
+ * `ERR_TIMEOUT` if etcd does not respond for 15 seconds; `ERR_STORAGE_FAILED` if it refuses a request; the errors of
+ * `restore`.
  */
 export async function moveFromEtcd(
   etcd: EtcdOptions,
@@ -64,9 +65,9 @@ export async function moveFromEtcd(
 }
 
 /**
- * Connects to etcd for the time of `act`.
- * @throws RaftError `ERR_TIMEOUT` if etcd does not answer for 15 seconds; `ERR_STORAGE_FAILED` or `ERR_STORAGE_FULL` if it
- * refuses a request; the other errors of `act`.
+ * Connects to etcd for the duration of `act`.
+ * @throws RaftError `ERR_TIMEOUT` if etcd does not respond for 15 seconds; `ERR_STORAGE_FAILED` or `ERR_STORAGE_FULL`
+ * if it refuses a request; any other error of `act`.
  */
 export async function at<Result>(
   options: EtcdOptions,

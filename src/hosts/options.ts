@@ -5,29 +5,29 @@ import { KNOWN_OPTIONS, optionsSchema } from "../actors/options-schema.ts";
 import { invalidOption, parseStrictly } from "../actors/parse-strictly.ts";
 import type { EtcdCredentials, EtcdSettings } from "./settings.ts";
 
-/** Where the state machine's log and state are, and how to get there. */
+/** Where the state machine's log and snapshot are stored, and how to connect. */
 export interface EtcdOptions {
-  /** The members of the etcd cluster, such as `"https://etcd-1:2379"`. Name all of them: each may fail. */
+  /** The members of the etcd cluster, such as `"https://etcd-1:2379"`. List all of them, since any may fail. */
   readonly hosts: string | readonly string[];
   /** For TLS. Default: none, unless the addresses begin with `https`; then the certificates that Node trusts are used. */
   readonly credentials?: EtcdCredentials | undefined;
-  /** A user of etcd, if it asks for one. It needs the permission to read and write all keys with the prefix. */
+  /** The etcd user, if auth is enabled. It needs permission to read and write all keys under the prefix. */
   readonly auth?: { readonly username: string; readonly password: string } | undefined;
   /**
-   * What all keys of this state machine begin with, such as `"stock/"`. It must be for nothing else: a start on a prefix
-   * with other keys is refused. Hosts with the same prefix have the same state.
+   * The prefix of all of this state machine's keys, such as `"stock/"`. It must not be used for anything else: a host
+   * refuses to start on a prefix with other keys. Hosts with the same prefix share the same state.
    */
   readonly prefix: string;
   /**
-   * Whether to compact etcd's history, which otherwise grows with every command. The history belongs to all users of the
-   * etcd cluster, so say true only if this state machine is its only user. Otherwise run etcd with
-   * `--auto-compaction-retention`. With true, hosts also defragment an etcd that has reached its quota, and disarm its alarm.
-   * It needs the role root since etcd 3.5.28 and 3.6.9. Default false.
+   * Whether to compact etcd's history, which otherwise grows with every command. The history is shared by all users of
+   * the etcd cluster, so enable this only if this state machine is its only user. Otherwise run etcd with
+   * `--auto-compaction-retention`. When enabled, hosts also defragment an etcd that has reached its quota, and disarm
+   * its alarm. Requires the root role since etcd 3.5.28 and 3.6.9. Default false.
    */
   readonly compact?: boolean | undefined;
   /**
-   * The value of etcd's `--quota-backend-bytes`. When nearly as much is used, commands fail with `ERR_STORAGE_FULL`,
-   * until there is room again. It should be 3 times the state and 64 MiB, or more. Default 2 GiB, which is etcd's.
+   * The value of etcd's `--quota-backend-bytes`. Near this limit, commands fail with `ERR_STORAGE_FULL` until space is
+   * freed. It should be at least 3 times the size of the state, plus 64 MiB. Default 2 GiB, as in etcd.
    */
   readonly quotaBytes?: number | undefined;
 }
@@ -41,7 +41,7 @@ export interface HostOptions
   readonly etcd: EtcdOptions;
   /** The name of this host in events and metrics. Default: the name of the machine. */
   readonly name?: string | undefined;
-  /** "applied": report every command that is carried out as an event `applied`. Default false. */
+  /** "applied": emit an `applied` event for every applied command. Default false. */
   readonly trace?: "applied" | false | undefined;
 }
 
@@ -61,7 +61,7 @@ const pem = v.optional(
       (value) => value instanceof Uint8Array,
       "the content of a file in the PEM format, as a Buffer",
     ),
-    // Own memory, which can be sent to a thread.
+    // Copy into a dedicated buffer, which can be sent to a thread.
     v.transform((bytes) => new Uint8Array(bytes)),
   ),
 );
@@ -141,7 +141,7 @@ export function parseHostOptions(options: unknown) {
   };
 }
 
-/** The same for the part about etcd. */
+/** Like {@link parseHostOptions}, for the `etcd` option alone. */
 export function parseEtcdOptions(options: unknown): EtcdSettings {
   return settingsOf(parseStrictly(v.strictObject({ etcd }), KNOWN, { etcd: options }).etcd);
 }
@@ -164,7 +164,7 @@ function isTrace(value: unknown): boolean {
   return value === "applied" || value === false;
 }
 
-/** The URL of a member, whose scheme may be missing. Undefined if it is none. */
+/** Parses a member's address, whose scheme is optional. Undefined if it is invalid. */
 function urlOf(host: string): URL | undefined {
   const text = host.trim();
   try {

@@ -2,43 +2,46 @@ import type { Clock } from "./clock.ts";
 import type { Mark } from "./digests.ts";
 import type { KeyValue, Place } from "./stored-log.ts";
 
-/** How long a host waits for the answers of the others, in milliseconds. One that was killed has a key for a while, and gives none. */
+/**
+ * How long a host waits for the others' reports, in milliseconds. A killed host keeps its key for a while, but never
+ * replies.
+ */
 const ANSWER_MS = 1_000;
 
-/** What a host says of itself. */
+/** What a host publishes about itself. */
 export interface Report {
-  /** A revision from its start. Of two hosts that disagree, the one with the later stops. */
+  /** etcd's revision when the host started. If two hosts disagree, the one that joined later stops. */
   readonly joined: number;
-  /** The log's time when it wrote this. Missing while it does not know that. */
+  /** The log's time when this was written. Missing until the host knows it. */
   readonly time?: number | undefined;
   readonly marks: readonly Mark[];
-  /** Whether it stops, and will put no more batches. */
+  /** Whether the host is stopping, and will append no more batches. */
   readonly isLeaving: boolean;
 }
 
-/** The value of a host's key, in JSON. That of an earlier version of flotilla is empty. */
+/** The value of a host's key, in JSON. Earlier versions of flotilla wrote an empty value. */
 interface Published extends Report {
-  /** Whether the others are to publish theirs at once. */
+  /** Whether this requests an immediate report from the other hosts. */
   readonly isAsking: boolean;
-  /** The revision of the last question that it has seen. */
+  /** The revision of the last such request that the host has seen. */
   readonly answers: number;
 }
 
-/** The surroundings of a {@link Presence}. */
+/** The dependencies of a {@link Presence}. */
 export interface PresenceOptions extends Place {
   readonly clock: Clock;
   readonly host: string;
   readonly lease: () => bigint | undefined;
   readonly report: () => Report;
-  /** Another host has published a report. All batches that it has applied were applied here before. */
+  /** Another host has published a report. Every batch that it had applied has already been applied here. */
   readonly onReport: (report: Report, host: string) => void;
 }
 
-/** Publishes this host's report under its key in `hosts/`, and takes those of the others from the watch. */
+/** Publishes this host's report under its key in `hosts/`, and receives the others' reports from the watch. */
 export class Presence {
   readonly #options: PresenceOptions;
   readonly #key: string;
-  /** The latest report of each host since a question of this one. */
+  /** For each pending request of this host, the latest report from each other host. */
   readonly #questions = new Set<{ readonly reports: Map<string, Published>; onReport(): void }>();
   #lastQuestion = 0;
   #isDue = false;
@@ -54,16 +57,16 @@ export class Presence {
     return this.#isDue;
   }
 
-  /** Publishes the present report, after the one that is in flight. */
+  /** Publishes the current report, after any that is in flight. */
   publish(): void {
     this.#isDue = true;
     if (!this.#isPublishing) void this.#publishDue();
   }
 
   /**
-   * Asks the other hosts for their reports, and waits briefly.
-   * @returns the answers, and the revision of the question.
-   * @throws EtcdError; it makes one attempt.
+   * Requests the other hosts' reports, and waits briefly for them.
+   * @returns the reports, and the revision of the request.
+   * @throws EtcdError; it does not retry.
    */
   async ask(): Promise<{ readonly reports: Report[]; readonly revision: number }> {
     const { requests, layout, clock } = this.#options;
@@ -88,7 +91,7 @@ export class Presence {
     }
   }
 
-  /** The watch has brought a host's key. */
+  /** The watch has delivered a host's key. */
   take({ key, value, mod_revision }: KeyValue): void {
     const report = key === this.#key ? undefined : parse(value);
     if (report === undefined) return;

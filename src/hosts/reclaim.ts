@@ -2,25 +2,29 @@ import { is } from "./etcd.ts";
 import { decodeJson, type Guard, type Manifest } from "./layout.ts";
 import type { Place } from "./stored-log.ts";
 
-/* Gives back the room in etcd that the log does not need. All requests here work in an etcd that is full. They throw EtcdError. */
+/*
+ * Reclaims the space in etcd that the log no longer needs. All these requests work on a full etcd. They throw
+ * EtcdError.
+ */
 
-/** How long the answer to a compaction is waited for, in milliseconds. etcd goes on with one that takes longer. */
+/** The timeout for a compaction, in milliseconds. etcd still completes one that takes longer. */
 const COMPACT_MS = 15_000;
 
 /**
- * Deletes what the last state has replaced, and the parts of states that were given up.
- * @param writing the generation of a state that this host is about to write, with the lock.
+ * Deletes what the last snapshot has replaced, and the chunks of abandoned snapshots.
+ * @param writing the generation of the snapshot that this host, holding the lock, is about to write.
  * @returns etcd's revision afterwards.
  */
 export async function sweep({ requests: { etcd }, layout }: Place, writing?: number): Promise<number> {
   const read = async (key: string) => (await etcd.call("Range", { key })).kvs[0];
-  // In this order: without a lock, all states up to that guard's are finished or fenced off, and the manifest has the last word on them.
+  // The order matters: if there is no lock, every snapshot up to that guard is complete or fenced off, and the manifest
+  // read afterwards is final for them.
   const guard = await read(layout.guard);
   const lock = await read(layout.lock);
   const manifest = await read(layout.manifest);
   const last = manifest === undefined ? 0 : decodeJson<Manifest>(manifest.key, manifest.value).generation;
   const { isClosing = true, isFilling = false } = guard === undefined ? {} : decodeJson<Guard>(guard.key, guard.value);
-  // The state of a closing log is written under the guard that it has.
+  // A closing log's snapshot is written under the existing guard.
   const ended = lock === undefined && !isFilling ? (guard?.mod_revision ?? 0) + (isClosing ? 0 : 1) : 0;
   const givenUp = layout.chunks(last + 1, writing === guard?.mod_revision ? (writing ?? 0) : ended);
   const ranges = [layout.batches(0, last), layout.chunks(0, last), givenUp];
@@ -31,7 +35,7 @@ export async function sweep({ requests: { etcd }, layout }: Place, writing?: num
   return revision || ((await etcd.call("Range", { key: layout.guard, count_only: true })).header?.revision ?? 0);
 }
 
-/** Compacts etcd's history. @param physical whether to wait until the room is free. */
+/** Compacts etcd's history. @param physical whether to wait until the space is freed. */
 export async function compact({ requests }: Place, revision: number, physical: boolean): Promise<void> {
   try {
     await requests.etcd.call("Compact", { revision, physical }, COMPACT_MS);
@@ -41,9 +45,9 @@ export async function compact({ requests }: Place, revision: number, physical: b
 }
 
 /**
- * Compacts the history between two revisions in equal steps. etcd copies each page from which it removes a revision, and can use the old
- * page only after the commit. Obsolete revisions of the head and the lock lie beside every batch and chunk, so a single step would grow
- * the file by all that it keeps.
+ * Compacts the history between two revisions in equal steps. etcd copies each page from which it removes a revision,
+ * and can reuse the old page only after the commit. Obsolete revisions of the head and the lock lie next to every batch
+ * and chunk, so a single step would grow the file by the size of all live data.
  */
 export async function compactInSteps(place: Place, from: number, to: number, steps: number): Promise<void> {
   for (let left = Math.max(0, Math.min(steps, to - from) - 1); left >= 0; left--) {
@@ -51,9 +55,9 @@ export async function compactInSteps(place: Place, from: number, to: number, ste
   }
 }
 
-/** Shrinks the members' files, and lets etcd take writes again after it has reached its quota. */
+/** Defragments the members and clears the NOSPACE alarm, so that etcd accepts writes again. */
 export async function disarm({ requests: { etcd } }: Place): Promise<void> {
-  // The others need it even if one member is down.
+  // Disarm the other members even if one is down.
   const failure = await etcd.defragment().catch((error: unknown) => error);
   const { alarms } = await etcd.call("Alarm", { action: "GET" });
   for (const alarm of alarms)
@@ -61,7 +65,7 @@ export async function disarm({ requests: { etcd } }: Place): Promise<void> {
   if (failure !== undefined) throw failure;
 }
 
-/** What the operator is told when etcd does not let this host compact. */
+/** The warning for the operator when etcd does not allow this host to compact. */
 export function compactionRefused({ message }: Error): string {
   return (
     `etcd.compact has no effect, because etcd refuses it (${message}). Since 3.5.28 and 3.6.9 it needs the role root: ` +

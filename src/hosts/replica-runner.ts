@@ -11,31 +11,31 @@ import { RaftError } from "../base/errors.ts";
 import { clearTimeout, setTimeout } from "../timers.ts";
 import type { HostData, HostSettings, ReplicaEvent } from "./settings.ts";
 
-/** How long a host that stops may make no progress with the last state, in milliseconds. Then its thread is killed. */
+/** How long a stopping host may make no progress on its final snapshot before its thread is killed, in milliseconds. */
 const STOP_MS = 60_000;
 
-/** Errors that the next start would meet again. */
+/** Errors that a restart would not fix. */
 const FATAL: ReadonlySet<string> = new Set([
   "ERR_INVALID_OPTION",
   "ERR_MACHINE_MODULE",
   "ERR_MACHINE_THREW",
 ] satisfies RaftError["code"][]);
 
-/** Errors with which a running replica ends in order to load the state anew: etcd was restored, or has a newer state. */
+/** Errors with which a running replica exits in order to reload: etcd was restored, or has a newer snapshot. */
 const RELOADS: ReadonlySet<string> = new Set(["ERR_STORAGE_LOST", "ERR_COMPACTED"] satisfies RaftError["code"][]);
 
-/** The surroundings of a {@link ReplicaRunner}. */
+/** The dependencies of a {@link ReplicaRunner}. */
 export interface ReplicaRunnerOptions {
   readonly name: string;
   readonly settings: HostSettings;
   readonly restart: RestartSettings | false;
   readonly stuckMs: number;
-  /** Called with the app's end of a new thread's lane. */
+  /** Called with the app's end of a new thread's client channel. */
   readonly channel: (port: MessagePort) => void;
   readonly tell: (event: EventData) => void;
-  /** Is told why requests to etcd fail; undefined while they succeed. */
+  /** Called with the reason why requests to etcd fail; undefined while they succeed. */
   readonly trouble: (error: RaftError | undefined) => void;
-  /** Is told what the operator should change. */
+  /** Called with something that the operator should change. */
   readonly warn: (message: string) => void;
 }
 
@@ -50,9 +50,9 @@ interface Started {
   needsPreloads: boolean;
 }
 
-/** Starts the thread of a host's replica, and starts it again when it has died. */
+/** Starts the thread of a host's replica, and restarts it when it dies. */
 export class ReplicaRunner {
-  /** Resolves when the replica takes calls for the first time. Rejects if it never will. */
+  /** Resolves when the replica first accepts calls. Rejects if it never will. */
   readonly up: Promise<void>;
   readonly #options: ReplicaRunnerOptions;
   readonly #calls = createMachineCalls(1);
@@ -88,7 +88,7 @@ export class ReplicaRunner {
     return this.#cluster;
   }
 
-  /** Ends the thread. The last host that is up writes the state first. */
+  /** Stops the thread. The last host that is up writes a snapshot first. */
   async stop(): Promise<void> {
     this.#isStopping = true;
     this.#restarter.cancel();
@@ -156,7 +156,7 @@ export class ReplicaRunner {
         this.#cluster = notice.cluster;
         this.#preloads.haveWorked();
         this.#restarter.onUp();
-        // This ends the trouble of an earlier thread.
+        // This clears any error reported by an earlier thread.
         trouble(started.trouble);
         tell({ type: "up", peer, incarnation: this.#incarnation });
         this.#settleUp();
@@ -221,7 +221,7 @@ export class ReplicaRunner {
       requested: false,
       error: errorData(error, "ERR_STOPPED"),
     });
-    // At the first start the app waits, and should hear what is wrong.
+    // On the first start the app is waiting, so report the error instead of retrying.
     const isFatal = FATAL.has(error.code) || this.#cluster === undefined;
     const isLast = this.#options.restart === false;
     if (isLast || (isFatal && (!isUp || error.code === "ERR_MACHINE_MODULE"))) this.#giveUp(error);
@@ -235,7 +235,7 @@ export class ReplicaRunner {
   }
 }
 
-/** Resolves when the thread has done its last work, has ended, or has made no progress for {@link STOP_MS}. */
+/** Resolves when the thread has finished its work, has exited, or has made no progress for {@link STOP_MS}. */
 function askToStop({ worker, exited }: Started): Promise<void> {
   return new Promise((resolve) => {
     const end = () => {

@@ -24,7 +24,7 @@ import type { EtcdSettings, HostData, ReplicaEvent } from "./settings.ts";
 /** See `HostReplicaOptions.minLogBytes`. */
 const MIN_LOG_BYTES = 8 << 20;
 
-/** How long a host that starts waits for etcd's first answer, in milliseconds. Later it waits for ever. */
+/** How long a starting host waits for etcd's first response, in milliseconds. After that it retries forever. */
 const FIRST_ANSWER_MS = 15_000;
 const LOOK_MS = 200;
 
@@ -43,7 +43,7 @@ async function main(
     throw error;
   });
   calls.leave();
-  // A durable state machine has its state in memory here: etcd has what must last.
+  // Even a durable state machine keeps its state in memory here, since etcd provides the durability.
   const identity = { cluster: "", peer: name, store: "" };
   const store = MemoryStore.open({ disk: new MemoryDisk(), identity, configuration: { voters: [name] }, born: false });
   const replica = new Replica(name, isDurable(machine) ? new DurableState(machine, store.machine) : machine, calls);
@@ -54,7 +54,7 @@ async function main(
   const host = new HostReplica({
     id: name,
     cluster,
-    // Each start has a name of its own, since the log may have late batches of the one before.
+    // Each start uses a unique name, since batches from the previous one may still reach the log.
     host: `${name}-${randomBytes(8).toString("hex")}`,
     etcd,
     layout: new Layout(settings.etcd.prefix),
@@ -90,7 +90,7 @@ async function main(
   tell({ kind: "up", cluster: host.cluster });
 }
 
-/** Waits for etcd's first answer. @throws RaftError `ERR_TIMEOUT` if there is none for a while; EtcdError for a refusal. */
+/** Waits for etcd's first response, even a refusal. @throws RaftError `ERR_TIMEOUT` if none arrives in time. */
 async function reach(etcd: Members, { addresses }: EtcdSettings): Promise<void> {
   const until = monotonicNow() + FIRST_ANSWER_MS;
   for (;;) {
@@ -109,7 +109,7 @@ async function reach(etcd: Members, { addresses }: EtcdSettings): Promise<void> 
   }
 }
 
-/** Tells the app why the thread ends, and ends it. */
+/** Reports the error to the app, and terminates the thread. */
 function fail(app: MessagePort, error: unknown): void {
   app.postMessage({
     kind: "failed",

@@ -6,56 +6,63 @@ import { compactInSteps, compactionRefused, disarm, sweep } from "./reclaim.ts";
 import { CHUNK_BYTES } from "./state-writer.ts";
 import type { Place } from "./stored-log.ts";
 
-/** How often etcd is asked for its size while commands are written, in milliseconds, and while they wait. */
+/** How often etcd's size is polled, in milliseconds: while commands are written, and while they are held. */
 const LOOK_MS = 2_000;
 const TIGHT_LOOK_MS = 250;
-/** How long commands wait while no state advances, before they are refused, in milliseconds. */
+/** How long commands are held without snapshot progress before they are refused, in milliseconds. */
 const HOLD_MS = 2_000;
-/** The least time between two defragmentations, in milliseconds. */
+/** The minimum interval between defragmentations, in milliseconds. */
 const DISARM_MS = 10_000;
-/** The part of the quota that is left free for other keys, for etcd's own overhead and for commands in flight. */
+/** The fraction of the quota left free for other keys, etcd's own overhead and commands in flight. */
 const RESERVE = 1 / 8;
-/** The part of the quota that one step of a compaction may copy. */
+/** The fraction of the quota that one compaction step may copy. */
 const COMPACTION_STEP = 1 / 32;
 
-/** The surroundings of {@link Room}. */
+/** The dependencies of {@link Room}. */
 export interface RoomOptions extends Place {
   readonly clock: Clock;
   /** etcd's `--quota-backend-bytes`. */
   readonly quotaBytes: number;
-  /** Whether etcd is ours to compact and to defragment. */
+  /** Whether this host may compact and defragment etcd. */
   readonly compacts: boolean;
   readonly sizes: () => Sizes;
-  /** Commands are to wait, or may go on. */
+  /** Backpressure: holds or releases commands. */
   readonly onHold: (isOn: boolean) => void;
-  /** Called with the error for further commands when etcd stays nearly full or the reason changes, and with undefined when it has room again. */
+  /**
+   * Called with the error for new commands when etcd stays nearly full or the reason changes, and with undefined once
+   * there is space again.
+   */
   readonly onChange: (error: RaftError | undefined) => void;
-  /** Called again and again while commands wait. etcd counts the pages that it has freed only after a write. */
+  /** Called repeatedly while commands are held. etcd accounts for freed pages only after a write. */
   readonly onTight: (hasRoomForState: boolean) => void;
   readonly warn: (message: string) => void;
 }
 
 /**
- * Keeps room in etcd for the next state, without which the log can never become shorter. That state is taken to be as large as the last
- * one and the log together. Commands wait when it would not fit beside what etcd has, and are refused if that lasts.
+ * Reserves space in etcd for the next snapshot, without which the log could never be truncated. Its size is estimated
+ * as the last snapshot plus the log. Commands are held when it would not fit in the quota, and refused if that
+ * persists.
  */
 export class Room {
   readonly #options: RoomOptions;
-  /** What etcd had at the last look beside the state, the log and a state in progress: history, other keys and overhead. */
+  /**
+   * The bytes in etcd at the last poll, other than the snapshot, the log and a snapshot in progress: history, other
+   * keys and overhead.
+   */
   #others = 0;
-  /** Those of the last update. */
+  /** The sizes at the last update. */
   #sizes: Sizes = { generation: 0, state: 0, log: 0 };
-  /** The bytes of the state in progress at the last look. */
+  /** The bytes of the snapshot in progress at the last poll. */
   #written = 0;
   #looked = { at: Number.NEGATIVE_INFINITY, generation: -1, log: 0 };
-  /** The generation of the last state for which the history was compacted. */
+  /** The generation of the last snapshot for which the history was compacted. */
   #compacted = -1;
   /** A revision before which a compaction has little to copy. */
   #compactedTo = 0;
   #disarmedAt = Number.NEGATIVE_INFINITY;
-  /** Whether etcd has raised its alarm NOSPACE, as far as this host knows. */
+  /** Whether etcd has raised its NOSPACE alarm, as far as this host knows. */
   #isAlarmed = false;
-  /** Why room could not be reclaimed. */
+  /** Why space could not be reclaimed. */
   #obstacle = "";
   #isHeld = false;
   #error: RaftError | undefined;
@@ -66,29 +73,32 @@ export class Room {
     this.#options = options;
   }
 
-  /** The error for further commands. Undefined while there is room. */
+  /** The error for new commands. Undefined while there is space. */
   get error(): RaftError | undefined {
     return this.#error;
   }
 
-  /** How long the log may become before a state is due, so that half of the room is left for the commands meanwhile. */
+  /** The log size at which a snapshot is due, leaving half of the free space for commands that arrive meanwhile. */
   get maxLogBytes(): number {
     const { quotaBytes, sizes } = this.#options;
     return Math.max(quotaBytes / 64, (quotaBytes * (1 - RESERVE) - 2 * sizes().state) / 4);
   }
 
-  /** Whether the next state would stay within the quota. Where we can disarm etcd's alarm, it is worth trying at the last one's size. */
+  /**
+   * Whether the next snapshot would fit in the quota. If this host can disarm etcd's alarm, it optimistically assumes
+   * the size of the last one.
+   */
   get hasRoomForState(): boolean {
     const { quotaBytes, compacts, sizes } = this.#options;
     return !this.#isAlarmed && this.#needed - (compacts ? sizes().log : 0) < quotaBytes * (1 - RESERVE / 4);
   }
 
-  /** The log or the state has changed. */
+  /** The log or the snapshot has changed. */
   update(): void {
     const { clock, quotaBytes, sizes } = this.#options;
     const [before, { generation, log }] = [this.#sizes, sizes()];
     this.#sizes = sizes();
-    // What a state has replaced stays in the history.
+    // What a snapshot has replaced stays in the history.
     if (generation !== before.generation) {
       this.#others += before.state + Math.max(0, before.log - log);
       this.#compactedTo = Math.max(this.#compactedTo, before.generation);
@@ -100,7 +110,7 @@ export class Room {
     if ((isStale || this.#isHeld) && !this.#isLooking) void this.#watch();
   }
 
-  /** etcd has answered that it has reached its quota. */
+  /** etcd has reported that it has reached its quota. */
   alarmed(): void {
     this.#isAlarmed = true;
     this.update();
@@ -110,7 +120,7 @@ export class Room {
     this.#isOver = true;
   }
 
-  /** What etcd has when the next state is complete. */
+  /** etcd's size once the next snapshot is complete. */
   get #needed(): number {
     const { state, log } = this.#options.sizes();
     return this.#others + 2 * (state + log);
@@ -133,7 +143,7 @@ export class Room {
     this.#options.onChange(error);
   }
 
-  /** Looks once, and again as long as commands wait. */
+  /** Polls once, and keeps polling while commands are held. */
   async #watch(): Promise<void> {
     const { clock, onTight } = this.#options;
     this.#isLooking = true;
@@ -172,19 +182,19 @@ export class Room {
       this.#written = count * CHUNK_BYTES;
       if (generation !== before.generation) return;
       this.#others = Math.max(0, (status?.dbSizeInUse || status?.dbSize || 0) - state - before.log - this.#written);
-      // Without a status, the next write tells whether the alarm is still on.
+      // Without a status, the next write reveals whether the alarm is still raised.
       const { errors = [], dbSize = 0 } = status ?? {};
       this.#isAlarmed = errors.some((text) => text.includes("NOSPACE")) || dbSize >= this.#options.quotaBytes;
     } catch {
-      // Without an answer nothing is known, and the next look tells more.
+      // Keep the previous estimate until the next poll.
     }
   }
 
-  /** @returns whether it has tried anything. */
+  /** @returns whether anything was attempted. */
   async #reclaim(): Promise<boolean> {
     const { compacts, quotaBytes, clock, warn } = this.#options;
     const { generation } = this.#looked;
-    // While there is plenty of room, the history stays for hosts that lag.
+    // While there is plenty of space, keep the history for lagging hosts.
     const isWorthIt = this.#isTight || (generation !== this.#compacted && this.#needed > quotaBytes / 2);
     const isWaitingForState = this.#written > 0 && generation === this.#compacted && this.#error === undefined;
     if (!isWorthIt || isWaitingForState) return false;

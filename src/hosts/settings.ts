@@ -14,21 +14,21 @@ export interface EtcdSettings {
   readonly quotaBytes: number;
 }
 
-/** Certificates and keys in the PEM format. */
+/** Certificates and keys in PEM format. */
 export interface EtcdCredentials {
-  /** The certificates of the authorities that may have signed those of etcd. Default: those that Node trusts. */
+  /** The CA certificates used to verify etcd. Default: those that Node trusts. */
   readonly rootCertificate?: Uint8Array | undefined;
   /** The key of this client's certificate. Needed if etcd runs with `--client-cert-auth`. */
   readonly privateKey?: Uint8Array | undefined;
-  /** This client's certificate, and those between it and the authority. */
+  /** This client's certificate, followed by any intermediate certificates. */
   readonly certChain?: Uint8Array | undefined;
 }
 
-/** What the thread of a host's replica needs of the options. */
+/** The options that the replica's thread needs. */
 export interface HostSettings {
   readonly machine: MachineSpec;
   readonly etcd: EtcdSettings;
-  /** Whether the app wants to know each command that is applied. */
+  /** Whether to report each applied command to the app. */
   readonly trace: boolean;
 }
 
@@ -41,7 +41,7 @@ export interface HostData {
   readonly cluster: string | undefined;
   /** The memory of `MachineCalls`. */
   readonly calls: SharedArrayBuffer;
-  /** The flags with preloads of the app that this thread was started without. */
+  /** The app's preload flags that were omitted for this thread. */
   readonly leftOut: readonly string[];
   /** The port for the app's calls. */
   readonly channel: MessagePort;
@@ -49,17 +49,17 @@ export interface HostData {
 
 /** A message from the replica's thread to the app's. */
 export type ReplicaEvent =
-  /** The replica has applied what was in the log when it began, and takes calls. */
+  /** The replica has applied the log as of its start, and accepts calls. */
   | { readonly kind: "up"; readonly cluster: string }
   | { readonly kind: "needs-preloads" }
   | { readonly kind: "failed"; readonly error: ErrorData }
   | { readonly kind: "state"; readonly index: number; readonly bytes: number; readonly installed: boolean }
-  /** etcd is nearly full; without an error: there is room again. */
+  /** etcd is nearly full; without an error: there is space again. */
   | { readonly kind: "full"; readonly error: ErrorData | undefined }
-  /** Why requests to etcd fail at present; without an error: they succeed again. */
+  /** Why requests to etcd currently fail; without an error: they succeed again. */
   | { readonly kind: "trouble"; readonly error: ErrorData | undefined }
-  /** Something that the operator should change. Each is told once. */
+  /** Something that the operator should change. Each is reported once. */
   | { readonly kind: "warning"; readonly message: string }
-  /** A part of a state was written. */
+  /** A snapshot chunk was written. */
   | { readonly kind: "progress" }
   | { readonly kind: "stopped" };

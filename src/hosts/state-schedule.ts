@@ -1,35 +1,38 @@
 import type { Clock } from "./clock.ts";
 import type { Sizes } from "./log-sizes.ts";
 
-/** How long the other hosts leave the next state to the one whose batch made it due, in milliseconds. */
+/** How long other hosts defer to the host whose batch made a snapshot due, in milliseconds. */
 const OTHERS_WAIT_MS = 5_000;
-/** The wait after an attempt, in which its manifest arrives or the host with the lock gets on, in milliseconds. */
+/** The pause after an attempt, for its manifest to arrive or the lock holder to make progress, in milliseconds. */
 const REST_MS = 200;
 
-/** The surroundings of a {@link StateSchedule}. */
+/** The dependencies of a {@link StateSchedule}. */
 export interface StateScheduleOptions {
   readonly clock: Clock;
   readonly sizes: Sizes;
-  /** A state is due when the log has as many bytes as the last one, within these bounds. The upper one wins. */
+  /** A snapshot is due when the log is as large as the last one, clamped to these bounds. The upper bound wins. */
   readonly minLogBytes: number;
   readonly maxLogBytes: () => number;
-  /** Tries to write a state. It must not reject. */
+  /** Tries to write a snapshot. Must not reject. */
   readonly write: () => Promise<void>;
 }
 
-/** Decides when this host tries to write a state. It makes one attempt at a time, and none if another host has written one meanwhile. */
+/**
+ * Decides when this host tries to write a snapshot: one attempt at a time, skipped if another host has written one
+ * meanwhile.
+ */
 export class StateSchedule {
   readonly #options: StateScheduleOptions;
   /** Infinity if no attempt is due, and -Infinity during one. */
   #dueAt = Number.POSITIVE_INFINITY;
-  /** For each kind of batch that arrived during an attempt, whether it is this host's. They are judged afterwards. */
+  /** The `isMine` values of the batches that arrived during an attempt, which are evaluated afterwards. */
   readonly #meanwhile = new Set<boolean>();
 
   constructor(options: StateScheduleOptions) {
     this.#options = options;
   }
 
-  /** The log has grown by a batch. @param isMine whether this host has put it. */
+  /** The log has grown by a batch. @param isMine whether this host wrote it. */
   grown(isMine: boolean): void {
     const { sizes, minLogBytes, maxLogBytes } = this.#options;
     const dueBytes = Math.min(Math.max(minLogBytes, sizes.state), maxLogBytes());

@@ -6,46 +6,46 @@ import { type Insistent, is, isRefusal } from "./etcd.ts";
 import { decodeJson, encodeJson, type Guard, type Layout, type Manifest } from "./layout.ts";
 import { compact, compactionRefused, sweep } from "./reclaim.ts";
 
-/** The size of a part of a state. */
+/** The size of a snapshot chunk. */
 export const CHUNK_BYTES = 512 << 10;
 
-/** The surroundings of a state writer. */
+/** The dependencies of a {@link StateWriter}. */
 export interface StateWriterOptions {
   readonly requests: Insistent;
   readonly layout: Layout;
   readonly clock: Clock;
   readonly replica: Replica;
   readonly host: string;
-  /** The host's present lease. */
+  /** The host's current lease. */
   readonly lease: () => bigint | undefined;
   /** Whether etcd's history may be compacted, since nobody else needs it. */
   readonly compacts: boolean;
-  /** Resolves when the other hosts have had their say on this host's results. Rejects if the state must not be published. */
+  /** Resolves when the other hosts have checked this host's results. Rejects if the snapshot must not be published. */
   readonly confirm: () => Promise<void>;
-  /** A part of the state was written. */
+  /** A chunk was written. */
   readonly onProgress: () => void;
   readonly warn: (message: string) => void;
 }
 
-/** The state before a generation. */
+/** The state at the start of a generation. */
 interface Frozen {
   readonly generation: number;
   readonly state: Snapshotter;
 }
 
 /**
- * Writes the state to etcd, so that the log before it can be deleted.
+ * Writes a snapshot to etcd, so that the log before it can be deleted.
  *
- * The host that has the lock puts the guard anew, and with that begins a generation. All hosts see this at the same place
- * of the log, and the one with the lock freezes its state there. Each of its transactions requires the lock, so a host
- * that stood still until the lock had expired changes nothing. Each also puts the lock again, and requires the put before. So none
- * succeeds in an etcd that was restored from a backup without the earlier ones.
+ * The lock holder rewrites the guard, which begins a generation. All hosts see this at the same position in the log,
+ * and the lock holder freezes its state there. Each of its transactions requires the lock, which fences off a host that
+ * was paused until its lock expired. Each also rewrites the lock and requires the previous write, so none succeeds on
+ * an etcd that was restored from a backup that lacks the earlier ones.
  */
 export class StateWriter {
   readonly #options: StateWriterOptions;
   /** The `create_revision` of this host's lock. */
   #lock: number | undefined;
-  /** The revision of its last put that was answered. */
+  /** The revision of the last acknowledged put of the lock. */
   #lockPut = 0;
   #onFrozen: ((frozen: Frozen | undefined) => void) | undefined;
 
@@ -58,9 +58,9 @@ export class StateWriter {
   }
 
   /**
-   * Begins a generation, and writes the state before it.
-   * @param before the generation of the last state, up to which etcd's history may be compacted.
-   * @returns false if another host has the lock, or has taken it meanwhile.
+   * Begins a generation, and writes a snapshot of the state at its start.
+   * @param before the generation of the last snapshot, up to which etcd's history may be compacted.
+   * @returns false if another host holds the lock, or has acquired it meanwhile.
    */
   async write(guard: Guard, generation: number, before: number): Promise<boolean> {
     if (!(await this.#takeLock(generation))) return false;
@@ -76,13 +76,13 @@ export class StateWriter {
     }
   }
 
-  /** The log has come to a guard. One of another host means that this host's was not put, or was missed. */
+  /** The reader has reached a guard. Another host's guard means that this host's was not written, or was missed. */
   guarded(generation: number, isMine: boolean): void {
     this.#onFrozen?.(isMine ? this.#freeze(generation) : undefined);
     this.#onFrozen = undefined;
   }
 
-  /** Freezes the present state, which is that before a generation. */
+  /** Freezes the current state, which is the state at the start of `generation`. */
   #freeze(generation: number): Frozen {
     const { replica } = this.#options;
     const { lastApplied: index, lastTime: time, version } = replica;
@@ -90,7 +90,7 @@ export class StateWriter {
     return { generation, state: new Snapshotter(replica, head, CHUNK_BYTES) };
   }
 
-  /** Writes the state of a log that is closed, and so does not change. @returns false if another host has the lock. */
+  /** Writes a snapshot of a closed log, which cannot change. @returns false if another host holds the lock. */
   async writeClosed(generation: number, isClosed: () => boolean, before: number): Promise<boolean> {
     if (!(await this.#takeLock(generation))) return false;
     try {
@@ -109,7 +109,7 @@ export class StateWriter {
       [{ request_range: { key: layout.guard } }],
     );
     if (succeeded) return true;
-    // An earlier attempt may have put the guard, and its answer was lost.
+    // An earlier attempt, whose response was lost, may have written the guard.
     const present = responses[0]?.response_range?.kvs[0];
     if (present === undefined || present.mod_revision === generation) return false;
     return decodeJson<Guard>(present.key, present.value).by === host;
@@ -117,7 +117,7 @@ export class StateWriter {
 
   async #writeFrozen({ generation, state }: Frozen, before: number): Promise<boolean> {
     const { layout, clock, compacts, confirm, onProgress, warn } = this.#options;
-    // The guard was put with the lock, even if the answer was lost.
+    // The lock was rewritten together with the guard, even if the response was lost.
     this.#lockPut = Math.max(this.#lockPut, generation);
     await sweep(this.#options, generation).catch(() => {});
     let chunk: { readonly number: number; readonly data: Uint8Array } | undefined;
@@ -151,7 +151,7 @@ export class StateWriter {
       { request_delete_range: layout.batches(0, generation) },
       { request_delete_range: layout.chunks(0, generation) },
     ]);
-    // The history since the state before stays for hosts that lag, unless `Room` needs its room.
+    // Keep the history since the previous snapshot for lagging hosts, unless `Quota` needs the space.
     if (compacts) {
       await compact(this.#options, Math.max(1, before), false).catch(
         (error) => isRefusal(error) && warn(compactionRefused(error)),
@@ -160,12 +160,12 @@ export class StateWriter {
     return true;
   }
 
-  /** @param generation the one that this host takes for the present. */
+  /** @param generation the generation that this host believes is current. */
   async #takeLock(generation: number): Promise<boolean> {
     const { requests, layout, host } = this.#options;
     const lease = this.#options.lease();
     if (this.#lock !== undefined || lease === undefined) return false;
-    // Nobody else may begin meanwhile in this thread.
+    // Excludes concurrent attempts in this thread.
     this.#lock = -1;
     const key = layout.lock;
     const value = Buffer.from(host);
@@ -180,12 +180,12 @@ export class StateWriter {
       });
       const held = responses[0]?.response_range?.kvs[0];
       if (succeeded) this.#lock = header?.revision;
-      // An earlier attempt may have succeeded, and its answer was lost.
+      // An earlier attempt, whose response was lost, may have succeeded.
       else this.#lock = held !== undefined && value.equals(held.value) ? held.create_revision : undefined;
       this.#lockPut = this.#lock ?? 0;
     } catch (error) {
       this.#lock = undefined;
-      // The lease has expired, and the host will have another one soon.
+      // The lease has expired, and the host will soon obtain a new one.
       if (is(error, "leaseNotFound")) return false;
       throw error;
     }
@@ -199,7 +199,8 @@ export class StateWriter {
       await this.#options.requests.call("Txn", { compare: this.#isMine, success: [{ request_delete_range: { key } }] });
     } catch (error) {
       if (!is(error, "noSpace")) throw error;
-      // A full etcd 3.4 refuses all transactions. If the lock is another host's by now, that only gives up its state.
+      // A full etcd 3.4 refuses all transactions. If another host holds the lock by now, it merely abandons its
+      // snapshot.
       await this.#options.requests.call("DeleteRange", { key });
     } finally {
       this.#lock = undefined;
@@ -214,7 +215,7 @@ export class StateWriter {
     ];
   }
 
-  /** Changes keys if this host still has the lock, and etcd has its changes so far. */
+  /** Changes keys if this host still holds the lock, and etcd has all its earlier changes. */
   async #change(
     success: Fields<"RequestOp">[],
     compare: Fields<"Compare">[] = [],

@@ -4,21 +4,22 @@ import { type Insistent, is } from "./etcd.ts";
 import type { Layout, Manifest } from "./layout.ts";
 
 /*
- * Reads a state and a log from the present keys. Their values never change, so this needs none of etcd's history, which may be compacted
- * sooner than a slow link has carried them. They are deleted only after a newer manifest was put.
+ * Reads a snapshot and a log from the current keys. Their values never change, so this does not depend on etcd's
+ * history, which may be compacted before a slow link has transferred them. They are deleted only after a newer manifest
+ * has been written.
  */
 
 /** About how many bytes of batches one request reads. */
 const PAGE_BYTES = 1 << 20;
-/** What a batch is taken for whose key does not tell its bytes. */
+/** The assumed size of a batch whose key does not record it. */
 const UNKNOWN_BYTES = PAGE_BYTES / 2;
 /** How many keys one request lists. etcd reads their values too. */
 const LISTED_KEYS = 256;
 
-/** What is put into the log. */
+/** A put in the log. */
 export type KeyValue = Pick<Message<"KeyValue">, "key" | "value" | "mod_revision">;
 
-/** An etcd in which the keys of one prefix are read and written. */
+/** An etcd client, and the keys of one prefix. */
 export interface Place {
   readonly requests: Insistent;
   readonly layout: Layout;
@@ -32,7 +33,7 @@ export interface Outline {
   readonly head: KeyValue | undefined;
 }
 
-/** A newer state has replaced what was being read. */
+/** A newer snapshot has replaced what was being read. */
 export class Replaced extends Error {}
 
 /** @throws EtcdError */
@@ -50,7 +51,7 @@ export async function readOutline({ requests, layout }: Place): Promise<Outline>
   }
 }
 
-/** Reads the parts of the outline's state. @throws Replaced; RaftError `ERR_STORAGE_LOST`; EtcdError */
+/** Reads the chunks of the outline's snapshot. @throws Replaced; RaftError `ERR_STORAGE_LOST`; EtcdError */
 export async function* readChunks(place: Place, outline: Outline, manifest: Manifest): AsyncGenerator<Uint8Array> {
   for (let number = 0; number < manifest.chunks; number++) {
     const [chunk] = (await place.requests.call("Range", { key: place.layout.chunk(manifest.generation, number) }, true))
@@ -61,9 +62,9 @@ export async function* readChunks(place: Place, outline: Outline, manifest: Mani
 }
 
 /**
- * Reads the batches of the outline's log, in their order.
- * @param generation that of its state, or 0.
- * @param after only those behind this revision.
+ * Reads the batches of the outline's log, in order.
+ * @param generation the generation of its snapshot, or 0.
+ * @param after only batches after this revision are read.
  * @throws Replaced; RaftError `ERR_STORAGE_LOST`; EtcdError
  */
 export async function readBatches(place: Place, outline: Outline, generation: number, after = 0): Promise<KeyValue[]> {

@@ -3,10 +3,10 @@ import type { Member } from "../member/member.ts";
 import { encode } from "../proto/protobuf.ts";
 
 /**
- * Checks a permission before a request is proposed or costly work begins. Everybody passes while auth is disabled.
- * @param needed "root": a user with the role root. "user": any valid token or client certificate.
- * @param consistency "local" works without a leader, and may miss the latest changes of users and roles.
- * @throws what `errorOf` turns into etcd's refusal.
+ * Checks a permission before a request is proposed or expensive work begins. Always passes while auth is disabled.
+ * @param needed "root": a user with the root role. "user": any valid token or client certificate.
+ * @param consistency "local" works without a leader, but may miss the latest changes to users and roles.
+ * @throws an error that `errorOf` converts to etcd's.
  */
 export async function authorize(
   member: Member,

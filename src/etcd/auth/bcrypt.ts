@@ -1,8 +1,8 @@
 import { EtcdError, refusal } from "../errors.ts";
 
-/* Password hashes as etcd makes them. They come from its snapshots, and from clients that hash passwords themselves. */
+/* bcrypt hashes, as etcd uses. They come from its snapshots, and from clients that hash passwords themselves. */
 
-/** Each step doubles the time of a login. etcd's default is 10; 14 takes over a second. */
+/** Each increment doubles the time of a login. etcd's default is 10; 14 takes over a second. */
 const MAX_COST = 14;
 const BCRYPT = /^\$2[aby]\$(0[4-9]|[12]\d|3[01])\$[./A-Za-z0-9]{53}$/;
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;

@@ -1,15 +1,16 @@
 interface Lane<Item> {
-  /** The oldest first. Never empty. */
+  /** Oldest first. Never empty. */
   readonly items: Item[];
   readonly takesNewest: boolean;
 }
 
 /**
- * A bounded queue that one source cannot monopolise. Its lanes are served round-robin. Within a lane the oldest and the newest item alternate, so
- * that an item that follows a burst does not wait for all of it, and none starves.
+ * A bounded queue that one source cannot monopolise. Each source has a subqueue, and these are served round-robin. A
+ * subqueue alternates between its oldest and newest item, so that an item that follows a burst does not wait for all of
+ * it, and none starves.
  */
 export class FairQueue<Item> {
-  /** The lane that is served next comes first. */
+  /** Ordered by which is served next. */
   readonly #lanes = new Map<string, Lane<Item>>();
   readonly #capacity: number;
   #size = 0;
@@ -18,7 +19,7 @@ export class FairQueue<Item> {
     this.#capacity = capacity;
   }
 
-  /** @returns the item that was dropped to stay within the capacity: the oldest of the longest lane. */
+  /** @returns the item that was dropped to stay within the capacity: the oldest of the longest subqueue. */
   add(name: string, item: Item): Item | undefined {
     const lane = this.#lanes.get(name) ?? { items: [], takesNewest: false };
     this.#lanes.set(name, lane);

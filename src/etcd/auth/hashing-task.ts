@@ -4,7 +4,10 @@ import type { MessagePort } from "node:worker_threads";
 import { compareSync } from "bcryptjs";
 import { isBcrypt } from "./bcrypt.ts";
 
-/* The thread that hashes passwords. It uses the synchronous functions, since the others run in libuv's pool, which all threads share. */
+/*
+ * The thread that hashes passwords. It uses the synchronous functions, since the asynchronous ones run in libuv's pool,
+ * which all threads share.
+ */
 
 const SALT_BYTES = 16;
 const HASH_BYTES = 32;
@@ -23,7 +26,7 @@ export default async function serve(port: MessagePort): Promise<void> {
   await once(port, "close");
 }
 
-/** A random salt and the hash by scrypt, in hexadecimal digits. */
+/** A random salt and the scrypt hash, in hexadecimal. */
 function hash(password: string): string {
   const salt = randomBytes(SALT_BYTES);
   return Buffer.concat([salt, scryptSync(password, salt, HASH_BYTES)]).toString("hex");

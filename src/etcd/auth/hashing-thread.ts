@@ -4,7 +4,7 @@ import { type Port, runTask } from "../../actors/threads/task.ts";
 import { refusal } from "../errors.ts";
 import type { HashJob } from "./hashing-task.ts";
 
-/** The handle of a thread that runs `hashing-task.ts`. It takes one job at a time. */
+/** A handle to a thread that runs `hashing-task.ts`, one job at a time. */
 export class HashingThread {
   readonly #port: Port;
   readonly #exit = new AbortController();
@@ -19,12 +19,12 @@ export class HashingThread {
     );
   }
 
-  /** Whether the thread has ended, by {@link close} or by an error. */
+  /** Whether the thread has exited, through {@link close} or an error. */
   get hasExited(): boolean {
     return this.#exit.signal.aborted;
   }
 
-  /** @throws the reason why the thread has ended. */
+  /** @throws the reason for the thread's exit. */
   async run(job: HashJob): Promise<unknown> {
     const { signal } = this.#exit;
     this.#port.postMessage(job);
@@ -32,7 +32,7 @@ export class HashingThread {
     return reply;
   }
 
-  /** Resolves when the thread has ended, which is after the job in progress. */
+  /** Resolves when the thread has finished the job in progress and exited. */
   close(): Promise<void> {
     this.#port.close();
     return this.#exited;

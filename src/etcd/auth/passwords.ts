@@ -5,9 +5,9 @@ import { FairQueue } from "./fair-queue.ts";
 import type { HashJob } from "./hashing-task.ts";
 import { HashingThread } from "./hashing-thread.ts";
 
-/** The most jobs that wait for the thread. */
+/** The most jobs that may be queued. */
 const MAX_WAITING = 1_024;
-/** The lane for new passwords. Logins use the user's name, which is never empty. */
+/** The queue's source name for new passwords. Logins use the user's name, which is never empty. */
 const NEW_PASSWORDS = "";
 
 interface Waiter {
@@ -17,18 +17,21 @@ interface Waiter {
 }
 
 /**
- * Hashes and verifies passwords, one at a time, in a thread that starts with the first. The methods reject with an EtcdError when the queue
- * overflows, when their signal aborts, and after {@link close}.
+ * Hashes and verifies passwords one at a time, in a thread that starts on first use. The methods reject with an
+ * EtcdError when the queue overflows, when their signal aborts, and after {@link close}.
  */
 export class Passwords {
   readonly #queue = new FairQueue<Waiter>(MAX_WAITING);
-  /** The verdicts since the queue was last empty, by a digest of the job: many clients with one password, right or wrong, cost one hash. */
+  /**
+   * The results since the queue was last empty, keyed by a digest of the job: many clients with the same password,
+   * right or wrong, cost one hash.
+   */
   readonly #verdicts = new Map<string, unknown>();
   #thread: HashingThread | undefined;
   #isBusy = false;
   #isClosed = false;
 
-  /** What is stored in place of a password. */
+  /** Returns the hash to store for a password. */
   async hash(password: string, signal: AbortSignal): Promise<string> {
     return (await this.#enqueue(NEW_PASSWORDS, { password }, signal)) as string;
   }
@@ -39,7 +42,7 @@ export class Passwords {
     return (await this.#enqueue(user, { password, stored }, signal)) === true;
   }
 
-  /** Rejects the waiting jobs. Resolves when the thread has ended. */
+  /** Rejects the queued jobs. Resolves when the thread has exited. */
   async close(): Promise<void> {
     this.#isClosed = true;
     for (let waiter = this.#queue.take(); waiter; waiter = this.#queue.take()) waiter.reject(refusal("stopped"));

@@ -3,9 +3,9 @@ import { performance } from "../../timers.ts";
 import { INVALID_TOKEN } from "../store/access.ts";
 import type { Call } from "../transport/call.ts";
 
-/** A token that is not used for so long expires, in milliseconds. As in etcd. */
+/** An unused token expires after this time, in milliseconds. As in etcd. */
 const LIFETIME_MS = 300_000;
-/** Beyond so many tokens the least recently used one expires early. */
+/** Beyond this many tokens, the least recently used one expires early. */
 const MAX_TOKENS = 100_000;
 /** A use is recorded only if the last recorded one is this old, in milliseconds, so that most requests do not reorder the map. */
 const PRECISION_MS = 1_000;
@@ -16,12 +16,15 @@ interface Token {
   readonly usedAt: number;
 }
 
-/** The tokens of the users who have logged in. All members accept them. They end with the process, and clients log in again. */
+/**
+ * The tokens of logged-in users. All members accept them. They are lost when the process exits, and clients log in
+ * again.
+ */
 export class Tokens {
-  /** The least recently used first. */
+  /** Least recently used first. */
   readonly #tokens = new Map<string, Token>();
 
-  /** A new token for a user. */
+  /** Issues a token for a user. */
   add(user: string): string {
     const now = performance.now();
     for (const [token, { usedAt }] of this.#tokens) {
@@ -34,12 +37,12 @@ export class Tokens {
   }
 
   /**
-   * Who makes a request with these headers. An unknown or expired token gives {@link INVALID_TOKEN} and no error, since only the state machine
-   * knows whether auth is enabled.
-   * @param otherwise the user when there is no token.
+   * The user identified by these headers. An unknown or expired token yields {@link INVALID_TOKEN} rather than an
+   * error, since only the state machine knows whether auth is enabled.
+   * @param otherwise the user if there is no token.
    */
   userOf({ token: given, authorization }: Call["headers"], otherwise = ""): string {
-    // gRPC has it in the first, and the JSON gateway in the second.
+    // gRPC uses the first header, the JSON gateway the second.
     const header = given ?? authorization;
     if (header === undefined) return otherwise;
     const text = String(header);

@@ -1,17 +1,17 @@
 import { STATUS_CODES } from "node:http";
 import { CODES, type Code, type EtcdError } from "../errors.ts";
 
-/** A response that is short enough to be written at once. */
+/** A response that is short enough to be written in one piece. */
 export interface Answer {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly text: string;
 }
 
-/** The headers of a response in JSON. */
+/** The headers of a JSON response. */
 export const JSON_TYPE = { "content-type": "application/json" } as const;
 
-/** The status codes of HTTP for those of gRPC. */
+/** Maps gRPC status codes to HTTP status codes. */
 const STATUSES: Readonly<Record<Code, number>> = {
   OK: 200,
   CANCELLED: 408,
@@ -30,12 +30,12 @@ const STATUSES: Readonly<Record<Code, number>> = {
   UNAUTHENTICATED: 401,
 };
 
-/** An answer in JSON. */
+/** A JSON response. */
 export function jsonAnswer(status: number, body: object): Answer {
   return { status, headers: JSON_TYPE, text: JSON.stringify(body) };
 }
 
-/** An answer in plain text. It may quote the request, so browsers must not guess another type. */
+/** A plain-text response. It may quote the request, so browsers must not sniff another type. */
 export function textAnswer(status: number, text: string): Answer {
   return {
     status,
@@ -44,19 +44,19 @@ export function textAnswer(status: number, text: string): Answer {
   };
 }
 
-/** The answer to a request that has failed. */
+/** The response to a failed request. */
 export function errorAnswer({ code, message }: EtcdError): Answer {
   return jsonAnswer(STATUSES[code], { error: message, message, code: CODES[code] });
 }
 
-/** The last line of a stream that has failed. Its status applies only if it is the first line too. */
+/** The last line of a failed stream. Its status applies only if it is also the first line. */
 export function streamErrorAnswer({ code, message }: EtcdError): Answer {
   const status = STATUSES[code];
   const error = { grpc_code: CODES[code], http_code: status, message, http_status: STATUS_CODES[status] };
   return { status, headers: JSON_TYPE, text: `${JSON.stringify({ error })}\n` };
 }
 
-/** The answer to a request with the wrong HTTP method. */
+/** The response to a request with the wrong HTTP method. */
 export function notAllowed(allow: "GET" | "POST", path: string): Answer {
   const body = { error: "Method Not Allowed", message: `use ${allow} for ${path}`, code: CODES.UNIMPLEMENTED };
   return { ...jsonAnswer(405, body), headers: { ...JSON_TYPE, allow } };

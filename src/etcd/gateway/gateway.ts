@@ -16,14 +16,14 @@ import { serveStream } from "./serve-stream.ts";
 import { serveUnary } from "./serve-unary.ts";
 
 /*
- * The JSON gateway: etcd's API by plain HTTP, at the port of gRPC. The message of a request is posted as JSON. A stream answers with a line
- * for each of its messages.
+ * The JSON gateway: etcd's API over plain HTTP, on the gRPC port. The request message is posted as JSON. A stream
+ * responds with one line per message.
  */
 
-/** Answers a request by HTTP. It never rejects. */
+/** Serves an HTTP request. Never rejects. */
 export type Gateway = (exchange: Exchange) => Promise<void>;
 
-/** Serves a member's methods as JSON, and the pages that tools look at. */
+/** Serves a member's methods as JSON, and the monitoring pages. */
 export function gateway(member: Member, tokens: Tokens, { unary, streams }: Services, origins: OriginOptions): Gateway {
   const budget = budgetOf(member.limits);
   const context = { member, tokens, backlogBytes: 0 };
@@ -40,7 +40,7 @@ export function gateway(member: Member, tokens: Tokens, { unary, streams }: Serv
   });
 }
 
-/** Serves only the pages, for a port of `metricsUrls`. @param pause that of the port. */
+/** Serves only the monitoring pages, on a port of `metricsUrls`. @param pause the port's pause state. */
 export function metricsGateway(member: Member, origins: OriginOptions, pause: Pause): Gateway {
   return withPages(member, origins, pause, (_, path) => Promise.reject(notFound(path)));
 }

@@ -11,8 +11,8 @@ import { type Field, schemaOf } from "./schema.ts";
  */
 
 /**
- * Converts a request from JSON to protobuf, in linear time. An empty text is an empty message.
- * @throws EtcdError (INVALID_ARGUMENT) when the text is not the JSON of one such message.
+ * Converts a request from JSON to protobuf, in linear time. Empty input is an empty message.
+ * @throws EtcdError (INVALID_ARGUMENT) if the text is not exactly one such message in JSON.
  */
 export function fromJson(type: MessageName, text: string): Buffer {
   const reader = new JsonReader(text);
@@ -96,7 +96,9 @@ function readInteger(reader: JsonReader, { name, integer }: Field): bigint {
   throw invalid(`"${name}" must be an integer in the range of ${integer}, got ${quoted(given)}`);
 }
 
-/** Decodes as etcd 3.5 does: the standard alphabet with padding, and line breaks anywhere. Node would accept any text. */
+/**
+ * Decodes as etcd 3.5 does: the standard alphabet with padding, and line breaks anywhere. Node would accept any input.
+ */
 function fromBase64(given: string): Buffer {
   const text = given.replace(/[\r\n]+/g, "");
   const found = text.search(/[^A-Za-z0-9+/]/);

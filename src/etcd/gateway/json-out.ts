@@ -2,7 +2,10 @@ import type { MessageName } from "../proto/messages.ts";
 import { decode } from "../proto/protobuf.ts";
 import { type Field, schemaOf } from "./schema.ts";
 
-/* Responses in the JSON mapping of Protocol Buffers: bytes in base64, 64-bit integers as strings, and no field that has its default. */
+/*
+ * Responses in the JSON mapping of Protocol Buffers: bytes in base64, 64-bit integers as strings, and default values
+ * omitted.
+ */
 
 /** A message as `decode` returns it. */
 export type Decoded = Readonly<Record<string, unknown>>;

@@ -4,13 +4,13 @@ import { quoted } from "./answers.ts";
 /** The deepest nesting of objects and arrays. A nested transaction takes three levels. */
 const MAX_DEPTH = 1_000;
 
-// These match at one position only, and repeat single characters: they take linear time and no stack.
+// These are sticky and repeat only single characters, so they run in linear time and constant stack.
 const SPACE = /[ \t\r\n]*/y;
 const LITERAL = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 
 /**
- * A pull parser for JSON, which takes linear time. Unlike `JSON.parse` it keeps the digits of numbers, and builds nothing for values
- * that are skipped. Each method throws an EtcdError (INVALID_ARGUMENT) when the text is not what it reads.
+ * A linear-time pull parser for JSON. Unlike `JSON.parse`, it preserves the digits of numbers, and allocates nothing
+ * for skipped values. Each method throws an EtcdError (INVALID_ARGUMENT) on unexpected input.
  */
 export class JsonReader {
   readonly #text: string;
@@ -76,7 +76,7 @@ export class JsonReader {
     else this.literal();
   }
 
-  /** The error for text at the present position that is not what was expected. */
+  /** The error for unexpected input at the current position. */
   unexpected(expected: string): EtcdError {
     const found = this.#at < this.#text.length ? quoted(this.#text.slice(this.#at)) : "the end of the request";
     return new EtcdError("INVALID_ARGUMENT", `json: expected ${expected} at position ${this.#at}, got ${found}`);

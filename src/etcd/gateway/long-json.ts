@@ -7,16 +7,16 @@ import { PartReader } from "./part-reader.ts";
 import { type Field, schemaOf } from "./schema.ts";
 
 /*
- * A streaming transcoder from protobuf to JSON. It looks at a window of the message, and converts the fields that are complete in it. A
- * field that is longer than the window is entered and converted in the same way. The items of a repeated field must be contiguous.
+ * A streaming transcoder from protobuf to JSON. It slides a window over the message, and converts the fields that fit
+ * in it. A field longer than the window is converted recursively. The items of a repeated field must be contiguous.
  */
 
 /** How many bytes are converted in one step. A multiple of 3, so that pieces of base64 can be concatenated. */
 export const WINDOW_BYTES = 48 << 10;
 
 /**
- * The JSON of a message in pieces, each from at most one window. Parts are pulled only as the pieces are.
- * @throws what the parts throw; an Error when they are shorter than the message's length.
+ * Yields a message's JSON in pieces, each from at most one window. Parts are pulled lazily.
+ * @throws whatever the parts throw; an Error if they are shorter than the message's length.
  */
 export async function* longJson(type: MessageName, { length, parts }: LongMessage): AsyncGenerator<string> {
   const reader = new PartReader(parts);

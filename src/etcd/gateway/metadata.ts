@@ -5,10 +5,10 @@ import type { Exchange } from "../transport/exchange.ts";
 import { deadlineExceeded, deadlineOf as parseTimeout } from "../transport/grpc-timeout.ts";
 
 const PREFIX = "grpc-metadata-";
-/** Node's timers fire at once when they are set to more, which is about 25 days. */
+/** Node's timers fire immediately if given a longer delay. This is about 25 days. */
 export const MAX_TIMER_MS = 2 ** 31 - 1;
 
-/** The headers as gRPC has them: `Grpc-Metadata-Name` stands for `name`. */
+/** Converts the headers to gRPC metadata: `Grpc-Metadata-Name` becomes `name`. */
 export function metadataOf({ headers }: Exchange): Call["headers"] {
   const given = Object.entries(headers).filter(([name]) => name.startsWith(PREFIX));
   return { ...headers, ...Object.fromEntries(given.map(([name, value]) => [name.slice(PREFIX.length), value])) };
@@ -22,12 +22,12 @@ export function deadlineOf({ headers }: Exchange): number {
   try {
     return parseTimeout(headers["grpc-timeout"]?.toString());
   } catch (error) {
-    // By gRPC it is INTERNAL.
+    // Over gRPC the code is INTERNAL.
     throw new EtcdError("INVALID_ARGUMENT", (error as Error).message);
   }
 }
 
-/** Calls `expire` at the deadline, unless the exchange is closed before; at once if the deadline has passed. */
+/** Calls `expire` at the deadline, unless the exchange closes first; immediately if the deadline has passed. */
 export function atDeadline(exchange: Exchange, deadline: number, expire: (error: EtcdError) => void): void {
   const leftMs = deadline - performance.now();
   if (leftMs > MAX_TIMER_MS) return;

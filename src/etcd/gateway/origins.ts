@@ -5,23 +5,24 @@ import type { Exchange } from "../transport/exchange.ts";
 import { type Answer, quoted, textAnswer } from "./answers.ts";
 
 /*
- * Keeps web pages from the gateway. A page can POST to any address without a preflight, but the browser then adds an Origin. A page can
- * also make its own name resolve to 127.0.0.1 (DNS rebinding), but the browser then sends that name as the Host.
+ * Protects the gateway from web pages. A page can POST to any address without a preflight, but the browser then adds an
+ * Origin. A page can also make its own name resolve to 127.0.0.1 (DNS rebinding), but the browser then sends that name
+ * as the Host.
  */
 
-/** Who may use a port by plain HTTP. */
+/** Which clients may use a port over plain HTTP. */
 export interface OriginOptions extends Pick<Address, "hosts" | "isTls"> {
-  /** The URLs that clients are told. */
+  /** The URLs advertised to clients. */
   readonly advertise?: readonly string[] | undefined;
   readonly hostWhitelist?: readonly string[] | undefined;
   readonly cors?: readonly string[] | undefined;
 }
 
-/** What becomes of a request. */
+/** The verdict on a request. */
 export interface Admission {
   /** The CORS headers of its response. */
   readonly headers: Answer["headers"];
-  /** A refusal, or the answer to a preflight. Undefined: the request is served. */
+  /** A refusal, or the response to a preflight. Undefined if the request is to be served. */
   readonly answer?: Answer;
 }
 
@@ -29,7 +30,7 @@ export interface Admission {
 export function originCheck(options: OriginOptions): (request: Pick<Exchange, "method" | "headers">) => Admission {
   const { hosts, isTls, advertise = [], hostWhitelist = [], cors } = options;
   const isKnown = hostWhitelist.length > 0 ? listedHosts(hostWhitelist) : ownHosts(advertise);
-  // With TLS the certificate does not match a name that was rebound.
+  // With TLS, the certificate does not match a rebound name.
   const checksHost = !isTls && (hostWhitelist.length > 0 || hosts.every(isLoopback));
   const checksOrigin = cors !== undefined || hosts.some(isLoopback);
   const origins = new Set(cors?.map(originOf));
@@ -53,7 +54,7 @@ function listedHosts(whitelist: readonly string[]): (host: string) => boolean {
   return (host) => hosts.has("*") || hosts.has(host);
 }
 
-/** The hosts that no stranger's DNS server resolves. A browser always sends a Host. */
+/** The hosts that an attacker's DNS server cannot control. A browser always sends a Host. */
 function ownHosts(advertise: readonly string[]): (host: string) => boolean {
   const advertised = advertise.map((url) => (URL.canParse(url) && new URL(url).host) || url);
   const hosts = new Set(["", "localhost", "host.docker.internal", hostname(), ...advertised].map(hostOf));

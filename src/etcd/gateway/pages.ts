@@ -5,7 +5,7 @@ import { type Page, probePages } from "./probes.ts";
 
 const CLUSTER_VERSION = ETCD_VERSION.replace(/\d+$/, "0");
 
-/** The pages beside the API, which tools read with GET, by their paths. */
+/** The monitoring pages, which are read with GET, by path. */
 export const PAGES: ReadonlyMap<string, Page> = new Map([
   ["/version", version],
   ["/metrics", metrics],

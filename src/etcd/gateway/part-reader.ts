@@ -1,7 +1,7 @@
 import { EMPTY } from "../proto/protobuf-fields.ts";
 import type { LongMessage } from "../transport/call.ts";
 
-/** Reads contiguous bytes from parts that are cut anywhere. It holds one part, and copies no more than was asked for. */
+/** Reads contiguous bytes from arbitrarily split parts. It holds one part, and copies no more than was requested. */
 export class PartReader {
   readonly #parts: Iterator<Uint8Array> | AsyncIterator<Uint8Array>;
   /** The next bytes. */
@@ -13,7 +13,9 @@ export class PartReader {
     this.#parts = Symbol.asyncIterator in parts ? parts[Symbol.asyncIterator]() : parts[Symbol.iterator]();
   }
 
-  /** The next bytes, which stay unread. @throws what the parts throw; an Error when they end too early. */
+  /**
+   * Returns the next bytes without consuming them. @throws whatever the parts throw; an Error if they end too early.
+   */
   async peek(length: number): Promise<Uint8Array> {
     if (this.#head.length >= length) return this.#head.subarray(0, length);
     const head = Buffer.allocUnsafe(length);

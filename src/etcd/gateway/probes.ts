@@ -5,7 +5,7 @@ import { type Answer, jsonAnswer, textAnswer } from "./answers.ts";
 
 /* The health endpoints of etcd 3.5. */
 
-/** Resolves with the reason why it has failed, or with undefined. */
+/** Resolves with the reason for the failure, or with undefined if the check passes. */
 type Check = (member: Member) => Promise<string | undefined>;
 
 const CHECKS = {
@@ -21,7 +21,7 @@ const PROBES: Readonly<Record<string, readonly CheckName[]>> = {
   "/readyz": ["data_corruption", "serializable_read", "linearizable_read"],
 };
 
-/** Answers a GET request. */
+/** Serves a GET request. */
 export type Page = (member: Member, query: URLSearchParams) => Promise<Answer>;
 
 /** `/health`, `/livez`, `/readyz`, and a path below the last two for each of their checks. */

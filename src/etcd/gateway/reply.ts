@@ -7,16 +7,16 @@ import { type Answer, JSON_TYPE } from "./answers.ts";
 import { toJson } from "./json-out.ts";
 import { longJson, WINDOW_BYTES } from "./long-json.ts";
 
-/** A message up to this size, in bytes, does not wait for a step of its own. */
+/** A message up to this size, in bytes, does not wait for a dedicated step. */
 const SMALL_BYTES = 4 << 10;
-/** Pieces are gathered to writes of so many characters. */
+/** Pieces are coalesced into writes of this many characters. */
 const WRITE_CHARACTERS = 60 << 10;
-/** A step ends after so many characters. */
+/** A step ends after this many characters. */
 const STEP_CHARACTERS = 512 << 10;
 
 /** How a message is written. */
 export interface MessageOptions {
-  /** Texts around its JSON. Default: none. */
+  /** Text to write around the JSON. Default: none. */
   readonly before?: string;
   readonly after?: string;
   /** Called when a large message has to wait before any of it is written. It may throw to drop the message. */
@@ -26,8 +26,8 @@ export interface MessageOptions {
 let lastIteration: Promise<unknown> = Promise.resolve();
 
 /**
- * Resumes its callers in order, one in each iteration of the event loop. So many replies together block the app no longer than one, and
- * each sees the congestion that those before it have caused.
+ * Resumes its callers in order, one per event loop iteration. Many replies therefore block the app no longer than one
+ * does, and each sees the congestion caused by its predecessors.
  */
 function ownIteration(): Promise<unknown> {
   lastIteration = lastIteration.then(() => nextTurn());
@@ -41,8 +41,9 @@ function piecesOf(type: MessageName, message: Outgoing): Iterable<string> | Asyn
 }
 
 /**
- * Writes the response of an exchange: not while the member is paused, not faster than the client reads, and in bounded steps. The status
- * is sent with the first text, so an error before that gets its own. Once the reply is over, its methods have no effect.
+ * Writes an exchange's response in bounded steps, respecting backpressure and waiting while the member is paused. The
+ * status is sent with the first text, so an earlier error can still set its own. Once the reply is over, its methods
+ * have no effect.
  */
 export class Reply {
   readonly exchange: Exchange;
@@ -63,12 +64,12 @@ export class Reply {
     this.#closed = new Promise((resolve) => exchange.whenClosed(resolve));
   }
 
-  /** Whether the reply was ended, or the client has gone. */
+  /** Whether the reply has ended, or the client has disconnected. */
   get isOver(): boolean {
     return this.#isEnding || this.exchange.isClosed;
   }
 
-  /** Resolves when the client is not congested and the member is not paused, or when the client has gone. */
+  /** Resolves when the client is not congested and the member is not paused, or when the client has disconnected. */
   async ready(): Promise<void> {
     await this.exchange.drained();
     if (this.#pause.isOn) await this.#resumed();
@@ -100,7 +101,7 @@ export class Reply {
     await this.#write(text + after, false);
   }
 
-  /** Ends the response with an answer, or aborts it if a message is half written. */
+  /** Ends the response, or aborts it if a message is half written. */
   async end({ status, headers, text }: Answer = { status: 200, headers: JSON_TYPE, text: "" }): Promise<void> {
     if (this.isOver) return;
     this.#isEnding = true;
@@ -111,7 +112,7 @@ export class Reply {
     this.exchange.end(text);
   }
 
-  /** Resolves in a loop iteration of its own in which the client is not congested, or when the reply is over. */
+  /** Resolves in a dedicated loop iteration in which the client is not congested, or when the reply is over. */
   async #nextStep(onCongested?: () => void): Promise<void> {
     this.#written = 0;
     for (await ownIteration(); this.exchange.isCongested && !this.isOver; await ownIteration()) {

@@ -16,23 +16,26 @@ const CLOSING_BRACE = 0x7d;
 export interface RequestBudget {
   /** The longest request. */
   readonly maxBytes: number;
-  /** How long a request that has begun may wait for its next bytes. Between requests a body may be idle for ever. */
+  /** How long a partial request may wait for its next bytes. Between requests, a body may be idle indefinitely. */
   readonly timeoutMs: number;
   /** How many more bytes may be held. */
   freeBytes: number;
 }
 
-/** A request may be twice as long in JSON as in protobuf. Together they get 32 MiB, or the space of four if that is more. */
+/**
+ * A request may be twice as long in JSON as in protobuf. The shared budget is 32 MiB or four such requests, whichever
+ * is more.
+ */
 export function budgetOf({ maxRequestBytes, requestTimeoutMs }: Limits): RequestBudget {
   const maxBytes = 2 * maxRequestBytes;
   return { maxBytes, timeoutMs: Math.min(requestTimeoutMs, MAX_TIMER_MS), freeBytes: Math.max(32 << 20, 4 * maxBytes) };
 }
 
-/** Cuts a body into its JSON objects as it arrives. It only matches braces: the parser checks the rest. */
+/** Splits a body into JSON objects as it arrives. It only matches braces: the parser checks the rest. */
 export class RequestSplitter {
   readonly #budget: RequestBudget;
   readonly #onStall: (error: EtcdError) => void;
-  /** Its first `#length` bytes are the start of the current request. Its whole size is taken from the budget. */
+  /** Its first `#length` bytes are the start of the current request. Its full size is charged to the budget. */
   #held = EMPTY;
   #length = 0;
   #depth = 0;
@@ -47,8 +50,9 @@ export class RequestSplitter {
   }
 
   /**
-   * The texts of the requests that end in this chunk. Text that begins no object is returned too, for the parser to refuse.
-   * @throws EtcdError when a request is too long, or the budget is used up.
+   * Yields the requests that end in this chunk. Text that does not start an object is yielded too, for the parser to
+   * reject.
+   * @throws EtcdError if a request is too long, or the budget is exhausted.
    */
   *split(chunk: Buffer): Generator<string> {
     clearTimeout(this.#timer);

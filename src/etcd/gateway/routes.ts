@@ -26,7 +26,7 @@ const PATHS: Readonly<Record<string, string>> = {
   "/v3/maintenance/alarm": "Maintenance/Alarm",
   "/v3/maintenance/status": "Maintenance/Status",
   "/v3/maintenance/defragment": "Maintenance/Defragment",
-  // The response of HashKV has all fields of the response of Hash.
+  // HashKV's response is a superset of Hash's.
   "/v3/maintenance/hash": "Maintenance/HashKV",
   "/v3/maintenance/hashkv": "Maintenance/HashKV",
   "/v3/maintenance/snapshot": "Maintenance/Snapshot",

@@ -1,6 +1,6 @@
 import { ENUMS, MESSAGES, type MessageName, ONEOFS, type Scalars, UNSIGNED } from "../proto/messages.ts";
 
-/* The messages of `messages.ts` as JSON needs them. Names are looked up in maps, so "__proto__" is a name like any other. */
+/* The messages of `messages.ts`, indexed for JSON. Names are looked up in maps, so "__proto__" is not special. */
 
 /** A field of a message. */
 export interface Field {
@@ -30,7 +30,7 @@ type Table = Readonly<Record<string, readonly [number, string | readonly [string
 
 const schemas = new Map<MessageName, Schema>();
 
-/** The schema of a message, which is built at its first use. */
+/** The schema of a message, built on first use. */
 export function schemaOf(message: MessageName): Schema {
   let schema = schemas.get(message);
   if (schema === undefined) {

@@ -10,13 +10,13 @@ import { type RequestBudget, RequestSplitter } from "./request-splitter.ts";
 import type { MessageTypes } from "./routes.ts";
 import { StreamCall } from "./stream-call.ts";
 
-/** After so many requests a stream yields to the event loop. */
+/** A stream yields to the event loop after this many requests. */
 const STEP_REQUESTS = 256;
 
 /**
- * Passes the requests in a body to a streaming method, which then writes its responses until it or the client ends the call.
- * @param budget undefined: the body is one request.
- * @throws what fails before the method has begun. Later errors end the stream.
+ * Passes the requests in a body to a streaming method, which writes its responses until either side ends the call.
+ * @param budget undefined if the body is a single request.
+ * @throws errors that occur before the method has started. Later errors end the stream.
  */
 export async function serveStream(
   reply: Reply,
@@ -52,7 +52,7 @@ export async function serveStream(
   }
 }
 
-/** The texts of the requests, as they arrive. The last one is incomplete if the body ends within it. */
+/** Yields the requests as they arrive. The last one is incomplete if the body is truncated. */
 async function* requestsOf({ exchange }: Reply, call: StreamCall, budget: RequestBudget): AsyncGenerator<string> {
   const splitter = new RequestSplitter(budget, (error) => call.end(error));
   try {
@@ -64,7 +64,7 @@ async function* requestsOf({ exchange }: Reply, call: StreamCall, budget: Reques
   }
 }
 
-/** Ends the call when the member loses its leader. @throws EtcdError when it has none now. */
+/** Ends the call when the member loses its leader. @throws EtcdError if it has none now. */
 async function requireLeader({ exchange }: Reply, call: StreamCall, member: Member): Promise<void> {
   if (!(await member.hasLeader())) throw refusal("noLeader");
   const timer = endWithoutLeader(member, call);

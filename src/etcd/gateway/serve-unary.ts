@@ -10,18 +10,20 @@ import { atDeadline, deadlineOf, metadataOf } from "./metadata.ts";
 import type { Reply } from "./reply.ts";
 import type { MessageTypes } from "./routes.ts";
 
-/** While a port holds more than this for its clients, in bytes, large responses to congested ones are refused. */
+/** While a port buffers more than this many bytes, large responses to congested clients are refused. */
 const MAX_BACKLOG_BYTES = 96 << 20;
 
 /** What the unary calls of a port share. */
 export interface UnaryContext {
   readonly member: Member;
   readonly tokens: Tokens;
-  /** The bytes of responses that are in memory and not completely written. The transport does not know of them yet. */
+  /**
+   * The bytes of responses that are in memory and not yet fully written. The transport does not account for them yet.
+   */
   backlogBytes: number;
 }
 
-/** Reads the request of a unary method, and writes its response. @throws what the request or the method fails with. */
+/** Reads the request of a unary method, and writes its response. @throws any error from the request or the method. */
 export async function serveUnary(
   reply: Reply,
   method: UnaryMethod,

@@ -10,20 +10,20 @@ const MAX_QUEUED_BYTES = 64 << 10;
 
 const LINE = { before: '{"result":', after: "}\n" } as const;
 
-/** A streaming call whose response has a line of JSON for each message, in the order in which they were sent. */
+/** A streaming call whose response has one line of JSON per message, in the order sent. */
 export class StreamCall implements Call {
   readonly headers: Call["headers"];
-  /** As in etcd, certificates identify a client only by gRPC. */
+  /** As in etcd, certificates identify a client only over gRPC. */
   readonly commonName = "";
   readonly deadline: number;
   readonly #reply: Reply;
   readonly #type: MessageName;
-  /** Resolves when all that was sent so far is written, or discarded. It never rejects. */
+  /** Resolves when everything sent so far has been written or discarded. Never rejects. */
   #written: Promise<void> = Promise.resolve();
   #queuedBytes = 0;
   #isEnded = false;
 
-  /** @param type that of the responses. @throws EtcdError when `Grpc-Timeout` is malformed. */
+  /** @param type the type of the responses. @throws EtcdError if `Grpc-Timeout` is malformed. */
   constructor(reply: Reply, type: MessageName) {
     this.headers = metadataOf(reply.exchange);
     this.deadline = deadlineOf(reply.exchange);
@@ -31,7 +31,7 @@ export class StreamCall implements Call {
     this.#type = type;
   }
 
-  /** Whether the call was ended, or the client has gone. */
+  /** Whether the call has ended, or the client has disconnected. */
   get isOver(): boolean {
     return this.#isEnded || this.#reply.isOver;
   }

@@ -3,12 +3,12 @@ import type { Message } from "../proto/messages.ts";
 
 type Alarm = Message<"AlarmMember">;
 
-/** The most alarms of a kind. Clients choose the member's id freely. */
+/** The most alarms of one kind, since clients can choose any member id. */
 const MAX_ALARMS = 1_000;
 
 /**
- * The alarms of all members, which clients can set too, to see what their programs do then. They stay until a client disarms them, or the
- * process ends.
+ * The alarms of all members. Clients can raise them too, to test how their programs react. They last until a client
+ * disarms them or the process exits.
  */
 export class Alarms {
   /** The ids of the members that have each kind of alarm. */
@@ -17,7 +17,7 @@ export class Alarms {
     ["CORRUPT", new Set()],
   ]);
 
-  /** Those of a kind; all for NONE. */
+  /** The alarms of one kind; all alarms for NONE. */
   get(kind: Alarm["alarm"]): Alarm[] {
     return [...this.#members]
       .filter(([alarm]) => kind === "NONE" || alarm === kind)
@@ -41,17 +41,17 @@ export class Alarms {
     return { memberID, alarm };
   }
 
-  /** @returns the alarm that was there. */
+  /** @returns the alarm, if it was active. */
   deactivate(alarm: Alarm): Alarm | undefined {
     return this.#members.get(alarm.alarm)?.delete(alarm.memberID) ? alarm : undefined;
   }
 
-  /** @throws EtcdError when there is no space for anything more. */
+  /** @throws EtcdError while a NOSPACE alarm is active. */
   checkSpace(): void {
     if (this.#members.get("NOSPACE")?.size) throw refusal("noSpace");
   }
 
-  /** @throws EtcdError when the members are said to differ, so that nothing may be read or written. */
+  /** @throws EtcdError while a CORRUPT alarm is active, which blocks reads and writes. */
   checkCorruption(): void {
     if (this.#members.get("CORRUPT")?.size) throw refusal("corrupt");
   }

@@ -2,19 +2,22 @@ import { clearInterval, setInterval } from "../../timers.ts";
 import { compactTo } from "../services/kv.ts";
 import type { Member } from "./member.ts";
 
-/** How much history stays readable: the last revisions, or all that was the present within so many milliseconds. */
+/**
+ * How much history stays readable: a number of revisions, or every revision that was current within the last `ms`
+ * milliseconds.
+ */
 export type KeptHistory = { readonly revisions: number } | { readonly ms: number };
 
-/** How often it is looked what may go when revisions are counted, in milliseconds. */
+/** The check interval for retention by revision count, in milliseconds. */
 const LOOK_MS = 1_000;
-/** For a time it is looked so many times within that time. */
+/** The number of checks per retention period, for retention by time. */
 const LOOKS = 10;
 
-/** Compacts the history again and again, so that it does not grow for ever. */
+/** Compacts the history periodically, so that it does not grow without bound. */
 export class AutoCompaction {
   readonly #member: Member;
   readonly #timer: NodeJS.Timeout;
-  /** The revisions at the last looks, the oldest first. */
+  /** The revisions at the most recent checks, oldest first. */
   readonly #seen: number[] = [];
   #compacted = 0;
   #isBusy = false;
@@ -40,12 +43,12 @@ export class AutoCompaction {
         await compactTo(this.#member, last);
       }
     } catch {
-      // A client may have compacted more than this. Otherwise a later look does it.
+      // A client may already have compacted further. Otherwise a later check retries.
     }
     this.#isBusy = false;
   }
 
-  /** The revision that was the present the kept time ago; 0 when there was no look then. */
+  /** The revision that was current one retention period ago; 0 if no check ran then. */
   #before(present: number): number {
     this.#seen.push(present);
     return this.#seen.length > LOOKS ? (this.#seen.shift() ?? 0) : 0;

@@ -5,8 +5,8 @@ import type { Port } from "../transport/port.ts";
 import type { Member } from "./member.ts";
 
 /**
- * A member with its port. Clients see there what happens to the peer: while its thread is down there are no connections, while it is
- * paused nothing is answered, and what they ask reaches only the peers that this one reaches.
+ * A member and its port, which mirrors the peer's state to clients: connections are dropped while its thread is down,
+ * nothing is answered while it is paused, and requests reach only the peers that this one can reach.
  */
 export class Front {
   readonly member: Member;
@@ -21,13 +21,13 @@ export class Front {
     this.port = port;
   }
 
-  /** What the peer does when its events begin. */
+  /** Sets the peer's state as of the start of its events. */
   begin({ state, currentTerm }: PeerStatus): void {
     this.member.term ||= currentTerm;
     if (state === "paused") this.member.pause.begin();
   }
 
-  /** Something has happened to the peer. */
+  /** Handles an event of the peer. */
   take(event: ClusterEvent): void {
     switch (event.type) {
       case "up":
@@ -35,7 +35,7 @@ export class Front {
       case "down":
       case "given-up":
         this.#isUp = event.type === "up";
-        // What has waited at a paused peer ends with it.
+        // Requests held at a paused peer die with it.
         this.member.pause.drop();
         this.port.setOpen(this.#isUp && this.#isReachable);
         break;
@@ -46,14 +46,15 @@ export class Front {
         this.member.pause.end();
         break;
       case "reach":
-        // `Member` makes its calls under the name of its peer. `faults.heal()` removes this rule, when the peer reaches all others again.
+        // `Member` makes its calls under its peer's name. `faults.heal()` removes this rule once the peer can reach all
+        // others again.
         this.#supervisor.faults.client(event.peer, [event.peer, ...event.peers]);
         break;
       default:
     }
   }
 
-  /** Keeps clients from the port, or lets them in again. */
+  /** Blocks or readmits clients at the port. */
   setReachable(isReachable: boolean): void {
     this.#isReachable = isReachable;
     this.port.setOpen(this.#isUp && isReachable);

@@ -1,15 +1,20 @@
 import { forgetAbort, whenAborted } from "../../actors/shared/abort.ts";
 import { performance } from "../../timers.ts";
 
-/** A reader that takes no page for so long no longer delays a purge, in milliseconds. Its call fails if it goes on after one. */
+/**
+ * A reader that fetches no page for this many milliseconds no longer delays a purge. Its call fails if it resumes after
+ * one.
+ */
 const MAX_IDLE_MS = 60_000;
 
-/** Whether somebody needs what the purge of a compaction would remove. @param waitedMs how long the purge has waited. */
+/**
+ * Whether a reader still needs what purging a compaction would remove. @param waitedMs how long the purge has waited.
+ */
 export type Objection = (compacted: number, waitedMs: number) => boolean;
 
 /** One reader's claim on a revision. */
 export interface Hold {
-  /** Says that the reader has made progress. */
+  /** Records that the reader has made progress. */
   touch(): void;
   release(): void;
 }
@@ -20,11 +25,11 @@ export interface InFlight {
 }
 
 /**
- * What the readers at all members need of the history. A compaction refuses new readers at once, but its purge waits for those that have
- * begun. So they read from a stable state without a transaction of the store.
+ * Tracks the history that readers on all members still need. A compaction refuses new readers immediately, but its
+ * purge waits for those in progress. So they read a stable state without a store transaction.
  */
 export class Holds {
-  /** Each must be silent before a purge begins. */
+  /** All must return false before a purge begins. */
   readonly objections = new Set<Objection>();
   #inFlight: InFlight = { count: 0 };
 
@@ -52,9 +57,9 @@ export class Holds {
     return { touch, release };
   }
 
-  /** For a compaction that has taken effect: a function that tells whether its purge must still wait. */
+  /** For a compaction that has taken effect, returns a predicate for whether its purge must still wait. */
   against(compacted: number): (waitedMs: number) => boolean {
-    // Later requests are refused anything before the compaction.
+    // Later requests cannot read anything before the compaction.
     const earlier = this.#inFlight;
     this.#inFlight = { count: 0 };
     return (waitedMs) => earlier.count > 0 || [...this.objections].some((objects) => objects(compacted, waitedMs));

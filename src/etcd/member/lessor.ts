@@ -11,7 +11,7 @@ const TICK_MS = 100;
 const SLOT_MS = 10;
 /** The most revocations of expired leases in flight, so that clients' requests do not queue behind all of them. */
 const MAX_REVOKING = 128;
-/** In place of a count of revocations: the next renewal must ask the cluster. */
+/** A sentinel for `revocations`: the next renewal must query the cluster. */
 const UNCONFIRMED = -1;
 
 interface Lease {
@@ -20,27 +20,35 @@ interface Lease {
   readonly TTL: number;
   /** By the lessor's clock, in milliseconds. */
   expiresAt: number;
-  /** The value of `#revocations` when the cluster had the lease. */
+  /** The value of `#revocations` when the lease was last known to exist. */
   readonly revocations: number;
-  /** Resolves when the lease that has expired was revoked, or could not be. */
+  /** Resolves when the revocation of the expired lease has succeeded or failed. */
   revoked: Promise<void> | undefined;
 }
 
 /**
- * Measures the time of all leases, and revokes those that expire. As in etcd the time is not replicated: after a change of leadership or a restart
- * every lease has its full time again.
+ * Times all leases, and revokes those that expire. As in etcd, the remaining time is not replicated: a leader change or
+ * a restart resets every lease to its full TTL.
  */
 export class Lessor {
   /** Changes when members must no longer rely on the leader's earlier answers about auth. */
   epoch = 0;
   readonly #session: Session;
   readonly #leases = new Map<bigint, Lease>();
-  /** Each lease that is not being revoked, at or before its expiry. A renewal does not move it: that is done when it comes up. */
+  /**
+   * Every lease that is not being revoked, scheduled at or before its expiry. A renewal reschedules it lazily, when it
+   * comes due.
+   */
   readonly #deadlines = new TimerWheel<Lease>(SLOT_MS);
   readonly #timer: NodeJS.Timeout;
-  /** The clock of the leases, in milliseconds. It stands still while this thread is blocked, since no client can renew a lease then. */
+  /**
+   * The leases' clock, in milliseconds. It stops while this thread is blocked, since no client can renew a lease then.
+   */
   #now = 0;
-  /** How many leases the leader has seen revoked. When others were revoked since a lease was added, it may have been one of them. */
+  /**
+   * How many revocations the leader has applied. If this has changed since a lease was added, that lease may have been
+   * revoked.
+   */
   #revocations = 0;
   #revoking = 0;
   /** Whether the cluster may have leases that are not in `#leases`. */
@@ -76,17 +84,17 @@ export class Lessor {
     this.#leases.delete(ID);
   }
 
-  /** Notes how many leases the leader has seen revoked. */
+  /** Records how many revocations the leader has applied. */
   count(revocations: number): void {
     this.#revocations = revocations;
   }
 
-  /** Auth may have been enabled: every member must ask the leader before its next renewal. */
+  /** Auth may have been enabled: every member must query the leader before its next renewal. */
   distrust(): void {
     this.epoch++;
   }
 
-  /** Gives a lease its full time again. @returns its TTL; undefined when the cluster must be asked whether there is such a lease. */
+  /** Resets a lease to its full TTL. @returns the TTL; undefined if the cluster must confirm that the lease exists. */
   renew(ID: bigint): number | undefined {
     const lease = this.#leases.get(ID);
     if (lease === undefined || lease.revoked !== undefined || lease.revocations !== this.#revocations) return undefined;
@@ -95,8 +103,8 @@ export class Lessor {
   }
 
   /**
-   * Does the same with a lease that the cluster has.
-   * @returns its TTL; 0 when it was about to be revoked.
+   * Renews a lease that the cluster has confirmed.
+   * @returns its TTL; 0 if it was about to be revoked.
    */
   async renewKnown(ID: bigint, TTL: number): Promise<number> {
     const revoked = this.#leases.get(ID)?.revoked;
@@ -108,23 +116,23 @@ export class Lessor {
     return TTL;
   }
 
-  /** The seconds that a lease has left; undefined when the lessor does not know it yet. */
+  /** A lease's remaining seconds; undefined if the lessor does not know it yet. */
   left(ID: bigint): number | undefined {
     const lease = this.#leases.get(ID);
     return lease && Math.max(0, Math.floor((lease.expiresAt - this.#now) / 1_000));
   }
 
-  /** There is a new leader. */
+  /** A new leader was elected. */
   startAnew(): void {
     for (const lease of this.#leases.values()) lease.expiresAt = this.#now + lease.TTL * 1_000;
-    // A grant whose outcome was unknown is decided now.
+    // Any grant with an indeterminate outcome is now decided.
     this.#isBehind = true;
   }
 
   /**
-   * Revokes a lease at once, as if its time were over.
-   * @param given its id, with or without a sign.
-   * @throws EtcdError when there is no such lease.
+   * Revokes a lease immediately, as if it had expired.
+   * @param given its id, signed or unsigned.
+   * @throws EtcdError if there is no such lease.
    */
   async revoke(given: bigint): Promise<void> {
     const ID = BigInt.asUintN(64, given);

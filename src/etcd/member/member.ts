@@ -25,13 +25,20 @@ import { fillGaps } from "./pages.ts";
 import { type PatientOptions, patiently } from "./patience.ts";
 import type { Purger } from "./purger.ts";
 
-/** How long a read that may be old waits until the peer has what was told at its port, in milliseconds. If the peer is cut off, it may never. */
+/**
+ * How long a serializable read waits for the peer to reach the revision already reported at its port, in milliseconds.
+ * A partitioned peer may never reach it.
+ */
 const CATCH_UP_MS = 100;
-/** A write is alone if none was answered for so many milliseconds before it. Otherwise the next one soon tells the followers of it. */
+/**
+ * A write is isolated if none completed in this many milliseconds before it. Otherwise the next write soon notifies the
+ * followers of its commit.
+ */
 const ALONE_MS = 5;
 /**
- * The bytes of key-values that a response may hold: a share of these for all requests in flight, within the two bounds. Backpressure
- * cannot hold back a response that the peer is building, so more is read only while it is sent.
+ * The bytes of key-values that a response may inline: an equal share of `all` per request in flight, clamped to the two
+ * bounds. Backpressure cannot hold back a response that the peer is building, so the rest is read while the response is
+ * sent.
  */
 const INLINE_BYTES = { all: 8 << 20, most: 1 << 20, least: 4 << 10 } as const;
 
@@ -44,7 +51,7 @@ export interface KeysRequest {
   readonly hasRanges: boolean;
 }
 
-/** A peer as etcd's clients know it. What comes in at its port goes through it. */
+/** A peer as etcd's clients see it. All requests to its port pass through here. */
 export class Member {
   readonly peer: Peer;
   readonly ID: bigint;
@@ -55,24 +62,24 @@ export class Member {
   readonly purger: Purger;
   readonly holds: Holds;
   readonly feed: Feed;
-  /** While the peer is paused. Everything at its port waits for the end. */
+  /** On while the peer is paused. Everything at its port waits for the pause to end. */
   readonly pause = new Pause();
-  /** The latest term that the cluster has had a leader in. */
+  /** The latest term in which the cluster had a leader. */
   term = 0;
   readonly #supervisor: Supervisor;
   readonly #session: Session;
-  /** For all that may change something. */
+  /** Used for all requests that may write. */
   readonly #caller: Caller;
   /** The part of each header that never changes. */
   readonly #ids: Uint8Array;
-  /** The latest revision that was told at this port. */
+  /** The latest revision reported at this port. */
   #told = 0;
   /** The last header. */
   #header = { revision: 0, term: 0, bytes: new Uint8Array() };
   readonly #longQueries = new Semaphore(MAX_LONG_QUERIES);
   /** The number of requests in flight whose responses may hold key-values. */
   #reading = 0;
-  /** When the last write was answered while there were watchers. */
+  /** When the last write completed while there were watchers. */
   #wroteAt = Number.NEGATIVE_INFINITY;
 
   constructor(supervisor: Supervisor, peer: Peer, limits: Limits, alarms: Alarms, purger: Purger) {
@@ -85,7 +92,7 @@ export class Member {
     this.idOf = (id) => idOf(`${supervisor.cluster} ${id}`);
     this.ID = this.idOf(peer.id);
     this.#ids = encode("ResponseHeader", { cluster_id: idOf(supervisor.cluster), member_id: this.ID });
-    // It has the name of the peer, by which `Front` keeps it from the peers that this one cannot reach.
+    // Named after the peer, so that `Front` can block it from the peers that this one cannot reach.
     this.#session = supervisor.session({ client: peer.id });
     this.#caller = new Caller(this.#session);
     this.feed = new Feed(new History(this.#session, peer.id));
@@ -93,14 +100,14 @@ export class Member {
     purger.barriers.add((timeoutMs) => this.#barrier(timeoutMs));
   }
 
-  /** Whether the peer leads, or knows the leader. */
+  /** Whether the peer is the leader, or knows one. */
   async hasLeader(): Promise<boolean> {
     return (await this.peer.status()).leader !== undefined;
   }
 
   /**
-   * The header of a response, as bytes: most answers in a row have the same.
-   * @param revision without it, the latest that was told at this port.
+   * The encoded response header. It is cached, since consecutive responses usually share it.
+   * @param revision default: the latest reported at this port.
    */
   header(revision = this.#told): Uint8Array {
     if (revision !== this.#header.revision || this.term !== this.#header.term) {
@@ -110,7 +117,7 @@ export class Member {
     return this.#header.bytes;
   }
 
-  /** Has a request carried out exactly once. @returns its response, as bytes. */
+  /** Applies a request exactly once. @returns its encoded response. */
   propose(method: EtcdCommand[0], request: Uint8Array, user: Requester): Promise<Uint8Array> {
     const command: EtcdCommand = [method, request, user];
     // A lease may have any number of keys.
@@ -134,7 +141,10 @@ export class Member {
     );
   }
 
-  /** Asks for one step of a query after the other. Most have only one. The others hold memory at the peer, so they take turns. */
+  /**
+   * Runs a query step by step. Most need only one step. The others hold memory at the peer, so their concurrency is
+   * limited.
+   */
   async #inSteps(
     query: NonNullable<EtcdStep["query"]>,
     client: Pick<Client, "signal">,
@@ -176,7 +186,7 @@ export class Member {
     }
   }
 
-  /** Has the peer read a page of a long message. It takes as long as the client waits. */
+  /** Reads one page of a long message from the peer. It waits as long as the client does. */
   async readPage(method: "RangePage" | "EventsPage", request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const options = { signal, timeoutMs: Number.POSITIVE_INFINITY };
     const ask = (query: EtcdQuery | EtcdStep) => this.#ask(query, "local", options);
@@ -204,7 +214,8 @@ export class Member {
         if (this.feed.size > 0) this.#hurryFeed();
       };
       const failed = (error: RaftError) => {
-        // Nothing of the entry was applied, and another request may be at fault. With options of its own this one travels alone.
+        // The entry was rolled back, possibly because of another request in it. Distinct options make the retry a
+        // separate entry.
         if (options === undefined && isUnexpected(error)) resolve(this.#propose(command, respond, {}));
         else reject(error);
       };
@@ -212,7 +223,10 @@ export class Member {
     });
   }
 
-  /** Lets the watchers hear of a write that is alone. A follower learns of its commit only after a while, unless a linearizable query needs it. */
+  /**
+   * Gets an isolated write to the watchers promptly. A follower learns of its commit only after a delay, unless a
+   * linearizable query needs it.
+   */
   #hurryFeed(): void {
     const now = performance.now();
     const isAlone = now - this.#wroteAt >= ALONE_MS;
@@ -226,7 +240,10 @@ export class Member {
     return this.withSpace(request, () => this.propose(method, request, user));
   }
 
-  /** Calls `write` if there is space for a request. When there is too little, an alarm refuses all of these until it is disarmed. */
+  /**
+   * Calls `write` if the request fits in the quota. Otherwise it raises an alarm, which refuses all such requests until
+   * it is disarmed.
+   */
   withSpace<Response>(request: Uint8Array, write: () => Promise<Response>): Promise<Response> {
     this.alarms.checkSpace();
     if (this.limits.quotaBackendBytes === Number.POSITIVE_INFINITY) return write();
@@ -240,7 +257,7 @@ export class Member {
     throw refusal("noSpace");
   }
 
-  /** Has a request answered that changes nothing. */
+  /** Runs a read-only request. */
   async query(
     method: EtcdQuery[0],
     request: Uint8Array,
@@ -254,7 +271,10 @@ export class Member {
     return consistency === "local" ? this.#askSoon(query, options) : this.#ask(query, consistency, options);
   }
 
-  /** Has a query answered with what the peer has. That is what was told at this port, too, unless the peer does not get it soon. */
+  /**
+   * Answers a query from the peer's local state, after waiting briefly for it to reach the revision reported at this
+   * port.
+   */
   async #askSoon(query: EtcdQuery | EtcdStep, patient?: PatientOptions): Promise<EtcdResult> {
     const options = { ...patient, consistency: "local", via: [this.peer.id] } as const;
     try {
@@ -265,14 +285,14 @@ export class Member {
     }
   }
 
-  /** The peer's revision. It is never before that of an answer that was given at this port. */
+  /** The peer's revision. It is never lower than that of a response already sent from this port. */
   async revision(): Promise<number> {
     return (await this.revisions()).present;
   }
 
   /**
-   * The peer's {@link revision}, and that of its last compaction.
-   * @throws what tells that the user may not read these keys, if there are any.
+   * The peer's {@link revision}, and the revision of its last compaction.
+   * @throws a permission error if `keys` is given and the user may not read them.
    */
   async revisions(keys?: KeyRange, user: Requester = null): Promise<Revisions> {
     const [present, response] = await this.#ask(["Changes", encode("WatchCreateRequest", keys ?? {}), user], "local");
@@ -305,7 +325,7 @@ export class Member {
   };
 }
 
-/** How far the history of a peer reaches. */
+/** The extent of a peer's history. */
 export interface Revisions {
   readonly present: number;
   /** -1 if there was no compaction. */
@@ -317,7 +337,7 @@ function isUnexpected({ code, cause }: RaftError): boolean {
   return code === "ERR_MACHINE_THREW" && (cause as Error | undefined)?.name !== "EtcdError";
 }
 
-/** 63 bits of a hash, and never 0, which would mean that there is none. */
+/** 63 bits of a hash; never 0, which means "no id". */
 function idOf(name: string): bigint {
   return (createHash("sha256").update(name).digest().readBigUInt64BE() >> 1n) | 1n;
 }

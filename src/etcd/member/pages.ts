@@ -7,16 +7,16 @@ import type { Hold, Holds } from "./holds.ts";
 
 /* Messages that are read from the peer page by page while they are sent. */
 
-/** A member, as far as long messages need it. */
+/** The part of a member that long messages need. */
 export interface PageSource {
   readonly holds: Holds;
   readPage(method: "RangePage" | "EventsPage", request: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
 }
 
-/** The longest message that clients of gRPC take. */
+/** The longest message that gRPC clients accept. */
 const MAX_MESSAGE_BYTES = 2 ** 31 - 1;
 
-/** Yields the pages of a request. The peer reads the next one while the last is sent. */
+/** Yields the pages of a request. The peer reads the next page while the previous one is sent. */
 export async function* pagesOf(
   source: PageSource,
   method: "RangePage" | "EventsPage",
@@ -26,7 +26,7 @@ export async function* pagesOf(
 ): AsyncGenerator<Uint8Array> {
   const read = (request: Uint8Array) => {
     const page = source.readPage(method, request, signal).then((bytes) => decode("PageResponse", bytes));
-    // Nobody awaits it if the client leaves.
+    // It is never awaited if the client disconnects.
     page.catch(() => {});
     return page;
   };

@@ -3,22 +3,22 @@ import { Supervisor } from "../../actors/supervisor.ts";
 import { clearInterval, setInterval } from "../../timers.ts";
 import { refusal } from "../errors.ts";
 
-/** How often the peers are looked at, in milliseconds. */
+/** How often the peers are polled, in milliseconds. */
 const LOOK_MS = 100;
-/** A call times out after so many looks that found no peer at work: 5 s, like any other call. */
+/** A call times out after this many polls that found no peer busy: 5 s, like any other call. */
 const MAX_IDLE_LOOKS = 50;
 
-/** The options of a call to the cluster that only its signal ends. */
+/** The options of a cluster call that only its signal can end. */
 export interface PatientOptions {
   readonly signal: AbortSignal;
   readonly timeoutMs: number;
 }
 
 /**
- * Makes a call whose work grows with the data. Its time does not run while a state machine is at work; one that is stuck is the
- * supervisor's concern.
- * @param cancelled ends the call too: the client has left, or its deadline has passed.
- * @throws EtcdError when the time is over; what the call throws.
+ * Makes a call whose work grows with the data. Its timeout is suspended while a state machine is busy; a stuck one is
+ * the supervisor's concern.
+ * @param cancelled also ends the call: the client has disconnected, or its deadline has passed.
+ * @throws EtcdError on timeout; whatever the call throws.
  */
 export async function patiently<Result>(
   supervisor: Supervisor,
@@ -31,7 +31,7 @@ export async function patiently<Result>(
   let idleLooks = 0;
   let wasWorking = false;
   const look = () => {
-    // Short calls of other clients are seldom seen twice in a row.
+    // Other clients' short calls are rarely seen in two consecutive polls.
     const isWorking = Supervisor.isWorking(supervisor);
     if (!(isWorking && wasWorking) && ++idleLooks >= MAX_IDLE_LOOKS) abort();
     wasWorking = isWorking;

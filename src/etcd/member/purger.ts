@@ -2,12 +2,12 @@ import { delay, performance } from "../../timers.ts";
 import { decode, encode } from "../proto/protobuf.ts";
 import { Holds } from "./holds.ts";
 
-/** The first and the longest wait before the readers are asked again, in milliseconds. */
+/** The initial and maximum interval between polls of the readers, in milliseconds. */
 const POLL_MS = [2, 100] as const;
-/** Callers wait no longer for readers, in milliseconds. The purge then goes on without them. */
+/** The longest that callers wait for readers, in milliseconds. The purge then continues in the background. */
 const MAX_WAIT_MS = 2_000;
 
-/** A member, as far as a purge needs it. */
+/** The part of a member that a purge needs. */
 interface Proposer {
   propose(method: "Purge", request: Uint8Array, user: null): Promise<Uint8Array>;
 }
@@ -18,12 +18,15 @@ interface Waiter {
   readonly reject: (error: unknown) => void;
 }
 
-/** Removes compacted versions from the stores, in steps with other requests in between. A cluster has one, so one purge runs at a time. */
+/**
+ * Removes compacted versions from the stores, in steps interleaved with other requests. Each cluster has one purger, so
+ * one purge runs at a time.
+ */
 export class Purger {
   readonly holds = new Holds();
   /** For each member, a function that resolves once it has applied all that is committed, or rejects after `timeoutMs`. */
   readonly barriers = new Set<(timeoutMs: number) => Promise<unknown>>();
-  /** The last compaction that is to be purged. */
+  /** The latest compaction to be purged. */
   #target = 0;
   #isRunning = false;
   #waiters: Waiter[] = [];

@@ -3,19 +3,20 @@ import { decode, encode } from "../proto/protobuf.ts";
 import type { Lessor } from "./lessor.ts";
 import type { Member } from "./member.ts";
 
-/** For so long after an answer of the leader a member renews leases without asking it, in milliseconds. */
+/** After a response from the leader, a member renews leases locally for this many milliseconds. */
 const TRUST_MS = 100;
 
 /**
- * Renews leases at the port of a member. As in etcd that changes nothing in the log. But a member that has no leader renews none, so it asks the
- * leader from time to time. While auth is enabled it asks for each renewal, since the permission depends on the keys of the lease.
+ * Renews leases at a member's port. As in etcd, renewals are not logged. But a member without a leader must not renew,
+ * so it checks with the leader periodically. While auth is enabled it checks on every renewal, since the permission
+ * depends on the lease's keys.
  */
 export class Renewals {
   readonly #member: Member;
   readonly #lessor: Lessor;
-  /** When the leader was asked to which it has answered last. */
+  /** When the last request that the leader answered was sent. */
   #ledAt = Number.NEGATIVE_INFINITY;
-  /** The epoch of the lessor in which the leader has answered that auth is disabled; undefined when it is enabled. */
+  /** The lessor's epoch in which the leader reported that auth is disabled; undefined if it is enabled. */
   #openIn: number | undefined;
   #asking: Promise<void> | undefined;
 
@@ -24,13 +25,13 @@ export class Renewals {
     this.#lessor = lessor;
   }
 
-  /** @returns the TTL of the lease; undefined when the leader must be asked. */
+  /** @returns the lease's TTL; undefined if the leader must be queried. */
   renew(ID: bigint): number | undefined {
     const isTrusted = this.#openIn === this.#lessor.epoch && performance.now() - this.#ledAt < TRUST_MS;
     return isTrusted ? this.#lessor.renew(ID) : undefined;
   }
 
-  /** @returns the TTL of the lease; 0 when there is none. @throws when the user may not renew it, or no leader answers. */
+  /** @returns the lease's TTL; 0 if it does not exist. @throws if the user may not renew it, or no leader responds. */
   async renewAsking(ID: bigint, user: string): Promise<number> {
     this.#asking ??= this.#ask().finally(() => {
       this.#asking = undefined;

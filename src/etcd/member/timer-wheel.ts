@@ -1,7 +1,7 @@
-/** Items by the time at which they are due. Each operation takes constant time per item and per slot that passes. */
+/** Items indexed by due time. Each operation takes constant time per item and per elapsed slot. */
 export class TimerWheel<Item> {
   readonly #slotMs: number;
-  /** The items of each slot that has any. */
+  /** The items of each non-empty slot. */
   readonly #slots = new Map<number, Set<Item>>();
   readonly #slotOf = new Map<Item, number>();
   /** The first slot that {@link take} has not reached. */
@@ -22,7 +22,7 @@ export class TimerWheel<Item> {
     this.#slotOf.set(item, slot);
   }
 
-  /** Removes an item, if it is there. */
+  /** Removes an item, if present. */
   delete(item: Item): void {
     const slot = this.#slotOf.get(item);
     if (slot === undefined) return;

@@ -3,8 +3,8 @@ import { decode, tagsOf } from "./protobuf.ts";
 import { EMPTY, FieldReader, writer } from "./protobuf-fields.ts";
 
 /*
- * The messages that every put passes through, field by field. These functions do what `decode` and `encode` do, which look up each field
- * by its name and so take longer.
+ * Specialized codecs for the messages on the path of every put. They match `decode` and `encode`, which are slower
+ * because they look up each field by name.
  */
 
 const PUT = tagsOf("PutRequest");
@@ -12,7 +12,7 @@ const KEY_VALUE = tagsOf("KeyValue");
 const HEADER = tagsOf("ResponseHeader");
 const RESPONSE = tagsOf("PutResponse");
 
-/** Reads a PutRequest. Its value shares the memory of `bytes`. @throws EtcdError when these are no bytes of such a message. */
+/** Decodes a PutRequest. Its value shares memory with `bytes`. @throws EtcdError if the message is malformed. */
 export function decodePut(bytes: Uint8Array): Message<"PutRequest"> {
   const put = {
     key: "",
@@ -52,7 +52,7 @@ export function decodeWithoutValue(bytes: Uint8Array): Omit<Message<"KeyValue">,
   return kv;
 }
 
-/** Writes a KeyValue. The bytes are the caller's to keep. */
+/** Encodes a KeyValue. The caller owns the result. */
 export function encodeKeyValue({
   key,
   create_revision,
@@ -72,7 +72,7 @@ export function encodeKeyValue({
 }
 
 /**
- * Puts a header before a response of any kind: it is the first field of all.
+ * Prepends a header to any response: it is always the first field.
  * @param ids the header's `cluster_id` and `member_id`, encoded.
  */
 export function withHeader(ids: Uint8Array, revision: number, raft_term: number, response: Uint8Array): Uint8Array {

@@ -1,20 +1,20 @@
 import type { Gap } from "./protobuf-fields.ts";
 
 /*
- * The messages of etcd's v3 API, as its rpc.proto has them: each field with its number and type. A type in brackets is
- * repeated. The types of TypeScript follow from this table.
+ * The messages of etcd's v3 API, as defined in its rpc.proto: each field with its number and type. A type in brackets
+ * is repeated. The TypeScript types are derived from this table.
  */
 
-/** Types that are no messages, and what their values are here. */
+/** The scalar types, and how their values are represented here. */
 export interface Scalars {
   /** Bytes as a string with one character for each byte, so that `<` compares keys as etcd does. */
   key: string;
   bytes: Uint8Array;
   string: string;
   bool: boolean;
-  /** An integer of 64 bits that stays below 2 ** 53, such as a revision. */
+  /** A 64-bit integer that stays below 2 ** 53, such as a revision. */
   int: number;
-  /** All 64 bits of the id of a lease, member or cluster, without a sign. */
+  /** The full 64-bit id of a lease, member or cluster, unsigned. */
   id: bigint;
 }
 
@@ -286,8 +286,8 @@ export const ONEOFS: { readonly [Name in MessageName]?: readonly (keyof Messages
 };
 
 /**
- * The integer fields whose type in rpc.proto shows in JSON, as "Message.field". All other fields of the type `id` are lease ids, which
- * are int64.
+ * The integer fields whose rpc.proto type affects their JSON, as "Message.field". All other fields of type `id` are
+ * lease ids, which are int64.
  */
 export const UNSIGNED: Readonly<Record<string, "uint32" | "uint64">> = {
   "ResponseHeader.cluster_id": "uint64",
@@ -300,7 +300,7 @@ export const UNSIGNED: Readonly<Record<string, "uint32" | "uint64">> = {
   "HashKVResponse.hash": "uint32",
 };
 
-/** The requests of etcd's services, each with its message and that of its response. */
+/** The methods of etcd's services, each with its request and response message. */
 export const METHODS = {
   Range: ["RangeRequest", "RangeResponse"],
   Put: ["PutRequest", "PutResponse"],
@@ -344,8 +344,8 @@ export const METHODS = {
   RoleDelete: ["AuthRoleDeleteRequest", "AuthRoleDeleteResponse"],
   RoleGrantPermission: ["AuthRoleGrantPermissionRequest", "AuthRoleGrantPermissionResponse"],
   RoleRevokePermission: ["AuthRoleRevokePermissionRequest", "AuthRoleRevokePermissionResponse"],
-  // Not etcd's: how its servers ask the state machine for what has changed, for how many leases were revoked and for a part of a hash, and
-  // have it remove what was compacted.
+  // Internal methods, not part of etcd's API. The servers use them to read changes, the revocation count and parts of a
+  // hash from the state machine, and to purge compacted versions.
   Changes: ["WatchCreateRequest", "WatchResponse"],
   Revocations: ["RevocationsRequest", "RevocationsResponse"],
   LeasesPart: ["LeasesPartRequest", "LeasesPartResponse"],
@@ -369,7 +369,7 @@ type Messages = typeof MESSAGES;
 type Enums = typeof ENUMS;
 export type MessageName = keyof Messages;
 
-/** A message as it was read: a field that was not sent has its default, and a message within it is undefined. */
+/** A decoded message: an absent field has its default value, and an absent submessage is undefined. */
 export type Message<Name extends MessageName> = {
   -readonly [Field in keyof Messages[Name]]: Messages[Name][Field] extends readonly [number, infer Type]
     ? Type extends readonly [infer Item]
@@ -384,7 +384,10 @@ type Value<Type> = Type extends MessageName ? Message<Type> : Plain<Type>;
 
 type Plain<Type> = Type extends keyof Scalars ? Scalars[Type] : Type extends keyof Enums ? Enums[Type][number] : never;
 
-/** A message to be written. What is left out has its default. A message within it may also be given as its bytes, or as a gap. */
+/**
+ * A message to encode. Omitted fields have their default value. A submessage may also be given as encoded bytes, or as
+ * a gap.
+ */
 export type Fields<Name extends MessageName> = {
   readonly [Field in keyof Messages[Name]]?:
     | (Messages[Name][Field] extends readonly [number, infer Type]

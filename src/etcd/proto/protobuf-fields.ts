@@ -1,10 +1,10 @@
 import { EtcdError } from "../errors.ts";
 
-/* Reads and writes single fields in the encoding of Protocol Buffers. Each begins with a tag: its number, and how its value is written. */
+/* Reads and writes individual protobuf fields. Each begins with a tag: its number and wire type. */
 
 /** The wire type of numbers. */
 export const VARINT = 0;
-/** The wire type of bytes, strings and messages, which follow their length. */
+/** The wire type of bytes, strings and messages, which are prefixed with their length. */
 export const LENGTH_DELIMITED = 2;
 
 /** No bytes: an empty value, or a message without fields. */
@@ -12,9 +12,9 @@ export const EMPTY = Buffer.alloc(0);
 
 /** Keys of up to this many bytes are written in JavaScript, which is faster than a call into Node.js. */
 const MAX_SHORT_KEY = 32;
-/** The size of a buffer, which many messages share. */
+/** The size of the buffer that many messages share. */
 const SHARED_BYTES = 64 << 10;
-/** The room that is left before a long value, for the fields that follow. */
+/** The space left in front of a long value, for the fields still to be written. */
 const SPARE_BYTES = 4 << 10;
 
 // Node's own methods, called on a Uint8Array, so that no Buffer is created for it.
@@ -47,7 +47,7 @@ export function unreadable(reason: string): EtcdError {
   return new EtcdError("INTERNAL", `grpc: error unmarshalling request: ${reason}`);
 }
 
-/** Reads tags and values, one after the other. Each method throws an EtcdError when the bytes are not what it reads. */
+/** Reads tags and values sequentially. Each method throws an EtcdError on malformed input. */
 export class FieldReader {
   readonly #bytes: Uint8Array;
   #at = 0;
@@ -56,13 +56,13 @@ export class FieldReader {
     this.#bytes = bytes;
   }
 
-  /** Whether the message that ends at `end` has more. */
+  /** Whether the message that ends at `end` has more fields. */
   isBefore(end: number): boolean {
     if (this.#at > end) throw unreadable("a field is longer than its message");
     return this.#at < end;
   }
 
-  /** Reads a length. @returns where what is that long ends. */
+  /** Reads a length. @returns the offset at which the value of that length ends. */
   end(): number {
     const length = this.int();
     const end = this.#at + length;
@@ -70,13 +70,13 @@ export class FieldReader {
     return end;
   }
 
-  /** They share the memory of the message. */
+  /** The result shares memory with the message. */
   bytes(): Uint8Array {
     const start = this.#pass();
     return start === this.#at ? EMPTY : this.#bytes.subarray(start, this.#at);
   }
 
-  /** Bytes as a string with a character for each. */
+  /** Reads bytes as a string with one character per byte. */
   key(): string {
     return latin1Slice.call(this.#bytes, this.#pass(), this.#at);
   }
@@ -109,7 +109,7 @@ export class FieldReader {
     throw unreadable("a number has more than 64 bits");
   }
 
-  /** Moves past the value that belongs to a tag. */
+  /** Skips the value that follows a tag. */
   skip(tag: number): void {
     const wireType = tag & 7;
     if (tag < 8) throw unreadable(`there is no tag ${tag}`);
@@ -120,7 +120,7 @@ export class FieldReader {
     else throw unreadable(`there is no wire type ${wireType}`);
   }
 
-  /** Moves past a length and so many bytes. @returns where these begin. */
+  /** Skips a length-delimited value. @returns the offset of its first byte. */
   #pass(): number {
     const end = this.end();
     const start = this.#at;
@@ -136,35 +136,35 @@ export class FieldReader {
 }
 
 /**
- * Writes from the end to the beginning: the length of a message within another is known when it is to be written. Each message lies in
- * front of the one before.
+ * Writes back to front, so that a submessage's length is known by the time it must be written. Each message lies in
+ * front of the previous one in the buffer.
  */
 class FieldWriter {
   #buffer = Buffer.allocUnsafeSlow(SHARED_BYTES);
   #memory = this.#buffer.buffer;
-  /** Where the present message ends. */
+  /** Where the current message ends. */
   #end = SHARED_BYTES;
   #at = SHARED_BYTES;
   #gapBytes = 0;
 
   begin(): void {
-    // A large buffer is not used again: a short message that is kept would keep all of it in memory.
+    // A large buffer is not reused, since retaining one short message would retain all of it.
     if (this.#buffer.length > SHARED_BYTES) this.#at = 0;
     this.#end = this.#at;
     this.#gapBytes = 0;
   }
 
-  /** How many bytes of the present message were written, with its gaps. */
+  /** The bytes written of the current message, including its gaps. */
   get length(): number {
     return this.#end - this.#at + this.#gapBytes;
   }
 
-  /** The present message, which is the caller's to keep. */
+  /** The current message, which the caller owns. */
   toBuffer(): Buffer {
     return this.length === 0 ? EMPTY : this.#buffer.subarray(this.#at, this.#end);
   }
 
-  /** The same as plain bytes, which take less time to make. */
+  /** Like {@link toBuffer}, but as a Uint8Array, which is cheaper to create. */
   toBytes(): Uint8Array {
     return new Uint8Array(this.#memory, this.#at, this.#end - this.#at);
   }
@@ -179,12 +179,12 @@ class FieldWriter {
     this.#gapBytes += gap.bytes;
   }
 
-  /** Makes room for so many bytes at once, so that a long message is not moved again and again. */
+  /** Reserves capacity up front, so that a long message is not moved repeatedly. */
   reserve(bytes: number): void {
     if (bytes > this.#at) this.#move(bytes);
   }
 
-  /** Makes a field of the last `length` bytes that were written. */
+  /** Wraps the last `length` bytes written in a field. */
   enclose(tag: number, length: number): void {
     this.int(tag, length);
   }
@@ -237,14 +237,14 @@ class FieldWriter {
     this.#room(bytes.length).set(bytes, this.#at);
   }
 
-  /** Makes room for so many bytes before what is written, and moves there. */
+  /** Claims `bytes` bytes in front of what is written, and moves the cursor there. */
   #room(bytes: number): Buffer {
     this.reserve(bytes);
     this.#at -= bytes;
     return this.#buffer;
   }
 
-  /** Moves the present message to a buffer with room for so many more bytes. */
+  /** Moves the current message to a buffer with capacity for `bytes` more bytes. */
   #move(bytes: number): void {
     const written = this.toBytes();
     this.#buffer = Buffer.allocUnsafeSlow(Math.max(SHARED_BYTES, 2 * written.length + bytes + SPARE_BYTES));

@@ -1,7 +1,7 @@
 import { ENUMS, type Fields, MESSAGES, type Message, type MessageName, ONEOFS } from "./messages.ts";
 import { EMPTY, FieldReader, Gap, LENGTH_DELIMITED, unreadable, VARINT, writer } from "./protobuf-fields.ts";
 
-/* Reads and writes the messages of `messages.ts` in the encoding of Protocol Buffers. */
+/* Encodes and decodes the messages of `messages.ts` as protobuf. */
 
 /** A field as the functions below need it. */
 interface Field {
@@ -9,11 +9,11 @@ interface Field {
   readonly number: number;
   readonly type: string;
   readonly isRepeated: boolean;
-  /** The field's number and how its values are written. */
+  /** The field's number and wire type. */
   readonly tag: number;
   /** The names of the values of an enum. */
   readonly names: readonly string[] | undefined;
-  /** The type of a message within the message. */
+  /** The type of a submessage. */
   readonly message: MessageType | undefined;
   /** Whether it belongs to the message's `oneof`. */
   readonly isOneof: boolean;
@@ -22,7 +22,7 @@ interface Field {
 interface MessageType {
   readonly fields: readonly Field[];
   readonly byNumber: ReadonlyMap<number, Field>;
-  /** What a field has that is not sent. */
+  /** The values of absent fields. */
   readonly defaults: Readonly<Record<string, unknown>>;
   readonly repeated: readonly string[];
 }
@@ -39,7 +39,7 @@ function typeOf(name: string): MessageType {
   const defaults: Record<string, unknown> = {};
   const repeated: string[] = [];
   const type = { fields, byNumber, defaults, repeated };
-  // Before its fields are looked at: a message may hold others of its own type.
+  // Register it before resolving its fields, since a message type may be recursive.
   types.set(name, type);
   for (const [field, [number, given]] of Object.entries(MESSAGES[name as MessageName]) as [
     string,
@@ -70,8 +70,8 @@ export function tagsOf<Name extends MessageName>(name: Name): Readonly<Record<ke
 // ---- reading
 
 /**
- * Reads a message. What it holds as bytes shares the memory of `bytes`.
- * @throws EtcdError when these are no bytes of such a message.
+ * Decodes a message. Its bytes fields share memory with `bytes`.
+ * @throws EtcdError if the message is malformed.
  */
 export function decode<Name extends MessageName>(name: Name, bytes: Uint8Array): Message<Name> {
   return readMessage(new FieldReader(bytes), typeOf(name), bytes.length, 0) as Message<Name>;
@@ -88,7 +88,7 @@ function emptyMessage({ defaults, repeated }: MessageType): Decoded {
   return message;
 }
 
-/** @param message what was read of it before: a message that is sent twice is merged. */
+/** @param message what was decoded so far: a submessage that occurs twice is merged. */
 function readMessage(
   reader: FieldReader,
   type: MessageType,
@@ -153,8 +153,8 @@ function readValue(reader: FieldReader, { type, names, message }: Field, depth: 
 // ---- writing
 
 /**
- * Writes a message. The bytes are the caller's to keep.
- * @param expectedBytes about how long it is, if it is long.
+ * Encodes a message. The caller owns the result.
+ * @param expectedBytes a size hint for long messages.
  */
 export function encode<Name extends MessageName>(name: Name, message: Fields<Name>, expectedBytes = 0): Buffer {
   writer.begin();

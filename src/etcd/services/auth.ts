@@ -20,7 +20,7 @@ export interface AuthShared {
   readonly passwords: Passwords;
 }
 
-/** The service Auth of a member. The cluster gets hashes in the place of passwords. */
+/** A member's Auth service. The cluster receives only hashes, never passwords. */
 export function authService(member: Member, shared: AuthShared, listings: Listings): UnaryMethods {
   const { tokens, passwords, lessor } = shared;
   const change = changer(member);
@@ -92,14 +92,16 @@ function changer(member: Member) {
       return response;
     } catch (error) {
       if (onChange === undefined || !(error instanceof RaftError && error.outcome === "unknown")) throw error;
-      // Only for root: otherwise anybody could log users out while there is no leader.
+      // Only for root: otherwise anyone could log users out while there is no leader.
       await authorize(member, user, "root", "local").then(onChange, () => {});
       throw error;
     }
   };
 }
 
-/** Checks a password and issues a token. The request's own token is ignored: clients send their expired one along. */
+/**
+ * Checks a password and issues a token. The request's own token is ignored, since clients still send their expired one.
+ */
 async function logIn(
   member: Member,
   { tokens, passwords }: AuthShared,
@@ -122,7 +124,10 @@ async function logIn(
   }
 }
 
-/* The checks below precede the proposal. In the state machine they would change the results of entries that earlier versions have logged. */
+/*
+ * The checks below run before the proposal. In the state machine they would change the results of entries logged by
+ * earlier versions.
+ */
 
 /** @throws EtcdError when a request names a user or role that the store cannot hold. */
 function checkNames(method: MethodName, request: Uint8Array): void {

@@ -4,10 +4,10 @@ import type { Fields } from "../proto/messages.ts";
 import { encode } from "../proto/protobuf.ts";
 import type { UnaryMethods } from "../transport/call.ts";
 
-/** The version of etcd that clients are told. Some choose by it what they use. */
+/** The etcd version reported to clients. Some use it to select features. */
 export const ETCD_VERSION = "3.5.21";
 
-/** The service Cluster of a member. */
+/** A member's Cluster service. */
 export function clusterService(member: Member, members: () => Fields<"Member">[]): UnaryMethods {
   return {
     async MemberList(_, user) {

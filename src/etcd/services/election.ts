@@ -5,7 +5,7 @@ import { decode, encode } from "../proto/protobuf.ts";
 import { Client, type Method, type UnaryMethods } from "../transport/call.ts";
 import { type Backing, type Place, Queue } from "./queue.ts";
 
-/** The service Election, but for its stream. */
+/** The unary methods of the Election service. */
 export function electionService(backing: Backing): UnaryMethods {
   return {
     async Campaign(bytes, user, client) {
@@ -33,7 +33,7 @@ export function electionService(backing: Backing): UnaryMethods {
   };
 }
 
-/** The method Observe: tells who leads, each time that this or the leader's value changes. */
+/** The Observe method: reports the leader whenever it or its value changes. */
 export function observeMethod(backing: Backing, tokens: Tokens): Method {
   return (call) => {
     const client = new Client();

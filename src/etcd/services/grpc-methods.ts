@@ -7,7 +7,7 @@ import type { Services } from "./services.ts";
 
 /** How often a stream that needs a leader checks that its member has one, in milliseconds. */
 const LOOK_MS = 300;
-/** The stream ends after so many checks in a row without a leader. */
+/** The stream ends after this many consecutive checks without a leader. */
 const MAX_MISSES = 3;
 
 /** The packages of the services that are not in the main one. */
@@ -20,7 +20,7 @@ const PACKAGES: Readonly<Record<string, string>> = {
 /** The streaming methods that take any number of messages. The others take exactly one. */
 const BIDIRECTIONAL = new Set(["Watch/Watch", "Lease/LeaseKeepAlive"]);
 
-/** All methods of a member, as gRPC serves them, by their paths. */
+/** All gRPC methods of a member, by path. */
 export function grpcMethods(member: Member, tokens: Tokens, { unary, streams }: Services): Map<string, Method> {
   const methods = new Map<string, Method>();
   for (const [name, method] of unary) methods.set(pathOf(name), unaryMethod(member, tokens, method));
@@ -33,7 +33,7 @@ function pathOf(name: string): string {
   return `/${PACKAGES[name.slice(0, name.indexOf("/"))] ?? "etcdserverpb"}.${name}`;
 }
 
-/** Whether the client wants an error at once when the member has no leader, and not to wait for one. */
+/** Whether the client wants to fail fast, rather than wait, when the member has no leader. */
 export function needsLeader(headers: { readonly [name: string]: unknown }): boolean {
   return headers["hasleader"] === "true";
 }

@@ -2,7 +2,10 @@ import { EtcdError, errorOf } from "../errors.ts";
 import { decode, encode } from "../proto/protobuf.ts";
 import type { Method, UnaryMethods } from "../transport/call.ts";
 
-/* The service grpc.health.v1.Health, by which tools see that a server of gRPC is there. As in etcd it tells nothing of the member. */
+/*
+ * The grpc.health.v1.Health service, which tools use to check that a gRPC server is up. As in etcd, it does not reflect
+ * the member's health.
+ */
 
 /** @throws EtcdError when a client asks for anything but the server as a whole. */
 function check(request: Uint8Array): Uint8Array {
@@ -11,10 +14,10 @@ function check(request: Uint8Array): Uint8Array {
   return encode("HealthCheckResponse", { status: "SERVING" });
 }
 
-/** The service Health, but for its stream. */
+/** The unary methods of the Health service. */
 export const healthService: UnaryMethods = { Check: async (bytes) => check(bytes) };
 
-/** The method Watch of Health: says it once, since it does not change. */
+/** Health's Watch method. It sends the status once, since that never changes. */
 export const watchHealth: Method = (call) => ({
   onMessage(request) {
     try {

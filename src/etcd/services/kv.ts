@@ -6,10 +6,10 @@ import { checkKey, checkPutRequest, checkRangeRequest, checkTxnRequest } from ".
 import { isReadOnly } from "../store/txn.ts";
 import type { Client, Outgoing, UnaryMethods } from "../transport/call.ts";
 
-/** A longer transaction takes milliseconds to validate, which a client without a token does not get. */
+/** A larger transaction takes milliseconds to validate, so the client must authenticate first. */
 const LARGE_TXN_BYTES = 64 << 10;
 
-/** The service KV of a member. */
+/** A member's KV service. */
 export function kvService(member: Member) {
   return {
     Range(request, user, client) {
@@ -59,7 +59,7 @@ function txn(member: Member, request: Uint8Array, user: string, client: Client):
   return member.read("Txn", asked, isLocal ? "local" : "linearizable");
 }
 
-/** Compacts the history up to a revision, as a client would, and removes it. @throws EtcdError */
+/** Compacts the history up to a revision, as a client would, and purges it. @throws EtcdError */
 export async function compactTo(member: Member, revision: number): Promise<void> {
   await member.propose("Compact", encode("CompactionRequest", { revision }), null);
   await member.purger.purge(member, revision);

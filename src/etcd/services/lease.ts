@@ -18,20 +18,22 @@ const MAX_TTL = 9_000_000_000;
 
 let lastID = 0n;
 
-/** An id for a new lease. It is greater than all before, those of earlier processes too, so that lists of leases have the order of their grants. */
+/**
+ * An id for a new lease. Ids increase, also across processes, so that leases are listed in the order of their grants.
+ */
 function nextID(): bigint {
   const now = BigInt(wallNow()) << 20n;
   lastID = now > lastID ? now : lastID + 1n;
   return lastID;
 }
 
-/** The service Lease of a member, but for its stream. */
+/** The unary methods of a member's Lease service. */
 export function leaseService(member: Member, lessor: Lessor, listings: Listings) {
   const timeToLive = async (bytes: Uint8Array, user: string) => {
     const response = await member.query("LeaseTimeToLive", bytes, user);
     const { ID, TTL, grantedTTL } = decode("LeaseTimeToLiveResponse", response);
     if (TTL < 0) return response;
-    // A field that is appended to a message belongs to it.
+    // A field appended to an encoded message becomes part of it.
     const left = encode("LeaseTimeToLiveResponse", { TTL: lessor.left(ID) ?? grantedTTL });
     return Buffer.concat([response, left]);
   };
@@ -68,7 +70,7 @@ export function leaseService(member: Member, lessor: Lessor, listings: Listings)
   } satisfies UnaryMethods;
 }
 
-/** The method LeaseKeepAlive: each message renews a lease. The responses have the order of the requests. */
+/** The LeaseKeepAlive method: each message renews a lease. Responses are sent in request order. */
 export function keepAliveMethod(member: Member, lessor: Lessor, tokens: Tokens): Method {
   const renewals = new Renewals(member, lessor);
   return (call) => {

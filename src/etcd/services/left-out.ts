@@ -2,7 +2,7 @@ import { EtcdError } from "../errors.ts";
 
 const FIXED = "the members of a cluster are fixed: start a new one with the number of members that you need";
 
-/** The methods of etcd that flotilla does not have, and what to do instead. */
+/** The etcd methods that flotilla does not implement, and what to do instead. */
 const LEFT_OUT: Readonly<Record<string, string>> = {
   "Cluster/MemberAdd": FIXED,
   "Cluster/MemberRemove": FIXED,
@@ -12,7 +12,7 @@ const LEFT_OUT: Readonly<Record<string, string>> = {
   "Maintenance/Downgrade": "there is no earlier version of the store to go back to",
 };
 
-/** @param path such as "/etcdserverpb.Cluster/MemberAdd", or that of the JSON gateway. */
+/** @param path such as "/etcdserverpb.Cluster/MemberAdd", or the JSON gateway's path. */
 export function unimplemented(path: string): EtcdError {
   const advice = LEFT_OUT[path.slice(path.indexOf(".") + 1)];
   return new EtcdError("UNIMPLEMENTED", `flotilla does not have ${path}${advice === undefined ? "" : `: ${advice}`}`);

@@ -12,7 +12,10 @@ const MAX_ACTIVE = 4;
 export class Listings {
   readonly #slots = new Semaphore(MAX_ACTIVE);
 
-  /** Calls `build` when a slot is free and the client is reading. @throws EtcdError when the client has gone by then. */
+  /**
+   * Calls `build` when a slot is free and the client is reading. @throws EtcdError if the client has disconnected by
+   * then.
+   */
   async build(client: Client, build: () => Promise<Uint8Array>): Promise<Uint8Array> {
     for (;;) {
       await client.drained();

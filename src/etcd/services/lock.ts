@@ -2,7 +2,7 @@ import { decode, encode } from "../proto/protobuf.ts";
 import type { UnaryMethods } from "../transport/call.ts";
 import { type Backing, Queue } from "./queue.ts";
 
-/** The service Lock: a client that has the lock is told the key that it holds it with, and unlocks by that key. */
+/** The Lock service: a client that acquires the lock receives the key that represents it, and unlocks with that key. */
 export function lockService(backing: Backing): UnaryMethods {
   return {
     async Lock(bytes, user, client) {

@@ -8,7 +8,7 @@ import type { Client, UnaryMethods } from "../transport/call.ts";
 import { ETCD_VERSION } from "./cluster.ts";
 import { purge } from "./kv.ts";
 
-/** The service Maintenance of a member. */
+/** A member's Maintenance service. */
 export function maintenanceService(member: Member): UnaryMethods {
   return {
     async Status(bytes, user) {
@@ -33,7 +33,7 @@ export function maintenanceService(member: Member): UnaryMethods {
       const header = member.header(await member.revision());
       return encode("AlarmResponse", { header, alarms: runAlarm(member.alarms, request) });
     },
-    /** Removes what was compacted. The stores use that space again, and do not become smaller. */
+    /** Purges compacted versions. The stores reuse the space, but do not shrink. */
     async Defragment(_, user) {
       await authorize(member, user, "root");
       await purge(member);
@@ -63,10 +63,10 @@ function runAlarm(alarms: Alarms, { action, ...alarm }: Message<"AlarmRequest">)
   }
 }
 
-/** With this no hash is 0, as which clients would take it for missing. */
+/** Keeps the hash of an empty store from being 0, which clients would treat as missing. */
 const SEED = 1;
 
-/** The hash of all versions up to a revision, as this member has them. 0: the present. */
+/** The hash of this member's versions up to a revision; 0 means the current revision. */
 async function hashOf(member: Member, given: number, user: string, client: Client): Promise<Fields<"HashKVResponse">> {
   await authorize(member, user, "root", "local");
   const { present, compacted, touch, release } = await member.holdHistory(client.signal);

@@ -4,10 +4,10 @@ import { decode, encode } from "../proto/protobuf.ts";
 import type { KeyRange } from "../store/key-index.ts";
 import { type Client, type Method, type UnaryMethod, whole } from "../transport/call.ts";
 
-/** The lease of a client that names none, in seconds. As in etcd, nobody renews it. */
+/** The TTL of the lease granted to a client that supplies none, in seconds. As in etcd, it is never renewed. */
 const DEFAULT_TTL = 60;
 
-/** The methods of etcd by which a queue reads and changes the keys. */
+/** The etcd methods through which a queue reads and changes keys. */
 export interface Backing {
   readonly Range: UnaryMethod;
   readonly DeleteRange: UnaryMethod;
@@ -16,7 +16,7 @@ export interface Backing {
   readonly Watch: Method;
 }
 
-/** A client's place in a queue: a key of its own, which exists as long as the client's lease. */
+/** A client's place in a queue: a dedicated key, attached to the client's lease. */
 export interface Place {
   readonly key: string;
   /** The create revision of the key. */
@@ -25,8 +25,9 @@ export interface Place {
 }
 
 /**
- * What locks and elections are made of: each client puts a key below a common name, and the one whose key is the oldest has the lock, or leads.
- * The keys are named as etcd's Go client names them, so clients that do the same by themselves stand in the same queue.
+ * The basis of locks and elections: each client puts a key under a common name, and the one with the oldest key holds
+ * the lock, or leads. Keys are named as in etcd's Go client, so clients that implement the recipe themselves share the
+ * same queue.
  */
 export class Queue {
   readonly #backing: Backing;
@@ -43,12 +44,12 @@ export class Queue {
   }
 
   /**
-   * Takes a place at the end, or finds the one that this lease has already.
-   * @param lease 0n: a new one.
+   * Joins the end of the queue, or finds the place that this lease already has.
+   * @param lease 0n to grant a new one.
    */
   async join(lease: bigint, value: Uint8Array): Promise<Place> {
     const ID = lease === 0n ? await this.#grant() : lease;
-    // As Go writes a number of 64 bits with a sign.
+    // As Go formats a signed 64-bit integer.
     const key = this.#keys.key + BigInt.asIntN(64, ID).toString(16);
     const { header, succeeded, responses } = await this.#txn({
       compare: [{ target: "CREATE", key, create_revision: 0 }],
@@ -63,8 +64,8 @@ export class Queue {
   }
 
   /**
-   * Waits until nobody is before this place.
-   * @throws EtcdError when the lease of the place ends, or the client goes away; then the place is given up.
+   * Waits until this place is at the front of the queue.
+   * @throws EtcdError if its lease ends or the client disconnects; the place is then released.
    */
   async turn({ key, rev }: Place): Promise<Message<"ResponseHeader"> | undefined> {
     for (;;) {
@@ -83,7 +84,7 @@ export class Queue {
     throw new EtcdError("NOT_FOUND", "the lease ended before it was this client's turn");
   }
 
-  /** Gives up a place. */
+  /** Releases a place. */
   async leave(key: string): Promise<Message<"ResponseHeader"> | undefined> {
     const bytes = await this.#backing.DeleteRange(encode("DeleteRangeRequest", { key }), this.#user, this.#client);
     return decode("DeleteRangeResponse", await whole(bytes)).header;
@@ -96,7 +97,7 @@ export class Queue {
     return succeeded ? header : undefined;
   }
 
-  /** Gives up a place, if it still exists. */
+  /** Releases a place, if it still exists. */
   async resign({ key, rev }: Place): Promise<Message<"ResponseHeader"> | undefined> {
     const compare = [{ target: "CREATE", key, create_revision: rev } as const];
     return (await this.#txn({ compare, success: [{ request_delete_range: { key } }] })).header;
@@ -107,7 +108,7 @@ export class Queue {
     return this.#range({ ...this.#keys, sort_target: "CREATE", sort_order: "ASCEND", limit: 1 });
   }
 
-  /** Waits for the next put below the name. */
+  /** Waits for the next put under the name. */
   nextPlace(revision: number): Promise<Message<"Event"> | undefined> {
     return this.next(this.#keys, revision, "NODELETE");
   }
@@ -118,9 +119,9 @@ export class Queue {
   }
 
   /**
-   * Waits for the next change of keys.
-   * @returns undefined when the history does not have it any more.
-   * @throws EtcdError when the client goes away.
+   * Waits for the next change to `keys`.
+   * @returns undefined if it was compacted.
+   * @throws EtcdError if the client disconnects.
    */
   next(keys: KeyRange, start_revision: number, filter?: "NOPUT" | "NODELETE"): Promise<Message<"Event"> | undefined> {
     const { signal } = this.#client;
@@ -154,7 +155,7 @@ export class Queue {
       });
       signal.addEventListener("abort", onGone);
       if (signal.aborted) onGone();
-      // Only the first event counts, and with fragments it is in a response of bounded size.
+      // Only the first event matters, and fragmentation bounds the size of its response.
       const create_request = { ...keys, start_revision, filters: filter === undefined ? [] : [filter], fragment: true };
       receiver.onMessage(encode("WatchRequest", { create_request }));
     });

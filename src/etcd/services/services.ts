@@ -13,7 +13,7 @@ import { Listings } from "./listings.ts";
 import { lockService } from "./lock.ts";
 import { maintenanceService } from "./maintenance.ts";
 
-/** What a member serves, by the names of service and method, such as "KV/Range". */
+/** A member's methods, keyed by service and method name, such as "KV/Range". */
 export interface Services {
   readonly unary: ReadonlyMap<string, UnaryMethod>;
   readonly streams: ReadonlyMap<string, Method>;

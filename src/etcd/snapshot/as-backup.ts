@@ -13,19 +13,21 @@ import { VERSION } from "../../version.ts";
 import { BoltReader, damaged } from "./bolt-reader.ts";
 import { importedRecords } from "./imported-records.ts";
 
-/** Every page size is a multiple of this, so the remainder of a file's size tells whether a hash follows the database. */
+/**
+ * Every page size is a multiple of this, so the remainder of the file size shows whether a hash follows the database.
+ */
 const SECTOR_BYTES = 512;
 const HASH_BYTES = 32;
 const READ_BYTES = 1 << 20;
-/** The log entry that the imported state stands for: the first after the configuration. */
+/** The log index assigned to the imported state: the first after the configuration. */
 const INDEX = 2;
-/** The beginning of what stands for the cluster's id in the header. */
+/** The prefix of the synthetic cluster id in the header. */
 const ORIGIN = "etcd-snapshot-";
 
 /**
- * Presents a snapshot of etcd as a backup of a cluster with one peer, so that it is restored like any other. Only the ends of the file are
- * read before the parts are. The event loop runs after each part of about 64 KiB.
- * @returns undefined if the file is not a database of bbolt.
+ * Presents an etcd snapshot as a backup of a one-peer cluster, so that it is restored like any other. Only the two ends
+ * of the file are read up front. It yields to the event loop after each part of about 64 KiB.
+ * @returns undefined if the file is not a bbolt database.
  * @throws RaftError `ERR_STORAGE_CORRUPT`, also while the parts are read.
  */
 export async function asBackup(file: FileHandle, signal?: AbortSignal): Promise<OpenBackup | undefined> {
@@ -49,7 +51,7 @@ export async function asBackup(file: FileHandle, signal?: AbortSignal): Promise<
   return { header, parts: partsOf(file, stats, database, signal) };
 }
 
-/** Whether a header is one of {@link asBackup}. */
+/** Whether a header was created by {@link asBackup}. */
 export function isEtcdSnapshot({ cluster }: BackupHeader): boolean {
   return cluster.startsWith(ORIGIN);
 }
@@ -68,7 +70,8 @@ async function* partsOf(
       signal?.throwIfAborted();
     }
   } finally {
-    // A running etcd reuses pages, so a change explains any damage, and may also go unnoticed.
+    // A running etcd reuses pages, so a concurrent change explains any corruption, and may also cause some that goes
+    // undetected.
     await checkUnchanged(file, stats);
   }
 }

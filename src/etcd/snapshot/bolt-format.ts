@@ -29,10 +29,10 @@ export const IS_BUCKET = 1;
 export const MAGIC = 0xed0cdaed;
 export const VERSION = 2;
 
-/** What a bucket has under a key. */
+/** A key and its value in a bucket. */
 export type Entry<Bytes = Uint8Array> = readonly [key: Bytes, value: Bytes];
 
-/** The checksum that belongs to the content of a meta page: FNV-1a of 64 bits. */
+/** The checksum of a meta page's content: 64-bit FNV-1a. */
 export function checksumOf(meta: Uint8Array): bigint {
   let hash = 0xcbf29ce484222325n;
   for (const byte of meta.subarray(0, 56)) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);

@@ -13,7 +13,9 @@ import {
   VERSION,
 } from "./bolt-format.ts";
 
-/** Where the second meta page may be, from 512 bytes to 16 MiB. They are tried when the first one cannot tell. */
+/**
+ * The possible offsets of the second meta page, from 512 bytes to 16 MiB. They are tried if the first one is invalid.
+ */
 const PAGE_SIZES = Array.from({ length: 16 }, (_, at) => 512 << at);
 
 interface Meta {
@@ -24,14 +26,15 @@ interface Meta {
 }
 
 /**
- * Reads a database of bbolt, one page at a time. The reads are synchronous, since a round trip through the thread pool costs several times
- * as much as reading a page. It trusts nothing in the file: whatever is wrong is a RaftError `ERR_STORAGE_CORRUPT` that names the cause.
+ * Reads a bbolt database one page at a time. Reads are synchronous, since a round trip through the thread pool costs
+ * several times as much as reading a page. The file is untrusted: any defect is a RaftError `ERR_STORAGE_CORRUPT` that
+ * names the cause.
  */
 export class BoltReader {
   readonly #descriptor: number;
   readonly #meta: Meta;
 
-  /** @param fileBytes the size of the file. @returns undefined if the file is not one of bbolt. */
+  /** @param fileBytes the size of the file. @returns undefined if it is not a bbolt file. */
   static open(descriptor: number, fileBytes: number): BoltReader | undefined {
     const meta = latestMeta(descriptor);
     if (meta === undefined) return undefined;
@@ -50,7 +53,7 @@ export class BoltReader {
     return this.#meta.pages * this.#meta.pageBytes;
   }
 
-  /** The entries of a bucket in the order of their keys, to be iterated once. Undefined if there is no such bucket. */
+  /** A bucket's entries in key order, to be iterated once. Undefined if there is no such bucket. */
   bucket(name: string): Iterable<Entry<Buffer>> | undefined {
     for (const [key, value] of this.#tree(this.#meta.root)) {
       if (key.toString() !== name) continue;
@@ -86,7 +89,7 @@ export class BoltReader {
   }
 }
 
-/** The error for a database that contradicts itself. */
+/** The error for an inconsistent database. */
 export function damaged(why: string): Error {
   return corrupt(`it is damaged: ${why}`);
 }

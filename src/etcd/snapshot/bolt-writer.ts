@@ -17,7 +17,7 @@ import {
 
 /** A page is written as soon as it is full, so it has at most 257 elements, and their count fits its 16 bits. */
 const PAGE_BYTES = 4_096;
-/** The list of the free pages, of which there are none. */
+/** The free list, which is empty. */
 const FREE_LIST_PAGE = 2;
 /** bbolt cannot rebalance a branch that has fewer children. */
 const MIN_CHILDREN = 2;
@@ -37,7 +37,7 @@ interface Level {
   bytes: number;
 }
 
-/** Writes a database of bbolt: bucket after bucket, and then `end`. It holds one unfinished page for each level of a tree. */
+/** Writes a bbolt database: one bucket at a time, and then `end`. It holds one unfinished page per level of a tree. */
 export class BoltWriter {
   readonly #file: FileHandle;
   #nextPage = FREE_LIST_PAGE + 1;
@@ -47,12 +47,12 @@ export class BoltWriter {
   #runBytes = 0;
   #at = this.#nextPage * PAGE_BYTES;
 
-  /** @param file an empty one. */
+  /** @param file must be empty. */
   constructor(file: FileHandle) {
     this.#file = file;
   }
 
-  /** Writes a bucket. @param entries in the order of their keys. Buckets must come in the order of their names. */
+  /** Writes a bucket. @param entries in key order. Buckets must be written in name order. */
   async bucket(name: string, entries: Iterable<Entry> | AsyncIterable<Entry>): Promise<void> {
     const root = await this.#tree(entries, 0);
     const value = Buffer.alloc(BUCKET_BYTES);
@@ -107,7 +107,7 @@ export class BoltWriter {
     level.children.push({ key, value: EMPTY, page });
     level.bytes += ELEMENT_BYTES + key.length;
     if (level.bytes <= PAGE_BYTES || level.children.length < 2 * MIN_CHILDREN) return;
-    // Some stay, in case no others follow.
+    // Keep some back, so that the last branch has enough children.
     const full = level.children.splice(0, level.children.length - MIN_CHILDREN);
     for (const child of full) level.bytes -= ELEMENT_BYTES + child.key.length;
     await this.#attach(levels, height + 1, full, 0);
@@ -130,7 +130,7 @@ export class BoltWriter {
     this.#runBytes = 0;
   }
 
-  /** On a disk that is nearly full, a write may take only some of the bytes without an error. */
+  /** On a nearly full disk, a write may be short without an error. */
   async #write(bytes: Buffer, position: number): Promise<void> {
     for (let at = 0; at < bytes.length; ) {
       at += (await this.#file.write(bytes, at, bytes.length - at, position + at)).bytesWritten;
@@ -175,7 +175,7 @@ function page(number: number, kind: number, elements: number, content: Buffer): 
   return written;
 }
 
-/** Where everything is. @param pages how many there are. */
+/** Builds a meta page. @param pages the total number of pages. */
 function meta(root: number, pages: number, transaction: number): Buffer {
   const written = Buffer.alloc(META_BYTES);
   written.writeUInt32LE(MAGIC);

@@ -17,7 +17,7 @@ const KEY_BYTES = 17;
 const SEPARATOR = 0x5f;
 const TOMBSTONE = 0x74;
 
-/** The keys of the last compaction that was begun, and of the last one that was completed. */
+/** The keys of the last scheduled and the last finished compaction. */
 export const SCHEDULED_COMPACTION = "scheduledCompactRev";
 export const FINISHED_COMPACTION = "finishedCompactRev";
 
@@ -38,7 +38,7 @@ export function revisionKey({ revision, change, isDeletion }: Change): Buffer {
   return key;
 }
 
-/** Reads a revision key. Undefined if it is none, or if a number in it is above 2^53 - 1. */
+/** Parses a revision key. Undefined if it is malformed, or contains a number above 2^53 - 1. */
 export function changeOf(key: Buffer): Change | undefined {
   const isDeletion = key[KEY_BYTES] === TOMBSTONE;
   if (key.length !== KEY_BYTES + (isDeletion ? 1 : 0) || key[8] !== SEPARATOR) return undefined;

@@ -31,7 +31,7 @@ export function* importedRecords(database: BoltReader): Generator<StateRecord> {
   yield* records(messagesOf(versions));
 }
 
-/** A compaction is in force once it is scheduled. If etcd has not finished it, versions remain to be purged. */
+/** A compaction takes effect once it is scheduled. If etcd did not finish it, versions remain to be purged. */
 function* compaction(meta: Iterable<Entry<Buffer>>): Generator<StateRecord> {
   let scheduled = -1;
   let finished = -1;

@@ -16,18 +16,21 @@ import { BoltWriter } from "./bolt-writer.ts";
 import { FINISHED_COMPACTION, revisionKey, SCHEDULED_COMPACTION } from "./etcd-layout.ts";
 import { withTemporaryFile } from "./temporary-file.ts";
 
-/* Snapshots in the format of etcd's own store, with which `etcdctl snapshot restore` begins a cluster of etcd. */
+/* Snapshots in etcd's own storage format, from which `etcdctl snapshot restore` can create an etcd cluster. */
 
-/** The size of the pieces that a client is sent, in bytes. */
+/** The size of the chunks sent to a client, in bytes. */
 const BLOB_BYTES = 64 << 10;
-/** How many leases are asked for at a time. */
+/** How many leases are requested at a time. */
 const LEASES = 1_000;
-/** How many snapshots a member writes or sends at a time. Each takes a temporary file of the store's size. Further calls wait. */
+/**
+ * How many snapshots a member writes or sends at a time. Each needs a temporary file as large as the store. Further
+ * calls wait.
+ */
 const MAX_SNAPSHOTS = 2;
-/** The beginning of a hash of bcrypt, the only kind that etcd can check. */
+/** The prefix of a bcrypt hash, the only kind that etcd can verify. */
 const BCRYPT = /^\$2[a-z]?\$/;
 
-/** The method Snapshot: sends the database, and then its hash by SHA-256. */
+/** The Snapshot method: sends the database, followed by its SHA-256. */
 export function snapshotMethod(member: Member, tokens: Tokens): Method {
   const slots = new Semaphore(MAX_SNAPSHOTS);
   return (call) => {
@@ -65,7 +68,7 @@ export function snapshotMethod(member: Member, tokens: Tokens): Method {
   };
 }
 
-/** Writes everything that a member has. @returns the size. */
+/** Writes a member's entire state. @returns the size. */
 async function write(member: Member, database: BoltWriter, signal: AbortSignal): Promise<number> {
   const ask = async <Name extends EtcdQuery[0]>(
     name: Name,
@@ -138,7 +141,7 @@ async function write(member: Member, database: BoltWriter, signal: AbortSignal):
     }
   }
 
-  // With a password that etcd cannot check, root would be locked out there.
+  // If etcd cannot verify root's password, root would be locked out after a restore.
   const isAuthEnabled = (await ask("AuthStatus", {})).enabled && BCRYPT.test(await passwordOf(ROOT));
   await database.bucket("alarm", []);
   await database.bucket("auth", [

@@ -10,10 +10,10 @@ import { asBackup } from "./as-backup.ts";
 import { HEADER_BYTES, MAGIC } from "./bolt-format.ts";
 import { withTemporaryFile } from "./temporary-file.ts";
 
-/** Enough of a file to tell its kind. */
+/** Enough bytes to identify a file's format. */
 const HEAD_BYTES = HEADER_BYTES + 4;
 
-/** What a file is instead, by its first bytes in hexadecimal digits. */
+/** Other file formats, by their first bytes in hexadecimal. */
 const FOREIGN: readonly (readonly [RegExp, string])[] = [
   [/^$/, "it is empty"],
   [/^1f8b/, "it is compressed with gzip; unpack it first"],
@@ -25,11 +25,11 @@ const FOREIGN: readonly (readonly [RegExp, string])[] = [
 ];
 
 /**
- * Lends the content of a backup of flotilla or of a snapshot of etcd, told apart by their first bytes. A snapshot needs random access, so
- * one that comes from a pipe is copied to a temporary file first.
+ * Calls `use` with the content of a flotilla backup or an etcd snapshot, distinguished by their first bytes. A snapshot
+ * needs random access, so one from a pipe is first copied to a temporary file.
  * @param source a path, or a stream, which is destroyed at the end.
- * @throws RaftError `ERR_INVALID_OPTION` for a directory; `ERR_STORAGE_CORRUPT`, which names the file and the cause; `ERR_STORAGE_FAILED`
- * if it cannot be read; what `use` throws.
+ * @throws RaftError `ERR_INVALID_OPTION` for a directory; `ERR_STORAGE_CORRUPT`, which names the file and the cause;
+ * `ERR_STORAGE_FAILED` if it cannot be read; whatever `use` throws.
  */
 export async function withSource<Result>(
   source: string | Readable,
@@ -105,7 +105,7 @@ async function* failingWith(
   }
 }
 
-/** An error of the source, with the name of that in its message. */
+/** Adds the source's name to the message of one of its errors. */
 function named(name: string, error: unknown): unknown {
   const what = `${name} cannot be restored`;
   const isDamage = error instanceof RaftError && error.code === "ERR_STORAGE_CORRUPT";

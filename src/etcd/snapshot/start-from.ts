@@ -5,13 +5,14 @@ import { Supervisor } from "../../actors/supervisor.ts";
 import { RaftError } from "../../base/errors.ts";
 import { withSource } from "./source.ts";
 
-/** The module of the state machine, wherever the flotilla that made a backup was installed. */
+/** Matches the state machine's module, wherever the flotilla that wrote the backup was installed. */
 const ETCD_MACHINE = /\/etcd\/machine\.[jt]s$/;
 
 /**
- * Starts a cluster from a snapshot of etcd or a backup. It restores into an empty directory, and opens one that was restored from this file
- * before.
- * @throws RaftError `ERR_INVALID_OPTION` if the directory has other content; as `withSource`, `restore` and `Supervisor.start` do.
+ * Starts a cluster from an etcd snapshot or a backup. It restores into an empty directory, or opens one that was
+ * previously restored from the same file.
+ * @throws RaftError `ERR_INVALID_OPTION` if the directory has other content; the errors of `withSource`, `restore` and
+ * `Supervisor.start`.
  */
 export function startFrom(file: string, options: SupervisorOptions): Promise<Supervisor> {
   return withSource(file, undefined, (backup) => {

@@ -12,21 +12,21 @@ export const ROOT = "root";
 /** Stands for the user of a request whose token is unknown or has expired. While auth is enabled, every such request is refused. */
 export const INVALID_TOKEN = "\0invalid token";
 /**
- * Stands for an anonymous client in a command that earlier versions allowed to "". Their log entries must keep their results when they are replayed,
- * so only this name is refused.
+ * Stands for an anonymous client in a command that earlier versions allowed for "". Their log entries must keep their
+ * results on replay, so only this name is refused.
  */
 export const NO_TOKEN = "\0no token";
 
-/** The longest name of a user or role, in bytes of UTF-8: with its prefix, the longest key of the store. */
+/** The longest user or role name, in UTF-8 bytes. With its prefix, this is the store's maximum key length. */
 export const MAX_NAME_BYTES = 1_199;
-/** When the cached rights of a peer hold more roles and ranges than this, the cache is emptied. */
+/** A peer's rights cache is cleared when it holds more roles and ranges than this. */
 const MAX_CACHED = 200_000;
 
 /** The record of a user. */
 export interface User {
-  /** A hash by scrypt or bcrypt, see `auth/hashing-task.ts`. "": no password matches. */
+  /** A scrypt or bcrypt hash; see `auth/hashing-task.ts`. "": no password matches. */
   readonly password: string;
-  /** In order. */
+  /** Sorted. */
   readonly roles: readonly string[];
   /** The user is identified by certificate only, and cannot be given a password. */
   readonly noPassword?: true;
@@ -34,7 +34,7 @@ export interface User {
 
 export type Permission = Message<"Permission">;
 
-/** Whether a user or role can have this name. The store throws for others, even when it is only read. */
+/** Whether a user or role can have this name. The store throws for other names, even on a read. */
 export function isStorable(name: string): boolean {
   return Buffer.byteLength(name) <= MAX_NAME_BYTES;
 }
@@ -83,7 +83,9 @@ function rightsOf({ index, state }: View, name: string): Rights | undefined {
   return rights;
 }
 
-/** What a user may do, for one request while auth is enabled. Each method throws an EtcdError when the user may not. */
+/**
+ * A user's permissions, for one request while auth is enabled. Each method throws an EtcdError if permission is denied.
+ */
 export class Access {
   readonly #store: View;
   readonly #name: string;
@@ -91,7 +93,7 @@ export class Access {
   #writableLeases: Set<bigint> | undefined;
 
   /**
-   * @param name "": the client has not said who it is.
+   * @param name "" for an anonymous client.
    * @throws EtcdError for {@link INVALID_TOKEN} and {@link NO_TOKEN}.
    */
   constructor(store: View, name: string) {
@@ -101,7 +103,7 @@ export class Access {
     this.#name = name;
   }
 
-  /** The client has a token or a certificate. As in etcd, the name in a certificate need not be that of a user. */
+  /** Requires a token or a certificate. As in etcd, the name in a certificate need not belong to a user. */
   identify(): void {
     if (this.#name === "") throw refusal("userEmpty");
   }
@@ -114,7 +116,10 @@ export class Access {
     if (this.#ranges("WRITE")?.covers(keys) === false) throw refusal("permissionDenied");
   }
 
-  /** Whoever revokes, renews or uses a lease decides when its keys are deleted, and so needs to write all of them. */
+  /**
+   * Revoking, renewing or using a lease determines when its keys are deleted, so it requires write permission on all of
+   * them.
+   */
   writeLease(ID: bigint): void {
     if (ID === 0n || this.#writableLeases?.has(ID)) return;
     this.#checkLease(ID, "WRITE");
@@ -122,12 +127,12 @@ export class Access {
     this.#writableLeases.add(ID);
   }
 
-  /** The user may read all keys of a lease. */
+  /** Requires read permission on all keys of a lease. */
   readLease(ID: bigint): void {
     this.#checkLease(ID, "READ");
   }
 
-  /** The user may read all keys that have a lease. */
+  /** Requires read permission on all keys that have a lease. */
   readLeases(): void {
     for (const ID of this.#store.index.leases.keys()) this.readLease(ID);
   }
@@ -138,7 +143,7 @@ export class Access {
     if (!rights.roles.has(ROOT)) throw refusal("permissionDenied");
   }
 
-  /** Users may read what concerns themselves. */
+  /** Users may read their own record and roles. */
   readUser(name: string): void {
     if (name !== this.#name) this.administrate();
   }

@@ -6,18 +6,18 @@ import { AUTH_ENABLED, AUTH_REVISION, ROLE, USER } from "./records.ts";
 import type { Transaction } from "./transaction.ts";
 import type { View } from "./view.ts";
 
-/* The requests of etcd's service Auth. Passwords come as hashes, which the member has made. */
+/* The requests of etcd's Auth service. Passwords arrive already hashed by the member. */
 
 /**
- * Starts the auth revision, unless the store has one. Changes before this command are not counted: they were logged by a version without that
- * revision, and each peer replays a different number of them.
+ * Initializes the auth revision, unless the store has one. Earlier changes are not counted: they were logged by a
+ * version without that revision, and each peer replays a different number of them.
  */
 export function countAuthChanges({ state }: Transaction): Fields<"CountAuthChangesResponse"> {
   if (state.get(AUTH_REVISION) === undefined) state.put(AUTH_REVISION, 1);
   return {};
 }
 
-/** Ends each command that has changed a user or role. @returns its empty response. */
+/** Completes every command that changes a user or role. @returns its empty response. */
 function changed(transaction: Transaction): Record<string, never> {
   const revision = transaction.state.get(AUTH_REVISION) as number | undefined;
   if (revision !== undefined) transaction.state.put(AUTH_REVISION, revision + 1);
@@ -45,7 +45,9 @@ export function authDisable(transaction: Transaction): Fields<"AuthDisableRespon
   return changed(transaction);
 }
 
-/** Returns the stored hash of the user's password as the token. Only members ask for it, to check the password that a client has sent. */
+/**
+ * Returns the stored hash of the user's password as the token. Only members request it, to verify a client's password.
+ */
 export function authenticate(
   { index, state }: View,
   { name }: Message<"AuthenticateRequest">,
@@ -105,7 +107,7 @@ export function userGrantRole(
 ): Fields<"AuthUserGrantRoleResponse"> {
   const { state } = transaction;
   const user = userOf(state, name);
-  // The role root has every permission, and need not be added before.
+  // The root role has every permission, and need not be created first.
   if (role !== ROOT) roleOf(state, role);
   if (user.roles.includes(role)) return {};
   state.put(USER + name, { ...user, roles: [...user.roles, role].sort() });

@@ -4,7 +4,10 @@ import { COMPACTION, type Compaction } from "./records.ts";
 import type { Transaction } from "./transaction.ts";
 import { type Found, keepVersions, nextRecords } from "./versions.ts";
 
-/** Makes all revisions before one unreadable. Their records stay in the store until {@link purge} removes them. */
+/**
+ * Makes all revisions before the given one unreadable. Their records stay in the store until {@link purge} removes
+ * them.
+ */
 export function compact(
   { index, state }: Transaction,
   { revision }: Message<"CompactionRequest">,
@@ -16,17 +19,18 @@ export function compact(
   return {};
 }
 
-/** What earlier versions of flotilla have stored: they went from key to key, and `next` was a key. */
+/** The format stored by earlier versions of flotilla, which purged key by key, with `next` as a key. */
 interface OldCompaction {
   readonly next: string | undefined;
 }
 
 /**
- * Removes some of the versions that do not survive a compaction. It goes from record to record, so that each is written once for all
- * versions that it loses. `more`: there are others, from the record `next` on.
+ * Removes some of the versions that do not survive a compaction. It proceeds record by record, so that each is
+ * rewritten only once. `more` means that others remain, starting at the record `next`.
  *
- * The request's revision is that of any compaction so far, since readers may still need what a later one has made unreadable. Without it,
- * as in the logs of earlier versions, the purge is that of the last compaction, and goes on where the store says.
+ * The request's revision may be that of any past compaction, since readers may still need what a later one has made
+ * unreadable. Without a revision, as in the logs of earlier versions, it purges the last compaction and resumes from
+ * the position in the store.
  */
 export function purge(transaction: Transaction, request: Message<"PurgeRequest">): Fields<"PurgeResponse"> {
   const { index, state } = transaction;

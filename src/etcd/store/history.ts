@@ -9,18 +9,20 @@ import { type Found, MAX_BYTES, MAX_VERSIONS, recordOf, recordsFrom } from "./ve
 import type { View } from "./view.ts";
 
 /*
- * The history as events, for watchers. Each query looks at a bounded part of it. A revision that is larger than that is long: it is
- * measured by `eventSizes`, and then read by `eventsPage`.
+ * The history as events, for watchers. Each query reads a bounded part of it. A revision that exceeds the bound is
+ * "long": it is measured by `eventSizes`, and then read by `eventsPage`.
  *
- * The queries read all that was not purged. It is the member that refuses a watch from before the last compaction.
+ * The queries read everything that has not been purged. It is the member that refuses a watch from before the last
+ * compaction.
  */
 
 type WatchRequest = Message<"WatchCreateRequest">;
 
 /**
- * The events of whole revisions, from one on. The revision in the header is the last that the answer covers. There are none with
- * `fragment`, which says that the first revision is long, or with `compact_revision`: those that it covers were purged. For the start revision 0
- * the answer only tells the last compaction.
+ * The events of whole revisions, from the start revision on. The header's revision is the last one that the response
+ * covers. There are no events if `fragment` is set, which means that the first revision is long, or if
+ * `compact_revision` is, which means that they were purged. For start revision 0, the response reports only the last
+ * compaction.
  */
 export function changes(view: View, request: WatchRequest): Fields<"WatchResponse"> {
   const { start_revision, prev_kv } = request;
@@ -57,8 +59,8 @@ export function changes(view: View, request: WatchRequest): Fields<"WatchRespons
 }
 
 /**
- * The lengths of the next events of a long revision, and the request for the others. It reads no previous values.
- * @throws EtcdError when the revision was purged.
+ * The lengths of the next events of a long revision, and the request for the rest. It reads no previous values.
+ * @throws EtcdError if the revision was purged.
  */
 export function eventSizes(view: View, request: Message<"EventsRequest">): Fields<"EventSizesResponse"> {
   const watch = request.watch as WatchRequest;
@@ -79,8 +81,9 @@ export function eventSizes(view: View, request: Message<"EventsRequest">): Field
 }
 
 /**
- * The next events of a long revision as fields of a WatchResponse, and the request for the others. The request's `bytes` are still missing.
- * @throws EtcdError when the revision was purged, or the previous values.
+ * The next events of a long revision as fields of a WatchResponse, and the request for the rest. The request's `bytes`
+ * is the length still to be read.
+ * @throws EtcdError if the revision or the previous values were purged.
  */
 export function eventsPage(view: View, request: Message<"EventsRequest">): Fields<"PageResponse"> {
   const watch = request.watch as WatchRequest;
@@ -104,15 +107,18 @@ export function eventsPage(view: View, request: Message<"EventsRequest">): Field
   return { data: encode("WatchResponse", { events }), next };
 }
 
-/** Whether a watcher's filters let events of a type pass. */
+/** Whether events of a type pass a watcher's filters. */
 export function passes(type: Message<"Event">["type"], { filters }: Pick<WatchRequest, "filters">): boolean {
   return !filters.includes(type === "PUT" ? "NOPUT" : "NODELETE");
 }
 
-/** A step takes a few versions even if they are large, up to these bytes: etcd's clients expect their events in one response. */
+/**
+ * A step includes a few versions even if they are large, up to this size: etcd's clients expect their events in one
+ * response.
+ */
 const FEW = { versions: 16, bytes: 16 << 20 } as const;
 
-/** How much one query has read, and how long its answer is. */
+/** How much one query has read, and the size of its response. */
 class Step {
   answerBytes = 0;
   #versions = 0;
@@ -144,7 +150,7 @@ function* versionsFrom({ state }: View, revision: number, { record = "", place =
   }
 }
 
-/** The version that one has replaced, unless a purge may have removed it. */
+/** The version that this one replaced, unless a purge may have removed it. */
 function previous({ index }: View, { key, mod_revision }: Version): Version | undefined {
   return mod_revision > index.purged ? index.at(key, after(mod_revision - 1)) : undefined;
 }

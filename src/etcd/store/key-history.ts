@@ -1,4 +1,4 @@
-/** A version of a key, without its value: that is in its record in the store. */
+/** A version of a key, without its value, which stays in the store. */
 export interface Version {
   /** The versions of a key share one string. */
   key: string;
@@ -7,7 +7,7 @@ export interface Version {
   /** Counts the versions since the key was created. 0: this one is the tombstone. */
   readonly version: number;
   readonly lease: bigint;
-  /** The size of its message in the store. */
+  /** The size of its encoded message in the store. */
   readonly bytes: number;
   /** Its position among the changes of its revision, from 0. The index sets it. */
   change: number;
@@ -23,18 +23,18 @@ export interface Position {
   readonly change: number;
 }
 
-/** The position at which all changes of a revision were made. */
+/** The position after all changes of a revision. */
 export function after(revision: number): Position {
   return { revision: revision + 1, change: 0 };
 }
 
 /**
- * The version of a key at a position; undefined when there was no such key.
- * @param versions of one key, the oldest first.
+ * The version of a key at a position; undefined if the key did not exist then.
+ * @param versions of one key, oldest first.
  */
 export function versionAt(versions: readonly Version[], position: Position): Version | undefined {
   let high = versions.length;
-  // Most reads are of the present.
+  // Most reads are of the current revision.
   let low = isBefore(versions[high - 1] as Version, position) ? high : 0;
   while (low < high) {
     const middle = (low + high) >>> 1;

@@ -7,17 +7,17 @@ export interface Lease {
   readonly keys: Set<string>;
 }
 
-/** Which keys a request means: etcd's `key` and `range_end`. */
+/** The keys that a request addresses: etcd's `key` and `range_end`. */
 export interface KeyRange {
   readonly key: string;
-  /** "": only `key`. "\0": all from `key` on. Else those before it. */
+  /** "": only `key`. "\0": all keys from `key` on. Otherwise the exclusive end of the range. */
   readonly range_end: string;
 }
 
-/** Greater than any key: none has such a character. */
+/** Greater than any key, since no key contains this character. */
 const BEHIND_ALL_KEYS = "\uffff";
 
-/** The first key of a range, and the first behind it. */
+/** The inclusive start and exclusive end of a range. */
 export function boundsOf({ key, range_end }: KeyRange): Bounds {
   if (range_end === "") return [key, `${key}\0`];
   return [key, range_end === "\0" ? BEHIND_ALL_KEYS : range_end];
@@ -29,8 +29,8 @@ export function isWithin(key: string, { key: first, range_end }: KeyRange): bool
 }
 
 /**
- * An index in memory of all keys with their versions since the last compaction, and of the leases, so that only values are read from the store.
- * It is built from the records in the store when the peer starts.
+ * An in-memory index of the leases, and of all keys with their versions since the last compaction, so that only values
+ * are read from the store. It is rebuilt from the store when the peer starts.
  */
 export class KeyIndex {
   /** The revision of the last change. An empty etcd has 1. */
@@ -38,28 +38,28 @@ export class KeyIndex {
   /** The revision of the last compaction: earlier ones are unreadable. -1: there was none. */
   compacted = -1;
   /**
-   * No purge has gone beyond this revision, so the store still has all that it takes to read this one and later ones. Readers that began
-   * before a compaction go on by it. It is not replicated, and no command depends on it.
+   * No purge has gone beyond this revision, so the store can still serve it and all later ones. Readers that started
+   * before a compaction rely on it. It is not replicated, and no command depends on it.
    */
   purged = -1;
   /** The size of all versions in the store, in bytes. */
   bytes = 0;
-  /** Whether auth is enabled, so that only users may do anything. */
+  /** Whether auth is enabled. */
   isAuthEnabled = false;
-  /** In the order in which they were granted. */
+  /** In grant order. */
   readonly leases = new Map<bigint, Lease>();
-  /** How many leases were revoked since the peer has built this index. */
+  /** How many leases were revoked since the peer built this index. */
   revocations = 0;
   readonly #keys = new KeyTree();
   /** How many changes the last revision has. */
   #changes = 0;
 
-  /** The version of a key at a position; undefined when there was no such key. */
+  /** The version of a key at a position; undefined if the key did not exist then. */
   at(key: string, position = after(this.revision)): Version | undefined {
     return this.#keys.at(key, position);
   }
 
-  /** Calls `visit` for the keys of a range at a position, in their order or against it, until it returns false. */
+  /** Calls `visit` for the keys of a range at a position, in ascending or descending order, until it returns false. */
   visit(keys: KeyRange, position: Position, isDescending: boolean, visit: (version: Version) => boolean): void {
     if (keys.range_end !== "") {
       this.#keys.visit(boundsOf(keys), position, isDescending, visit);
@@ -69,7 +69,7 @@ export class KeyIndex {
     if (version !== undefined) visit(version);
   }
 
-  /** The versions of the keys of a range at a position, in the order of the keys. */
+  /** The versions of the keys of a range at a position, in key order. */
   within(keys: KeyRange, position = after(this.revision)): Version[] {
     const found: Version[] = [];
     this.visit(keys, position, false, (version) => found.push(version) > 0);
@@ -95,8 +95,8 @@ export class KeyIndex {
   }
 
   /**
-   * Whether a version survives a compaction: later ones do, and of each key the one that is in force then. Tombstones of the compacted
-   * revision do too, for a watch may begin with that revision.
+   * Whether a version survives a compaction. Later versions do, and so does each key's version as of that revision.
+   * Tombstones of the compacted revision survive too, since a watch may start there.
    */
   survives({ key, mod_revision, version }: Version, compacted: number): boolean {
     if (mod_revision > compacted) return true;

@@ -3,7 +3,7 @@ import { type Position, type Version, versionAt } from "./key-history.ts";
 /** A leaf with more keys is split in two. It is small enough for cheap insertions, and large enough for few leaves. */
 const MAX_KEYS_PER_LEAF = 256;
 
-/** The versions of one key, the oldest first. There is at least one. */
+/** The versions of one key, oldest first. Never empty. */
 interface History {
   readonly key: string;
   versions: Version[];
@@ -11,32 +11,34 @@ interface History {
 }
 
 interface Leaf {
-  /** In the order of their keys. There is at least one. */
+  /** In key order. Never empty. */
   readonly histories: History[];
-  /** How many of the keys exist at present. */
+  /** How many of the keys currently exist. */
   live: number;
   /** No key of the leaf has changed after this revision. So `live` is also the count at any later one. */
   changedAt: number;
 }
 
-/** The first key of a range, and the first behind it. */
+/** The inclusive start and exclusive end of a range. */
 export type Bounds = readonly [first: string, end: string];
 
 /**
- * All keys with their versions, in order: a B+ tree of two levels. Every page of a range reports the count of the whole range, so the
- * leaves count their keys.
+ * All keys with their versions, in order: a two-level B+ tree. Every page of a range reports the count of the whole
+ * range, so the leaves count their keys.
  */
 export class KeyTree {
   readonly #histories = new Map<string, History>();
   readonly #leaves: Leaf[] = [];
 
-  /** The version of a key at a position; undefined when there was no such key. */
+  /** The version of a key at a position; undefined if the key did not exist then. */
   at(key: string, position: Position): Version | undefined {
     const history = this.#histories.get(key);
     return history && versionAt(history.versions, position);
   }
 
-  /** Calls `visit` for the keys that existed at a position, in their order or against it, until it returns false. */
+  /**
+   * Calls `visit` for the keys that existed at a position, in ascending or descending order, until it returns false.
+   */
   visit(bounds: Bounds, position: Position, isDescending: boolean, visit: (version: Version) => boolean): void {
     this.#eachLeaf(bounds, isDescending, ({ histories }, from, to) => {
       for (let at = from; at < to; at++) {
@@ -68,7 +70,7 @@ export class KeyTree {
     const { key, versions, leaf } = history;
     const previous = versions[versions.length - 1] as Version;
     version.key = key;
-    // `push` would reserve room for 17, and most keys never have a third version.
+    // `push` would reserve capacity for 17, and most keys never have a third version.
     if (versions.length === 1) history.versions = [previous, version];
     else versions.push(version);
     leaf.live += liveness(version) - liveness(previous);

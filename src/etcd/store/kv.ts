@@ -8,13 +8,13 @@ import { type Steps, WORK } from "./steps.ts";
 import type { Transaction } from "./transaction.ts";
 import type { View } from "./view.ts";
 
-/* The requests Range, Put and DeleteRange, alone or as operations of a Txn. */
+/* The Range, Put and DeleteRange requests, alone or as operations of a Txn. */
 
 const KVS = tagsOf("RangeResponse").kvs;
 const PREV_KV = tagsOf("PutResponse").prev_kv;
 const PREV_KVS = tagsOf("DeleteRangeResponse").prev_kvs;
 
-/** @throws EtcdError when the revision cannot be read. 0 is the present. */
+/** @throws EtcdError if the revision cannot be read. 0 means the current revision. */
 export function checkRevision({ index, revision: present }: View, revision: number): void {
   if (revision > present) throw refusal("futureRevision");
   if (revision > 0 && revision < index.compacted) throw refusal("compacted");
@@ -24,7 +24,7 @@ export function* range(view: View, request: Message<"RangeRequest">): Steps<Fiel
   const { revision, limit } = request;
   checkRevision(view, revision);
   const position = revision > 0 ? after(revision) : view.position;
-  // It comes before the limit and the filters.
+  // The count ignores the limit and the filters.
   const count = view.index.count(request, position);
   if (request.count_only) return { count };
   const selected = limit > 0 && request.sort_target === "KEY" ? Math.min(limit, count) : count;
@@ -40,12 +40,12 @@ export function checkLease({ index }: View, { lease }: Message<"PutRequest">): v
   if (lease !== 0n && !index.leases.has(lease)) throw refusal("leaseNotFound");
 }
 
-/** @throws EtcdError when the key is missing whose value or lease is to stay. */
+/** @throws EtcdError if the request keeps the value or lease of a key that does not exist. */
 export function checkKeptKey({ index }: View, { key, ignore_value, ignore_lease }: Message<"PutRequest">): void {
   if ((ignore_value || ignore_lease) && index.at(key) === undefined) throw refusal("keyNotFound");
 }
 
-/** Carries out a request that {@link checkLease} and {@link checkKeptKey} let pass. */
+/** Applies a request that has passed {@link checkLease} and {@link checkKeptKey}. */
 export function put(transaction: Transaction, request: Message<"PutRequest">): Fields<"PutResponse"> {
   const { key, ignore_value, ignore_lease } = request;
   const before = transaction.index.at(key);

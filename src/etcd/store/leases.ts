@@ -5,8 +5,8 @@ import type { Transaction } from "./transaction.ts";
 import type { View } from "./view.ts";
 
 /*
- * The replicated part of leases: which there are, for how long they were granted, and their keys. `lessor.ts` measures their time, and revokes
- * those that expire.
+ * The replicated part of leases: their ids, granted TTLs and keys. `lessor.ts` times them, and revokes those that
+ * expire.
  */
 
 /** The most leases in a response of {@link leasesPart}. */
@@ -37,7 +37,7 @@ export function leaseRevoke(
   return {};
 }
 
-/** Without the time that is left. A lease that is not there has the TTL -1. */
+/** Omits the remaining time. A lease that does not exist has the TTL -1. */
 export function leaseTimeToLive(
   { index }: View,
   { ID, keys }: Message<"LeaseTimeToLiveRequest">,
@@ -59,7 +59,7 @@ export function leaseKeepAlive(
   return { ID, TTL: index.leases.get(ID)?.TTL ?? 0 };
 }
 
-/** What tells a member whether it may renew leases without asking for each. */
+/** What a member needs to decide whether it may renew leases locally. */
 export function revocations({ index }: View): Fields<"RevocationsResponse"> {
   return { count: index.revocations, isAuthEnabled: index.isAuthEnabled };
 }

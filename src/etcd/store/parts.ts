@@ -5,8 +5,8 @@ import { nextRecords } from "./versions.ts";
 import type { View } from "./view.ts";
 
 /*
- * Requests for all versions up to a revision that survive a compaction, a part at a time. `next` is where a request is to be continued,
- * and "" at the end. Both throw an EtcdError when a later compaction was purged.
+ * Paged requests for all versions up to a revision that survive a compaction. `next` is the continuation cursor, and ""
+ * at the end. Both throw an EtcdError if a later compaction has been purged.
  */
 
 /** Continues the hash of the versions. */

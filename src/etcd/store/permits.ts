@@ -1,7 +1,7 @@
 import type { Message, MethodName, RequestOf } from "../proto/messages.ts";
 import type { Access } from "./access.ts";
 
-/* What a user must be allowed for each request to the keys. All throw an EtcdError when the user may not. */
+/* The permissions that each key request requires. All throw an EtcdError if permission is denied. */
 
 function permitPut(access: Access, { key, lease, prev_kv }: Message<"PutRequest">): void {
   access.write({ key, range_end: "" });
@@ -14,7 +14,7 @@ function permitDeleteRange(access: Access, request: Message<"DeleteRangeRequest"
   if (request.prev_kv) access.read(request);
 }
 
-/** Both branches must be allowed, since a refusal would tell which is carried out. */
+/** Both branches must be permitted, since a refusal would reveal which one is taken. */
 function permitTxn(access: Access, { compare, success, failure }: Message<"TxnRequest">): void {
   for (const one of compare) access.read(one);
   for (const { request_range, request_put, request_delete_range, request_txn } of [...success, ...failure]) {
@@ -27,14 +27,15 @@ function permitTxn(access: Access, { compare, success, failure }: Message<"TxnRe
 
 export type Permit<Name extends MethodName> = (access: Access, request: Message<RequestOf<Name>>) => void;
 
-/** All but `INVALID_TOKEN` and `NO_TOKEN`, which `Access` itself refuses. */
+/** Everyone except `INVALID_TOKEN` and `NO_TOKEN`, which `Access` itself refuses. */
 const everybody = () => {};
 const users = (access: Access) => access.identify();
 const administrators = (access: Access) => access.administrate();
 
 /**
- * The permission that each request of the state machine needs while auth is enabled. That of a command must never become stricter, since old log
- * entries are replayed. So the services check that Compact comes from root, and mark an anonymous LeaseGrant or LeaseRevoke with `NO_TOKEN`.
+ * The permission that each state machine request needs while auth is enabled. A command's check must never become
+ * stricter, since old log entries are replayed. So the services check that Compact comes from root, and mark an
+ * anonymous LeaseGrant or LeaseRevoke with `NO_TOKEN`.
  */
 export const PERMITS = {
   Range: (access, request) => access.read(request),

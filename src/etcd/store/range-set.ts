@@ -1,6 +1,6 @@
 import { boundsOf, type KeyRange } from "./key-index.ts";
 
-/** The union of ranges of keys, with lookups in logarithmic time. */
+/** A union of key ranges, with lookups in logarithmic time. */
 export class RangeSet {
   /** The bounds of half-open ranges, in order. No two of them overlap or touch. */
   readonly #firsts: string[] = [];
@@ -28,7 +28,7 @@ export class RangeSet {
     return key < this.#endFrom(key);
   }
 
-  /** Whether the set holds all keys of a range. It does for a range without keys. */
+  /** Whether the set holds all keys of a range. True for an empty range. */
   covers(keys: KeyRange): boolean {
     if (keys.range_end === "") return this.has(keys.key);
     const [first, end] = boundsOf(keys);

@@ -3,7 +3,7 @@ import type { StateReader } from "../../machine/state-machine.ts";
 import { KeyIndex } from "./key-index.ts";
 import { ordered, recordsFrom } from "./versions.ts";
 
-/* What is in the store of a peer beside the versions of the keys: the leases, the last compaction, and the users and roles. */
+/* The records in a peer's store other than key versions: the leases, the last compaction, and the users and roles. */
 
 /** The prefix of the leases' keys. Their values are their TTLs. */
 export const LEASE = "l";
@@ -13,15 +13,15 @@ export const COMPACTION = "c";
 /** The prefixes of the keys of users and of roles. */
 export const USER = "u";
 export const ROLE = "o";
-/** The key of whether auth is enabled. */
+/** The key of the flag that auth is enabled. */
 export const AUTH_ENABLED = "a";
 /** The key of the auth revision, which counts the changes of users and roles from 1. */
 export const AUTH_REVISION = "ar";
 
-/** The last compaction, and how far the versions that it made unreadable were removed. */
+/** The last compaction, and the progress of its purge. */
 export interface Compaction {
   readonly revision: number;
-  /** The record from which on there are versions to be removed, "" for the first; undefined when all were. */
+  /** The record at which the purge resumes, "" for the first; undefined if it is complete. */
   readonly from: string | undefined;
 }
 
@@ -29,7 +29,7 @@ export function leaseKey(ID: bigint): string {
   return LEASE + ordered(ID);
 }
 
-/** Builds the index of what is in a store. */
+/** Builds the index from a store. */
 export function readIndex(state: StateReader): KeyIndex {
   const index = new KeyIndex();
   for (const [key, TTL] of state.entries({ prefix: LEASE })) {
@@ -45,7 +45,7 @@ export function readIndex(state: StateReader): KeyIndex {
   if (compaction === undefined) return index;
   index.compacted = compaction.revision;
   index.purged = compaction.revision;
-  // What was changed last may have been a deletion that is not kept any more.
+  // The last change may have been a deletion that has since been purged.
   index.revision = Math.max(index.revision, compaction.revision);
   return index;
 }

@@ -2,7 +2,7 @@ import { refusal } from "../errors.ts";
 import { ENUMS, type Message } from "../proto/messages.ts";
 import { checkConflicts } from "./txn-conflicts.ts";
 
-/* What can be said of a request without looking at the keys. It is checked before the request is given to the cluster. */
+/* Stateless validation of requests, which runs before they are sent to the cluster. */
 
 /** @throws EtcdError */
 export function checkKey({ key }: { readonly key: string }): void {
@@ -31,7 +31,8 @@ export interface TxnTraits {
 }
 
 /**
- * @param maxOperations the most compares and the most operations of each branch, with those of the transactions within it.
+ * @param maxOperations the limit on the compares, and on each branch's operations, including those of nested
+ * transactions.
  * @throws EtcdError
  */
 export function checkTxnRequest(request: Message<"TxnRequest">, maxOperations: number): TxnTraits {

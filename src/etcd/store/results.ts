@@ -9,19 +9,19 @@ import type { Steps } from "./steps.ts";
 import type { View } from "./view.ts";
 
 /*
- * The key-values of a response. A few are in the response itself. For more it has a gap, whose length follows from the index alone. The
- * member fills it page by page, from the position in the history at which the request was carried out. So no step of a peer reads more
- * than a page, and nobody holds the whole response.
+ * The key-values of a response. A few are inlined. More are replaced by a gap, whose length is computed from the index
+ * alone. The member fills it page by page, reading at the position in the history at which the request was executed. So
+ * no step of a peer reads more than a page, and the whole response is never in memory.
  */
 
-/** About how many bytes a page has. */
+/** The approximate size of a page. */
 export const PAGE_BYTES = 1 << 20;
-/** What a key-value counts for beside its bytes: reading many small ones takes long too. */
+/** The cost of a key-value on top of its bytes, since reading many small ones is slow too. */
 const OVERHEAD_BYTES = 256;
 
 /**
  * The key-values for the versions that a request selects at a position.
- * @param tag that of their field in the response.
+ * @param tag the tag of their field in the response.
  */
 export function resultsOf(
   view: View,
@@ -45,8 +45,9 @@ export function resultsOf(
 }
 
 /**
- * The next part of a gap, and the request for the one after it. The request's `bytes` are still missing, which implies the limit.
- * @throws EtcdError when the versions were purged.
+ * The next page of a gap, and the request for the following one. The request's `bytes` is the length still to be read,
+ * which implies the limit.
+ * @throws EtcdError if the versions were purged.
  */
 export function* rangePage(view: View, request: Message<"RangePageRequest">): Steps<Fields<"PageResponse">> {
   const { tag, offset } = request;
@@ -74,7 +75,7 @@ export function* rangePage(view: View, request: Message<"RangePageRequest">): St
   return { data: writer.toBytes(), next };
 }
 
-/** The rest of a range in the order of the keys. Any other is continued by its offset. */
+/** The rest of a range that is sorted by key. Other orders continue by offset. */
 function behind(range: Message<"RangeRequest">, { key }: Version): Message<"RangeRequest"> {
   if (range.sort_target !== "KEY") return range;
   return range.sort_order === "DESCEND" ? { ...range, range_end: key } : { ...range, key: `${key}\0` };

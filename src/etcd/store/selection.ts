@@ -39,11 +39,11 @@ function passes({ mod_revision, create_revision }: Version, request: Request): b
   );
 }
 
-/** How many sorted ranges a peer remembers for their further pages. */
+/** How many sorted ranges a peer caches for their later pages. */
 const MAX_SORTED = 8;
 const sortedRanges = new WeakMap<IndexReader, Map<string, readonly Version[]>>();
 
-/** The versions that pass the filters, by another order than that of their keys. Equal ones are in the order of their keys. */
+/** The versions that pass the filters, sorted by something other than the key. Ties are in key order. */
 export function* sorted(view: View, range: Request, { revision, change }: Position): Steps<readonly Version[]> {
   const known = sortedRanges.get(view.index) ?? new Map<string, readonly Version[]>();
   sortedRanges.set(view.index, known);

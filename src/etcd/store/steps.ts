@@ -1,9 +1,9 @@
 import { reportProgress } from "../../machine/command-clock.ts";
 
-/** Work that yields wherever a query may be suspended, so that its peer does other things in between. */
+/** Work that yields wherever a query may be suspended, so that the peer can interleave other work. */
 export type Steps<Result> = Generator<void, Result, void>;
 
-/** Does all steps at once, as a command must. */
+/** Runs all steps without suspending, as a command must. */
 export function finish<Result>(steps: Steps<Result>): Result {
   for (;;) {
     const step = steps.next();
@@ -12,14 +12,16 @@ export function finish<Result>(steps: Steps<Result>): Result {
   }
 }
 
-/** The work of one step, about 10 ms, and of what it consists. The unit is a look at a key in the index. */
+/**
+ * The work budget of one step (about 10 ms), and the cost of each operation. The unit is one key visited in the index.
+ */
 export const WORK = { step: 400_000, comparison: 4, selection: 10, read: 400, bytesPerUnit: 32 } as const;
 
 /** Counts the work of a request. */
 export class Meter {
   #work = 0;
 
-  /** @returns whether a step is over, so that the caller is to yield. */
+  /** @returns whether the step's budget is spent, so that the caller should yield. */
   spend(work: number): boolean {
     this.#work += work;
     if (this.#work < WORK.step) return false;
@@ -28,7 +30,7 @@ export class Meter {
   }
 }
 
-/** The items that `Array.prototype.sort` sorts at once. */
+/** How many items `Array.prototype.sort` sorts in one go. */
 const RUN = 4_096;
 
 /** A stable merge sort. */

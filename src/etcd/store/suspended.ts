@@ -1,17 +1,17 @@
 import type { Steps } from "./steps.ts";
 
-/** How many queries of a member take several steps at a time. Further ones wait. */
+/** How many multi-step queries a member runs at a time. Further ones wait. */
 export const MAX_LONG_QUERIES = 2;
 
-/** The queries that wait for their next step, by the tickets that their member has chosen. */
+/** The queries waiting for their next step, keyed by the tickets that their member chose. */
 export class Suspended<Result> {
-  /** The first is the one that has waited longest. */
+  /** Longest waiting first. */
   readonly #queries = new Map<string, Steps<Result>>();
 
   /**
-   * Does one step of a query. One that is not known begins anew, so it outlasts a restart of the peer.
-   * @param ticket "" if the query is not to be kept.
-   * @returns undefined if there are further steps.
+   * Runs one step of a query. An unknown query starts from the beginning, so it survives a restart of the peer.
+   * @param ticket "" if the query is not to be retained.
+   * @returns undefined if more steps remain.
    */
   step(ticket: string, begin: () => Steps<Result>): Result | undefined {
     const steps = this.#queries.get(ticket) ?? begin();
@@ -19,7 +19,7 @@ export class Suspended<Result> {
     const { done, value } = steps.next();
     if (done) return value;
     if (ticket === "") return undefined;
-    // A member that has ended forgets nothing.
+    // A member that has stopped never cancels its queries, so evict the oldest.
     if (this.#queries.size === 2 * MAX_LONG_QUERIES) this.forget(this.#queries.keys().next().value as string);
     this.#queries.set(ticket, steps);
     return undefined;

@@ -8,20 +8,20 @@ import { View } from "./view.ts";
 
 const NO_VALUE = new Uint8Array();
 
-/** The keys as one command reads and changes them. All its changes have one revision, the next. */
+/** The keys as one command reads and changes them. All its changes share the next revision. */
 export class Transaction extends View {
   declare readonly index: KeyIndex;
   declare readonly state: StateWriter;
   readonly #made: NewVersions;
   #changes = 0;
 
-  /** @param made the versions that this log entry has made so far. */
+  /** @param made the versions that this log entry has created so far. */
   constructor(index: KeyIndex, state: StateWriter, inlineBytes: number, made: NewVersions) {
     super(index, state, inlineBytes);
     this.#made = made;
   }
 
-  /** That of the changes under way, once there are any. */
+  /** The revision of the pending changes, once there are any. */
   override get revision(): number {
     return this.index.revision;
   }
@@ -34,13 +34,13 @@ export class Transaction extends View {
     return this.#made.read(version) ?? super.message(version);
   }
 
-  /** Writes all versions that this log entry has made so far to the store. */
+  /** Writes all versions that this log entry has created so far to the store. */
   write(): void {
     this.#made.write(this.state);
     reportProgress();
   }
 
-  /** @param before the present version of the key, if it has one. */
+  /** @param before the key's current version, if it has one. */
   put(key: string, value: Uint8Array, lease: bigint, before: Version | undefined): void {
     this.#add(key, (before?.version ?? 0) + 1, before?.create_revision, value, lease);
   }

@@ -4,8 +4,9 @@ import { boundsOf } from "./key-index.ts";
 import { lowerBound } from "./key-tree.ts";
 
 /*
- * A transaction must not put a key twice, or put a key that it deletes. Only one of two branches is carried out, so they may share keys.
- * As in etcd, the deletes of a branch count first, then its nested transactions in their order, and then its puts.
+ * A transaction must not put a key twice, or put a key that it deletes. Only one of two branches is executed, so they
+ * may share keys. As in etcd, a branch's deletes are checked first, then its nested transactions in order, and then its
+ * puts.
  */
 
 type Txn = Message<"TxnRequest">;
@@ -21,7 +22,7 @@ export function checkConflicts(txn: Txn): void {
 }
 
 class Writes {
-  /** All puts, in the order of their keys. */
+  /** All puts, in key order. */
   readonly #puts: Message<"PutRequest">[] = [];
   /** The number of operations in each branch, with the nested ones. */
   readonly #sizes = new Map<Branch, number>();

@@ -7,17 +7,20 @@ import { finish, type Steps } from "./steps.ts";
 import type { Transaction } from "./transaction.ts";
 import type { View } from "./view.ts";
 
-/* The request Txn: compares, and operations of which one branch is carried out. An operation may be a Txn itself. */
+/*
+ * The Txn request: compares, and two branches of operations, one of which is executed. An operation may itself be a
+ * Txn.
+ */
 
-/** A request whose compares were made. */
+/** A request whose compares have been evaluated. */
 interface Branch {
   readonly succeeded: boolean;
   readonly operations: readonly (Message<"RequestOp"> | Branch)[];
 }
 
 /**
- * Carries out all of a request, or nothing of it when it throws. All compares, those within operations too, see the keys as they were
- * before.
+ * Applies a request atomically: if it throws, nothing has changed. All compares, including nested ones, see the keys as
+ * they were before the transaction.
  * @throws EtcdError
  */
 export function txn(transaction: Transaction, request: Message<"TxnRequest">): Fields<"TxnResponse"> {
@@ -26,7 +29,7 @@ export function txn(transaction: Transaction, request: Message<"TxnRequest">): F
   return execute(transaction, branch);
 }
 
-/** Whether a request can only read, and so needs no place in the log. */
+/** Whether a request can only read, and so needs no log entry. */
 export function isReadOnly({ success, failure }: Message<"TxnRequest">): boolean {
   return [...success, ...failure].every(({ request_range }) => request_range !== undefined);
 }
@@ -61,7 +64,7 @@ function* allHold(view: View, compares: readonly Message<"Compare">[]): Steps<bo
   for (const compare of compares) {
     const isOfValue = compare.target === "VALUE";
     const versions = view.index.within(compare, view.position);
-    // The numbers of a missing key are 0. It has no value, so no compare of that is true.
+    // A missing key's numbers are 0. It has no value, so every value compare fails.
     if (versions.length === 0 && (isOfValue || !isTrue(compare, order(view, MISSING, compare)))) return false;
     for (const version of versions) {
       if (!isTrue(compare, order(view, version, compare))) return false;
@@ -84,11 +87,11 @@ const MISSING: Version = {
 };
 const FIELDS = { VERSION: "version", CREATE: "create_revision", MOD: "mod_revision", LEASE: "lease" } as const;
 
-/** Below 0: what the version has is less than what the compare has. */
+/** Negative if the version's field is less than the compare's operand. */
 function order(view: View, version: Version, compare: Message<"Compare">): number {
   if (compare.target === "VALUE") return Buffer.compare(view.value(version), compare.value);
   const field = FIELDS[compare.target];
-  // The ids of leases have a sign.
+  // Lease ids are signed.
   const [found, given] =
     field === "lease"
       ? [BigInt.asIntN(64, version.lease), BigInt.asIntN(64, compare.lease)]
@@ -101,11 +104,11 @@ function isTrue({ result }: Message<"Compare">, order: number): boolean {
   if (result === "EQUAL") return order === 0;
   if (result === "NOT_EQUAL") return order !== 0;
   if (result === "LESS") return order < 0;
-  // As in etcd, an operator that the API does not have is true.
+  // As in etcd, an unknown operator evaluates to true.
   return result !== "GREATER" || order > 0;
 }
 
-/** As in etcd, all puts are checked before any range. @throws EtcdError when an operation cannot be carried out. */
+/** As in etcd, all puts are checked before any range. @throws EtcdError if an operation cannot be executed. */
 function check(view: View, branch: Branch): void {
   const operations = flatten(branch, []);
   for (const { request_put } of operations) {
@@ -124,7 +127,7 @@ function flatten({ operations }: Branch, all: Message<"RequestOp">[]): Message<"
   return all;
 }
 
-/** In a transaction, etcd takes a negative revision for one that was compacted. */
+/** In a transaction, etcd treats a negative revision as compacted. */
 function checkRange(view: View, { revision }: Message<"RangeRequest">): void {
   if (revision < 0 && revision < view.index.compacted) throw refusal("compacted");
   checkRevision(view, revision);

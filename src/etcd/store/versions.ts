@@ -3,18 +3,21 @@ import { decodeWithoutValue } from "../proto/frequent-messages.ts";
 import type { Version } from "./key-history.ts";
 
 /*
- * The versions of the keys in the store of a peer. Each is etcd's message KeyValue, and a deletion has only `key` and `mod_revision`.
+ * The key versions in a peer's store. Each is an etcd KeyValue message; a deletion has only `key` and `mod_revision`.
  *
- * A record costs a peer more than a version. So versions that one log entry has made share a record, whose value is `[lengths, messages]`.
- * A version that was removed has the length 0 there. The value of a record with one version is only its message.
+ * A record costs more than a version, so the versions from one log entry share a record, whose value is `[lengths,
+ * messages]`. A removed version has length 0 there. A record with a single version holds just its message.
  *
- * The records are in the order of the revisions: the key of each has the revision of its last version, and the place of that among the
- * changes of the revision.
+ * Records are in revision order: each one's key encodes the revision of its last version, and that version's position
+ * among the revision's changes.
  */
 
 /** The prefix of the records' keys. */
 const PREFIX = "r";
-/** A record gets no further version when it is so long: longer ones do not make puts faster, and reads slower, since each is read as a whole. */
+/**
+ * A record is closed at this size. Larger ones do not speed up puts, and slow down reads, since a record is read as a
+ * whole.
+ */
 const RECORD_BYTES = 1 << 10;
 
 /** The value of a record. */
@@ -25,7 +28,9 @@ export type Found = readonly [version: Version, message: Uint8Array];
 
 type StoredRecord = readonly [key: string, versions: readonly Found[]];
 
-/** A number as text that sorts as numbers do: the count of its hexadecimal digits less one, and the digits. */
+/**
+ * Formats a number so that lexical order equals numeric order: the count of its hex digits minus one, then the digits.
+ */
 export function ordered(number: number | bigint): string {
   const digits = number.toString(16);
   return (digits.length - 1).toString(16) + digits;
@@ -36,7 +41,7 @@ export function recordOf(revision: number, change = 0): string {
   return PREFIX + ordered(revision) + ordered(change);
 }
 
-/** The versions that the present log entry has made and that are not in the store. */
+/** The versions that the current log entry has created and not yet written to the store. */
 export class NewVersions {
   #versions: Version[] = [];
   #messages: Uint8Array[] = [];
@@ -84,7 +89,7 @@ export function messageAt(value: Value, place: number): Uint8Array {
   return messages.subarray(start, start + (lengths[place] as number));
 }
 
-/** Writes a record again with some of its versions; without any it is removed. */
+/** Rewrites a record with only the kept versions, or deletes it if there are none. */
 export function keepVersions(state: StateWriter, record: string, kept: readonly Found[]): void {
   const last = kept.at(-1)?.[0];
   if (last === undefined) {
@@ -106,15 +111,15 @@ function messagesOf(value: Value): Uint8Array[] {
   });
 }
 
-/** One request looks at no further record after so many versions, so that the peer is not kept from its other work. */
+/** A request reads no further record after this many versions, so that it does not starve the peer's other work. */
 export const MAX_VERSIONS = 2_000;
-/** The same for so many bytes of versions. */
+/** The same limit in bytes. */
 export const MAX_BYTES = 4 << 20;
 
 /**
- * Reads the next records that have a version up to a revision, so many as one request may look at.
+ * Reads the next records that have a version up to a revision, within the limits of one request.
  * @param from the key of the first record; "" for the beginning.
- * @returns `next`: where it is to be continued; undefined when there are no others.
+ * @returns `next`: the continuation cursor; undefined if no records remain.
  */
 export function nextRecords(
   state: StateReader,

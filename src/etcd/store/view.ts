@@ -6,13 +6,13 @@ import type { IndexReader } from "./key-index.ts";
 import { Meter, WORK } from "./steps.ts";
 import { messageAt, type Value } from "./versions.ts";
 
-/** The keys as one request reads them. It is all that a query gets, and nothing can be written through it. */
+/** A read-only view of the keys for one request. It is all that a query gets. */
 export class View {
   readonly index: IndexReader;
   readonly state: StateReader;
-  /** How many more bytes of key-values the response may hold. For others it has gaps: see `results.ts`. */
+  /** How many more bytes of key-values the response may inline. The rest become gaps: see `results.ts`. */
   inlineBytes: number;
-  /** The gaps of the response in their order, each with the RangePageRequest that begins to fill it. */
+  /** The response's gaps in order, each with the first RangePageRequest that fills it. */
   gaps: (readonly [gap: Gap, request: Uint8Array])[] | undefined;
   readonly meter = new Meter();
   /** A query sees one revision, however many steps it takes. */
@@ -32,12 +32,12 @@ export class View {
     return this.#revision;
   }
 
-  /** The present. */
+  /** The current position in the history. */
   get position(): Position {
     return after(this.#revision);
   }
 
-  /** A version as a message KeyValue. */
+  /** A version as an encoded KeyValue. */
   message({ record, place }: Version): Uint8Array {
     if (record !== this.#record) {
       this.#value = this.state.get(record) as Value;
@@ -46,7 +46,7 @@ export class View {
     return messageAt(this.#value as Value, place);
   }
 
-  /** Counts the work of reading a version's message. @returns whether a step is over. */
+  /** Counts the work of reading a version's message. @returns whether the step's budget is spent. */
   spendOnRead({ bytes }: Version): boolean {
     return this.meter.spend(WORK.read + bytes / WORK.bytesPerUnit);
   }

@@ -5,7 +5,7 @@ import { requestTimedOut } from "./grpc-timeout.ts";
 import { type Inbox, SMALL_REQUEST_BYTES } from "./inbox.ts";
 import { Waiter } from "./waiter.ts";
 
-/** What the gateway's work on a request costs beside the body, in bytes. */
+/** The memory charged for the gateway's work on a request, on top of the body, in bytes. */
 const WORK_BYTES = 4 << 10;
 
 /** The part of an exchange that both versions of HTTP share: the body of the request, backpressure and closing. */
@@ -21,7 +21,10 @@ export class BaseExchange {
   #wake: (() => void) | undefined;
   #onPages = () => {};
   #hasTimedOut = false;
-  /** What the reader was given last. It counts as being served until the reader asks for more, or both the work and the exchange are over. */
+  /**
+   * The size of the last chunk given to the reader. It stays charged until the reader pulls again, or both the work and
+   * the exchange are over.
+   */
   #served = 0;
   #isWorking = false;
 

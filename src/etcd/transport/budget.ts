@@ -2,15 +2,19 @@ import { clearInterval, queueMicrotask, setInterval } from "../../timers.ts";
 import type { Limits } from "../limits.ts";
 
 /*
- * The memory that clients occupy, per connection and in total. Each use has a pool of its own, so that one that is full never blocks the
- * work that empties it: responses drain without further requests, and admitted uploads complete however many others wait.
+ * Accounts for the memory that clients occupy, per connection and in total. Each use has a dedicated pool, so that a
+ * full one never blocks the work that empties it: responses drain without further requests, and admitted uploads
+ * complete however many others wait.
  */
 
-/** `requestTimeoutMs` is counted in so many ticks. Unlike a clock, ticks do not advance while the event loop is blocked. */
+/**
+ * `requestTimeoutMs` is divided into this many ticks. Unlike a clock, ticks do not advance while the event loop is
+ * blocked.
+ */
 export const TIMEOUT_TICKS = 20;
-/** The most that a long message has in memory: a page, and the one that is read ahead. */
+/** The most memory that a long message needs: one page, plus one of read-ahead. */
 export const PAGES_BYTES = 2 << 20;
-/** A connection may be evicted from an exhausted pool after so many ticks without progress. */
+/** A connection may be evicted from an exhausted pool after this many ticks without progress. */
 const STALL_TICKS = TIMEOUT_TICKS / 2;
 /** A connection that holds less than this is not worth evicting, in bytes. */
 const MIN_EVICTED_BYTES = 32 << 10;
@@ -52,7 +56,7 @@ class Pool {
   }
 }
 
-/** What one connection uses of a pool. The limit is soft: whoever finds room may add any amount. */
+/** One connection's share of a pool. The limit is soft: a caller that finds any capacity may add any amount. */
 export class Share implements Gate {
   used = 0;
   /** The ticks since the client last made progress. Its user resets it. */
@@ -70,7 +74,7 @@ export class Share implements Gate {
     return this.isBelow(1);
   }
 
-  /** Whether there would be room if the limits were multiplied by `factor`. */
+  /** Whether there would be capacity if the limits were multiplied by `factor`. */
   isBelow(factor: number): boolean {
     const { used, limit } = this.#pool;
     const reserve = this.used < this.#limit * LITTLE ? RESERVE : 0;
@@ -94,7 +98,7 @@ export class Share implements Gate {
     if (this.#waiters?.delete(retry) && this.#waiters.size === 0) this.#pool.waiting.delete(this);
   }
 
-  /** If there is room, resumes the oldest waiter and moves to the end of the pool's queue. */
+  /** If there is capacity, resumes the oldest waiter and moves to the end of the pool's queue. */
   wakeOne(): void {
     const [retry] = this.hasCapacity ? (this.#waiters ?? []) : [];
     if (retry === undefined) return;
@@ -104,7 +108,7 @@ export class Share implements Gate {
   }
 }
 
-/** What one connection uses. Whoever adds to a share also releases it, at the latest when its work ends. */
+/** One connection's usage. Code that adds to a share must release it, at the latest when its work ends. */
 export class Account {
   /** Open calls with their headers, and received bytes that are not dispatched. When it is full, calls are refused. */
   readonly held: Share;
@@ -112,13 +116,13 @@ export class Account {
   readonly uploads: Share;
   /** Requests that are being served. When it is full, further ones wait. */
   readonly served: Share;
-  /** Responses that the operating system has not taken yet. When it is full, requests and producers wait. */
+  /** Responses that the operating system has not accepted yet. When it is full, requests and producers wait. */
   readonly output: Share;
   /** The pages of long messages in progress. When it is full, further ones wait before their first page. */
   readonly pages: Share;
   /** The number of parts of long messages that are being fetched. */
   readonly pulls: Share;
-  /** Called at each tick, for the timeouts of whoever reads the connection. */
+  /** Called on each tick, to drive the timeouts of the connection's reader. */
   onTick: () => void = () => {};
   /** Drops the connection. */
   readonly drop: () => void;
@@ -152,7 +156,7 @@ function split(bytes: number) {
   return { held: bytes / 2, uploads: bytes / 8, served: bytes / 8, output: bytes / 4 };
 }
 
-/** The accounts of all connections to the ports of an etcd. Its one timer runs while there are any. */
+/** The accounts of all connections to an etcd's ports. Its single timer runs only while there are any. */
 export class Budget {
   readonly #limits: Limits;
   readonly #pools: Pools;
@@ -201,7 +205,7 @@ export class Budget {
     for (const use of ["held", "uploads", "output", "pages"] as const) this.#evict(use);
   }
 
-  /** Drops stalled connections, the largest first, until the pool has room. */
+  /** Drops stalled connections, largest first, until the pool has capacity. */
   #evict(use: keyof Pools): void {
     const stalled: Account[] = [];
     for (const account of this.#accounts) {

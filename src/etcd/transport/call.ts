@@ -1,12 +1,14 @@
 import { type EtcdError, refusal } from "../errors.ts";
 
-/* What services and transports (gRPC and the JSON gateway) know of each other. */
+/* The interface between the services and the transports (gRPC and the JSON gateway). */
 
 /** A message that is too large to be held in memory at once. The transport pulls its parts as fast as the client reads. */
 export interface LongMessage {
   /** The sum of the lengths of the parts, in bytes. */
   readonly length: number;
-  /** The encoded message, cut at any positions. It is iterated at most once. If it throws, the call is aborted. */
+  /**
+   * The encoded message, split at arbitrary positions. It is iterated at most once. If it throws, the call is aborted.
+   */
   readonly parts: Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 }
 
@@ -24,15 +26,18 @@ export async function whole(message: Outgoing): Promise<Uint8Array> {
 /** A streaming call. Until it is over, messages may go in both directions. */
 export interface Call {
   readonly headers: { readonly [name: string]: string | readonly string[] | undefined };
-  /** The name in the certificate of the client, or "". */
+  /** The common name in the client's certificate, or "". */
   readonly commonName: string;
   /** When the call ends with DEADLINE_EXCEEDED, in milliseconds of `performance.now()`. Default: never. */
   readonly deadline?: number;
-  /** Backpressure: whether the sender is to wait for {@link drained} before it produces more. False once the call is over. */
+  /**
+   * Backpressure: whether the sender should wait for {@link drained} before producing more. False once the call is
+   * over.
+   */
   readonly isCongested: boolean;
   /** Resolves when the call is not congested. */
   drained(): Promise<void>;
-  /** Queues a message behind those sent before. */
+  /** Queues a message after those already sent. */
   send(message: Outgoing): void;
   /** Ends the call after the queued messages, with an error if there is one. Nothing can be sent after that. */
   end(error?: EtcdError): void;
@@ -46,18 +51,18 @@ export interface Receiver {
   onMessage(message: Buffer): Promise<void> | void;
   /** The client sends no more messages. */
   onEnd?(): void;
-  /** The call is over, and no method of it has any effect. */
+  /** The call is over, and its methods no longer have any effect. */
   onClose?(): void;
 }
 
 export type Method = (call: Call) => Receiver;
 
-/** One for all calls: the default reason takes longer to create than a call to serve. */
+/** Shared by all calls: creating the default abort reason takes longer than serving a call. */
 const GONE = refusal("canceled");
 
 /** The client of a unary call. */
 export class Client {
-  /** Whether the call is over: its response was sent to the end, it was cancelled, or its deadline has passed. */
+  /** Whether the call is over: its response was fully sent, it was cancelled, or its deadline has passed. */
   isGone = false;
   /** When the client stops waiting, in milliseconds of `performance.now()`; Infinity if it has set no deadline. */
   deadline: number;
@@ -83,6 +88,6 @@ export class Client {
   }
 }
 
-/** Takes one request and gives one response. `user` is the name of who asks, or "". */
+/** Maps one request to one response. `user` is the caller's name, or "". */
 export type UnaryMethod = (request: Uint8Array, user: string, client: Client) => Promise<Outgoing>;
 export type UnaryMethods = Readonly<Record<string, UnaryMethod>>;

@@ -1,7 +1,7 @@
 import type { Gate, Share } from "./budget.ts";
 import { Waiter } from "./waiter.ts";
 
-/** A response is congested when so many of its bytes are queued. */
+/** A response is congested when this many of its bytes are queued. */
 const MAX_QUEUED_BYTES = 1 << 20;
 
 /** Backpressure for the producer of one response. */

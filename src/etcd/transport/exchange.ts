@@ -1,30 +1,38 @@
 import type { Call } from "./call.ts";
 
-/** A request with its response, by HTTP/1.1 or HTTP/2. Once it is closed, the methods that send have no effect. */
+/** A request and its response, over HTTP/1.1 or HTTP/2. Once it is closed, the methods that send have no effect. */
 export interface Exchange {
   readonly method: string;
   /** The path and the query. */
   readonly url: string;
-  /** By HTTP/2, `host` is set from `:authority`. */
+  /** Over HTTP/2, `host` is set from `:authority`. */
   readonly headers: Call["headers"];
-  /** Whether the response was sent to the end, or the client is gone. */
+  /** Whether the response was fully sent, or the client has disconnected. */
   readonly isClosed: boolean;
-  /** Backpressure: whether the sender is to wait for {@link drained} before it writes more. */
+  /** Backpressure: whether the sender should wait for {@link drained} before writing more. */
   readonly isCongested: boolean;
   /** Resolves when the exchange is not congested, or is closed. */
   drained(): Promise<void>;
-  /** Reads the whole body. @throws EtcdError when it is too long, has timed out, or the client has left. */
+  /** Reads the whole body. @throws EtcdError if it is too long or times out, or the client disconnects. */
   read(): Promise<string>;
-  /** The body as it arrives, without a limit or a timeout. The client is held back while nobody pulls. @throws EtcdError when it leaves. */
+  /**
+   * Streams the body with backpressure, without a size limit or a timeout. @throws EtcdError if the client disconnects.
+   */
   chunks(): AsyncIterable<Buffer>;
-  /** Calls `write` for a long message when there is memory for its pages; not at all if the exchange closes before. One at a time. */
+  /**
+   * Calls `write` for a long message once there is memory for its pages, unless the exchange closes first. One at a
+   * time.
+   */
   withPages(length: number, write: () => Promise<void>): Promise<void>;
-  /** Begins the response. Has no effect when it has begun. */
+  /** Starts the response. Has no effect if it has already started. */
   respond(status: number, headers: Readonly<Record<string, string>>): void;
   write(text: string): void;
   end(text?: string): void;
-  /** Resets the stream, or destroys the connection, so that the client cannot take a partial response for a whole one. */
+  /**
+   * Resets the stream, or destroys the connection, so that the client cannot mistake a partial response for a complete
+   * one.
+   */
   abort(): void;
-  /** Calls a function when the exchange is closed; at once if it is already. */
+  /** Calls `listener` when the exchange closes; immediately if it is already closed. */
   whenClosed(listener: () => void): void;
 }

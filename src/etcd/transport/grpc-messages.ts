@@ -2,14 +2,14 @@ import { CODES, EtcdError } from "../errors.ts";
 import { headerOf } from "./http2/hpack.ts";
 import type { Inbox } from "./inbox.ts";
 
-/* The wire format of gRPC. Each message has a prefix: a byte that says whether it is compressed, and its length. */
+/* The gRPC wire format. Each message is prefixed with a compression flag and its length. */
 
 export const PREFIX_BYTES = 5;
 /** The index of ":status: 200" in HPACK's static table. */
 const STATUS_200 = 0x88;
 export const RESPONSE_HEADERS = Buffer.concat([Buffer.of(STATUS_200), headerOf("content-type", "application/grpc")]);
 const OK = headerOf("grpc-status", "0");
-/** The most bytes of an error's text that a client is sent. */
+/** The most bytes of an error message that are sent to a client. */
 const MAX_TEXT_BYTES = 2_048;
 
 /**
@@ -38,7 +38,7 @@ export function prefixed(length: number, message?: Uint8Array): Buffer {
 /** The encoded trailers that end a call. */
 export function trailersOf(error: EtcdError | undefined): Buffer {
   if (error === undefined) return OK;
-  // Only printable characters other than "%" may stand for themselves, and a header cannot begin or end with a space.
+  // Only printable characters other than "%" may appear unescaped, and a header cannot begin or end with a space.
   const text = Buffer.from(error.message.slice(0, MAX_TEXT_BYTES))
     .toString("latin1", 0, MAX_TEXT_BYTES)
     .replace(/[^ -$&-~]|^ | $/g, (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`);

@@ -17,7 +17,7 @@ export function deadlineOf(timeout: string | undefined): number {
   return performance.now() + Number.parseInt(timeout, 10) * (UNIT_MS[timeout.slice(-1)] as number);
 }
 
-/** The error of a call whose deadline has passed, with etcd's text. */
+/** The error for a call whose deadline has passed, with etcd's message. */
 export function deadlineExceeded(): EtcdError {
   return new EtcdError("DEADLINE_EXCEEDED", "context deadline exceeded");
 }

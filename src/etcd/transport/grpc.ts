@@ -9,9 +9,9 @@ import { CALL_BYTES, type Http2Stream, type StreamListener } from "./http2/strea
 import type { Pause } from "./pause.ts";
 import { Waiter } from "./waiter.ts";
 
-/** What a message of a bidirectional call costs beside its bytes while it is served. */
+/** The overhead charged per message of a bidirectional call while it is served. */
 const MESSAGE_BYTES = 1 << 10;
-/** A call gets no further message while those that are being served cost so much. */
+/** No further message is delivered to a call while those being served cost this much. */
 const MAX_SERVED_BYTES = 1 << 20;
 /**
  * The size of a response is unknown when its request is dispatched, so many at once can overdraw the budget. Beyond this factor, calls
@@ -27,11 +27,11 @@ export interface CallOptions {
   readonly commonName: string;
   /** The longest message that a client may send. */
   readonly maxBytes: number;
-  /** While it lasts, nothing is dispatched or sent. */
+  /** While it is on, nothing is dispatched or sent. */
   readonly pause: Pause;
 }
 
-/** A call of gRPC on a stream of HTTP/2. */
+/** A gRPC call on an HTTP/2 stream. */
 export class GrpcCall implements Call, StreamListener {
   readonly #stream: Http2Stream;
   readonly #options: CallOptions;
@@ -159,7 +159,8 @@ export class GrpcCall implements Call, StreamListener {
     const obstacle = account.obstacle ?? (this.isCongested ? this.#stream.outbox.congestion : undefined);
     if (obstacle !== undefined) return this.#waitAt(obstacle);
     const serving = receiver.onMessage(inbox.take(size, PREFIX_BYTES));
-    // A single request may wait for a lock as long as it likes, so its overhead must not keep the unlock from being dispatched.
+    // A single request may wait for a lock indefinitely, so its overhead must not prevent the unlock from being
+    // dispatched.
     if (serving instanceof Promise)
       this.#charge(serving, isSingle ? size : size + MESSAGE_BYTES, isSingle ? CALL_BYTES / 2 : 0);
     return true;

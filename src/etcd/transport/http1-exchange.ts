@@ -5,10 +5,10 @@ import { Congestion } from "./congestion.ts";
 import type { Exchange } from "./exchange.ts";
 import { Inbox } from "./inbox.ts";
 
-/** What a write costs beside its bytes, with the framing of its chunk. */
+/** The overhead charged per write, including its chunk framing. */
 const WRITE_BYTES = 256;
 
-/** An exchange by HTTP/1.1. */
+/** An exchange over HTTP/1.1. */
 export class Http1Exchange extends BaseExchange implements Exchange {
   readonly method: string;
   readonly url: string;

@@ -4,10 +4,10 @@ import { Duplex } from "node:stream";
 import { type Account, TIMEOUT_TICKS } from "./budget.ts";
 import { Http1Exchange } from "./http1-exchange.ts";
 
-/** What Node's objects for a request cost, and each name or value of a header beside its text, in bytes. */
+/** The overhead charged for Node's objects per request, and per header name or value, in bytes. */
 const REQUEST_BYTES = 4 << 10;
 const HEADER_BYTES = 64;
-/** A response is written in pieces of this size, so that the progress of a slow reader shows. */
+/** A response is written in pieces of this size, so that a slow reader's progress is visible. */
 const PIECE_BYTES = 256 << 10;
 
 /** Parses the requests of all connections. It never listens, so it holds no resources and its own timeouts do not run. */
@@ -16,15 +16,15 @@ const parser = createServer((request, response) => {
 });
 
 /**
- * A connection by HTTP/1.1. It stands between the socket and `node:http`, which would read and dispatch any number of pipelined requests:
- * here one is served at a time, and the socket is not read while others wait.
+ * An HTTP/1.1 connection. It sits between the socket and `node:http`, which would read and dispatch any number of
+ * pipelined requests. Here one is served at a time, and the socket is not read while others wait.
  */
 export class Http1Connection extends Duplex {
   readonly #socket: Socket;
   readonly #account: Account;
   readonly #maxBytes: number;
   readonly #serve: (exchange: Http1Exchange) => void;
-  /** The requests of at most one read of the socket. */
+  /** The requests from at most one socket read. */
   readonly #queue: { request: IncomingMessage; response: ServerResponse; cost: number }[] = [];
   #current: Http1Exchange | undefined;
   #idleTicks = 0;

@@ -11,7 +11,7 @@ const EMPTY = Buffer.alloc(0);
 export class Inbox {
   /** Whether the client has sent everything. */
   hasEnded = false;
-  /** Whether anything was taken. Until then the client can safely repeat the call. */
+  /** Whether anything was consumed. Until then the client can safely retry the call. */
   wasRead = false;
   /** Whether the reader waits for the rest of a request. Only then can the client time out. */
   isStarved = false;
@@ -24,7 +24,7 @@ export class Inbox {
   #reserved = 0;
   #silentTicks = 0;
 
-  /** @param onRoom is called when {@link room} has grown. */
+  /** @param onCapacity is called when {@link capacity} has grown. */
   constructor(account: Account, onRoom: () => void) {
     this.#account = account;
     this.#onRoom = onRoom;
@@ -34,7 +34,7 @@ export class Inbox {
     return this.#to - this.#from;
   }
 
-  /** How many more bytes the client is to be allowed to send. */
+  /** How many more bytes the client may be allowed to send. */
   get room(): number {
     return INBOX_BYTES + this.#reserved - this.size;
   }
@@ -64,7 +64,7 @@ export class Inbox {
     return this.#buffer.readUIntBE(this.#from + offset, bytes);
   }
 
-  /** Makes room for a request of this size. @returns false when the reader has to wait for `account.uploads`. */
+  /** Reserves capacity for a request of this size. @returns false if the reader has to wait for `account.uploads`. */
   reserve(bytes: number): boolean {
     if (bytes <= SMALL_REQUEST_BYTES || this.#reserved > 0) return true;
     if (!this.#account.uploads.hasCapacity) return false;
@@ -97,7 +97,7 @@ export class Inbox {
   #remove(bytes: number): void {
     this.#from += bytes;
     this.isStarved = false;
-    // A short rest must not retain the buffer of a large request.
+    // A short remainder must not retain the buffer of a large request.
     if (this.size === 0 || this.#reserved > 0) {
       this.#buffer = this.size === 0 ? EMPTY : Buffer.from(this.#buffer.subarray(this.#from, this.#to));
       this.#from = 0;

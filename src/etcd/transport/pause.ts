@@ -1,8 +1,8 @@
 import type { Gate } from "./budget.ts";
 
-/** Holds back what comes and goes at the port of a paused peer. */
+/** Holds back all traffic at the port of a paused peer. */
 export class Pause implements Gate {
-  /** What waits for the end of the pause, in order; undefined while there is none. */
+  /** The deferred actions, in order; undefined while not paused. */
   #waiting: Set<() => void> | undefined;
 
   get isOn(): boolean {
@@ -13,19 +13,19 @@ export class Pause implements Gate {
     this.#waiting ??= new Set();
   }
 
-  /** Does everything that has waited. */
+  /** Ends the pause, and runs the deferred actions. */
   end(): void {
     const waiting = this.#waiting ?? [];
     this.#waiting = undefined;
     for (const act of waiting) act();
   }
 
-  /** Ends the pause, and does nothing of what has waited. */
+  /** Ends the pause, and discards the deferred actions. */
   drop(): void {
     this.#waiting = undefined;
   }
 
-  /** Does something at the end of the pause. Only while there is one. */
+  /** Defers an action until the pause ends. Call it only while paused. */
   defer(act: () => void): void {
     this.wait(() => act());
   }
@@ -38,7 +38,7 @@ export class Pause implements Gate {
     this.#waiting?.delete(retry);
   }
 
-  /** Resolves when there is no pause. */
+  /** Resolves when not paused. */
   async over(): Promise<void> {
     while (this.#waiting !== undefined) await new Promise<void>((resolve) => this.defer(resolve));
   }

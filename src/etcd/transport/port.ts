@@ -13,13 +13,13 @@ import { Http2Connection } from "./http2/connection.ts";
 import { Http2Exchange } from "./http2-exchange.ts";
 import type { Pause } from "./pause.ts";
 
-/** A message may be so much longer than a request, so that a client is told that its request is too large. */
+/** How far a message may exceed the request limit, so that the client receives etcd's "request is too large". */
 const MESSAGE_BYTES = 512 << 10;
 
-/** A request may be so many times longer in JSON: base64 adds a third, and the names of the fields some. */
+/** How many times longer a request may be in JSON: base64 adds a third, and field names add some more. */
 const JSON_FACTOR = 2;
 
-/** How the preface of HTTP/2 begins, and no request of HTTP/1.1. */
+/** The start of the HTTP/2 preface, which no HTTP/1.1 request shares. */
 const HTTP2_START = "PRI ";
 
 /** How long clients have to read GOAWAY when the port closes, in milliseconds. */
@@ -27,7 +27,7 @@ const GOAWAY_MS = 200;
 
 /** An accepted connection. */
 interface Link {
-  /** The socket of TCP, beneath any TLS. */
+  /** The TCP socket, beneath any TLS. */
   readonly socket: Socket;
   readonly account: Account;
   http2?: Http2Connection;
@@ -48,11 +48,11 @@ export class Port {
   #isOpen = true;
 
   /**
-   * @param methods of gRPC, by their paths, such as "/etcdserverpb.KV/Range".
-   * @param gateway answers everything else.
-   * @param tls without it nothing is encrypted.
-   * @param pause while it lasts, calls of gRPC stand still.
-   * @param budget shared with other ports. Default: one of its own.
+   * @param methods the gRPC methods by path, such as "/etcdserverpb.KV/Range".
+   * @param gateway serves everything else.
+   * @param tls without it, nothing is encrypted.
+   * @param pause gRPC calls are suspended while it is on.
+   * @param budget shared with other ports. Default: a dedicated one.
    */
   constructor(
     methods: ReadonlyMap<string, Method>,
@@ -72,7 +72,7 @@ export class Port {
 
   /**
    * @param hosts the addresses to listen on.
-   * @param port 0: one that is free at the first address.
+   * @param port 0 picks one that is free at the first address.
    * @returns the port.
    */
   async listen(hosts: readonly string[], port: number): Promise<number> {
@@ -92,13 +92,13 @@ export class Port {
     return number;
   }
 
-  /** Drops all connections, and each new one at once, until it is opened again. The port itself stays taken. */
+  /** While not open, drops all existing and new connections. The port stays bound. */
   setOpen(isOpen: boolean): void {
     this.#isOpen = isOpen;
     if (!isOpen) for (const { account } of this.#links.values()) account.drop();
   }
 
-  /** Stops listening and ends all connections; those of HTTP/2 with GOAWAY. */
+  /** Stops listening and closes all connections, with GOAWAY for HTTP/2. */
   async close(): Promise<void> {
     this.#isOpen = false;
     const listening = this.#servers.filter((server) => server.listening);
@@ -142,7 +142,7 @@ export class Port {
     };
   }
 
-  /** Reads until the version of HTTP is known. */
+  /** Reads until the HTTP version is known. */
   #sniff(socket: Socket): void {
     const link = socket.destroyed ? undefined : this.#links.get(keyOf(socket));
     socket.on("error", () => {});
@@ -190,12 +190,12 @@ export class Port {
   }
 }
 
-/** Identifies a connection. It is the same for a socket of TLS and the one beneath it. */
+/** Identifies a connection. A TLS socket and the one beneath it have the same key. */
 function keyOf({ localAddress, remoteAddress, remotePort }: Socket): string {
   return `${localAddress} ${remoteAddress} ${remotePort}`;
 }
 
-/** In the place of a method that there is not. */
+/** The handler for an unknown method. */
 function missing(path: string): Method {
   return (call) => {
     call.end(unimplemented(path));
@@ -203,7 +203,7 @@ function missing(path: string): Method {
   };
 }
 
-/** The name in the certificate of a client, when it has one that was verified. */
+/** The common name in the client's certificate, if it presented one that was verified. */
 function commonNameOf(socket: Socket): string {
   if (!(socket instanceof TLSSocket) || !socket.authorized) return "";
   return String(socket.getPeerCertificate().subject?.CN ?? "");

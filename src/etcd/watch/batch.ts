@@ -33,8 +33,8 @@ export class Batch {
   }
 
   /**
-   * The events that a watcher gets, as the fields of one response, or of each fragment. There is none if nothing concerns it.
-   * @param next the first revision that the watcher does not have.
+   * A watcher's events, as the encoded fields of one response or of each fragment. Empty if none match.
+   * @param next the first revision that the watcher has not received.
    * @param compacted events up to this revision have no previous values.
    */
   eventsFor(interest: Interest, next: number, compacted: number): readonly Uint8Array[] {
@@ -55,7 +55,7 @@ export class Batch {
 }
 
 const NONE = [] as const;
-/** The most bytes of an event beside its key-values. */
+/** The maximum overhead of an event beyond its key-values, in bytes. */
 const EVENT_BYTES = 20;
 
 function partsOf<Event extends { kv: Uint8Array; prev_kv?: Uint8Array }>(

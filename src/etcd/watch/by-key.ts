@@ -1,7 +1,7 @@
 import { boundsOf, type KeyRange } from "../store/key-index.ts";
 import { lowerBound } from "../store/key-tree.ts";
 
-/** Finds those of some items whose keys are in a range, in O(log n) time beside that for the result. */
+/** Finds the items whose keys are in a range, in O(log n) time plus the cost of the result. */
 export class ByKey<Item extends { readonly key: string }> {
   readonly #items: readonly Item[];
   #sorted: { readonly key: string; readonly at: number }[] | undefined;
@@ -10,7 +10,7 @@ export class ByKey<Item extends { readonly key: string }> {
     this.#items = items;
   }
 
-  /** In the order in which they were given. */
+  /** In their original order. */
   within(range: KeyRange): readonly Item[] {
     const items = this.#items;
     this.#sorted ??= items.map(({ key }, at) => ({ key, at })).sort((one, other) => (one.key < other.key ? -1 : 1));

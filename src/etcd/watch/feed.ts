@@ -5,7 +5,10 @@ import { type Interest, spanOf } from "./interest.ts";
 import { LiveWatchers } from "./live-watchers.ts";
 import { LongRevision } from "./long-revision.ts";
 
-/** How long a purge waits for a watcher that lacks what it would remove, in milliseconds: for one that reads, and for one that does not. */
+/**
+ * How long a purge waits for a watcher that still needs the purged versions, in milliseconds: if it is reading, and if
+ * it is congested.
+ */
 const GRACE_MS = { reading: 30_000, congested: 1_000 } as const;
 
 const ALL_KEYS = { key: "\0", range_end: "\0" } as const;
@@ -13,7 +16,10 @@ const ALL_KEYS = { key: "\0", range_end: "\0" } as const;
 /** Receives the changes of a range of keys. */
 export interface Watcher {
   readonly interest: Interest;
-  /** The first revision that it has not received. The feed advances it, but not for a live watcher that nothing concerns. */
+  /**
+   * The first revision that it has not received. The feed advances it, except for a live watcher with no matching
+   * events.
+   */
   next: number;
   /** Whether its client must read before it gets more. */
   readonly isCongested: boolean;
@@ -21,7 +27,7 @@ export interface Watcher {
   /** Sends its events from the revision `next` on. */
   send(batch: Batch): void;
   sendLong(long: LongRevision): void;
-  /** Ends it, because the revision `next` was purged. */
+  /** Cancels it, because the revision `next` was purged. */
   cancel(compacted: number, present: number): void;
 }
 
@@ -33,17 +39,16 @@ interface Waiter {
 }
 
 /**
- * Passes the changes of a peer on to all watchers at its port. A watcher is in one of three states:
- *
+ * Distributes a peer's changes to all watchers at its port. A watcher is in one of three states:
  * - live: it has all changes up to {@link revision}. One loop reads each new change once for all of them.
- * - behind: a second loop reads the history, each batch for all that have come as far as its beginning.
- * - parked: its client does not read. Its events stay in the history, so it takes no memory.
+ * - behind: a second loop reads the history, sharing each batch among all watchers that have reached its start.
+ * - parked: its client is not reading. Its events stay in the history, so it uses no memory.
  */
 export class Feed {
   readonly #history: Pick<History, "changes" | "sizes">;
   readonly #watchers = new Set<Watcher>();
   readonly #live = new LiveWatchers<Watcher>();
-  /** The one that has waited longest is the first. */
+  /** Longest waiting first. */
   readonly #behind = new Set<Watcher>();
   #revision = 0;
   /** A revision that the peer has reached. */
@@ -96,7 +101,10 @@ export class Feed {
     if (this.#waiters.length > 0) this.#waiters = this.#waiters.filter((waiter) => !this.#isOver(waiter));
   }
 
-  /** Whether the purge of a compaction is to wait for a watcher. An event needs the revision before it too, for its previous value. */
+  /**
+   * Whether the purge of a compaction must wait for a watcher. An event also needs the preceding revision, for its
+   * previous value.
+   */
   needs(compacted: number, waitedMs: number): boolean {
     if (waitedMs >= GRACE_MS.reading) return false;
     for (const watcher of this.#watchers) {
@@ -118,7 +126,7 @@ export class Feed {
     return true;
   }
 
-  /** Gives a watcher that is in no state the one that it belongs in. */
+  /** Assigns an unassigned watcher to its state. */
   #place(watcher: Watcher): void {
     if (!this.#watchers.has(watcher)) return;
     if (!this.#isFollowing) this.#revision = this.#present;
@@ -145,7 +153,7 @@ export class Feed {
       const start_revision = this.#revision + 1;
       const { prev_kv } = this.#live;
       const changes = await this.#read({ ...ALL_KEYS, start_revision, prev_kv }, minIndex);
-      // A watcher that wants previous values may have come during the read.
+      // A watcher that wants previous values may have been added during the read.
       if (changes === undefined || (this.#live.prev_kv && !prev_kv)) continue;
       const { batch, isLong, compacted, present, index } = changes;
       const isOrdinary = !isLong && compacted === 0;
@@ -165,12 +173,13 @@ export class Feed {
   }
 
   /**
-   * The loop of the watchers that are behind. Every other batch is that of the earliest, which collects the others on its way: all catch
-   * up in one pass. Those in between are for the one that has waited longest, so that early ones cannot starve the rest.
+   * The loop of the watchers that are behind. Alternate batches serve the earliest watcher, which picks up the others
+   * on its way, so all catch up in one pass. The batches in between serve the longest-waiting watcher, so that early
+   * ones cannot starve the rest.
    */
   async #catchUp(): Promise<void> {
     this.#isCatchingUp = true;
-    // Watchers that become behind together begin together.
+    // Let watchers that fall behind together start together.
     await Promise.resolve();
     for (let turn = 0; this.#behind.size > 0; turn++) {
       const all = [...this.#behind];
@@ -182,7 +191,7 @@ export class Feed {
     this.#isCatchingUp = false;
   }
 
-  /** Reads one batch from a revision on, for watchers that are not before it. */
+  /** Reads one batch from `start_revision`, for watchers that are at or after it. */
   async #advance(group: readonly Watcher[], start_revision: number): Promise<void> {
     const changes = await this.#read({ ...spanOf(group.map(({ interest }) => interest)), start_revision });
     if (changes === undefined) return;
@@ -217,7 +226,7 @@ export class Feed {
     }
     for (const watcher of group) {
       if (!this.#behind.delete(watcher)) continue;
-      // Also to a congested one: the response takes no memory until it is read.
+      // Send even to a congested watcher: the response uses no memory until it is read.
       watcher.sendLong(long);
       watcher.next = revision + 1;
       this.#place(watcher);
@@ -225,7 +234,7 @@ export class Feed {
   }
 }
 
-/** Sends a watcher its events of a batch. @returns false if there are some, and it cannot take them now. */
+/** Sends a watcher its events from a batch. @returns false if there are some, and it cannot accept them now. */
 function offer(batch: Batch, watcher: Watcher): boolean {
   if (watcher.isCongested) return !batch.concerns(watcher.interest);
   watcher.send(batch);

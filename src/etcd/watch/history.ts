@@ -7,12 +7,12 @@ import type { Fields, Message } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
 import { Batch } from "./batch.ts";
 
-/** How long a read waits for further changes before the feed looks whether anybody still watches, in milliseconds. */
+/** How long a read waits for new changes before the feed checks whether any watchers remain, in milliseconds. */
 const POLL_MS = 1_000;
-/** The wait before a peer that could not answer is asked again. */
+/** The delay before retrying a peer that could not respond. */
 const PAUSE_MS = 20;
 
-/** What a peer answers for the changes from a revision on. */
+/** A peer's response to a request for the changes from a revision on. */
 export interface Changes {
   /** Whole revisions. It is empty if the first one is long or was purged. */
   readonly batch: Batch;
@@ -25,7 +25,7 @@ export interface Changes {
   readonly index: number;
 }
 
-/** Reads the history of one peer: see `store/history.ts`. Its methods return undefined when they are to be called again. */
+/** Reads the history of one peer: see `store/history.ts`. Its methods return undefined if they should be retried. */
 export class History {
   readonly #session: Pick<Session, "read">;
   readonly #via: readonly PeerId[];
@@ -35,7 +35,7 @@ export class History {
     this.#via = [peer];
   }
 
-  /** @param minIndex the log entry that the answer is to wait for, if any. */
+  /** @param minIndex the log entry that the response must wait for, if any. */
   async changes(request: Fields<"WatchCreateRequest">, minIndex = 0): Promise<Changes | undefined> {
     try {
       const { answer, index } = await this.#read(["Changes", encode("WatchCreateRequest", request), null], minIndex);

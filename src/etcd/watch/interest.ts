@@ -1,21 +1,21 @@
 import type { Message } from "../proto/messages.ts";
 import { boundsOf, type KeyRange } from "../store/key-index.ts";
 
-/** The most bytes of a response beside its events. */
+/** The maximum overhead of a response beyond its events, in bytes. */
 const HEADER_BYTES = 128;
 
 /** Which events a watcher wants, and in which form. */
 export interface Interest extends Pick<Message<"WatchCreateRequest">, "key" | "range_end" | "prev_kv" | "filters"> {
-  /** Events beyond so many bytes go into another fragment. Infinity for a watcher that takes no fragments. */
+  /** Events beyond this size go into another fragment. Infinity for a watcher that accepts no fragments. */
   readonly maxBytes: number;
   /** The same for equal interests. */
   readonly id: string;
 }
 
-/** @param maxRequestBytes as in etcd, fragments are not longer than a request may be. */
+/** @param maxRequestBytes as in etcd, this also limits the size of a fragment. */
 export function interestOf(request: Message<"WatchCreateRequest">, maxRequestBytes: number): Interest {
   const { range_end, prev_kv, fragment } = request;
-  // A watch without a key is one of all keys from the first on.
+  // An empty key stands for the lowest possible key.
   const key = request.key === "" ? "\0" : request.key;
   const filters = (["NOPUT", "NODELETE"] as const).filter((filter) => request.filters.includes(filter));
   const maxBytes = fragment ? maxRequestBytes - HEADER_BYTES : Number.POSITIVE_INFINITY;
@@ -23,7 +23,10 @@ export function interestOf(request: Message<"WatchCreateRequest">, maxRequestByt
   return { key, range_end, prev_kv, filters, maxBytes, id };
 }
 
-/** Whether an event of `more` bytes begins a response, after `bytes` of others. A response has at least one. */
+/**
+ * Whether an event of `more` bytes starts a new response, after `bytes` of other events. Every response has at least
+ * one.
+ */
 export function startsPart({ maxBytes }: Interest, bytes: number, more: number): boolean {
   return bytes === 0 || bytes + more > maxBytes;
 }

@@ -1,7 +1,7 @@
 import type { Batch } from "./batch.ts";
 import type { Interest } from "./interest.ts";
 
-/** The watchers that are up to date. Those of single keys cost nothing while their keys do not change. */
+/** The watchers that are up to date. Single-key watchers cost nothing while their keys do not change. */
 export class LiveWatchers<Watcher extends { readonly interest: Interest }> {
   readonly all = new Set<Watcher>();
   readonly #ofKeys = new Map<string, Set<Watcher>>();
@@ -31,7 +31,7 @@ export class LiveWatchers<Watcher extends { readonly interest: Interest }> {
     if (ofKey?.size === 0) this.#ofKeys.delete(key);
   }
 
-  /** Those that a batch may concern. */
+  /** The watchers that a batch may match. */
   of({ changes }: Batch): Watcher[] {
     if (changes.length === 0) return [];
     const watchers = [...this.#ofRanges];

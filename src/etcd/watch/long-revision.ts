@@ -3,7 +3,7 @@ import { passes } from "../store/history.ts";
 import { ByKey } from "./by-key.ts";
 import { type Interest, startsPart } from "./interest.ts";
 
-/** The events of one response: where the first is in the store, and the length of all. */
+/** The events of one response: the location of the first in the store, and their total length. */
 interface Extent {
   readonly record: string;
   readonly place: number;

@@ -8,16 +8,16 @@ import type { Call, Method } from "../transport/call.ts";
 import { type Interest, interestOf } from "./interest.ts";
 import { CallWatcher, type WatchCall } from "./watcher.ts";
 
-/** The codes of errors that refuse one watcher. After any other error the whole call ends. */
+/** The error codes that refuse only one watcher. Any other error ends the whole call. */
 const ABOUT_USERS: readonly Code[] = ["PERMISSION_DENIED", "INVALID_ARGUMENT", "UNAUTHENTICATED"];
 /** The watch id of a response that belongs to no watcher, or to all of a call. */
 const NO_WATCHER = -1;
-/** Keys of a watcher with more bytes than these count as several watchers, which bounds the memory of all. */
+/** A watcher whose keys are longer than this counts as several watchers, which bounds their total memory. */
 const KEY_BYTES_PER_WATCHER = 256;
 
 type CreateRequest = Message<"WatchCreateRequest">;
 
-/** The method Watch. One call may have any number of watchers. */
+/** The Watch method. One call may have any number of watchers. */
 export function watchMethod(member: Member, tokens: Tokens): Method {
   const load = { watchers: 0 };
   return (call) => {
@@ -34,7 +34,7 @@ class Watch implements WatchCall {
   readonly member: Member;
   readonly call: Call;
   readonly #tokens: Tokens;
-  /** What all calls at the member count against `maxWatchers`. */
+  /** The count for `maxWatchers`, shared by all calls at the member. */
   readonly #load: { watchers: number };
   readonly #watchers = new Map<number, CallWatcher>();
   readonly #end = new AbortController();
@@ -42,7 +42,7 @@ class Watch implements WatchCall {
   #nextId = 0;
   /** How many watchers were created. */
   #created = 0;
-  /** Resolves when all requests so far were taken up. */
+  /** Resolves when all requests so far have been processed. */
   #taken: Promise<unknown> = Promise.resolve();
   #drained: Promise<void> | undefined;
   /** The progress requests that wait for the same revision. */
@@ -89,9 +89,9 @@ class Watch implements WatchCall {
     this.call.send(encode("WatchResponse", { ...response, header: this.member.header(revision) }));
   }
 
-  /** Answers requests in their order, by which clients know what an answer belongs to. Resolves when this one is answered. */
+  /** Answers requests in order, which is how clients match responses to them. Resolves when this one is answered. */
   async take(request: Message<"WatchRequest">): Promise<void> {
-    // A compaction after the peer's answer must wait for the new watcher.
+    // A compaction that follows the peer's response must wait for the new watcher.
     const inFlight = this.member.holds.enter();
     const taken = Promise.all([this.#revisionsFor(request), this.#taken]);
     this.#taken = taken.catch(() => {}).then(() => {});
@@ -122,7 +122,7 @@ class Watch implements WatchCall {
     }
   }
 
-  /** @returns a promise if the answer comes later, and need not be in order. */
+  /** @returns a promise if the response is sent later, possibly out of order. */
   #answer(request: Message<"WatchRequest">, revisions: Revisions | EtcdError): Promise<void> | undefined {
     const { create_request, cancel_request, progress_request } = request;
     if (revisions instanceof EtcdError) {
@@ -160,7 +160,7 @@ class Watch implements WatchCall {
     this.member.feed.add(watcher, present);
   }
 
-  /** No id is used again, since the client may still cancel the watcher that had it. */
+  /** Ids are never reused, since the client may still cancel the watcher that had one. */
   #newId(): number {
     while (this.#watchers.has(this.#nextId)) this.#nextId++;
     return this.#nextId++;
@@ -184,14 +184,14 @@ class Watch implements WatchCall {
     this.member.feed.settle();
   }
 
-  /** Tells the client that it has all events up to a revision, as soon as that is true. */
+  /** Notifies the client that it has all events up to a revision, as soon as that is true. */
   async #tellProgress(revision: number): Promise<void> {
     if (this.#progress?.revision !== revision) {
       this.#progress = { revision, reached: this.member.feed.reached([...this.#watchers.values()], revision) };
     }
     const created = this.#created;
     await this.#progress.reached;
-    // The answer speaks for all watchers of the call, also for one that was created meanwhile.
+    // The response covers all watchers of the call, including any created meanwhile.
     if (this.#created !== created) return this.#tellProgress(revision);
     this.send({ watch_id: NO_WATCHER }, revision);
   }
@@ -201,7 +201,7 @@ function weightOf({ key, range_end }: Interest): number {
   return Math.ceil((key.length + range_end.length) / KEY_BYTES_PER_WATCHER);
 }
 
-/** The name of a status code as Go writes it: clients compare the whole text. */
+/** The name of a status code as Go writes it: clients compare the whole message. */
 function nameOf(code: Code): string {
   return code.toLowerCase().replace(/(?:^|_)(\w)/g, (_, letter: string) => letter.toUpperCase());
 }

@@ -37,7 +37,7 @@ export class CallWatcher implements Watcher {
   next: number;
   readonly #watch: WatchCall;
   readonly #options: WatcherOptions;
-  /** Whether it has sent events since the last turn of progress notifications. These are only for quiet watchers. */
+  /** Whether it has sent events since the last round of progress notifications, which only idle watchers receive. */
   #hasSent = false;
 
   constructor(watch: WatchCall, options: WatcherOptions) {

@@ -32,17 +32,17 @@ import { Http2Stream, type StreamListener } from "./stream.ts";
 import { StreamTable } from "./stream-table.ts";
 
 /*
- * The server side of HTTP/2 (RFC 9113), on the socket itself. `node:http2` takes several times as long for a call, and refuses clients
- * that name the host with its scheme, as etcdctl does.
+ * The server side of HTTP/2 (RFC 9113), implemented directly on the socket. `node:http2` takes several times as long
+ * per call, and refuses clients that include the scheme in `:authority`, as etcdctl does.
  */
 
 /** What a client may have in flight on all streams together, in bytes. */
 const CONNECTION_WINDOW = 4 << 20;
-/** After GOAWAY the client has so many ticks to read it and close. */
+/** After GOAWAY, the client has this many ticks to read it and close. */
 const CLOSING_TICKS = 2;
 const EMPTY = Buffer.alloc(0);
 
-/** A connection of a client. It reads the socket from the first byte on. */
+/** A client's connection. It reads the socket from the first byte. */
 export class Http2Connection implements FrameListener {
   readonly #socket: Socket;
   readonly #account: Account;
@@ -58,7 +58,7 @@ export class Http2Connection implements FrameListener {
   #window = CONNECTION_WINDOW;
   /** What is charged for the state of the two readers. */
   #held = 0;
-  /** At least the highest `credit` of any stream. */
+  /** An upper bound on the `credit` of any stream. */
   #maxCredit = 0;
   #hasWiderStreams = false;
   #isClosed = false;
@@ -85,7 +85,7 @@ export class Http2Connection implements FrameListener {
     this.#close();
     this.#writer.numbers(GOAWAY, 0, this.#streams.lastId, code);
     this.#writer.flush();
-    // Reading goes on: closing a socket with unread bytes resets it, and the client might lose the GOAWAY.
+    // Keep reading: closing a socket with unread bytes resets it, and the client might lose the GOAWAY.
     this.#socket.end().resume();
     let ticks = 0;
     this.#account.onTick = () => {
@@ -104,7 +104,7 @@ export class Http2Connection implements FrameListener {
 
   onHeaders(id: number, flags: number, block: Buffer, dependency: number): void {
     if (id % 2 === 0) throw new ConnectionError(PROTOCOL_ERROR);
-    // Also for a stream that is refused: later blocks may refer to this one.
+    // Decode even for a refused stream, since later blocks may refer to this one.
     const list = this.#decode(block);
     const isEnd = (flags & END_STREAM) !== 0;
     if (id > this.#streams.lastId) {
@@ -141,7 +141,7 @@ export class Http2Connection implements FrameListener {
         this.#widen(id, payload.readUInt32BE(0) & 0x7fffffff);
         break;
       default:
-      // GOAWAY and unknown frames need no answer.
+      // GOAWAY and unknown frames need no reply.
     }
   }
 
@@ -158,7 +158,8 @@ export class Http2Connection implements FrameListener {
     }
     this.#replenish();
     this.#send();
-    // Any frame may need an answer, so a client that does not read is not read either. The next completed write resumes it.
+    // Any frame may need a reply, so stop reading from a client that does not read. The next completed write resumes
+    // it.
     const { backlog } = this.#writer;
     if (backlog > 2 * MAX_BACKLOG_BYTES || (backlog > 0 && !output.hasCapacity)) this.#socket.pause();
   }
@@ -188,7 +189,7 @@ export class Http2Connection implements FrameListener {
     this.#window = CONNECTION_WINDOW;
   }
 
-  /** No timeout runs while it is the server that holds the client back. */
+  /** No timeout runs while the server is applying backpressure. */
   #tick(): void {
     if (this.#socket.isPaused()) return;
     if (this.#frames.tick()) this.goAway(ENHANCE_YOUR_CALM);

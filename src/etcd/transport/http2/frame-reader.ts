@@ -31,7 +31,7 @@ const EMPTY = Buffer.alloc(0);
 
 /** Receives the frames of a connection. The buffers are valid only during the call. */
 export interface FrameListener {
-  /** @param cost what the frame takes of the flow-control windows, with its padding. */
+  /** @param cost what the frame consumes of the flow-control windows, including padding. */
   onData(id: number, flags: number, data: Buffer, cost: number): void;
   /** A complete header block. @param dependency the stream that its priority names, or 0. */
   onHeaders(id: number, flags: number, block: Buffer, dependency: number): void;
@@ -39,7 +39,7 @@ export interface FrameListener {
   onControl(type: number, id: number, flags: number, payload: Buffer): void;
 }
 
-/** Splits a client's bytes into frames, and checks all that does not depend on the state of streams. */
+/** Splits a client's bytes into frames, and validates everything that does not depend on stream state. */
 export class FrameReader {
   readonly #listener: FrameListener;
   #expects: "preface" | "settings" | "frames" = "preface";

@@ -20,7 +20,7 @@ const EMPTY_TABLE = Buffer.of(0x20);
 
 /** Collects the frames of one iteration of the event loop, and gives them to the socket in one write. */
 export class FrameWriter {
-  /** The bytes that the operating system has not taken yet. */
+  /** The bytes that the operating system has not accepted yet. */
   backlog = 0;
   readonly #socket: Socket;
   readonly #output: Share;
@@ -54,7 +54,7 @@ export class FrameWriter {
     }
   }
 
-  /** A frame whose payload is numbers of 32 bits. */
+  /** Writes a frame whose payload consists of 32-bit numbers. */
   numbers(type: number, id: number, ...numbers: number[]): void {
     let at = this.#begin(type, 0, id, 4 * numbers.length, 4 * numbers.length);
     for (const number of numbers) at = this.#slab.writeUInt32BE(number, at);

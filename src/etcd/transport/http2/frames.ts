@@ -1,4 +1,4 @@
-/* The numbers of HTTP/2 (RFC 9113, sections 6 and 7). */
+/* The constants of HTTP/2 (RFC 9113, sections 6 and 7). */
 
 export const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 export const FRAME_HEADER_BYTES = 9;
@@ -38,7 +38,7 @@ export const CANCEL = 8;
 export const COMPRESSION_ERROR = 9;
 export const ENHANCE_YOUR_CALM = 11;
 
-/** A violation of the protocol after which the connection cannot go on. */
+/** A protocol violation that is fatal to the connection. */
 export class ConnectionError extends Error {
   readonly code: number;
 

@@ -2,12 +2,12 @@
 
 /** The largest header list, in bytes as SETTINGS_MAX_HEADER_LIST_SIZE counts them. It also bounds a compressed block. */
 export const MAX_HEADER_LIST_BYTES = 64 << 10;
-/** What each field counts for beside its text. */
+/** The overhead counted per field. */
 const FIELD_BYTES = 32;
-/** Decoded headers occupy up to so many times their size. */
+/** Decoded headers occupy up to this multiple of their size. */
 export const HEAP_FACTOR = 3;
 
-/** The headers of a request. One that was sent several times has its last value. */
+/** The headers of a request. A repeated header keeps its last value. */
 export type Headers = Readonly<Record<string, string | undefined>>;
 
 /** A header. It is validated once, however often the client refers to it. */
@@ -24,7 +24,7 @@ export interface HeaderList {
   readonly headers: Headers;
   /** In bytes. Above {@link MAX_HEADER_LIST_BYTES}, headers are missing. */
   readonly size: number;
-  /** What the block is well-formed as. */
+  /** What the block is valid as, if anything. */
   readonly kind: "request" | "trailers" | "malformed";
   readonly contentLength: number | undefined;
 }

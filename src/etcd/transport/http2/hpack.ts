@@ -17,13 +17,13 @@ const MAX_TABLE_BYTES = 4_096;
 /** The most bytes of decoded headers that are cached. */
 const MAX_CACHED_BYTES = 8 << 10;
 
-/** Decodes the header blocks of one connection. Each may refer to fields of those before. */
+/** Decodes the header blocks of one connection. Each may refer to fields of earlier blocks. */
 export class HeaderReader {
-  /** The dynamic table, the newest field first. It has at most 128 fields. */
+  /** The dynamic table, newest field first. It has at most 128 fields. */
   readonly #table: Field[] = [];
   #tableBytes = 0;
   #maxTableBytes = MAX_TABLE_BYTES;
-  /** Blocks that were decoded since the table last changed: most clients send the same ones again and again. */
+  /** The blocks decoded since the table last changed: most clients send the same ones repeatedly. */
   readonly #cache = new Map<string, HeaderList>();
   #cachedBytes = 0;
   #bytes: Buffer = Buffer.alloc(0);
@@ -35,7 +35,7 @@ export class HeaderReader {
     return this.#tableBytes + this.#cachedBytes;
   }
 
-  /** @throws Error when the block cannot be decoded. The connection cannot go on then. */
+  /** @throws Error if the block cannot be decoded, which is fatal to the connection. */
   read(block: Buffer): HeaderList {
     const key = block.toString("latin1");
     const cached = this.#cache.get(key);
@@ -98,7 +98,7 @@ export class HeaderReader {
     while (this.#tableBytes > bytes) this.#tableBytes -= (this.#table.pop() as Field).size;
   }
 
-  /** Reads a number that begins in the last bits of a byte. */
+  /** Reads an integer with a prefix of `bits` bits. */
   #int(bits: number): number {
     const most = (1 << bits) - 1;
     let value = this.#byte() & most;
@@ -127,7 +127,7 @@ export class HeaderReader {
   }
 }
 
-/** A header as HTTP/2 writes one that the client need not remember (6.2.2). */
+/** Encodes a header as a literal without indexing (section 6.2.2). */
 export function headerOf(name: string, value: string): Buffer {
   return Buffer.concat([Buffer.of(0), textOf(name), textOf(value)]);
 }

@@ -1,8 +1,8 @@
 /* The Huffman code of HPACK (RFC 7541, section 5.2). */
 
 /**
- * The lengths in bits of the codes of all characters (appendix B), as digits of base 36. The codes follow from them: shorter codes come
- * first, and those of one length are in the order of the characters.
+ * The code length in bits of each character (appendix B), as base-36 digits. The code is canonical: shorter codes come
+ * first, and codes of equal length are in character order.
  */
 const CODE_LENGTHS =
   "dnsssssssoussussssssssusssssssss6aacd68baa8b8666555666666678f6ca" +
@@ -17,7 +17,7 @@ const CHARACTERS = Buffer.from(
     (one, other) => lengthOf(one) - lengthOf(other) || one - other,
   ),
 );
-/** For each length how many codes have it. */
+/** The number of codes of each length. */
 const COUNTS = Array.from({ length: MAX_CODE_BITS + 1 }, (_, bits) => {
   return CHARACTERS.filter((character) => lengthOf(character) === bits).length;
 });

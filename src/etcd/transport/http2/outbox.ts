@@ -7,7 +7,7 @@ import { Waiter } from "../waiter.ts";
 import { DATA, END_STREAM } from "./frames.ts";
 import type { Scheduler } from "./scheduler.ts";
 
-/** What a queued buffer costs beside its bytes. */
+/** The overhead charged per queued buffer. */
 const ENTRY_BYTES = 192;
 const EMPTY = Buffer.alloc(0);
 
@@ -15,9 +15,9 @@ const EMPTY = Buffer.alloc(0);
 interface Entry {
   data: Uint8Array;
   parts: Parts | undefined;
-  /** What is charged for `data`. It is released at once, since the last byte retains the whole buffer. */
+  /** What is charged for `data`. It is released in one piece, since the last byte retains the whole buffer. */
   cost: number;
-  /** What `data` counts for the congestion. */
+  /** What `data` contributes to the congestion. */
   queued: number;
   next: Entry | undefined;
 }
@@ -36,7 +36,7 @@ export class Outbox {
   readonly congestion: Congestion;
   /** The send window minus the client's initial window, so that a change of that setting touches no stream. */
   credit = 0;
-  /** While it lasts, nothing is sent. */
+  /** While it is on, nothing is sent. */
   pause: Pause | undefined;
   /** Whether nothing more can be queued. */
   hasEnded = false;

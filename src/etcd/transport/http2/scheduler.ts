@@ -1,7 +1,10 @@
 import type { FrameWriter } from "./frame-writer.ts";
 import { DEFAULT_FRAME_BYTES, DEFAULT_WINDOW } from "./frames.ts";
 
-/** No DATA is framed while the socket is so many bytes behind. It stays in its stream's queue, where a reset can free it. */
+/**
+ * No DATA is framed while the socket's backlog is this large. It stays in its stream's queue, where a reset can free
+ * it.
+ */
 export const MAX_BACKLOG_BYTES = 512 << 10;
 
 /** Shares the connection's send window and its socket between streams, round robin. */
@@ -25,7 +28,7 @@ export class Scheduler {
       : Math.min(this.window, this.maxFrameBytes, MAX_BACKLOG_BYTES / 2);
   }
 
-  /** Has `flush` called by a later {@link run}. */
+  /** Schedules `flush` for a later {@link run}. */
   add(sender: { flush(): void }): void {
     this.#queue.add(sender);
   }

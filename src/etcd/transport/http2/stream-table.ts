@@ -8,7 +8,7 @@ import type { Http2Stream, StreamHost } from "./stream.ts";
 const MIN_STREAMS_PER_MAP = 64;
 /** How many of the streams that the server has reset are remembered. */
 const MAX_RESETS = 128;
-/** Deadlines are checked at most so often, since each check visits all streams. In milliseconds. */
+/** The minimum interval between deadline checks, in milliseconds, since each check visits all streams. */
 const DEADLINE_STEP_MS = 10;
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
@@ -21,7 +21,7 @@ export class StreamTable implements StreamHost {
   lastId = 0;
   /** The client has used every identifier from this one to {@link lastId}. */
   #consecutiveFrom = 1;
-  /** How many streams were added since the map was made. */
+  /** How many streams were added since the map was created. */
   #added = 0;
   readonly #resets: number[] = [];
   #timer: NodeJS.Timeout | undefined;
@@ -48,7 +48,7 @@ export class StreamTable implements StreamHost {
     return id > this.lastId || id % 2 === 0;
   }
 
-  /** Whether the server has reset the stream recently, so that frames of the client may still be in flight. */
+  /** Whether the server reset the stream recently, so that the client's frames may still be in flight. */
   wasReset(id: number): boolean {
     return this.#resets.includes(id);
   }

@@ -14,7 +14,7 @@ import { HEAP_FACTOR, type HeaderList, type Headers } from "./headers.ts";
 import { Outbox } from "./outbox.ts";
 import type { Scheduler } from "./scheduler.ts";
 
-/** What an open call costs beside its headers, in bytes. */
+/** The overhead charged per open call, on top of its headers, in bytes. */
 export const CALL_BYTES = 2 << 10;
 /** See {@link Http2Stream.lingers}. */
 const LINGER_TICKS = 2;
@@ -31,7 +31,7 @@ export interface StreamListener {
   onClose(): void;
 }
 
-/** What a stream needs of its connection. */
+/** What a stream needs from its connection. */
 export interface StreamHost {
   readonly account: Account;
   readonly scheduler: Scheduler;
@@ -61,7 +61,7 @@ export class Http2Stream {
   #cost: number;
   /** What the client may still send. */
   #window = INBOX_BYTES;
-  /** What is missing of the content-length, if there is one. */
+  /** The bytes still expected according to content-length, if it was sent. */
   #missing: number | undefined;
   #lingeredTicks = 0;
 
@@ -92,7 +92,7 @@ export class Http2Stream {
     if (!this.isClosed) this.#listener?.onDeadline?.();
   }
 
-  /** Takes data of the request. @param cost what it takes of the window. */
+  /** Receives request data. @param cost what it consumes of the window. */
   receive(data: Buffer, cost: number, isEnd: boolean): void {
     const { inbox } = this;
     this.#window -= cost;
@@ -149,7 +149,7 @@ export class Http2Stream {
     this.#listener?.onClose();
   }
 
-  /** Initial windows cannot be taken back, so streams that fill them beyond the budget are reset: first those that can be retried. */
+  /** Initial windows cannot be revoked, so streams that fill them beyond the budget are reset, retryable ones first. */
   #shed(): void {
     const { held } = this.account;
     if (!this.inbox.wasRead && !held.hasCapacity) this.reset(REFUSED_STREAM);
