@@ -11,7 +11,7 @@ import type { PeerId } from "../raft/message.ts";
 import type { SnapshotInfo } from "../raft/snapshot-info.ts";
 import type { Clock } from "./clock.ts";
 import { Digests } from "./digests.ts";
-import { type Entrance, enter, lost } from "./entrance.ts";
+import { type Entrance, enter, lost } from "./join.ts";
 import { type Etcd, Insistent, is, isRefusal, refusalOf } from "./etcd.ts";
 import { HeadReads } from "./head-reads.ts";
 import { type Code, decodeBatch, decodeJson, type Guard, isSameCode, type Layout, type Manifest } from "./layout.ts";
@@ -21,9 +21,9 @@ import { LogTime } from "./log-time.ts";
 import { type Commands, LogWriter } from "./log-writer.ts";
 import { Membership } from "./membership.ts";
 import { Presence, type Report } from "./presence.ts";
-import { Room } from "./room.ts";
-import { StateSchedule } from "./state-schedule.ts";
-import { StateWriter } from "./state-writer.ts";
+import { Room } from "./quota.ts";
+import { StateSchedule } from "./snapshot-schedule.ts";
+import { StateWriter } from "./snapshot-writer.ts";
 import { type KeyValue, Replaced, readChunks } from "./stored-log.ts";
 
 /** The id of the only client, the app's thread. */

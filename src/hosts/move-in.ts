@@ -5,7 +5,7 @@ import { RaftError } from "../base/errors.ts";
 import type { Fields } from "../etcd/proto/messages.ts";
 import { type Batch, EntryKind, packEntries, sliceBatch, stampBatch } from "../raft/entry.ts";
 import type { OpenBackup } from "../storage/backup/read-backup.ts";
-import { occupied } from "./entrance.ts";
+import { occupied } from "./join.ts";
 import { decodeJson, encodeBatch, encodeJson, type Guard } from "./layout.ts";
 import type { Place } from "./stored-log.ts";
 

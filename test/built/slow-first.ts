@@ -52,7 +52,7 @@ export const SLOW: readonly string[] = [
   "test/etcd/differential.test.ts",
   "test/etcd/transport/heap.test.ts",
   "test/hosts/move-back.test.ts",
-  "test/hosts/away.test.ts",
+  "test/hosts/outage.test.ts",
   "test/hosts/move.test.ts",
   "test/object/deploy.test.ts",
   "test/kv/client.test.ts",

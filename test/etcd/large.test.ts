@@ -5,7 +5,7 @@ import { limitsOf } from "../../src/etcd/limits.ts";
 import type { EtcdCommand } from "../../src/etcd/machine.ts";
 import { Alarms } from "../../src/etcd/member/alarms.ts";
 import { Member } from "../../src/etcd/member/member.ts";
-import { patiently } from "../../src/etcd/member/patience.ts";
+import { patiently } from "../../src/etcd/member/idle-timeout.ts";
 import { Purger } from "../../src/etcd/member/purger.ts";
 import { decode, encode } from "../../src/etcd/proto/protobuf.ts";
 import { compactTo } from "../../src/etcd/services/kv.ts";

@@ -1,5 +1,5 @@
 import { EtcdError } from "../errors.ts";
-import { quoted } from "./answers.ts";
+import { quoted } from "./responses.ts";
 
 /** The deepest nesting of objects and arrays. A nested transaction takes three levels. */
 const MAX_DEPTH = 1_000;

@@ -2,7 +2,7 @@ import { isIP } from "node:net";
 import { hostname } from "node:os";
 import { type Address, isLoopback } from "../addresses.ts";
 import type { Exchange } from "../transport/exchange.ts";
-import { type Answer, quoted, textAnswer } from "./answers.ts";
+import { type Answer, quoted, textAnswer } from "./responses.ts";
 
 /*
  * Protects the gateway from web pages. A page can POST to any address without a preflight, but the browser then adds an

@@ -1,6 +1,6 @@
 import type { Member } from "../member/member.ts";
 import { ETCD_VERSION } from "../services/cluster.ts";
-import { type Answer, jsonAnswer, textAnswer } from "./answers.ts";
+import { type Answer, jsonAnswer, textAnswer } from "./responses.ts";
 import { type Page, probePages } from "./probes.ts";
 
 const CLUSTER_VERSION = ETCD_VERSION.replace(/\d+$/, "0");

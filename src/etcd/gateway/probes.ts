@@ -1,7 +1,7 @@
 import { errorOf } from "../errors.ts";
 import type { Member } from "../member/member.ts";
 import { EMPTY } from "../proto/protobuf-fields.ts";
-import { type Answer, jsonAnswer, textAnswer } from "./answers.ts";
+import { type Answer, jsonAnswer, textAnswer } from "./responses.ts";
 
 /* The health endpoints of etcd 3.5. */
 

@@ -3,7 +3,7 @@ import type { MessageName } from "../proto/messages.ts";
 import type { Outgoing } from "../transport/call.ts";
 import type { Exchange } from "../transport/exchange.ts";
 import type { Pause } from "../transport/pause.ts";
-import { type Answer, JSON_TYPE } from "./answers.ts";
+import { type Answer, JSON_TYPE } from "./responses.ts";
 import { toJson } from "./json-out.ts";
 import { longJson, WINDOW_BYTES } from "./long-json.ts";
 

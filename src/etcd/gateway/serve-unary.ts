@@ -4,7 +4,7 @@ import type { Member } from "../member/member.ts";
 import type { MessageName } from "../proto/messages.ts";
 import { needsLeader } from "../services/grpc-methods.ts";
 import { Client, type Outgoing, type UnaryMethod } from "../transport/call.ts";
-import { errorAnswer } from "./answers.ts";
+import { errorAnswer } from "./responses.ts";
 import { fromJson } from "./json-in.ts";
 import { atDeadline, deadlineOf, metadataOf } from "./metadata.ts";
 import type { Reply } from "./reply.ts";

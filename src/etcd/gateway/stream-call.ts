@@ -1,7 +1,7 @@
 import { type EtcdError, errorOf } from "../errors.ts";
 import type { MessageName } from "../proto/messages.ts";
 import type { Call, Outgoing } from "../transport/call.ts";
-import { streamErrorAnswer } from "./answers.ts";
+import { streamErrorAnswer } from "./responses.ts";
 import { deadlineOf, metadataOf } from "./metadata.ts";
 import type { Reply } from "./reply.ts";
 

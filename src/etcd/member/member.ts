@@ -22,7 +22,7 @@ import { History } from "../watch/history.ts";
 import type { Alarms } from "./alarms.ts";
 import type { Hold, Holds } from "./holds.ts";
 import { fillGaps } from "./pages.ts";
-import { type PatientOptions, patiently } from "./patience.ts";
+import { type PatientOptions, patiently } from "./idle-timeout.ts";
 import type { Purger } from "./purger.ts";
 
 /**

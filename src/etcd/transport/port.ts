@@ -2,7 +2,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from "node:n
 import { createServer as createTlsServer, TLSSocket, type TlsOptions } from "node:tls";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import type { Limits } from "../limits.ts";
-import { unimplemented } from "../services/left-out.ts";
+import { unimplemented } from "../services/unimplemented.ts";
 import type { BaseExchange } from "./base-exchange.ts";
 import { type Account, Budget, TIMEOUT_TICKS } from "./budget.ts";
 import type { Method } from "./call.ts";

@@ -1,5 +1,5 @@
 import { RaftError } from "../../base/errors.ts";
-import { NO_FORMER_HOST } from "../../hosts/entrance.ts";
+import { NO_FORMER_HOST } from "../../hosts/join.ts";
 import { Host } from "../../hosts/host.ts";
 import { type Code, decodeJson, type Guard } from "../../hosts/layout.ts";
 import { at } from "../../hosts/move.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { StateSchedule } from "../../src/hosts/state-schedule.ts";
+import { StateSchedule } from "../../src/hosts/snapshot-schedule.ts";
 import { VirtualTime } from "./virtual-time.ts";
 
 it("writes a state that has become due during the attempt before, although no further batch comes", async () => {

@@ -3,7 +3,7 @@ import type { Clock } from "./clock.ts";
 import { isRefusal } from "./etcd.ts";
 import type { Sizes } from "./log-sizes.ts";
 import { compactInSteps, compactionRefused, disarm, sweep } from "./reclaim.ts";
-import { CHUNK_BYTES } from "./state-writer.ts";
+import { CHUNK_BYTES } from "./snapshot-writer.ts";
 import type { Place } from "./stored-log.ts";
 
 /** How often etcd's size is polled, in milliseconds: while commands are written, and while they are held. */
