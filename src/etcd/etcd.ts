@@ -131,7 +131,7 @@ export class Etcd {
     const { tls, metricsUrls = [] } = this.#options;
     const open = this.#address.hosts.filter((host) => !isLoopback(host));
     if (tls === undefined && open.length > 0) {
-      const message = `Other machines may reach etcd at ${open.join(" and ")}, and there is no TLS: set the option tls.`;
+      const message = `Other machines may reach etcd at ${open.join(" and ")}, and there is no TLS: set the tls option.`;
       process.emitWarning(message);
     }
     for (const [at, { port }] of this.#fronts.entries()) this.#hosts.push(await listen(port, this.#address, at));
@@ -178,7 +178,7 @@ export class Etcd {
       this.#fronts.find(({ member }) => member.peer.id === event.peer)?.take(event);
       if (event.type !== "leader") continue;
       for (const { member } of this.#fronts) member.term = event.term;
-      this.#lessor.startAnew();
+      this.#lessor.onNewLeader();
     }
   }
 

@@ -36,7 +36,7 @@ export function limitsOf(options: LimitOptions = {}): Limits {
     const value = options[name] ?? fallback;
     if (typeof value === "number" && value >= least) return value;
     const given = typeof value === "string" ? JSON.stringify(value) : String(value);
-    throw new RaftError("ERR_INVALID_OPTION", `limits.${name} is ${given}: give a number of at least ${least}`);
+    throw new RaftError("ERR_INVALID_OPTION", `limits.${name} is ${given}: expected a number of at least ${least}`);
   };
   return {
     maxRequestBytes: limit("maxRequestBytes", 1_536 << 10),

@@ -205,11 +205,11 @@ export default class EtcdMachine
     _context: Partial<ApplyContext>,
     state: StateWriter,
   ): EtcdResult | EtcdResults {
-    const made = new NewVersions();
+    const newVersions = new NewVersions();
     const result = isOne(command)
-      ? this.#write(command, state, made)
-      : command.map((one) => this.#writeNext(one, state, made));
-    made.write(state);
+      ? this.#write(command, state, newVersions)
+      : command.map((one) => this.#writeNext(one, state, newVersions));
+    newVersions.write(state);
     return result;
   }
 
@@ -247,8 +247,12 @@ export default class EtcdMachine
     return this.#index;
   }
 
-  #write([name, request, user, inlineBytes = ALL]: EtcdCommand, state: StateWriter, made: NewVersions): EtcdResult {
-    const transaction = new Transaction(this.#index ?? this.#open(state), state, inlineBytes, made);
+  #write(
+    [name, request, user, inlineBytes = ALL]: EtcdCommand,
+    state: StateWriter,
+    newVersions: NewVersions,
+  ): EtcdResult {
+    const transaction = new Transaction(this.#index ?? this.#open(state), state, inlineBytes, newVersions);
     try {
       return resultOf(transaction, COMMANDS[name](transaction, request, user));
     } catch (error) {
@@ -259,10 +263,10 @@ export default class EtcdMachine
   }
 
   /** Applies one command of a batch. Its refusal does not affect the others. */
-  #writeNext(command: EtcdCommand, state: StateWriter, made: NewVersions): EtcdResult | string {
+  #writeNext(command: EtcdCommand, state: StateWriter, newVersions: NewVersions): EtcdResult | string {
     beginStep();
     try {
-      return this.#write(command, state, made);
+      return this.#write(command, state, newVersions);
     } catch (error) {
       if (error instanceof EtcdError) return error.message;
       throw error;

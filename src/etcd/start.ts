@@ -73,7 +73,7 @@ function clusterOptions(options: StartOptions): SupervisorOptions {
 function pathOf(snapshot: unknown): string {
   if (typeof snapshot === "string" && snapshot !== "") return snapshot;
   if (isUrl(snapshot) && snapshot.href.startsWith("file:")) return fileURLToPath(snapshot.href);
-  throw invalidOption("snapshot", "the path or file: URL of a snapshot of etcd or of a backup", snapshot);
+  throw invalidOption("snapshot", "the path or file: URL of an etcd snapshot or a backup", snapshot);
 }
 
 /**

@@ -6,7 +6,7 @@ import type { Clock } from "./clock.ts";
 /** What a host needs from etcd. Implemented by a real cluster, and by a model in tests. */
 export interface Etcd {
   /**
-   * @param timeoutMs how long the member may take. Default {@link ANSWER_MS}.
+   * @param timeoutMs how long the member may take. Default {@link REQUEST_TIMEOUT_MS}.
    * @throws EtcdError. See {@link isRefusal}.
    */
   call<Name extends MethodName>(
@@ -19,7 +19,7 @@ export interface Etcd {
   /** @returns a function that cancels the watch, after which no callback runs. */
   watch(request: Fields<"WatchCreateRequest">, watcher: Watcher): () => void;
   /** Sends subsequent requests to the next member. */
-  moveOn(): void;
+  nextMember(): void;
 }
 
 /** The callbacks of a watch. */
@@ -30,7 +30,7 @@ export interface Watcher {
 }
 
 /** The request timeout, in milliseconds. After it, the outcome of the request is indeterminate. */
-export const ANSWER_MS = 5_000;
+export const REQUEST_TIMEOUT_MS = 5_000;
 
 /**
  * The errors with which etcd rejects a request permanently. They are matched by message, because status codes are
@@ -78,26 +78,26 @@ export function refusalOf(error: EtcdError): RaftError {
 /** The initial and maximum retry delay, in milliseconds. It doubles with each attempt. */
 export const RETRY_MS = [20, 1_000] as const;
 /** The longest timeout for a page over a slow link, in milliseconds. */
-const MAX_PAGE_MS = 16 * ANSWER_MS;
+const MAX_PAGE_MS = 16 * REQUEST_TIMEOUT_MS;
 
 /** Retries requests until etcd responds. */
-export class Insistent {
+export class RetryingClient {
   readonly etcd: Etcd;
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
-  readonly #patienceMs: number;
+  readonly #retryForMs: number;
   /** The timeout for the next large request. */
-  #largeMs = ANSWER_MS;
+  #largeMs = REQUEST_TIMEOUT_MS;
 
   /**
    * @param signal aborts the retries.
    * @param retryForMs how long to keep retrying a request. Default: forever.
    */
-  constructor(etcd: Etcd, clock: Clock, signal: AbortSignal, patienceMs = Number.POSITIVE_INFINITY) {
+  constructor(etcd: Etcd, clock: Clock, signal: AbortSignal, retryForMs = Number.POSITIVE_INFINITY) {
     this.etcd = etcd;
     this.#clock = clock;
     this.#signal = signal;
-    this.#patienceMs = patienceMs;
+    this.#retryForMs = retryForMs;
   }
 
   /**
@@ -111,12 +111,12 @@ export class Insistent {
     request: Fields<RequestOf<Name>>,
     isLarge = false,
   ): Promise<Message<ResponseOf<Name>>> {
-    const until = this.#clock.now() + this.#patienceMs;
+    const until = this.#clock.now() + this.#retryForMs;
     for (let waitMs: number = RETRY_MS[0]; ; waitMs = Math.min(2 * waitMs, RETRY_MS[1])) {
       this.#signal.throwIfAborted();
       try {
         const began = this.#clock.now();
-        const response = await this.etcd.call(method, request, isLarge ? this.#largeMs : ANSWER_MS);
+        const response = await this.etcd.call(method, request, isLarge ? this.#largeMs : REQUEST_TIMEOUT_MS);
         if (isLarge) this.#allow(4 * (this.#clock.now() - began));
         return response;
       } catch (error) {
@@ -124,13 +124,13 @@ export class Insistent {
         if (!(error instanceof EtcdError)) throw error;
         if (isLarge && error.code === "DEADLINE_EXCEEDED") this.#allow(2 * this.#largeMs);
         if (this.#clock.now() >= until || isRefusal(error)) throw error;
-        this.etcd.moveOn();
+        this.etcd.nextMember();
       }
       await this.#clock.delay(waitMs);
     }
   }
 
   #allow(ms: number): void {
-    this.#largeMs = Math.max(ANSWER_MS, Math.min(ms, MAX_PAGE_MS));
+    this.#largeMs = Math.max(REQUEST_TIMEOUT_MS, Math.min(ms, MAX_PAGE_MS));
   }
 }

@@ -1,10 +1,10 @@
-import type { Insistent } from "./etcd.ts";
+import type { RetryingClient } from "./etcd.ts";
 import type { Layout } from "./layout.ts";
 import type { LogReader } from "./log-reader.ts";
 
 /** The dependencies of {@link HeadReads}. */
 export interface HeadReadsOptions {
-  readonly requests: Insistent;
+  readonly requests: RetryingClient;
   readonly layout: Layout;
   readonly reader: LogReader;
   /** The query with this id may be answered from the current state. */
@@ -20,9 +20,9 @@ export interface HeadReadsOptions {
 export class HeadReads {
   readonly #options: HeadReadsOptions;
   /** The queries waiting for the next read of the head. */
-  #unasked: number[] = [];
-  #isAsking = false;
-  #isLookDue = false;
+  #pending: number[] = [];
+  #isReading = false;
+  #isPollDue = false;
   /** The queries waiting for this host to reach a revision. */
   #waiting: { readonly revision: number; readonly ids: readonly number[] }[] = [];
 
@@ -31,14 +31,14 @@ export class HeadReads {
   }
 
   add(id: number): void {
-    this.#unasked.push(id);
-    void this.#ask();
+    this.#pending.push(id);
+    void this.#readHead();
   }
 
   /** Reads the head even without a query, to detect a stalled watch. */
-  look(): void {
-    this.#isLookDue = true;
-    void this.#ask();
+  poll(): void {
+    this.#isPollDue = true;
+    void this.#readHead();
   }
 
   /** This host has applied everything up to `revision`. */
@@ -48,12 +48,12 @@ export class HeadReads {
     }
   }
 
-  async #ask(): Promise<void> {
-    if (this.#isAsking || (this.#unasked.length === 0 && !this.#isLookDue)) return;
-    this.#isLookDue = false;
-    this.#isAsking = true;
-    const ids = this.#unasked;
-    this.#unasked = [];
+  async #readHead(): Promise<void> {
+    if (this.#isReading || (this.#pending.length === 0 && !this.#isPollDue)) return;
+    this.#isPollDue = false;
+    this.#isReading = true;
+    const ids = this.#pending;
+    this.#pending = [];
     const { requests, layout, reader, onFailed } = this.#options;
     try {
       const known = reader.head;
@@ -68,7 +68,7 @@ export class HeadReads {
     } catch (error) {
       onFailed(error);
     }
-    this.#isAsking = false;
-    void this.#ask();
+    this.#isReading = false;
+    void this.#readHead();
   }
 }

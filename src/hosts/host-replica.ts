@@ -11,9 +11,9 @@ import type { PeerId } from "../raft/message.ts";
 import type { SnapshotInfo } from "../raft/snapshot-info.ts";
 import type { Clock } from "./clock.ts";
 import { Digests } from "./digests.ts";
-import { type Entrance, enter, lost } from "./join.ts";
-import { type Etcd, Insistent, is, isRefusal, refusalOf } from "./etcd.ts";
+import { type Etcd, is, isRefusal, RetryingClient, refusalOf } from "./etcd.ts";
 import { HeadReads } from "./head-reads.ts";
+import { join, lost, type StartPoint } from "./join.ts";
 import { type Code, decodeBatch, decodeJson, type Guard, isSameCode, type Layout, type Manifest } from "./layout.ts";
 import { LogReader, restored } from "./log-reader.ts";
 import { LogSizes } from "./log-sizes.ts";
@@ -21,17 +21,17 @@ import { LogTime } from "./log-time.ts";
 import { type Commands, LogWriter } from "./log-writer.ts";
 import { Membership } from "./membership.ts";
 import { Presence, type Report } from "./presence.ts";
-import { Room } from "./quota.ts";
-import { StateSchedule } from "./snapshot-schedule.ts";
-import { StateWriter } from "./snapshot-writer.ts";
+import { Quota } from "./quota.ts";
+import { SnapshotSchedule } from "./snapshot-schedule.ts";
+import { SnapshotWriter } from "./snapshot-writer.ts";
 import { type KeyValue, Replaced, readChunks } from "./stored-log.ts";
 
 /** The id of the only client, the app's thread. */
 const APP = 1;
 /** How often a host checks whether another one has written the final snapshot, in milliseconds. */
-const HAND_OVER_LOOK_MS = 200;
+const HAND_OVER_POLL_MS = 200;
 /** The same interval while the host is stopping. */
-const STOP_LOOK_MS = 20;
+const STOP_POLL_MS = 20;
 
 /** The environment of a host's replica: a thread and a real etcd, or a simulator. */
 export interface HostReplicaOptions {
@@ -61,7 +61,11 @@ export interface HostReplicaOptions {
   /** Called with the id of the replicated state machine, before any command is applied. */
   readonly onCluster: (cluster: string, past?: readonly FormerCluster[]) => void;
   /** etcd has a new snapshot, or this host has started from one (`installed`). */
-  readonly onState: (state: { readonly index: number; readonly bytes: number; readonly installed: boolean }) => void;
+  readonly onSnapshot: (snapshot: {
+    readonly index: number;
+    readonly bytes: number;
+    readonly installed: boolean;
+  }) => void;
   /** etcd is nearly full, and commands are refused with this error; undefined once there is space again. */
   readonly onFull: (error: RaftError | undefined) => void;
   /** A snapshot chunk was written. */
@@ -83,7 +87,7 @@ interface Proposal extends Commands {
  */
 export class HostReplica {
   readonly #options: HostReplicaOptions;
-  readonly #requests: Insistent;
+  readonly #requests: RetryingClient;
   readonly #over = new AbortController();
   readonly #replies: Replies;
   readonly #queries = new Queries();
@@ -92,13 +96,13 @@ export class HostReplica {
   readonly #writer: LogWriter<Proposal>;
   readonly #reader: LogReader;
   readonly #headReads: HeadReads;
-  readonly #states: StateWriter;
+  readonly #snapshots: SnapshotWriter;
   readonly #membership: Membership;
-  readonly #room: Room;
+  readonly #quota: Quota;
   readonly #presence: Presence;
   readonly #digests = new Digests();
   readonly #sizes = new LogSizes();
-  readonly #schedule: StateSchedule;
+  readonly #schedule: SnapshotSchedule;
   #guard: Guard | undefined;
   #generation = 0;
   /** See {@link Report}. */
@@ -110,12 +114,12 @@ export class HostReplica {
   #published = 0;
   /** Settles when the snapshot for a host with newer code has been written. */
   #handingOver: Promise<void> | undefined;
-  #isTurnDue = false;
+  #isReplyDue = false;
 
   constructor(options: HostReplicaOptions) {
     const { etcd, clock, layout, host, replica } = options;
     this.#options = options;
-    const requests = new Insistent(etcd, clock, this.#over.signal);
+    const requests = new RetryingClient(etcd, clock, this.#over.signal);
     this.#requests = requests;
     const warned = new Set<string>();
     const warn = (message: string) => {
@@ -133,7 +137,7 @@ export class HostReplica {
       stamp: () => this.#time.stamp(clock.now(), clock.wall()),
       onPut: (batch, previous) => this.#reader.put(batch, previous),
       onFound: (revision) => this.#reader.expect(revision),
-      onNoSpace: () => this.#room.alarmed(),
+      onNoSpace: () => this.#quota.alarmed(),
       onRefused: (proposals, error) => this.#refuse(proposals, refusalOf(error)),
     });
     this.#reader = new LogReader({
@@ -152,7 +156,7 @@ export class HostReplica {
       reader: this.#reader,
       release: (id) => {
         this.#queries.release(id, replica.lastApplied);
-        this.#turnSoon();
+        this.#scheduleReplies();
       },
       onFailed: (error) => this.#fail(error),
     });
@@ -166,7 +170,7 @@ export class HostReplica {
       report: () => this.#report(),
       onReport: (report, other) => this.#compare(report, other),
     });
-    this.#room = new Room({
+    this.#quota = new Quota({
       requests,
       layout,
       clock,
@@ -178,20 +182,20 @@ export class HostReplica {
         if (error !== undefined) this.#refuse(this.#writer.takeWaiting(), error);
         options.onFull(error);
       },
-      onTight: (hasRoomForState) => {
+      onTight: (snapshotFits) => {
         this.#presence.publish();
-        if (hasRoomForState && this.#sizes.log > 0) this.#schedule.writeAfter(0);
+        if (snapshotFits && this.#sizes.log > 0) this.#schedule.writeAfter(0);
       },
       warn,
     });
-    this.#schedule = new StateSchedule({
+    this.#schedule = new SnapshotSchedule({
       clock,
       sizes: this.#sizes,
       minLogBytes: options.minLogBytes,
-      maxLogBytes: () => this.#room.maxLogBytes,
-      write: () => this.#writeDueState(),
+      maxLogBytes: () => this.#quota.maxLogBytes,
+      write: () => this.#writeDueSnapshot(),
     });
-    this.#states = new StateWriter({
+    this.#snapshots = new SnapshotWriter({
       requests,
       layout,
       clock,
@@ -200,7 +204,7 @@ export class HostReplica {
       lease,
       compacts: options.compacts,
       confirm: async () => {
-        await this.#presence.ask().catch(() => {});
+        await this.#presence.requestReports().catch(() => {});
         this.#over.signal.throwIfAborted();
       },
       onProgress: options.onProgress,
@@ -220,15 +224,15 @@ export class HostReplica {
   async begin(): Promise<void> {
     const { id, layout, host, code, clock, cluster } = this.#options;
     for (let isMember = false; ; isMember = true) {
-      const entrance = await enter({ requests: this.#requests, layout, clock, host, code, cluster });
+      const start = await join({ requests: this.#requests, layout, clock, host, code, cluster });
       if (!isMember) {
-        this.#joined = entrance.outline.revision;
+        this.#joined = start.outline.revision;
         await this.#membership.begin();
         // Only now, because a new state machine needs an empty prefix.
         this.#presence.publish();
       }
       try {
-        await this.#load(entrance);
+        await this.#load(start);
         break;
       } catch (error) {
         if (error instanceof Replaced) continue;
@@ -237,12 +241,12 @@ export class HostReplica {
         throw error;
       }
     }
-    await this.#greet();
+    await this.#exchangeReports();
     this.#isUp = true;
-    this.#room.update();
+    this.#quota.update();
     this.#replies.addClient(APP);
     this.#replies.add(APP, { kind: "leader", term: 1, leader: id });
-    this.#turnSoon();
+    this.#scheduleReplies();
   }
 
   /** Handles a request from the app. `begin` must have resolved. */
@@ -250,7 +254,7 @@ export class HostReplica {
     switch (request.kind) {
       case "propose":
         if (this.#guard?.isClosing) this.#refuse([request], replaced());
-        else if (this.#room.error !== undefined) this.#refuse([request], this.#room.error);
+        else if (this.#quota.error !== undefined) this.#refuse([request], this.#quota.error);
         else this.#writer.add(request);
         break;
       case "query":
@@ -262,7 +266,7 @@ export class HostReplica {
       default:
         request satisfies never;
     }
-    this.#turnSoon();
+    this.#scheduleReplies();
   }
 
   /**
@@ -274,16 +278,16 @@ export class HostReplica {
     this.#writer.end();
     this.#isLeaving = true;
     // Without the snapshot, the next start replays the log.
-    await this.#writeLastState().catch(() => {});
+    await this.#writeFinalSnapshot().catch(() => {});
     this.#stop();
     await this.#membership.end();
   }
 
   /** Hosts that stop together each learn that the others are stopping too. The lock picks the one that writes. */
-  async #writeLastState(): Promise<void> {
+  async #writeFinalSnapshot(): Promise<void> {
     const { clock, etcd, layout } = this.#options;
     // These requests are not retried: stopping must not wait for an unavailable etcd.
-    const { reports } = await this.#presence.ask();
+    const { reports } = await this.#presence.requestReports();
     const head = (await etcd.call("Range", { key: layout.head, keys_only: true })).kvs[0]?.mod_revision ?? 0;
     this.#reader.expect(head);
     const isLast = reports.every(({ isLeaving }) => isLeaving);
@@ -291,13 +295,13 @@ export class HostReplica {
       // A host with newer code may be waiting for this snapshot.
       await this.#handingOver;
       // Finish a snapshot that is already in progress, since all hosts benefit.
-      const isNeeded = this.#states.isWriting || (isLast && (this.#sizes.log > 0 || this.#reader.revision < head));
+      const isNeeded = this.#snapshots.isWriting || (isLast && (this.#sizes.log > 0 || this.#reader.revision < head));
       if (!isNeeded || this.#over.signal.aborted) return;
-      if (!this.#states.isWriting && this.#reader.revision >= head) {
-        if (!this.#room.hasRoomForState || (await this.#writeState())) return;
+      if (!this.#snapshots.isWriting && this.#reader.revision >= head) {
+        if (!this.#quota.snapshotFits || (await this.#writeSnapshot())) return;
       }
       // The manifest is in flight, or the lock is held by another host, possibly a killed one.
-      await clock.delay(STOP_LOOK_MS);
+      await clock.delay(STOP_POLL_MS);
     }
   }
 
@@ -311,7 +315,7 @@ export class HostReplica {
     this.#over.abort(reason);
     this.#reader.end();
     this.#writer.end();
-    this.#room.end();
+    this.#quota.end();
   }
 
   #fail(error: unknown): void {
@@ -321,12 +325,12 @@ export class HostReplica {
     this.#options.onFailed(error);
   }
 
-  async #load({ outline, guard, generation: present, manifest }: Entrance): Promise<void> {
+  async #load({ outline, guard, generation: current, manifest }: StartPoint): Promise<void> {
     // An earlier attempt may have installed a snapshot, and a replica cannot roll back.
     if ((manifest?.generation ?? 0) < this.#sizes.generation) throw restored();
     this.#guard = guard;
-    this.#generation = present;
-    const { layout, clock, replica, onState, onCluster } = this.#options;
+    this.#generation = current;
+    const { layout, clock, replica, onSnapshot, onCluster } = this.#options;
     onCluster(guard.cluster, guard.past);
     if (manifest !== undefined) {
       const { generation, ...described } = manifest;
@@ -337,10 +341,10 @@ export class HostReplica {
       }
       replica.restore(info, chunks);
       this.#time.seen(info.time, clock.now(), clock.wall());
-      this.#sizes.setState(manifest);
-      onState({ index: info.index, bytes: info.bytes, installed: true });
+      this.#sizes.setSnapshot(manifest);
+      onSnapshot({ index: info.index, bytes: info.bytes, installed: true });
     }
-    this.#writer.guarded(present);
+    this.#writer.guarded(current);
     await this.#reader.begin(outline);
   }
 
@@ -348,9 +352,9 @@ export class HostReplica {
    * Requests the log's time from the other hosts, and compares results with them. If none replies, this host's wall
    * clock is trusted.
    */
-  async #greet(): Promise<void> {
+  async #exchangeReports(): Promise<void> {
     const { clock } = this.#options;
-    const { reports } = await this.#presence.ask().catch(() => ({ reports: [] }));
+    const { reports } = await this.#presence.requestReports().catch(() => ({ reports: [] }));
     this.#over.signal.throwIfAborted();
     if (reports.every(({ time }) => time === undefined)) this.#time.advance(clock.wall(), clock.now());
     this.#knowsTime = true;
@@ -376,7 +380,7 @@ export class HostReplica {
     }
     throw new RaftError(
       "ERR_MACHINE_MODULE",
-      `the results of the commands up to entry ${mark[1]} differ from those of the host ${other}, which was up before this one. ` +
+      `the results of the commands up to entry ${mark[1]} differ from those of the host ${other}, which joined earlier. ` +
         "If apply was changed, raise the state machine's version; otherwise it is not deterministic",
     );
   }
@@ -387,8 +391,8 @@ export class HostReplica {
     if (hasNewLease || this.#presence.isDue || this.#options.replica.lastApplied > this.#published)
       this.#presence.publish();
     if (!this.#isUp) return;
-    this.#headReads.look();
-    if (this.#membership.lease === undefined) this.#room.alarmed();
+    this.#headReads.poll();
+    if (this.#membership.lease === undefined) this.#quota.alarmed();
   }
 
   #onPut(kv: KeyValue): void {
@@ -396,7 +400,7 @@ export class HostReplica {
     if (kv.key === layout.guard) this.#onGuard(kv);
     else if (kv.key === layout.manifest) this.#onManifest(kv);
     else this.#onBatch(kv);
-    this.#turnSoon();
+    this.#scheduleReplies();
   }
 
   /** A new generation begins. See `LogWriter` for what that means for commands in flight. */
@@ -405,7 +409,7 @@ export class HostReplica {
     this.#checkGuard(guard);
     this.#guard = guard;
     this.#generation = kv.mod_revision;
-    this.#states.guarded(kv.mod_revision, guard.by === this.#options.host && !guard.isClosing);
+    this.#snapshots.guarded(kv.mod_revision, guard.by === this.#options.host && !guard.isClosing);
     this.#writer.guarded(guard.isClosing ? undefined : kv.mod_revision);
     if (guard.isClosing) {
       this.#refuse(this.#writer.takeWaiting(), replaced());
@@ -425,17 +429,17 @@ export class HostReplica {
     while (this.#sizes.generation < generation) {
       // The newer host abandoned the upgrade, and the log is open again.
       if (!isClosed()) return;
-      if (await this.#states.writeClosed(generation, isClosed, this.#sizes.generation)) break;
-      await this.#options.clock.delay(HAND_OVER_LOOK_MS);
+      if (await this.#snapshots.writeClosed(generation, isClosed, this.#sizes.generation)) break;
+      await this.#options.clock.delay(HAND_OVER_POLL_MS);
       this.#over.signal.throwIfAborted();
     }
   }
 
   #onManifest(kv: KeyValue): void {
     const manifest = decodeJson<Manifest>(kv.key, kv.value);
-    this.#sizes.setState(manifest);
-    this.#room.update();
-    this.#options.onState({ index: manifest.index, bytes: manifest.bytes, installed: false });
+    this.#sizes.setSnapshot(manifest);
+    this.#quota.update();
+    this.#options.onSnapshot({ index: manifest.index, bytes: manifest.bytes, installed: false });
   }
 
   #onBatch(kv: KeyValue): void {
@@ -458,7 +462,7 @@ export class HostReplica {
     if (!this.#isUp) return;
     // Publishes the final digest of the previous generation.
     if (isFirst) this.#presence.publish();
-    this.#room.update();
+    this.#quota.update();
     this.#schedule.grown(mine !== undefined);
   }
 
@@ -469,12 +473,12 @@ export class HostReplica {
     const applied: AppliedEntry[] = [];
     const entries = new EntryReader(batch, index);
     /** A duplicate command returns its stored result, which may differ in form on a host that loaded a snapshot. */
-    const wereAsked: boolean[] = [];
-    const results = replica.apply(entries, batch.lastIndex, (wasAsked) => {
-      wereAsked.push(wasAsked);
-      if (trace) applied.push(describeApplied(entries, wasAsked));
+    const wereExecuted: boolean[] = [];
+    const results = replica.apply(entries, batch.lastIndex, (wasExecuted) => {
+      wereExecuted.push(wasExecuted);
+      if (trace) applied.push(describeApplied(entries, wasExecuted));
     });
-    for (const [at, result] of results.entries()) if (wereAsked[at]) this.#digests.add(result);
+    for (const [at, result] of results.entries()) if (wereExecuted[at]) this.#digests.add(result);
     if (trace) this.#replies.addForAll({ kind: "applied", incarnation: 1, entries: applied });
     if (proposal === undefined) return;
     const { firstId, count, notifyAppended } = proposal;
@@ -486,7 +490,7 @@ export class HostReplica {
     for (const { firstId, count } of proposals) {
       this.#replies.add(APP, { kind: "refused", firstId, count, error: errorData(error, error.code) });
     }
-    this.#turnSoon();
+    this.#scheduleReplies();
   }
 
   #query(query: QueryBatch, isLocal: boolean): void {
@@ -499,32 +503,32 @@ export class HostReplica {
   }
 
   /** Schedules one pass that answers queries and sends replies for everything that has arrived. */
-  #turnSoon(): void {
-    if (this.#isTurnDue) return;
-    this.#isTurnDue = true;
+  #scheduleReplies(): void {
+    if (this.#isReplyDue) return;
+    this.#isReplyDue = true;
     void this.#options.clock.delay(0).then(() => {
-      this.#isTurnDue = false;
+      this.#isReplyDue = false;
       if (this.#over.signal.aborted) return;
       const isDone = this.#answerer.answer();
       this.#replies.tell();
-      if (!isDone) this.#turnSoon();
+      if (!isDone) this.#scheduleReplies();
     });
   }
 
-  async #writeDueState(): Promise<void> {
-    if (this.#over.signal.aborted || this.#isLeaving || this.#guard?.isClosing || !this.#room.hasRoomForState) return;
+  async #writeDueSnapshot(): Promise<void> {
+    if (this.#over.signal.aborted || this.#isLeaving || this.#guard?.isClosing || !this.#quota.snapshotFits) return;
     try {
-      await this.#writeState();
+      await this.#writeSnapshot();
     } catch (error) {
-      if (is(error, "noSpace")) this.#room.alarmed();
+      if (is(error, "noSpace")) this.#quota.alarmed();
       // After a refusal, the log keeps growing until commands are refused too.
       else if (!isRefusal(error)) this.#fail(error);
     }
   }
 
-  async #writeState(): Promise<boolean> {
+  async #writeSnapshot(): Promise<boolean> {
     const guard = this.#guard;
-    return guard !== undefined && this.#states.write(guard, this.#generation, this.#sizes.generation);
+    return guard !== undefined && this.#snapshots.write(guard, this.#generation, this.#sizes.generation);
   }
 }
 

@@ -86,7 +86,7 @@ export class Host implements Engine {
       restart,
       stuckMs,
       channel: (port) => this.#proposer.addChannel(name, port, () => {}),
-      tell: (event) => this.#onEvent(event),
+      emit: (event) => this.#onEvent(event),
       trouble: (error) => this.#onTrouble(error),
       warn: (message) => (logger === undefined ? process.emitWarning(message) : logText(logger, "warn", message)),
     });
@@ -158,7 +158,7 @@ export class Host implements Engine {
     if (event.type === "crash" || event.type === "down") this.#proposer.endChannel(event.peer);
     this.#publish(event);
     if (event.type !== "given-up") return;
-    const reason = new RaftError("ERR_STOPPED", `the host has ended: ${event.error.message}`, { cause: event.error });
+    const reason = new RaftError("ERR_STOPPED", `the host has failed: ${event.error.message}`, { cause: event.error });
     this.#proposer.end(reason);
   }
 

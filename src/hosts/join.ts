@@ -2,20 +2,20 @@ import { randomUUID } from "node:crypto";
 import { RaftError } from "../base/errors.ts";
 import { OBJECT_VERSIONS } from "../machine/offers.ts";
 import type { Clock } from "./clock.ts";
-import { type Insistent, is } from "./etcd.ts";
+import { is, type RetryingClient } from "./etcd.ts";
 import { type Code, decodeJson, encodeJson, type Guard, isSameCode, type Layout, type Manifest } from "./layout.ts";
 import { type KeyValue, type Outline, readOutline } from "./stored-log.ts";
 
 /** How long hosts running the old code may take for each chunk of their final snapshot, in milliseconds. */
 const HAND_OVER_MS = 60_000;
-const LOOK_MS = 200;
+const POLL_MS = 200;
 
 /** A message prefix that the upgrade of replicated objects matches on. */
 export const NO_FORMER_HOST =
-  "the log in etcd has commands of another version of the state machine, and no host with that version is up";
+  "the log in etcd has commands from another version of the state machine, and no host with that version is up";
 
 /** Where a host starts reading. */
-export interface Entrance {
+export interface StartPoint {
   readonly outline: Outline;
   readonly guard: Guard;
   /** The revision of the guard. */
@@ -24,8 +24,8 @@ export interface Entrance {
   readonly manifest: Manifest | undefined;
 }
 
-interface Entering {
-  readonly requests: Insistent;
+interface JoinOptions {
+  readonly requests: RetryingClient;
   readonly layout: Layout;
   readonly clock: Clock;
   readonly host: string;
@@ -44,37 +44,37 @@ interface Entering {
  * than the log's, or no host with the log's code is up to write the final snapshot; `ERR_STORAGE_LOST` for the format
  * of a newer flotilla.
  */
-export async function enter(entering: Entering): Promise<Entrance> {
-  const { requests, layout, clock, code } = entering;
+export async function join(options: JoinOptions): Promise<StartPoint> {
+  const { requests, layout, clock, code } = options;
   let progress = { chunks: -1, at: 0 };
   for (;;) {
-    const outline = await readOutline(entering);
+    const outline = await readOutline(options);
     const found = outline.guard;
     if (found === undefined) {
-      if (entering.cluster !== undefined) throw lost();
-      await create(entering).catch(async (error) => {
+      if (options.cluster !== undefined) throw lost();
+      await create(options).catch(async (error) => {
         // A full etcd can still be read, so continue if the guard exists by now.
-        if (!is(error, "noSpace") || (await readOutline(entering)).guard === undefined) throw error;
+        if (!is(error, "noSpace") || (await readOutline(options)).guard === undefined) throw error;
       });
       continue;
     }
     const guard = decodeJson<Guard>(found.key, found.value);
-    if (entering.cluster !== undefined && entering.cluster !== guard.cluster) throw lost();
+    if (options.cluster !== undefined && options.cluster !== guard.cluster) throw lost();
     if (guard.isFilling) {
       throw new RaftError(
         "ERR_INVALID_OPTION",
-        "etcd.prefix: a directory is being moved there, or that was interrupted: then repeat it",
+        "etcd.prefix: a directory is being moved there; if the move was interrupted, run it again",
       );
     }
     if (guard.code === null) {
-      await put(entering, found, { ...guard, code });
+      await put(options, found, { ...guard, code });
       continue;
     }
     const manifest = outline.manifest && decodeJson<Manifest>(layout.manifest, outline.manifest.value);
     if (isSameCode(guard.code, code)) {
       if (!guard.isClosing) return { outline, guard, generation: found.mod_revision, manifest };
       // A host with newer code is waiting for the final snapshot, or has died. Reopen the log for this host.
-      await put(entering, found, { ...guard, isClosing: false });
+      await put(options, found, { ...guard, isClosing: false });
       continue;
     }
     refuseOtherKind(guard.code, code);
@@ -85,22 +85,22 @@ export async function enter(entering: Entering): Promise<Entrance> {
     refuseOlder(isUnused ? manifest.version : guard.code.version, guard.former, code);
     if (isLogEmpty) {
       const former = guard.code.hash === "" ? guard.former : [...guard.former, guard.code.hash];
-      await put(entering, found, { ...guard, code, former, isClosing: false }, outline.head?.mod_revision ?? 0);
+      await put(options, found, { ...guard, code, former, isClosing: false }, outline.head?.mod_revision ?? 0);
       continue;
     }
     const { count: chunks } = await requests.call("Range", { ...layout.chunks(0), count_only: true });
     if (chunks !== progress.chunks) progress = { chunks, at: clock.now() };
     if (hosts === 0 || clock.now() - progress.at > HAND_OVER_MS) {
       // The last host may have written the snapshot and stopped since the outline was read.
-      if ((await readOutline(entering)).manifest?.mod_revision !== outline.manifest?.mod_revision) continue;
-      if (guard.isClosing) await put(entering, found, { ...guard, isClosing: false });
+      if ((await readOutline(options)).manifest?.mod_revision !== outline.manifest?.mod_revision) continue;
+      if (guard.isClosing) await put(options, found, { ...guard, isClosing: false });
       throw new RaftError(
         "ERR_MACHINE_MODULE",
-        `${NO_FORMER_HOST}. Start the app once more with the former version, and stop it with stop(); then start it with this one`,
+        `${NO_FORMER_HOST}. Start the app once more with the previous version, and stop it with stop(); then start it with this one`,
       );
     }
-    if (!guard.isClosing) await put(entering, found, { ...guard, isClosing: true });
-    await clock.delay(LOOK_MS);
+    if (!guard.isClosing) await put(options, found, { ...guard, isClosing: true });
+    await clock.delay(POLL_MS);
   }
 }
 
@@ -108,17 +108,17 @@ export async function enter(entering: Entering): Promise<Entrance> {
 export function lost(): RaftError {
   return new RaftError(
     "ERR_STORAGE_LOST",
-    "the log of this state machine is not in etcd any more: the keys were deleted, or etcd was restored from an older backup",
+    "the log of this state machine is no longer in etcd: the keys were deleted, or etcd was restored from an older backup",
   );
 }
 
 /** Objects and plain state machines never take over from each other. Old objects have a hash. */
-function refuseOtherKind(present: Code, code: Code): void {
+function refuseOtherKind(current: Code, code: Code): void {
   const isObject = ({ version, hash }: Code) => version >= OBJECT_VERSIONS || hash !== "";
   const problem =
-    present.version >= OBJECT_VERSIONS && !isObject(code)
+    current.version >= OBJECT_VERSIONS && !isObject(code)
       ? "it holds a replicated object; open that with replicate(), or give the state machine a prefix of its own"
-      : code.version >= OBJECT_VERSIONS && !isObject(present)
+      : code.version >= OBJECT_VERSIONS && !isObject(current)
         ? "it holds a state machine that is not a replicated object; give the object a prefix of its own"
         : undefined;
   if (problem !== undefined) throw new RaftError("ERR_INVALID_OPTION", `etcd.prefix: ${problem}`);
@@ -129,12 +129,12 @@ function refuseOlder(version: number, former: readonly string[], code: Code): vo
   if (code.version >= version && !wasReplaced) return;
   throw new RaftError(
     "ERR_MACHINE_MODULE",
-    `a newer version of the state machine has taken over in etcd: version ${version}, and this is version ` +
+    `a newer version of the state machine has taken over in etcd: it has version ${version}, but this is version ` +
       `${code.version}. To go back to this code, raise its version`,
   );
 }
 
-async function create({ requests, layout, host, code }: Entering): Promise<void> {
+async function create({ requests, layout, host, code }: JoinOptions): Promise<void> {
   const guard = { cluster: randomUUID(), code, former: [], isClosing: false, by: host };
   const { succeeded, responses } = await requests.call("Txn", {
     compare: [{ target: "CREATE", result: "EQUAL", ...layout.everything, create_revision: 0 }],
@@ -153,13 +153,13 @@ export function occupied(key: string): RaftError {
   const name = Buffer.from(key, "latin1").toString();
   return new RaftError(
     "ERR_INVALID_OPTION",
-    `etcd.prefix: expected a prefix without other keys, but there is the key ${name}`,
+    `etcd.prefix: expected a prefix without other keys, but found the key ${name}`,
   );
 }
 
 /** Replaces the guard, unless another host already has. @param head the revision that the head must still have. */
 async function put(
-  { requests, layout, host }: Entering,
+  { requests, layout, host }: JoinOptions,
   { mod_revision }: KeyValue,
   guard: Guard,
   head?: number,

@@ -205,5 +205,8 @@ export function decodeBatch(key: string, value: Uint8Array): { readonly time: nu
   const format = value.length < BATCH_HEADER_BYTES ? undefined : getUint32(value, 0);
   if (format === FORMAT) return { time: getFloat64(value, 8), entries: value.subarray(BATCH_HEADER_BYTES) };
   const name = Buffer.from(key, "latin1").toString();
-  throw new RaftError("ERR_STORAGE_LOST", `the key ${name} in etcd is no batch that this version of flotilla can read`);
+  throw new RaftError(
+    "ERR_STORAGE_LOST",
+    `the key ${name} in etcd is not a batch that this version of flotilla can read`,
+  );
 }

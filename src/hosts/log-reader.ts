@@ -59,7 +59,7 @@ export class LogReader {
   /** Whether nothing has arrived since another member was tried. */
   #hasLagged = false;
   /** When a watch last delivered a response. */
-  #heardAt = Number.NEGATIVE_INFINITY;
+  #receivedAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: LogReaderOptions) {
     this.#options = options;
@@ -118,8 +118,8 @@ export class LogReader {
     void clock.delay(MAX_LAG_MS).then(() => {
       this.#isLagWatched = false;
       if (this.#isOver || this.revision >= this.#expected) return;
-      if (this.revision < before && !this.#isCatchingUp && clock.now() - this.#heardAt >= MAX_LAG_MS) {
-        requests.etcd.moveOn();
+      if (this.revision < before && !this.#isCatchingUp && clock.now() - this.#receivedAt >= MAX_LAG_MS) {
+        requests.etcd.nextMember();
         this.#endWatch();
         // Over a slow link, every watch response may exceed the lag limit, so fall back to paged reads.
         if (this.#hasLagged) this.#catchUp().catch((error) => this.#lose(error));
@@ -180,7 +180,7 @@ export class LogReader {
         onEnd: () => {
           if (!isCurrent) return;
           isCurrent = false;
-          requests.etcd.moveOn();
+          requests.etcd.nextMember();
           const waitMs = this.#retryMs;
           this.#retryMs = Math.min(2 * waitMs, RETRY_MS[1]);
           void clock
@@ -194,7 +194,7 @@ export class LogReader {
 
   #read({ events }: Message<"WatchResponse">): void {
     const { layout, onHost, clock } = this.#options;
-    this.#heardAt = clock.now();
+    this.#receivedAt = clock.now();
     this.#hasLagged = false;
     try {
       for (const { kv } of events) {
@@ -257,7 +257,7 @@ export class LogReader {
       try {
         const batches = isSame(head, outline.head)
           ? []
-          : await this.#readBehind(head, outline, generation, index > lastApplied);
+          : await this.#readAfter(head, outline, generation, index > lastApplied);
         const puts = [...batches, guard, ...(manifest === undefined ? [] : [manifest])];
         if (puts.some((kv) => this.#wasSkipped(kv))) throw restored();
         for (const kv of puts.sort((one, other) => one.mod_revision - other.mod_revision)) {
@@ -282,15 +282,15 @@ export class LogReader {
   }
 
   /** The batches after `head`, provided that it belongs to the outline's history. */
-  async #readBehind(head: Seen, outline: Outline, generation: number, isStateAhead: boolean): Promise<KeyValue[]> {
+  async #readAfter(head: Seen, outline: Outline, generation: number, isSnapshotAhead: boolean): Promise<KeyValue[]> {
     if (seenOf(outline.head).revision <= head.revision) throw restored();
-    if (isStateAhead) throw behind();
+    if (isSnapshotAhead) throw fellBehind();
     const isDeleted = head.revision < generation;
     const batches = await readBatches(this.#options, outline, generation, isDeleted ? 0 : head.revision - 1);
     // If the last batch read was deleted, the snapshot has the same index. Only the guard or the manifest can prove
     // that it has the same history.
     if (isDeleted) {
-      if (!isSame(this.#guard, outline.guard) && !isSame(this.#manifest, outline.manifest)) throw behind();
+      if (!isSame(this.#guard, outline.guard) && !isSame(this.#manifest, outline.manifest)) throw fellBehind();
     } else if (head.revision > 0 && (batches[0]?.key !== head.value || batches[0].mod_revision !== head.revision)) {
       throw restored();
     }
@@ -306,12 +306,12 @@ export class LogReader {
 export function restored(): RaftError {
   return new RaftError(
     "ERR_STORAGE_LOST",
-    "etcd does not have what this host has read of the log: it was restored from a backup",
+    "etcd no longer has log entries that this host has read: it was restored from a backup",
   );
 }
 
-function behind(): RaftError {
-  return new RaftError("ERR_COMPACTED", "a state has replaced a part of the log that this host has not read");
+function fellBehind(): RaftError {
+  return new RaftError("ERR_COMPACTED", "a snapshot has replaced a part of the log that this host has not read");
 }
 
 function seenOf(kv: KeyValue | undefined): Seen {

@@ -7,7 +7,7 @@ const BATCH_OVERHEAD_BYTES = 512;
 export interface Sizes {
   /** The generation of the last snapshot, or 0. */
   readonly generation: number;
-  readonly state: number;
+  readonly snapshot: number;
   /** The batches after that snapshot. */
   readonly log: number;
 }
@@ -15,7 +15,7 @@ export interface Sizes {
 /** Tracks the size of the last snapshot, and of the batches that it does not cover. */
 export class LogSizes implements Sizes {
   generation = 0;
-  state = 0;
+  snapshot = 0;
   log = 0;
   readonly #byGeneration = new Map<number, number>();
 
@@ -25,9 +25,9 @@ export class LogSizes implements Sizes {
     this.#byGeneration.set(generation, (this.#byGeneration.get(generation) ?? 0) + bytes);
   }
 
-  setState(manifest: Manifest): void {
+  setSnapshot(manifest: Manifest): void {
     this.generation = manifest.generation;
-    this.state = manifest.bytes;
+    this.snapshot = manifest.bytes;
     for (const [generation, bytes] of this.#byGeneration) {
       if (generation >= manifest.generation) continue;
       this.#byGeneration.delete(generation);

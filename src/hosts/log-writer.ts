@@ -175,7 +175,7 @@ export class LogWriter<Given extends Commands> {
           this.#end(put);
           return;
         }
-        etcd.moveOn();
+        etcd.nextMember();
       }
       await clock.delay(waitMs);
     }

@@ -11,7 +11,7 @@ import {
 } from "../etcd/proto/messages.ts";
 import { decode, encode } from "../etcd/proto/protobuf.ts";
 import { wallNow } from "../timers.ts";
-import { ANSWER_MS, type Etcd, is, isRefusal, type Watcher } from "./etcd.ts";
+import { type Etcd, is, isRefusal, REQUEST_TIMEOUT_MS, type Watcher } from "./etcd.ts";
 import type { EtcdSettings } from "./settings.ts";
 
 /** The timeout for defragmenting one member, in milliseconds. */
@@ -65,7 +65,7 @@ export class Members implements Etcd {
     try {
       grpc = await import("@grpc/grpc-js");
     } catch (cause) {
-      const message = "the package @grpc/grpc-js is missing, which speaks with etcd: npm install @grpc/grpc-js";
+      const message = "the package @grpc/grpc-js is required to connect to etcd: npm install @grpc/grpc-js";
       throw new RaftError("ERR_INVALID_OPTION", message, { cause });
     }
     try {
@@ -92,7 +92,7 @@ export class Members implements Etcd {
   async call<Name extends MethodName>(
     name: Name,
     request: Fields<RequestOf<Name>>,
-    timeoutMs = ANSWER_MS,
+    timeoutMs = REQUEST_TIMEOUT_MS,
   ): Promise<Message<ResponseOf<Name>>> {
     const address = this.#address;
     try {
@@ -160,7 +160,7 @@ export class Members implements Etcd {
     };
   }
 
-  moveOn(): void {
+  nextMember(): void {
     this.#at = (this.#at + 1) % this.#settings.addresses.length;
   }
 
@@ -217,15 +217,15 @@ export class Members implements Etcd {
     if (auth === undefined) return Promise.resolve(undefined);
     if (this.#token === undefined) {
       const { username: name, password } = auth;
-      const asked = this.#unary(this.#address, "Authenticate", { name, password }, undefined, ANSWER_MS).then(
+      const login = this.#unary(this.#address, "Authenticate", { name, password }, undefined, REQUEST_TIMEOUT_MS).then(
         ({ token }) => token,
         (error: unknown) => {
           if (is(error, "authNotEnabled")) return undefined;
-          this.#forget(asked);
+          this.#forget(login);
           throw error;
         },
       );
-      this.#token = asked;
+      this.#token = login;
     }
     return this.#token;
   }
@@ -273,7 +273,7 @@ export class Members implements Etcd {
     const [serialize, deserialize] = codec("LeaseKeepAlive");
     return new Promise((resolve, reject) => {
       const path = "/etcdserverpb.Lease/LeaseKeepAlive";
-      const options = { deadline: wallNow() + ANSWER_MS };
+      const options = { deadline: wallNow() + REQUEST_TIMEOUT_MS };
       const stream = this.#client(address).makeBidiStreamRequest(
         path,
         serialize,

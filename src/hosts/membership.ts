@@ -1,5 +1,5 @@
 import type { Clock } from "./clock.ts";
-import { type Insistent, is, isRefusal } from "./etcd.ts";
+import { is, isRefusal, type RetryingClient } from "./etcd.ts";
 
 /** How long a host counts as up after its last keep-alive, in seconds. */
 const TTL_SECONDS = 10;
@@ -12,14 +12,14 @@ const KEEP_ALIVE_MS = 3_000;
  * lost, so every use of such a key must check its `create_revision`.
  */
 export class Membership {
-  readonly #requests: Insistent;
+  readonly #requests: RetryingClient;
   readonly #clock: Clock;
   readonly #onTick: (isNew: boolean) => void;
   #lease: bigint | undefined;
   #isOver = false;
 
   /** @param onTick called every few seconds, with whether there is a new lease. */
-  constructor(requests: Insistent, clock: Clock, onTick: (isNew: boolean) => void) {
+  constructor(requests: RetryingClient, clock: Clock, onTick: (isNew: boolean) => void) {
     this.#requests = requests;
     this.#clock = clock;
     this.#onTick = onTick;
@@ -67,7 +67,7 @@ export class Membership {
       } catch (error) {
         // The next attempt may reach another member. A refusal, such as a revoked permission, fails the host's other
         // requests too.
-        if (!isRefusal(error)) this.#requests.etcd.moveOn();
+        if (!isRefusal(error)) this.#requests.etcd.nextMember();
       }
       if (!this.#isOver) this.#onTick(this.#lease !== ID);
     }

@@ -146,7 +146,8 @@ export class Mover {
       const { kvs } = await requests.call("Range", { key }, true);
       checksum = crc32(kvs[0]?.value ?? new Uint8Array(), checksum);
     }
-    if (checksum !== this.#checksum) throw new RaftError("ERR_STORAGE_FAILED", "etcd does not have what was written");
+    if (checksum !== this.#checksum)
+      throw new RaftError("ERR_STORAGE_FAILED", "the data read back from etcd differs from what was written");
   }
 }
 

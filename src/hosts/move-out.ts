@@ -21,7 +21,7 @@ const PEERS = ["p1", "p2", "p3"];
  */
 const EXPIRY_MS = 13_000;
 /** How often the hosts' keys are counted meanwhile, in milliseconds. */
-const LOOK_MS = 250;
+const POLL_MS = 250;
 
 /**
  * Encodes the snapshot in etcd and the log after it as a backup.
@@ -34,12 +34,12 @@ export async function* backupOf(place: Place): AsyncGenerator<Uint8Array> {
   try {
     yield* encodeContent(place, outline, encoder);
   } catch (error) {
-    throw error instanceof Replaced ? hostHasCome() : error;
+    throw error instanceof Replaced ? hostStarted() : error;
   }
   // If a host started meanwhile, the backup would lack the commands that it acknowledged.
   const hosts = await countHosts(place);
   const { head } = await readOutline(place);
-  if (hosts > 0 || head?.mod_revision !== outline.head?.mod_revision) throw hostHasCome();
+  if (hosts > 0 || head?.mod_revision !== outline.head?.mod_revision) throw hostStarted();
   yield* encoder.end();
 }
 
@@ -95,9 +95,7 @@ function guardOf({ guard: found }: Outline, layout: Layout): Guard {
   if (found === undefined) throw notReady(`no state machine has the prefix ${prefix}. Check the prefix`);
   const guard = decodeJson<Guard>(layout.guard, found.value);
   if (!guard.isFilling) return guard;
-  throw notReady(
-    `a move to the prefix ${prefix} is unfinished. Repeat it, or go on with the directory that it came from`,
-  );
+  throw notReady(`a move to the prefix ${prefix} is unfinished. Repeat it, or keep using the source directory`);
 }
 
 /** Waits for the leases of killed hosts to expire. A key that outlasts the wait belongs to a live host. */
@@ -105,7 +103,7 @@ async function waitForNoHosts(place: Place): Promise<void> {
   let hosts = await countHosts(place);
   for (const until = performance.now() + EXPIRY_MS; hosts > 0; hosts = await countHosts(place)) {
     if (performance.now() >= until) throw notReady(`${hosts} hosts are up. Stop them first`);
-    await delay(LOOK_MS);
+    await delay(POLL_MS);
   }
 }
 
@@ -113,10 +111,10 @@ async function countHosts({ requests, layout }: Place): Promise<number> {
   return (await requests.call("Range", { ...layout.hosts, count_only: true })).count;
 }
 
-function hostHasCome(): RaftError {
+function hostStarted(): RaftError {
   return notReady("a host has started during the move. Stop it, and repeat the move");
 }
 
 function notReady(why: string): RaftError {
-  return new RaftError("ERR_INVALID_OPTION", `the state cannot be taken from etcd: ${why}`);
+  return new RaftError("ERR_INVALID_OPTION", `cannot move the state out of etcd: ${why}`);
 }

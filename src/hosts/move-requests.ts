@@ -1,11 +1,11 @@
 import type { Fields, Message, MethodName, RequestOf, ResponseOf } from "../etcd/proto/messages.ts";
 import type { Clock } from "./clock.ts";
-import { type Etcd, Insistent } from "./etcd.ts";
+import { type Etcd, RetryingClient } from "./etcd.ts";
 
 /** How long etcd may be unresponsive, in milliseconds. */
-export const PATIENCE_MS = 15_000;
+export const MOVE_TIMEOUT_MS = 15_000;
 /** How long a request of about a megabyte may take while etcd answers small ones, in milliseconds. */
-const LARGE_PATIENCE_MS = 300_000;
+const LARGE_TIMEOUT_MS = 300_000;
 /** The interval between probes during a large request, in milliseconds. */
 const PROBE_MS = 1_000;
 
@@ -18,14 +18,14 @@ interface AbortableClock extends Clock {
  * Retries requests until etcd has been unresponsive for {@link MOVE_TIMEOUT_MS}. Over a slow link a large request takes
  * longer than that, so small concurrent probes check that etcd is still reachable.
  */
-export class MoveRequests extends Insistent {
+export class MoveRequests extends RetryingClient {
   readonly #clock: AbortableClock;
   readonly #signal: AbortSignal;
   readonly #key: string;
 
   /** @param key a key that the user may read. */
   constructor(etcd: Etcd, clock: AbortableClock, signal: AbortSignal, key: string) {
-    super(etcd, clock, signal, PATIENCE_MS);
+    super(etcd, clock, signal, MOVE_TIMEOUT_MS);
     this.#clock = clock;
     this.#signal = signal;
     this.#key = key;
@@ -40,7 +40,7 @@ export class MoveRequests extends Insistent {
     const over = new AbortController();
     const signal = AbortSignal.any([this.#signal, over.signal]);
     try {
-      const large = new Insistent(this.etcd, this.#clock, signal, LARGE_PATIENCE_MS).call(method, request, true);
+      const large = new RetryingClient(this.etcd, this.#clock, signal, LARGE_TIMEOUT_MS).call(method, request, true);
       return await Promise.race([large, this.#probe(signal)]);
     } finally {
       over.abort();
@@ -49,7 +49,7 @@ export class MoveRequests extends Insistent {
 
   /** Rejects when etcd is unresponsive, or with the signal's reason. */
   async #probe(signal: AbortSignal): Promise<never> {
-    const requests = new Insistent(this.etcd, this.#clock, signal, PATIENCE_MS);
+    const requests = new RetryingClient(this.etcd, this.#clock, signal, MOVE_TIMEOUT_MS);
     for (;;) {
       await this.#clock.delay(PROBE_MS, undefined, { signal }).catch(() => {});
       await requests.call("Range", { key: this.#key, count_only: true });

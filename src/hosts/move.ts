@@ -12,7 +12,7 @@ import { Layout } from "./layout.ts";
 import { Members } from "./members.ts";
 import { type MoveResult, Mover } from "./move-in.ts";
 import { backupOf } from "./move-out.ts";
-import { MoveRequests, PATIENCE_MS } from "./move-requests.ts";
+import { MOVE_TIMEOUT_MS, MoveRequests } from "./move-requests.ts";
 import { type EtcdOptions, parseEtcdOptions } from "./options.ts";
 import type { Place } from "./stored-log.ts";
 
@@ -91,7 +91,7 @@ export async function at<Result>(
 
 function noAnswer(addresses: readonly string[], cause: Error): RaftError {
   const message =
-    `etcd at ${addresses.join(", ")} has not answered for ${PATIENCE_MS / 1_000} seconds: ${cause.message}. ` +
+    `etcd at ${addresses.join(", ")} has not answered for ${MOVE_TIMEOUT_MS / 1_000} seconds: ${cause.message}. ` +
     "Check the addresses and that a majority of the members is up, and try again";
   return new RaftError("ERR_TIMEOUT", message, { cause });
 }

@@ -57,10 +57,7 @@ const address = v.pipe(
 
 const pem = v.optional(
   v.pipe(
-    v.custom<Uint8Array>(
-      (value) => value instanceof Uint8Array,
-      "the content of a file in the PEM format, as a Buffer",
-    ),
+    v.custom<Uint8Array>((value) => value instanceof Uint8Array, "the contents of a PEM file, as a Buffer"),
     // Copy into a dedicated buffer, which can be sent to a thread.
     v.transform((bytes) => new Uint8Array(bytes)),
   ),
@@ -83,11 +80,11 @@ const etcd = v.strictObject(
     hosts: v.pipe(
       v.unknown(),
       v.transform((hosts) => (typeof hosts === "string" ? [hosts] : hosts)),
-      v.pipe(v.array(address, "the addresses of the members"), v.minLength(1, "the address of one member or more")),
+      v.pipe(v.array(address, "the addresses of the members"), v.minLength(1, "the address of at least one member")),
     ),
     credentials: v.optional(credentials),
     auth: v.optional(auth),
-    prefix: text('a text that all keys of this state machine begin with, such as "stock/"'),
+    prefix: text('a prefix for all keys of this state machine, such as "stock/"'),
     compact: v.optional(v.boolean("true or false"), false),
     quotaBytes: v.optional(
       v.pipe(

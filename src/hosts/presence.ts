@@ -6,7 +6,7 @@ import type { KeyValue, Place } from "./stored-log.ts";
  * How long a host waits for the others' reports, in milliseconds. A killed host keeps its key for a while, but never
  * replies.
  */
-const ANSWER_MS = 1_000;
+const REPORT_TIMEOUT_MS = 1_000;
 
 /** What a host publishes about itself. */
 export interface Report {
@@ -42,8 +42,8 @@ export class Presence {
   readonly #options: PresenceOptions;
   readonly #key: string;
   /** For each pending request of this host, the latest report from each other host. */
-  readonly #questions = new Set<{ readonly reports: Map<string, Published>; onReport(): void }>();
-  #lastQuestion = 0;
+  readonly #pending = new Set<{ readonly reports: Map<string, Published>; onReport(): void }>();
+  #lastRequest = 0;
   #isDue = false;
   #isPublishing = false;
 
@@ -68,26 +68,26 @@ export class Presence {
    * @returns the reports, and the revision of the request.
    * @throws EtcdError; it does not retry.
    */
-  async ask(): Promise<{ readonly reports: Report[]; readonly revision: number }> {
+  async requestReports(): Promise<{ readonly reports: Report[]; readonly revision: number }> {
     const { requests, layout, clock } = this.#options;
-    const question = { reports: new Map<string, Published>(), onReport() {} };
-    this.#questions.add(question);
+    const request = { reports: new Map<string, Published>(), onReport() {} };
+    this.#pending.add(request);
     try {
       const revision = await this.#put(true);
       const { kvs } = await requests.etcd.call("Range", layout.hosts);
       const others = kvs.filter(({ key, value }) => key !== this.#key && parse(value)?.isLeaving === false);
-      const answerOf = ({ key }: KeyValue) => {
-        const report = question.reports.get(key);
+      const reportOf = ({ key }: KeyValue) => {
+        const report = request.reports.get(key);
         return report !== undefined && (report.answers >= revision || report.isAsking) ? [report] : [];
       };
       await new Promise<void>((resolve) => {
-        question.onReport = () => others.every((other) => answerOf(other).length > 0) && resolve();
-        question.onReport();
-        void clock.delay(ANSWER_MS).then(resolve);
+        request.onReport = () => others.every((other) => reportOf(other).length > 0) && resolve();
+        request.onReport();
+        void clock.delay(REPORT_TIMEOUT_MS).then(resolve);
       });
-      return { reports: others.flatMap(answerOf), revision };
+      return { reports: others.flatMap(reportOf), revision };
     } finally {
-      this.#questions.delete(question);
+      this.#pending.delete(request);
     }
   }
 
@@ -97,12 +97,12 @@ export class Presence {
     if (report === undefined) return;
     this.#options.onReport(report, Buffer.from(key.slice(this.#options.layout.hosts.key.length), "latin1").toString());
     if (report.isAsking) {
-      this.#lastQuestion = Math.max(this.#lastQuestion, mod_revision);
+      this.#lastRequest = Math.max(this.#lastRequest, mod_revision);
       this.publish();
     }
-    for (const question of this.#questions) {
-      question.reports.set(key, report);
-      question.onReport();
+    for (const request of this.#pending) {
+      request.reports.set(key, report);
+      request.onReport();
     }
   }
 
@@ -125,7 +125,7 @@ export class Presence {
     const lease = this.#options.lease();
     if (lease === undefined) return 0;
     const value = Buffer.from(
-      JSON.stringify({ ...report(), isAsking, answers: this.#lastQuestion } satisfies Published),
+      JSON.stringify({ ...report(), isAsking, answers: this.#lastRequest } satisfies Published),
     );
     return (await requests.etcd.call("Put", { key: this.#key, value, lease })).header?.revision ?? 0;
   }

@@ -7,8 +7,8 @@ import { CHUNK_BYTES } from "./snapshot-writer.ts";
 import type { Place } from "./stored-log.ts";
 
 /** How often etcd's size is polled, in milliseconds: while commands are written, and while they are held. */
-const LOOK_MS = 2_000;
-const TIGHT_LOOK_MS = 250;
+const POLL_MS = 2_000;
+const TIGHT_POLL_MS = 250;
 /** How long commands are held without snapshot progress before they are refused, in milliseconds. */
 const HOLD_MS = 2_000;
 /** The minimum interval between defragmentations, in milliseconds. */
@@ -18,8 +18,8 @@ const RESERVE = 1 / 8;
 /** The fraction of the quota that one compaction step may copy. */
 const COMPACTION_STEP = 1 / 32;
 
-/** The dependencies of {@link Room}. */
-export interface RoomOptions extends Place {
+/** The dependencies of {@link Quota}. */
+export interface QuotaOptions extends Place {
   readonly clock: Clock;
   /** etcd's `--quota-backend-bytes`. */
   readonly quotaBytes: number;
@@ -34,7 +34,7 @@ export interface RoomOptions extends Place {
    */
   readonly onChange: (error: RaftError | undefined) => void;
   /** Called repeatedly while commands are held. etcd accounts for freed pages only after a write. */
-  readonly onTight: (hasRoomForState: boolean) => void;
+  readonly onTight: (snapshotFits: boolean) => void;
   readonly warn: (message: string) => void;
 }
 
@@ -43,18 +43,18 @@ export interface RoomOptions extends Place {
  * as the last snapshot plus the log. Commands are held when it would not fit in the quota, and refused if that
  * persists.
  */
-export class Room {
-  readonly #options: RoomOptions;
+export class Quota {
+  readonly #options: QuotaOptions;
   /**
    * The bytes in etcd at the last poll, other than the snapshot, the log and a snapshot in progress: history, other
    * keys and overhead.
    */
   #others = 0;
   /** The sizes at the last update. */
-  #sizes: Sizes = { generation: 0, state: 0, log: 0 };
+  #sizes: Sizes = { generation: 0, snapshot: 0, log: 0 };
   /** The bytes of the snapshot in progress at the last poll. */
   #written = 0;
-  #looked = { at: Number.NEGATIVE_INFINITY, generation: -1, log: 0 };
+  #polled = { at: Number.NEGATIVE_INFINITY, generation: -1, log: 0 };
   /** The generation of the last snapshot for which the history was compacted. */
   #compacted = -1;
   /** A revision before which a compaction has little to copy. */
@@ -66,10 +66,10 @@ export class Room {
   #obstacle = "";
   #isHeld = false;
   #error: RaftError | undefined;
-  #isLooking = false;
+  #isPolling = false;
   #isOver = false;
 
-  constructor(options: RoomOptions) {
+  constructor(options: QuotaOptions) {
     this.#options = options;
   }
 
@@ -81,14 +81,14 @@ export class Room {
   /** The log size at which a snapshot is due, leaving half of the free space for commands that arrive meanwhile. */
   get maxLogBytes(): number {
     const { quotaBytes, sizes } = this.#options;
-    return Math.max(quotaBytes / 64, (quotaBytes * (1 - RESERVE) - 2 * sizes().state) / 4);
+    return Math.max(quotaBytes / 64, (quotaBytes * (1 - RESERVE) - 2 * sizes().snapshot) / 4);
   }
 
   /**
    * Whether the next snapshot would fit in the quota. If this host can disarm etcd's alarm, it optimistically assumes
    * the size of the last one.
    */
-  get hasRoomForState(): boolean {
+  get snapshotFits(): boolean {
     const { quotaBytes, compacts, sizes } = this.#options;
     return !this.#isAlarmed && this.#needed - (compacts ? sizes().log : 0) < quotaBytes * (1 - RESERVE / 4);
   }
@@ -100,14 +100,14 @@ export class Room {
     this.#sizes = sizes();
     // What a snapshot has replaced stays in the history.
     if (generation !== before.generation) {
-      this.#others += before.state + Math.max(0, before.log - log);
+      this.#others += before.snapshot + Math.max(0, before.log - log);
       this.#compactedTo = Math.max(this.#compactedTo, before.generation);
     }
-    const looked = this.#looked;
+    const polled = this.#polled;
     this.#hold(this.#isTight);
     const isStale =
-      clock.now() - looked.at >= LOOK_MS || generation !== looked.generation || log - looked.log > quotaBytes / 64;
-    if ((isStale || this.#isHeld) && !this.#isLooking) void this.#watch();
+      clock.now() - polled.at >= POLL_MS || generation !== polled.generation || log - polled.log > quotaBytes / 64;
+    if ((isStale || this.#isHeld) && !this.#isPolling) void this.#watch();
   }
 
   /** etcd has reported that it has reached its quota. */
@@ -122,8 +122,8 @@ export class Room {
 
   /** etcd's size once the next snapshot is complete. */
   get #needed(): number {
-    const { state, log } = this.#options.sizes();
-    return this.#others + 2 * (state + log);
+    const { snapshot, log } = this.#options.sizes();
+    return this.#others + 2 * (snapshot + log);
   }
 
   get #isTight(): boolean {
@@ -146,42 +146,42 @@ export class Room {
   /** Polls once, and keeps polling while commands are held. */
   async #watch(): Promise<void> {
     const { clock, onTight } = this.#options;
-    this.#isLooking = true;
+    this.#isPolling = true;
     for (let advancedAt = clock.now(); !this.#isOver; ) {
-      const [written, generation] = [this.#written, this.#looked.generation];
-      await this.#look();
-      if (await this.#reclaim()) await this.#look();
+      const [written, generation] = [this.#written, this.#polled.generation];
+      await this.#poll();
+      if (await this.#reclaim()) await this.#poll();
       if (this.#isOver) return;
       this.#hold(this.#isTight);
       if (!this.#isHeld) break;
-      if (this.#written > written || this.#looked.generation !== generation) advancedAt = clock.now();
+      if (this.#written > written || this.#polled.generation !== generation) advancedAt = clock.now();
       if (this.#error !== undefined || clock.now() - advancedAt >= HOLD_MS) this.#setError(this.#full());
-      onTight(this.hasRoomForState);
-      await clock.delay(this.#error === undefined ? TIGHT_LOOK_MS : LOOK_MS);
+      onTight(this.snapshotFits);
+      await clock.delay(this.#error === undefined ? TIGHT_POLL_MS : POLL_MS);
     }
-    this.#isLooking = false;
+    this.#isPolling = false;
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { requests, layout, clock, sizes, warn } = this.#options;
     const before = sizes();
-    this.#looked = { at: clock.now(), generation: before.generation, log: before.log };
+    this.#polled = { at: clock.now(), generation: before.generation, log: before.log };
     try {
       const status = await requests.etcd.call("Status", {}).catch((error: unknown) => {
         if (!isRefusal(error)) throw error;
         warn(
-          `etcd refuses to tell its size (${error.message}), so only this log's own keys count against etcd.quotaBytes. ` +
-            "In etcd 3.6.0 to 3.6.11 the user needs the role root for that",
+          `etcd refuses to report its size (${error.message}), so only this log's own keys count against etcd.quotaBytes. ` +
+            "In etcd 3.6.0 to 3.6.11 this requires the root role",
         );
       });
       const { count } = await requests.etcd.call("Range", {
         ...layout.chunks(before.generation + 1),
         count_only: true,
       });
-      const { generation, state } = sizes();
+      const { generation, snapshot } = sizes();
       this.#written = count * CHUNK_BYTES;
       if (generation !== before.generation) return;
-      this.#others = Math.max(0, (status?.dbSizeInUse || status?.dbSize || 0) - state - before.log - this.#written);
+      this.#others = Math.max(0, (status?.dbSizeInUse || status?.dbSize || 0) - snapshot - before.log - this.#written);
       // Without a status, the next write reveals whether the alarm is still raised.
       const { errors = [], dbSize = 0 } = status ?? {};
       this.#isAlarmed = errors.some((text) => text.includes("NOSPACE")) || dbSize >= this.#options.quotaBytes;
@@ -193,11 +193,11 @@ export class Room {
   /** @returns whether anything was attempted. */
   async #reclaim(): Promise<boolean> {
     const { compacts, quotaBytes, clock, warn } = this.#options;
-    const { generation } = this.#looked;
+    const { generation } = this.#polled;
     // While there is plenty of space, keep the history for lagging hosts.
     const isWorthIt = this.#isTight || (generation !== this.#compacted && this.#needed > quotaBytes / 2);
-    const isWaitingForState = this.#written > 0 && generation === this.#compacted && this.#error === undefined;
-    if (!isWorthIt || isWaitingForState) return false;
+    const isWaitingForSnapshot = this.#written > 0 && generation === this.#compacted && this.#error === undefined;
+    if (!isWorthIt || isWaitingForSnapshot) return false;
     this.#compacted = generation;
     try {
       const revision = await sweep(this.#options);
@@ -222,13 +222,13 @@ export class Room {
 
   #full(): RaftError {
     const { quotaBytes, compacts, sizes } = this.#options;
-    const { state, log } = sizes();
+    const { snapshot, log } = sizes();
     const raise = "raise its --quota-backend-bytes and etcd.quotaBytes";
     const why = this.#isAlarmed
       ? "etcd has reached its quota, and refuses all writes"
-      : `etcd has ${mebibytes(this.#others + state + log)} MiB of the ${mebibytes(quotaBytes)} that etcd.quotaBytes allows, and the rest is kept for the next state`;
-    const byHand = this.#isAlarmed ? "Run etcdctl compact, defrag and alarm disarm" : "Compact etcd's history";
-    const advice = compacts && this.#obstacle === "" ? `Delete other keys, or ${raise}` : `${byHand}, or ${raise}`;
+      : `etcd uses ${mebibytes(this.#others + snapshot + log)} MiB of the ${mebibytes(quotaBytes)} that etcd.quotaBytes allows, and the rest is reserved for the next snapshot`;
+    const manual = this.#isAlarmed ? "Run etcdctl compact, defrag and alarm disarm" : "Compact etcd's history";
+    const advice = compacts && this.#obstacle === "" ? `Delete other keys, or ${raise}` : `${manual}, or ${raise}`;
     return new RaftError("ERR_STORAGE_FULL", [why, this.#obstacle, advice].filter((part) => part !== "").join(". "));
   }
 }

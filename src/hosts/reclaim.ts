@@ -26,8 +26,8 @@ export async function sweep({ requests: { etcd }, layout }: Place, writing?: num
   const { isClosing = true, isFilling = false } = guard === undefined ? {} : decodeJson<Guard>(guard.key, guard.value);
   // A closing log's snapshot is written under the existing guard.
   const ended = lock === undefined && !isFilling ? (guard?.mod_revision ?? 0) + (isClosing ? 0 : 1) : 0;
-  const givenUp = layout.chunks(last + 1, writing === guard?.mod_revision ? (writing ?? 0) : ended);
-  const ranges = [layout.batches(0, last), layout.chunks(0, last), givenUp];
+  const abandoned = layout.chunks(last + 1, writing === guard?.mod_revision ? (writing ?? 0) : ended);
+  const ranges = [layout.batches(0, last), layout.chunks(0, last), abandoned];
   let revision = 0;
   for (const range of ranges.filter(({ key, range_end }) => key < range_end)) {
     revision = (await etcd.call("DeleteRange", range)).header?.revision ?? 0;

@@ -32,7 +32,7 @@ export interface ReplicaRunnerOptions {
   readonly stuckMs: number;
   /** Called with the app's end of a new thread's client channel. */
   readonly channel: (port: MessagePort) => void;
-  readonly tell: (event: EventData) => void;
+  readonly emit: (event: EventData) => void;
   /** Called with the reason why requests to etcd fail; undefined while they succeed. */
   readonly trouble: (error: RaftError | undefined) => void;
   /** Called with something that the operator should change. */
@@ -75,7 +75,7 @@ export class ReplicaRunner {
     this.#restarter = new Restarter({
       id: options.name,
       restart: options.restart,
-      tell: options.tell,
+      tell: options.emit,
       isElecting: () => false,
       giveUp: (error) => this.#giveUp(error),
       launch: () => this.#launch(),
@@ -95,7 +95,7 @@ export class ReplicaRunner {
     this.#settleUp(new RaftError("ERR_STOPPED", "the host was stopped before it was up"));
     const started = this.#started;
     if (started === undefined) return;
-    if (started.isUp) await askToStop(started);
+    if (started.isUp) await requestStop(started);
     await started.worker.terminate();
     await started.exited;
   }
@@ -135,10 +135,10 @@ export class ReplicaRunner {
     this.#started = started;
     this.#incarnation++;
     const unwatch = watchCalls(this.#current, stuckMs, (call) => this.#onStuck(started, call));
-    worker.on("message", (notice: ReplicaEvent) => this.#onNotice(started, notice));
+    worker.on("message", (event: ReplicaEvent) => this.#onMessage(started, event));
     worker.on("error", (error: unknown) => {
       const message = error instanceof Error ? error.message : String(error);
-      started.error ??= new RaftError("ERR_STOPPED", `${name} ended: ${message}`, { cause: error });
+      started.error ??= new RaftError("ERR_STOPPED", `${name} exited: ${message}`, { cause: error });
     });
     worker.on("exit", (code) => {
       unwatch();
@@ -148,63 +148,63 @@ export class ReplicaRunner {
     channel(port1);
   }
 
-  #onNotice(started: Started, notice: ReplicaEvent): void {
-    const { name: peer, tell, trouble, warn } = this.#options;
-    switch (notice.kind) {
+  #onMessage(started: Started, event: ReplicaEvent): void {
+    const { name: peer, emit, trouble, warn } = this.#options;
+    switch (event.kind) {
       case "up":
         started.isUp = true;
-        this.#cluster = notice.cluster;
+        this.#cluster = event.cluster;
         this.#preloads.haveWorked();
         this.#restarter.onUp();
         // This clears any error reported by an earlier thread.
         trouble(started.trouble);
-        tell({ type: "up", peer, incarnation: this.#incarnation });
+        emit({ type: "up", peer, incarnation: this.#incarnation });
         this.#settleUp();
         break;
       case "needs-preloads":
         started.needsPreloads = true;
         break;
       case "failed":
-        started.error = fromErrorData(notice.error);
+        started.error = fromErrorData(event.error);
         break;
-      case "state": {
-        const { index, bytes, installed } = notice;
-        tell({ type: "snapshot", peer, index, bytes, installed });
+      case "snapshot": {
+        const { index, bytes, installed } = event;
+        emit({ type: "snapshot", peer, index, bytes, installed });
         break;
       }
       case "full":
-        if (notice.error === undefined) tell({ type: "up", peer, incarnation: this.#incarnation });
-        else tell({ type: "disk-full", peer, error: notice.error });
+        if (event.error === undefined) emit({ type: "up", peer, incarnation: this.#incarnation });
+        else emit({ type: "disk-full", peer, error: event.error });
         break;
       case "trouble":
-        started.trouble = notice.error && fromErrorData(notice.error);
+        started.trouble = event.error && fromErrorData(event.error);
         trouble(started.trouble);
         break;
       case "warning":
-        warn(notice.message);
+        warn(event.message);
         break;
       case "progress":
       case "stopped":
         break;
       default:
-        notice satisfies never;
+        event satisfies never;
     }
   }
 
   #onStuck({ worker }: Started, call: CurrentCall): void {
     const { name, stuckMs } = this.#options;
-    const message = `${name} was ended: it was ${describeCall(call)}, and that took longer than ${stuckMs} ms`;
+    const message = `${name} was terminated: it was ${describeCall(call)}, and that took longer than ${stuckMs} ms`;
     if (this.#started !== undefined) this.#started.error ??= new RaftError("ERR_MACHINE_STUCK", message);
     void worker.terminate();
   }
 
   #onExit({ error: known, isUp, needsPreloads }: Started, code: number): void {
-    const { name: peer, tell } = this.#options;
+    const { name: peer, emit } = this.#options;
     const call = this.#current.current;
     this.#current.leave();
     this.#started = undefined;
     if (this.#isStopping) {
-      tell({ type: "down", peer });
+      emit({ type: "down", peer });
       return;
     }
     if (needsPreloads) {
@@ -212,9 +212,9 @@ export class ReplicaRunner {
       this.#launch();
       return;
     }
-    let error = known ?? new RaftError("ERR_STOPPED", `${peer} ended with exit code ${code}`);
+    let error = known ?? new RaftError("ERR_STOPPED", `${peer} exited with code ${code}`);
     if (this.#cluster === undefined && error.code === "ERR_STOPPED") error = this.#preloads.blame(error);
-    tell({
+    emit({
       type: "crash",
       peer,
       incarnation: this.#incarnation,
@@ -231,24 +231,24 @@ export class ReplicaRunner {
 
   #giveUp(error: RaftError): void {
     this.#settleUp(error);
-    this.#options.tell({ type: "given-up", peer: this.#options.name, error: errorData(error, "ERR_GIVEN_UP") });
+    this.#options.emit({ type: "given-up", peer: this.#options.name, error: errorData(error, "ERR_GIVEN_UP") });
   }
 }
 
 /** Resolves when the thread has finished its work, has exited, or has made no progress for {@link STOP_MS}. */
-function askToStop({ worker, exited }: Started): Promise<void> {
+function requestStop({ worker, exited }: Started): Promise<void> {
   return new Promise((resolve) => {
     const end = () => {
       clearTimeout(timer);
-      worker.off("message", onNotice);
+      worker.off("message", onMessage);
       resolve();
     };
-    const onNotice = ({ kind }: ReplicaEvent) => {
+    const onMessage = ({ kind }: ReplicaEvent) => {
       if (kind === "progress") timer.refresh();
       else if (kind === "stopped") end();
     };
     const timer = setTimeout(end, STOP_MS);
-    worker.on("message", onNotice);
+    worker.on("message", onMessage);
     void exited.then(end);
     worker.postMessage("stop");
   });

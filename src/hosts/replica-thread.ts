@@ -25,8 +25,8 @@ import type { EtcdSettings, HostData, ReplicaEvent } from "./settings.ts";
 const MIN_LOG_BYTES = 8 << 20;
 
 /** How long a starting host waits for etcd's first response, in milliseconds. After that it retries forever. */
-const FIRST_ANSWER_MS = 15_000;
-const LOOK_MS = 200;
+const CONNECT_TIMEOUT_MS = 15_000;
+const POLL_MS = 200;
 
 const CLOCK: Clock = { now: monotonicNow, wall: wallNow, delay: (ms) => (ms <= 0 ? nextTurn() : delay(ms)) };
 
@@ -34,12 +34,12 @@ async function main(
   { settings, name, cluster, calls: memory, leftOut, channel }: HostData,
   app: MessagePort,
 ): Promise<void> {
-  const tell = (notice: ReplicaEvent) => app.postMessage(notice);
+  const emit = (event: ReplicaEvent) => app.postMessage(event);
   const calls = new MachineCalls(memory, 0);
   watchProgress(() => calls.progress());
   calls.enter("load", 0);
   const machine = await loadMachine(settings.machine, leftOut).catch((error: unknown) => {
-    if (leftOut.length > 0 && mayNeedPreloads(error)) tell({ kind: "needs-preloads" });
+    if (leftOut.length > 0 && mayNeedPreloads(error)) emit({ kind: "needs-preloads" });
     throw error;
   });
   calls.leave();
@@ -49,7 +49,7 @@ async function main(
   const replica = new Replica(name, isDurable(machine) ? new DurableState(machine, store.machine) : machine, calls);
   replica.start({ applied: undefined, snapshot: undefined }, () => []);
   const etcd = await Members.connect(settings.etcd);
-  etcd.onTrouble = (error) => tell({ kind: "trouble", error: error && errorData(error, error.code) });
+  etcd.onTrouble = (error) => emit({ kind: "trouble", error: error && errorData(error, error.code) });
   if (cluster === undefined) await reach(etcd, settings.etcd);
   const host = new HostReplica({
     id: name,
@@ -73,26 +73,26 @@ async function main(
     trace: settings.trace,
     onCluster: seedCommands,
     reply: (replies) => channel.postMessage(replies),
-    onFull: (error) => tell({ kind: "full", error: error && errorData(error, "ERR_STORAGE_FULL") }),
-    onProgress: () => tell({ kind: "progress" }),
-    onWarning: (message) => tell({ kind: "warning", message }),
+    onFull: (error) => emit({ kind: "full", error: error && errorData(error, "ERR_STORAGE_FULL") }),
+    onProgress: () => emit({ kind: "progress" }),
+    onWarning: (message) => emit({ kind: "warning", message }),
     onFailed: (error) => fail(app, error),
-    onState: ({ index, bytes, installed }) => tell({ kind: "state", index, bytes, installed }),
+    onSnapshot: ({ index, bytes, installed }) => emit({ kind: "snapshot", index, bytes, installed }),
   });
   app.once("message", () => {
     host.end().finally(() => {
       etcd.close();
-      tell({ kind: "stopped" });
+      emit({ kind: "stopped" });
     });
   });
   await host.begin();
   channel.on("message", (request: ChannelRequest) => host.request(request));
-  tell({ kind: "up", cluster: host.cluster });
+  emit({ kind: "up", cluster: host.cluster });
 }
 
 /** Waits for etcd's first response, even a refusal. @throws RaftError `ERR_TIMEOUT` if none arrives in time. */
 async function reach(etcd: Members, { addresses }: EtcdSettings): Promise<void> {
-  const until = monotonicNow() + FIRST_ANSWER_MS;
+  const until = monotonicNow() + CONNECT_TIMEOUT_MS;
   for (;;) {
     try {
       await etcd.call("Range", { key: "none" });
@@ -103,8 +103,8 @@ async function reach(etcd: Members, { addresses }: EtcdSettings): Promise<void> 
         const message = `no member of etcd answers at ${addresses.join(", ")}: ${(cause as Error).message}`;
         throw new RaftError("ERR_TIMEOUT", message, { cause });
       }
-      etcd.moveOn();
-      await delay(LOOK_MS);
+      etcd.nextMember();
+      await delay(POLL_MS);
     }
   }
 }

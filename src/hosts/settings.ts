@@ -53,7 +53,7 @@ export type ReplicaEvent =
   | { readonly kind: "up"; readonly cluster: string }
   | { readonly kind: "needs-preloads" }
   | { readonly kind: "failed"; readonly error: ErrorData }
-  | { readonly kind: "state"; readonly index: number; readonly bytes: number; readonly installed: boolean }
+  | { readonly kind: "snapshot"; readonly index: number; readonly bytes: number; readonly installed: boolean }
   /** etcd is nearly full; without an error: there is space again. */
   | { readonly kind: "full"; readonly error: ErrorData | undefined }
   /** Why requests to etcd currently fail; without an error: they succeed again. */

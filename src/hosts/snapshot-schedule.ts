@@ -4,10 +4,10 @@ import type { Sizes } from "./log-sizes.ts";
 /** How long other hosts defer to the host whose batch made a snapshot due, in milliseconds. */
 const OTHERS_WAIT_MS = 5_000;
 /** The pause after an attempt, for its manifest to arrive or the lock holder to make progress, in milliseconds. */
-const REST_MS = 200;
+const COOLDOWN_MS = 200;
 
-/** The dependencies of a {@link StateSchedule}. */
-export interface StateScheduleOptions {
+/** The dependencies of a {@link SnapshotSchedule}. */
+export interface SnapshotScheduleOptions {
   readonly clock: Clock;
   readonly sizes: Sizes;
   /** A snapshot is due when the log is as large as the last one, clamped to these bounds. The upper bound wins. */
@@ -21,21 +21,21 @@ export interface StateScheduleOptions {
  * Decides when this host tries to write a snapshot: one attempt at a time, skipped if another host has written one
  * meanwhile.
  */
-export class StateSchedule {
-  readonly #options: StateScheduleOptions;
+export class SnapshotSchedule {
+  readonly #options: SnapshotScheduleOptions;
   /** Infinity if no attempt is due, and -Infinity during one. */
   #dueAt = Number.POSITIVE_INFINITY;
   /** The `isMine` values of the batches that arrived during an attempt, which are evaluated afterwards. */
   readonly #meanwhile = new Set<boolean>();
 
-  constructor(options: StateScheduleOptions) {
+  constructor(options: SnapshotScheduleOptions) {
     this.#options = options;
   }
 
   /** The log has grown by a batch. @param isMine whether this host wrote it. */
   grown(isMine: boolean): void {
     const { sizes, minLogBytes, maxLogBytes } = this.#options;
-    const dueBytes = Math.min(Math.max(minLogBytes, sizes.state), maxLogBytes());
+    const dueBytes = Math.min(Math.max(minLogBytes, sizes.snapshot), maxLogBytes());
     if (this.#dueAt === Number.NEGATIVE_INFINITY) this.#meanwhile.add(isMine);
     else if (sizes.log >= dueBytes) this.writeAfter(isMine ? 0 : OTHERS_WAIT_MS);
   }
@@ -50,7 +50,7 @@ export class StateSchedule {
       if (this.#dueAt !== at) return;
       this.#dueAt = Number.NEGATIVE_INFINITY;
       if (sizes.generation === generation) await write();
-      await clock.delay(REST_MS);
+      await clock.delay(COOLDOWN_MS);
       this.#dueAt = Number.POSITIVE_INFINITY;
       for (const isMine of this.#meanwhile) this.grown(isMine);
       this.#meanwhile.clear();

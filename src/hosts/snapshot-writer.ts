@@ -2,16 +2,16 @@ import type { Replica } from "../actors/peer/replica.ts";
 import { Snapshotter } from "../actors/peer/snapshotter.ts";
 import type { Fields } from "../etcd/proto/messages.ts";
 import type { Clock } from "./clock.ts";
-import { type Insistent, is, isRefusal } from "./etcd.ts";
+import { is, isRefusal, type RetryingClient } from "./etcd.ts";
 import { decodeJson, encodeJson, type Guard, type Layout, type Manifest } from "./layout.ts";
 import { compact, compactionRefused, sweep } from "./reclaim.ts";
 
 /** The size of a snapshot chunk. */
 export const CHUNK_BYTES = 512 << 10;
 
-/** The dependencies of a {@link StateWriter}. */
-export interface StateWriterOptions {
-  readonly requests: Insistent;
+/** The dependencies of a {@link SnapshotWriter}. */
+export interface SnapshotWriterOptions {
+  readonly requests: RetryingClient;
   readonly layout: Layout;
   readonly clock: Clock;
   readonly replica: Replica;
@@ -30,7 +30,7 @@ export interface StateWriterOptions {
 /** The state at the start of a generation. */
 interface Frozen {
   readonly generation: number;
-  readonly state: Snapshotter;
+  readonly snapshotter: Snapshotter;
 }
 
 /**
@@ -41,15 +41,15 @@ interface Frozen {
  * was paused until its lock expired. Each also rewrites the lock and requires the previous write, so none succeeds on
  * an etcd that was restored from a backup that lacks the earlier ones.
  */
-export class StateWriter {
-  readonly #options: StateWriterOptions;
+export class SnapshotWriter {
+  readonly #options: SnapshotWriterOptions;
   /** The `create_revision` of this host's lock. */
   #lock: number | undefined;
   /** The revision of the last acknowledged put of the lock. */
   #lockPut = 0;
   #onFrozen: ((frozen: Frozen | undefined) => void) | undefined;
 
-  constructor(options: StateWriterOptions) {
+  constructor(options: SnapshotWriterOptions) {
     this.#options = options;
   }
 
@@ -68,8 +68,8 @@ export class StateWriter {
       const frozen = new Promise<Frozen | undefined>((resolve) => {
         this.#onFrozen = resolve;
       });
-      const state = (await this.#beginGeneration(guard, generation)) ? await frozen : undefined;
-      return state !== undefined && (await this.#writeFrozen(state, before));
+      const captured = (await this.#beginGeneration(guard, generation)) ? await frozen : undefined;
+      return captured !== undefined && (await this.#writeFrozen(captured, before));
     } finally {
       this.#options.replica.releaseSnapshot();
       await this.#releaseLock();
@@ -87,7 +87,7 @@ export class StateWriter {
     const { replica } = this.#options;
     const { lastApplied: index, lastTime: time, version } = replica;
     const head = { index, term: generation, time, version, configuration: { voters: [] } };
-    return { generation, state: new Snapshotter(replica, head, CHUNK_BYTES) };
+    return { generation, snapshotter: new Snapshotter(replica, head, CHUNK_BYTES) };
   }
 
   /** Writes a snapshot of a closed log, which cannot change. @returns false if another host holds the lock. */
@@ -110,19 +110,19 @@ export class StateWriter {
     );
     if (succeeded) return true;
     // An earlier attempt, whose response was lost, may have written the guard.
-    const present = responses[0]?.response_range?.kvs[0];
-    if (present === undefined || present.mod_revision === generation) return false;
-    return decodeJson<Guard>(present.key, present.value).by === host;
+    const current = responses[0]?.response_range?.kvs[0];
+    if (current === undefined || current.mod_revision === generation) return false;
+    return decodeJson<Guard>(current.key, current.value).by === host;
   }
 
-  async #writeFrozen({ generation, state }: Frozen, before: number): Promise<boolean> {
+  async #writeFrozen({ generation, snapshotter }: Frozen, before: number): Promise<boolean> {
     const { layout, clock, compacts, confirm, onProgress, warn } = this.#options;
     // The lock was rewritten together with the guard, even if the response was lost.
     this.#lockPut = Math.max(this.#lockPut, generation);
     await sweep(this.#options, generation).catch(() => {});
     let chunk: { readonly number: number; readonly data: Uint8Array } | undefined;
     let manifest: Omit<Manifest, "format"> | undefined;
-    const taker = {
+    const sink = {
       stageChunk(number: number, data: Uint8Array): boolean {
         chunk = { number, data: data.slice() };
         return true;
@@ -133,9 +133,9 @@ export class StateWriter {
     };
     while (manifest === undefined || chunk !== undefined) {
       const began = clock.now();
-      if (manifest === undefined) state.step(taker, () => clock.now());
-      state.rest(clock.now(), clock.now() - began);
-      if (chunk === undefined) await clock.delay(Math.max(1, state.wakeAt - clock.now()));
+      if (manifest === undefined) snapshotter.step(sink, () => clock.now());
+      snapshotter.rest(clock.now(), clock.now() - began);
+      if (chunk === undefined) await clock.delay(Math.max(1, snapshotter.wakeAt - clock.now()));
       else {
         const key = layout.chunk(generation, chunk.number);
         const { succeeded } = await this.#change([{ request_put: { key, value: chunk.data } }]);

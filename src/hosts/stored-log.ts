@@ -1,6 +1,6 @@
 import { RaftError } from "../base/errors.ts";
 import type { Message } from "../etcd/proto/messages.ts";
-import { type Insistent, is } from "./etcd.ts";
+import { is, type RetryingClient } from "./etcd.ts";
 import type { Layout, Manifest } from "./layout.ts";
 
 /*
@@ -21,7 +21,7 @@ export type KeyValue = Pick<Message<"KeyValue">, "key" | "value" | "mod_revision
 
 /** An etcd client, and the keys of one prefix. */
 export interface Place {
-  readonly requests: Insistent;
+  readonly requests: RetryingClient;
   readonly layout: Layout;
 }
 
@@ -56,7 +56,7 @@ export async function* readChunks(place: Place, outline: Outline, manifest: Mani
   for (let number = 0; number < manifest.chunks; number++) {
     const [chunk] = (await place.requests.call("Range", { key: place.layout.chunk(manifest.generation, number) }, true))
       .kvs;
-    if (chunk === undefined) throw await missing(place, outline, `part ${number} of the state`);
+    if (chunk === undefined) throw await missing(place, outline, `chunk ${number} of the snapshot`);
     yield chunk.value;
   }
 }
@@ -110,8 +110,8 @@ function pagesOf(keys: readonly string[], layout: Layout): string[][] {
 }
 
 async function checkManifest({ requests, layout }: Place, { manifest }: Outline): Promise<void> {
-  const [present] = (await requests.call("Range", { key: layout.manifest, keys_only: true })).kvs;
-  if (present?.mod_revision !== manifest?.mod_revision) throw new Replaced();
+  const [current] = (await requests.call("Range", { key: layout.manifest, keys_only: true })).kvs;
+  if (current?.mod_revision !== manifest?.mod_revision) throw new Replaced();
 }
 
 async function missing(place: Place, outline: Outline, what: string): Promise<RaftError> {

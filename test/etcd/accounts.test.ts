@@ -115,7 +115,7 @@ it("keeps the latest 100,000 tokens", () => {
 });
 
 describe("hashing", () => {
-  it("serves users in rotation, and drops from the longest lane", () => {
+  it("serves users in rotation, and drops from the longest subqueue", () => {
     const queue = new FairQueue<string>(5);
     for (const item of ["a1", "a2", "a3", "a4", "a5"]) queue.add("a", item);
     expect(queue.add("b", "b1")).toBe("a1");

@@ -105,7 +105,7 @@ test("a file that cannot be imported is named, with the cause", async () => {
   const cases: [Uint8Array, string][] = [
     [Buffer.alloc(0), "it is empty"],
     [gzipSync(snapshot), "compressed with gzip"],
-    [Buffer.alloc(32_768, 1), "no backup of flotilla and no snapshot of etcd"],
+    [Buffer.alloc(32_768, 1), "neither a flotilla backup nor an etcd snapshot"],
     [readFileSync(await boltFile({ other: [] })), "not that of etcd"],
     [
       readFileSync(await boltFile({ authRoles: [[Buffer.alloc(1_200, "r"), Buffer.of()]], key: [], meta: [] })),

@@ -47,7 +47,7 @@ describe("the package etcd3", () => {
     expect(deleted).toBe("3");
   });
 
-  it("carries out one branch of a transaction, and repeats one whose keys have changed", async () => {
+  it("executes one branch of a transaction, and repeats one whose keys have changed", async () => {
     await client.put("t").value("1");
     const commit = () =>
       client.if("t", "Value", "==", "1").then(client.put("t").value("2")).else(client.get("t")).commit();

@@ -36,7 +36,7 @@ describe("an etcd with faults", () => {
     await etcd.stop();
   });
 
-  it("carries out each put once when the leader crashes meanwhile", async () => {
+  it("applies each put once when the leader crashes meanwhile", async () => {
     const { leader, follower } = await roles();
     const client = at(follower);
     const puts = Array.from({ length: 300 }, (_, number) => client.put("k", String(number)));
@@ -123,7 +123,7 @@ describe("an etcd with faults", () => {
     }
   });
 
-  it("tells a client that needs a leader that there is none", async () => {
+  it("notifies a client that needs a leader that there is none", async () => {
     const { follower } = await roles();
     const client = new EtcdClient(etcd.host(follower), { hasleader: "true" });
     clients.push(client);
@@ -171,7 +171,7 @@ describe("an etcd with faults", () => {
     expect(await at(leader).get("a")).toEqual(["1"]);
     await etcd.supervisor.peer(follower).resume();
     await late;
-    // The member may look for its leader at that moment, and say so.
+    // The member may be checking for its leader at that moment, and report that.
     expect((await health).headers.get("content-type")).toBe("application/json");
     expect(await at(leader).get("a")).toEqual(["2"]);
   });

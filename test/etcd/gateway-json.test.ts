@@ -61,7 +61,7 @@ describe("requests in JSON", () => {
 
   const MANY = 1_000_000;
   it.each<[string, MessageName, string, RegExp]>([
-    ["a string that was cut off", "RangeRequest", `{"key":"${'\\"'.repeat(MANY)}`, /a string that ends/],
+    ["a string that was cut off", "RangeRequest", `{"key":"${'\\"'.repeat(MANY)}`, /a terminated string/],
     ["a huge number", "RangeRequest", `{"limit":${"9".repeat(3 * MANY)}}`, /range of int64/],
     ["a huge id", "LeaseRevokeRequest", `{"ID":"${"9".repeat(3 * MANY)}"}`, /range of int64/],
     ["a lease beyond int64", "LeaseRevokeRequest", '{"ID":"9223372036854775808"}', /range of int64/],

@@ -124,7 +124,7 @@ describe("the JSON gateway", () => {
     await small.stop();
   });
 
-  it("tells its version and health", async () => {
+  it("reports its version and health", async () => {
     const get = async (path: string) => (await fetch(`${etcd.hosts[0]}${path}`)).text();
     expect(JSON.parse(await get("/version"))).toMatchObject({ etcdserver: expect.stringMatching(/^3\.5\.\d+$/) });
     expect(await get("/health")).toBe('{"health":"true"}');

@@ -208,7 +208,7 @@ test("a second start keeps the changes, and no other cluster is overwritten", as
   const first = await start(options);
   await first.client.put("k0", "changed");
   await first.etcd.stop();
-  await expect(startEtcd({ ...options, snapshot: await manyKeys(2) })).rejects.toThrow("was not made from");
+  await expect(startEtcd({ ...options, snapshot: await manyKeys(2) })).rejects.toThrow("was not created from");
   await expect(flotilla("restore", options.snapshot, options.directory)).rejects.toThrow("is not empty");
   expect(await (await start(options)).client.get("k0")).toEqual(["changed"]);
   const copy = join(temporaryFolder(), "backup");

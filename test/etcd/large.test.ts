@@ -4,8 +4,8 @@ import { etcdMachine, startEtcd } from "../../src/etcd/index.ts";
 import { limitsOf } from "../../src/etcd/limits.ts";
 import type { EtcdCommand } from "../../src/etcd/machine.ts";
 import { Alarms } from "../../src/etcd/member/alarms.ts";
+import { withIdleTimeout } from "../../src/etcd/member/idle-timeout.ts";
 import { Member } from "../../src/etcd/member/member.ts";
-import { patiently } from "../../src/etcd/member/idle-timeout.ts";
 import { Purger } from "../../src/etcd/member/purger.ts";
 import { decode, encode } from "../../src/etcd/proto/protobuf.ts";
 import { compactTo } from "../../src/etcd/services/kv.ts";
@@ -55,12 +55,12 @@ describe("a compaction", () => {
     await supervisor.faults.isolate(lagging.peer.id);
     await leader.propose("Compact", encode("CompactionRequest", { revision: 4 }), null);
     const purged = purger.purge(leader, 4);
-    const { present, compacted, release } = await lagging.holdHistory(new AbortController().signal);
+    const { current, compacted, release } = await lagging.holdHistory(new AbortController().signal);
     expect(compacted).toBe(-1);
     await supervisor.faults.heal();
     await purged;
     await status(lagging);
-    const part = encode("VersionsPartRequest", { revision: present, compacted });
+    const part = encode("VersionsPartRequest", { revision: current, compacted });
     expect(decode("VersionsPartResponse", await lagging.query("VersionsPart", part, null)).kvs).toHaveLength(3);
     release();
   });
@@ -90,7 +90,7 @@ describe("a compaction", () => {
   });
 });
 
-it("tells a watcher of the deletion of many keys in one response, and the others of what follows", async () => {
+it("notifies a watcher of the deletion of many keys in one response, and the others of what follows", async () => {
   const etcd = await startEtcd({ peers: 1, durability: "process", limits: { maxTxnOps: 5_000 } });
   onTestFinished(() => etcd.stop());
   const client = connect(etcd.hosts[0] ?? "");
@@ -130,13 +130,13 @@ describe("a call whose work grows with the data", () => {
     let looks = 0;
     const spy = vi.spyOn(Supervisor, "isWorking").mockImplementation(() => ++looks <= WORKING_LOOKS);
     onTestFinished(() => spy.mockRestore());
-    await expect(patiently(supervisor, undefined, endless)).rejects.toThrow("request timed out");
+    await expect(withIdleTimeout(supervisor, undefined, endless)).rejects.toThrow("request timed out");
     expect(looks).toBe(50 + WORKING_LOOKS - 1);
   });
 
   it("ends when its client leaves", async () => {
     const client = new Client();
-    const call = patiently(supervisor, client.signal, endless);
+    const call = withIdleTimeout(supervisor, client.signal, endless);
     client.leave();
     await expect(call).rejects.toThrow("request canceled");
   });

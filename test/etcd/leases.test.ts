@@ -121,7 +121,7 @@ describe("maintenance", () => {
       alarms: new Alarms(),
       header: () => EMPTY,
       revision: async () => 1,
-      holdHistory: async () => ({ present: 1, compacted: -1, touch() {}, release() {} }),
+      holdHistory: async () => ({ current: 1, compacted: -1, touch() {}, release() {} }),
     } as unknown as Member);
 
   it.each(["Hash", "HashKV"])("stops %s when the client has gone", async (method) => {
@@ -137,8 +137,8 @@ describe("maintenance", () => {
   it("refuses unknown alarms, and too many", async () => {
     const service = serviceOf(async () => EMPTY);
     const alarm = async (bytes: Uint8Array) => service["Alarm"]?.(bytes, "", new Client());
-    await expect(alarm(Uint8Array.of(8, 7))).rejects.toThrow("there is no alarm action 7");
-    await expect(alarm(Uint8Array.of(8, 1, 24, 9))).rejects.toThrow("there is no alarm type 9");
+    await expect(alarm(Uint8Array.of(8, 7))).rejects.toThrow("unknown alarm action 7");
+    await expect(alarm(Uint8Array.of(8, 1, 24, 9))).rejects.toThrow("unknown alarm type 9");
     const raise = (memberID: bigint) =>
       alarm(encode("AlarmRequest", { action: "ACTIVATE", alarm: "NOSPACE", memberID }));
     for (let ID = 0n; ID < 1_000n; ID++) await raise(ID);

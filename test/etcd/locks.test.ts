@@ -96,7 +96,7 @@ describe("etcd's services for locks and elections", () => {
     await expect(late.response).rejects.toMatchObject({ code: 5 });
   });
 
-  it("elect a leader, and tell who follows whom", async () => {
+  it("elect a leader, and report each successor", async () => {
     const [one, two] = [await grant(600), await grant(600)];
     const text = (message: { readonly kv: Message<"KeyValue"> | undefined }) => String(message.kv?.value);
     await expect(call("Election", "Leader", { name: "e" }).response).rejects.toMatchObject({

@@ -330,7 +330,7 @@ function compareChanges(start_revision: number, peer: Peer, model: Model): void 
       key: kv?.key,
       value: text(kv?.value ?? bytes("")),
       mod_revision: kv?.mod_revision,
-      // What was before the first revision that is kept cannot be told.
+      // What was before the first revision that is kept cannot be reported.
       before: (kv?.mod_revision ?? 0) <= model.compacted ? undefined : prev_kv && text(prev_kv.value),
     })),
   ).toEqual(

@@ -21,7 +21,7 @@ describe("etcd's service Maintenance", () => {
 
   it("gives the same hash at all members, also while compacted versions are removed", async () => {
     const client = await start({ peers: 3 });
-    // More than one request for a part of the hash looks at.
+    // More than one request for a part of the hash reads.
     for (let round = 0; round < 25; round++) {
       const success = Array.from({ length: 100 }, (_, key) => ({
         request_put: { key: Buffer.from(`k${key}`), value: Buffer.from(`${round}`) },
@@ -88,7 +88,7 @@ describe("etcd's service Maintenance", () => {
     await client.put("a", "1");
   });
 
-  it("keeps as much history as it is told", async () => {
+  it("keeps as much history as configured", async () => {
     const client = await start({ peers: 1, keepHistory: { revisions: 5 } });
     const { header } = await client.put("a", "1");
     for (let value = 2; value <= 7; value++) await client.put("a", `${value}`);

@@ -166,7 +166,7 @@ describe("a query whose work grows with the data", () => {
     expect(kvs.map(({ key }) => key).join()).toBe(wanted.map(({ key }) => key).join());
   });
 
-  it("begins anew when it was forgotten", () => {
+  it("starts over when it was forgotten", () => {
     const sorted = ["Range", encode("RangeRequest", { ...request_range, limit: 1 }), ""] as const;
     expect(peer.step({ ticket: "b", query: sorted })).toBeNull();
     peer.step({ ticket: "b" });

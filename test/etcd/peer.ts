@@ -45,7 +45,7 @@ export class Peer {
     );
   }
 
-  /** Writes to the store what has waited in memory, and begins anew with that. */
+  /** Writes to the store what has waited in memory, and restarts from that. */
   restart(): void {
     for (const [key, value] of this.#overlay.changes) {
       if (value === undefined) this.#records.delete(key);
@@ -65,7 +65,7 @@ export class Peer {
     return read(name, result as EtcdResult);
   }
 
-  /** Carries out requests that share a log entry. @returns for each its revision and response, or the text of its refusal. */
+  /** Applies requests that share a log entry. @returns for each its revision and response, or the text of its refusal. */
   applyTogether(commands: readonly EtcdCommand[]): EtcdResults {
     return this.#overlay.change(
       (state) => this.#machine.apply(commands, {}, state) as EtcdResults,

@@ -61,7 +61,7 @@ it("finds the conflicts that comparing all pairs finds", () => {
   expect(outcomes.size).toBe(2);
 });
 
-it("looks at each key O(log n) times", () => {
+it("visits each key O(log n) times", () => {
   let looks = 0;
   const counted = (key: string) => ({
     range_end: "",

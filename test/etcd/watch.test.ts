@@ -35,7 +35,7 @@ describe("a watch", () => {
     };
   });
 
-  it("tells what changes from its creation on, all of a transaction at once", async () => {
+  it("reports what changes from its creation on, all of a transaction at once", async () => {
     await client.put("a", "0");
     create("a", { ...all, prev_kv: true });
     const created = await watch.next();
@@ -75,7 +75,7 @@ describe("a watch", () => {
     await client.put("joined", "1");
     create("other");
     await watch.next();
-    // The others wait for news by now.
+    // The others wait for events by now.
     await client.put("other", "1");
     await watch.next();
     create("joined", { prev_kv: true });
@@ -84,7 +84,7 @@ describe("a watch", () => {
     expect(eventsOf(await watch.next())).toEqual(["PUT joined=2 after 1"]);
   });
 
-  it("tells what has changed since a revision", async () => {
+  it("reports what has changed since a revision", async () => {
     const { header } = await client.put("past/a", "1");
     await client.put("past/b", "1");
     await client.put("past/a", "2");
@@ -154,7 +154,7 @@ describe("a watch", () => {
     expect(await watch.next()).toMatchObject({ watch_id: -1, cancel_reason: "mvcc: watcher range is empty" });
   });
 
-  it("says which revision was compacted when it cannot tell everything", async () => {
+  it("says which revision was compacted when it cannot deliver everything", async () => {
     const { header } = await client.put("old", "1");
     await client.put("old", "2");
     const compacted = header.revision + 1;
@@ -173,7 +173,7 @@ describe("a watch", () => {
     expect(await watch.next()).toMatchObject({ fragment: false, events: [{}] });
   });
 
-  it("reports its progress, never before what it has to tell", async () => {
+  it("reports its progress, never ahead of its events", async () => {
     create("progress");
     await watch.next();
     for (let round = 0; round < 20; round++) {

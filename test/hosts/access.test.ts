@@ -44,7 +44,7 @@ it("says which option is wrong", async () => {
   const wrong: readonly (readonly [object, string])[] = [
     [{}, "etcd: expected an object with the option etcd, got undefined"],
     [{ etcd: { hosts: "http://a" } }, "etcd.prefix: expected hosts and prefix in an object, got undefined"],
-    [{ etcd: { hosts: [], prefix: "a" } }, "etcd.hosts: expected the address of one member or more, got []"],
+    [{ etcd: { hosts: [], prefix: "a" } }, "etcd.hosts: expected the address of at least one member, got []"],
     [{ etcd: { hosts: "a b", prefix: "a" } }, "etcd.hosts[0]: expected the address of a member, such as"],
     [{ etcd: { hosts: ["http://a", "https://b"], prefix: "a" } }, "all addresses to begin with https, or none"],
     [{ etcd: { hosts: "a", prefix: "a", prefx: 1 } }, "etcd.prefx: no such option: did you mean prefix?"],

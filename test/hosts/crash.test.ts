@@ -21,7 +21,7 @@ it("a host starts its replica again when that dies, and ends when it always does
   const sums = await Promise.all([2, 3, 4].map((by) => session.propose<number>({ op: "add", by }, PATIENT)));
   expect(sums.map(({ result }) => result)).toEqual([3, 6, 10]);
   expect(await host.query("sum", PATIENT)).toBe(10);
-  // A query that ends three threads in a row is given up.
+  // A query that ends three threads in a row is abandoned.
   expect(await spinning).toMatchObject({ code: "ERR_PEER_DOWN" });
 
   expect(await raftError(host.propose({ op: "exit" }, PATIENT))).toMatchObject({ code: "ERR_UNKNOWN_OUTCOME" });
@@ -35,6 +35,6 @@ it("a host starts its replica again when that dies, and ends when it always does
   expect(told.filter((type) => type === "crash").length).toBeGreaterThanOrEqual(6);
   expect(await raftError(host.propose({ op: "add", by: 1 }))).toMatchObject({
     code: "ERR_STOPPED",
-    message: expect.stringContaining("the host has ended"),
+    message: expect.stringContaining("the host has failed"),
   });
 });

@@ -7,7 +7,7 @@ import { KvClient } from "../../src/kv/client.ts";
 import { PATIENT, raftError } from "../actors/fixtures/cluster.ts";
 import { EtcdServers, hasEtcd } from "./etcd-servers.ts";
 
-/** Starts a state machine that is given up with the test. @returns two ways to it, which may be the same. */
+/** Starts a state machine that is stopped after the test. @returns two ways to it, which may be the same. */
 const ENGINES: Readonly<Record<string, () => Promise<readonly [Engine, Engine]>>> = {
   async "peers in this process"() {
     const supervisor = await Supervisor.start();
@@ -38,7 +38,7 @@ async function twoHosts(hosts: readonly string[]): Promise<readonly [Host, Host]
 }
 
 describe.each(Object.entries(ENGINES))("a state machine of %s", (_name, start) => {
-  it("carries out commands once, in one order, and tells their results", async () => {
+  it("applies commands once, in one order, and returns their results", async () => {
     const [one, other] = await start();
     const append = (cluster: Engine, value: string) =>
       cluster.propose<number>({ op: "append", key: "text", value }, PATIENT);
@@ -59,7 +59,7 @@ describe.each(Object.entries(ENGINES))("a state machine of %s", (_name, start) =
     expect(await other.query({ op: "get", key: "k" }, { consistency: "local", minIndex: index })).toBe("last");
   });
 
-  it("has the commands of a session carried out in order", async () => {
+  it("applies the commands of a session in order", async () => {
     const [one, other] = await start();
     const sessions = [one.session(), other.session()];
     const texts = await Promise.all(
@@ -103,7 +103,7 @@ describe.each(Object.entries(ENGINES))("a state machine of %s", (_name, start) =
     await watch.return();
   });
 
-  it("tells events and metrics, and settles everything when it stops", async () => {
+  it("reports events and metrics, and settles everything when it stops", async () => {
     const [cluster] = await start();
     const events = cluster.events();
     const metrics = await cluster.metrics();

@@ -1,18 +1,22 @@
 import { expect, it } from "vitest";
 import { seededRandom } from "../../src/base/random.ts";
-import { Insistent } from "../../src/hosts/etcd.ts";
+import { RetryingClient } from "../../src/hosts/etcd.ts";
 import { Layout } from "../../src/hosts/layout.ts";
 import { LogReader } from "../../src/hosts/log-reader.ts";
 import type { KeyValue } from "../../src/hosts/stored-log.ts";
 import { ModelEtcd } from "./model-etcd.ts";
 import { VirtualTime } from "./virtual-time.ts";
 
-it("takes a host's own batch at once only behind the batch that it has read", () => {
+it("takes a host's own batch immediately only after the batch that it has read", () => {
   const time = new VirtualTime();
   const layout = new Layout("p/");
   const read: string[] = [];
   const reader = new LogReader({
-    requests: new Insistent(new ModelEtcd(time, seededRandom(1)).client(), time.clock(), new AbortController().signal),
+    requests: new RetryingClient(
+      new ModelEtcd(time, seededRandom(1)).client(),
+      time.clock(),
+      new AbortController().signal,
+    ),
     layout,
     clock: time.clock(),
     onPut: ({ key }) => read.push(key),

@@ -44,7 +44,7 @@ describe.skipIf(!hasEtcd)("hosts on an etcd of three members", () => {
     expect(Math.min(...counts)).toBeGreaterThan(0);
   });
 
-  it("notice that etcd was restored from a backup, and go on with that", async () => {
+  it("detect that etcd was restored from a backup, and continue with that", async () => {
     const etcd = await EtcdServers.start(1);
     onTestFinished(() => etcd.stop());
     const host = await Host.start({ etcd: { hosts: etcd.hosts, prefix: "test/" } });
@@ -69,7 +69,7 @@ describe.skipIf(!hasEtcd)("hosts on an etcd of three members", () => {
     expect(await host.query({ op: "get", key: "text" }, PATIENT)).toBe("before,after");
   });
 
-  it("load the state anew after they were away for longer than the history", async () => {
+  it("reload after they were disconnected for longer than the history", async () => {
     const etcd = await EtcdServers.start(1);
     onTestFinished(() => etcd.stop());
     const wire = await startWire(Number(new URL(etcd.hosts[0] ?? "").port));
@@ -81,7 +81,7 @@ describe.skipIf(!hasEtcd)("hosts on an etcd of three members", () => {
     const states = host.events();
     wire.cut(true);
     const value = "x".repeat(500_000);
-    // Behind each state, the history before the last one is compacted.
+    // After each snapshot, the history before the last one is compacted.
     for (let written = 0, key = 0; written < 3; key++) {
       await host.propose({ op: "put", key: `k${key % 10}`, value: `${key}${value}` }, PATIENT);
       if (key % 20 < 19) continue;

@@ -9,7 +9,7 @@ import type { VirtualTime } from "./virtual-time.ts";
 
 const MEMBERS = 3;
 const QUERIES: readonly string[] = ["Range"] satisfies EtcdQuery[0][];
-/** After this long a client gives a request up, though it may still be carried out. */
+/** After this long a client abandons a request, though it may still be applied. */
 const TIMEOUT_MS = 5_000;
 
 /** etcd's default. */
@@ -40,7 +40,7 @@ export const NONE: Troubles = {
   refuseWatch: 0,
 };
 
-/** A cluster of etcd: one history, and members that tell of it late. Its keys and transactions are those of `src/etcd`. */
+/** A cluster of etcd: one history, and members that report it late. Its keys and transactions are those of `src/etcd`. */
 export class ModelEtcd {
   troubles: Troubles = NONE;
   /** What other users have in etcd. */
@@ -103,7 +103,7 @@ export class ModelEtcd {
         if (isCutOff) throw unreachable();
         await this.#call(member, "Defragment", {}, TIMEOUT_MS);
       },
-      moveOn: () => {
+      nextMember: () => {
         member = (member + 1) % MEMBERS;
       },
     };
@@ -128,7 +128,7 @@ export class ModelEtcd {
     return this.#done.length;
   }
 
-  /** A look at the keys from outside. */
+  /** Reads the keys from outside. */
   read(request: Fields<"RangeRequest">): Message<"RangeResponse"> {
     return this.#peer.query("Range", request);
   }
@@ -290,7 +290,7 @@ export class ModelEtcd {
     }
   }
 
-  /** Brings a watch what it has not told yet, after a while. */
+  /** Delivers a watch's pending events, after a while. */
   #bring(watch: ModelWatch): void {
     if (watch.isInFlight) return;
     watch.isInFlight = true;
@@ -342,9 +342,9 @@ class ModelWatch {
   readonly member: number;
   readonly request: Fields<"WatchCreateRequest">;
   readonly watcher: Watcher;
-  /** The first revision that it has not told. */
+  /** The first revision that it has not delivered. */
   next: number;
-  /** Whether the member is about to tell it more. */
+  /** Whether the member is about to deliver more. */
   isInFlight = false;
 
   constructor(member: number, request: Fields<"WatchCreateRequest">, watcher: Watcher) {

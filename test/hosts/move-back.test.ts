@@ -56,7 +56,7 @@ describe("a move from etcd", () => {
     return Supervisor.start({ directory, machine });
   }
 
-  it.each(["no state", "a state"])("replays the log behind %s as the hosts saw it", async (kind) => {
+  it.each(["no state", "a state"])("replays the log after %s as the hosts saw it", async (kind) => {
     const etcd = newPrefix();
     if (kind === "a state") {
       await using first = await Host.start({ etcd, machine });
@@ -79,7 +79,7 @@ describe("a move from etcd", () => {
     await within(etcd, async ({ requests, layout }) => {
       const { header } = await requests.call("Put", { key: layout.guard, value: encodeJson(GUARD) });
       const generation = header?.revision ?? 0;
-      // The order of the keys is not that of the log, the second time is earlier, and the keys do not tell their bytes.
+      // The order of the keys is not that of the log, the second time is earlier, and the keys do not record their sizes.
       for (const [name, time] of [
         ["b", 2_000],
         ["a", 1_000],
@@ -128,7 +128,7 @@ describe("a move from etcd", () => {
     expect(await stamps(back)).toMatchObject([{ command: "one", index: 2 }, { command: "two" }]);
   });
 
-  it("takes an object without a state", async () => {
+  it("takes an object without a snapshot", async () => {
     const module = new URL("./fixtures/diary.ts", import.meta.url);
     const etcd = newPrefix();
     await using hosted = await replicate<typeof Diary>(module, { etcd });

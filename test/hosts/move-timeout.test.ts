@@ -38,7 +38,7 @@ describe("a large request of a move", () => {
       await clock.delay(Math.min(ms, timeoutMs));
       if (ms > timeoutMs) throw new EtcdError("DEADLINE_EXCEEDED", "late");
     };
-    const etcd = { call, moveOn() {} } as unknown as Etcd;
+    const etcd = { call, nextMember() {} } as unknown as Etcd;
     let outcome = "";
     void new MoveRequests(etcd, clock, new AbortController().signal, "key").call("Txn", {}, true).then(
       () => (outcome = "answered"),

@@ -83,7 +83,7 @@ describe("a move", () => {
     await client.put("moved/x", "1");
     expect(await raftError(moveToEtcd(directory, etcd))).toMatchObject({
       code: "ERR_INVALID_OPTION",
-      message: expect.stringContaining("there is the key moved/x"),
+      message: expect.stringContaining("found the key moved/x"),
     });
 
     const other = { ...etcd, prefix: "other/" };

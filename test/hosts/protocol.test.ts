@@ -89,7 +89,7 @@ async function run(seed: number): Promise<void> {
     "refused but written",
   ).toEqual([]);
   if (!isRestored) expect(wrongReads).toEqual([]);
-  // A host that has fallen behind a state loads that. Nothing else here is a reason to fail.
+  // A host that has fallen behind a snapshot loads that. Nothing else here is a reason to fail.
   for (const failure of [...failures, ...hosts.map((host) => host.failure), last.failure]) {
     if (failure !== undefined)
       expect(failure).toMatchObject({
@@ -108,7 +108,7 @@ async function run(seed: number): Promise<void> {
 
 describe("hosts that share a log in etcd", () => {
   const seeds = Number(process.env["SEEDS"] ?? 10);
-  // A query, a state, a report or a manifest outlives a restore; the first start meets a full etcd; a compaction is not answered.
+  // A query, a snapshot, a report or a manifest outlives a restore; the first start meets a full etcd; a compaction is not answered.
   it.each([59, 82, 83, 94, 143, 256, 273, 573])("recover in a rare case, seed %i", (seed) => run(seed));
   it.each(Array.from({ length: seeds }, (_, seed) => seed + Number(process.env["FROM"] ?? 0)))(
     "lose nothing and double nothing, seed %i",

@@ -68,7 +68,7 @@ it("a timeout blames etcd when no reason is known", async () => {
   expect(message).toBe("no answer within 10 ms: etcd has not answered");
 });
 
-it("the calls of a host that was given up name the reason", async () => {
+it("the calls of a host that has failed permanently name the reason", async () => {
   await using host = await start();
   const session = host.session();
   const calls = () => [host.propose(1), host.query(1), session.propose(1), session.query(1)].map(raftError);
@@ -77,6 +77,6 @@ it("the calls of a host that was given up name the reason", async () => {
   thread.tell({ kind: "failed", error: errorData(error, error.code) });
   await thread.terminate();
   for (const failed of await Promise.all([...waiting, ...calls()])) {
-    expect(failed).toMatchObject({ code: "ERR_STOPPED", message: "the host has ended: its results differ" });
+    expect(failed).toMatchObject({ code: "ERR_STOPPED", message: "the host has failed: its results differ" });
   }
 });

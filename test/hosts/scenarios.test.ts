@@ -45,7 +45,7 @@ describe("a host", () => {
     const { failure } = await start();
     expect(failure).toMatchObject({
       code: "ERR_INVALID_OPTION",
-      message: `etcd.prefix: expected a prefix without other keys, but there is the key ${PREFIX}other`,
+      message: `etcd.prefix: expected a prefix without other keys, but found the key ${PREFIX}other`,
     });
     expect(etcd.read({ key: "\0", range_end: "\0" }).count).toBe(1);
   });
@@ -76,7 +76,7 @@ describe("a host", () => {
     expect(await text(await start())).toEqual({ result: "a" });
   });
 
-  it("with a plain state machine is told that the prefix holds an object", async () => {
+  it("with a plain state machine learns that the prefix holds an object", async () => {
     await start({ code: { version: OBJECT_VERSIONS + 2, hash: "" } });
     expect((await start()).failure).toMatchObject({ code: "ERR_INVALID_OPTION" });
   });
@@ -102,7 +102,7 @@ describe("a host", () => {
     expect(third.failure).toMatchObject({ code: "ERR_MACHINE_MODULE" });
   });
 
-  it("with newer code does not carry out commands of the former code after a crash", async () => {
+  it("with newer code does not apply commands of the previous code after a crash", async () => {
     const first = await start();
     await append(first, "a");
     first.kill();
@@ -110,7 +110,7 @@ describe("a host", () => {
     const newer = { code: { version: 10, hash: "" } };
     expect((await start(newer)).failure).toMatchObject({
       code: "ERR_MACHINE_MODULE",
-      message: expect.stringContaining("Start the app once more with the former version"),
+      message: expect.stringContaining("Start the app once more with the previous version"),
     });
     const again = await start();
     expect(await text(again)).toEqual({ result: "a" });
@@ -118,7 +118,7 @@ describe("a host", () => {
     expect(await text(await start(newer))).toEqual({ result: "a" });
   });
 
-  it("notices that etcd was restored from a backup, and a new start goes on with that", async () => {
+  it("detects that etcd was restored from a backup, and a new start continues with that", async () => {
     const host = await start();
     await append(host, "a");
     const backup = etcd.changes;
@@ -131,7 +131,7 @@ describe("a host", () => {
     expect(await text(next)).toEqual({ result: "ac" });
   });
 
-  it("notices a restored backup also when others have written as much since", async () => {
+  it("detects a restored backup also when others have written as much since", async () => {
     const [host, other] = [await start(), await start()];
     await append(host, "a");
     const backup = etcd.changes;
@@ -148,7 +148,7 @@ describe("a host", () => {
     expect(await text(next)).toEqual({ result: "acdefgh" });
   });
 
-  it("that was away for longer than etcd's history must load the state anew", async () => {
+  it("that was disconnected for longer than etcd's history must reload", async () => {
     const [host, away] = [await start({ minLogBytes: 100 }), await start()];
     away.cutOff(true);
     etcd.breakWatches();
@@ -210,7 +210,7 @@ describe("a host", () => {
     expect(await append(host, "a")).toEqual({ result: 1 });
   });
 
-  it("carries out each command once, whatever its name is", async () => {
+  it("applies each command once, whatever its name is", async () => {
     const named = new SimHost("łódź/1 🚢", etcd, time, { minLogBytes: 100 });
     const other = await start();
     for (const mark of "abcd") {
@@ -250,7 +250,7 @@ describe("a host", () => {
       expect(etcd.counts.watches).toBeLessThan(40);
     });
 
-    it("notices a restored backup whose history was compacted", async () => {
+    it("detects a restored backup whose history was compacted", async () => {
       const host = await start();
       await append(host, "a");
       const backup = etcd.changes;
@@ -294,7 +294,7 @@ describe("a host", () => {
   describe("that stops", () => {
     const batches = () => etcd.read({ ...new Layout(PREFIX).batches(), count_only: true }).count;
 
-    it("together with all others leaves a state with all commands", async () => {
+    it("together with all others leaves a snapshot with all commands", async () => {
       const hosts = [await start(), await start(), await start()];
       for (const host of hosts) await append(host, "a");
       await settled(Promise.all(hosts.map((host) => host.stop())));
@@ -310,7 +310,7 @@ describe("a host", () => {
       expect(batches()).toBe(0);
     });
 
-    it.each([0, 5, 10, 20, 40, 80])("%i ms into a snapshot, with commands behind it, leaves one too", async (ms) => {
+    it.each([0, 5, 10, 20, 40, 80])("%i ms into a snapshot, with commands after it, leaves one too", async (ms) => {
       const host = await start({ minLogBytes: 100 });
       await append(host, "a");
       const more = async (): Promise<unknown> => host.propose({ op: "append", key: "text", value: "b" }).then(more);
@@ -357,7 +357,7 @@ describe("a host", () => {
   describe("in an etcd with a quota", () => {
     const value = "x".repeat(10_000);
 
-    it("goes on for ten states with room for two and a half, and the reserve", async () => {
+    it("runs for ten snapshots with space for two and a half, and the reserve", async () => {
       const quotaBytes = (2.5 * 200 * 10_030) / (7 / 8);
       etcd.quotaBytes = quotaBytes;
       const [host] = [
@@ -370,7 +370,7 @@ describe("a host", () => {
       expect(etcd.counts.alarms).toBe(0);
     });
 
-    it("says truly whether the command that crosses it was carried out, and recovers by itself", async () => {
+    it("reports correctly whether the command that crosses it was applied, and recovers by itself", async () => {
       etcd.quotaBytes = 1_000_000;
       const host = await start({ quotaBytes: etcd.quotaBytes });
       let wanted = "";

@@ -77,7 +77,7 @@ export class SimHost {
       onFailed: (error) => {
         this.failure ??= error;
       },
-      onState: () => {},
+      onSnapshot: () => {},
       onProgress: () => {},
       onWarning: (message) => this.warnings.push(message),
     });
@@ -92,7 +92,7 @@ export class SimHost {
     );
   }
 
-  /** The process is killed: its app hears nothing more, and nothing is tidied up. */
+  /** The process is killed: its app receives nothing more, and nothing is tidied up. */
   kill(): void {
     this.#isDead = true;
     this.#etcd.cutOff(true);

@@ -1,12 +1,12 @@
 import { expect, it } from "vitest";
-import { StateSchedule } from "../../src/hosts/snapshot-schedule.ts";
+import { SnapshotSchedule } from "../../src/hosts/snapshot-schedule.ts";
 import { VirtualTime } from "./virtual-time.ts";
 
-it("writes a state that has become due during the attempt before, although no further batch comes", async () => {
+it("writes a snapshot that became due during the previous attempt, although no further batch comes", async () => {
   const time = new VirtualTime();
   const clock = time.clock();
-  const sizes = { generation: 0, state: 0, log: 100 };
-  const schedule = new StateSchedule({
+  const sizes = { generation: 0, snapshot: 0, log: 100 };
+  const schedule = new SnapshotSchedule({
     clock,
     sizes,
     minLogBytes: 100,

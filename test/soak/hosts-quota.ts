@@ -106,7 +106,7 @@ async function overwrite(host: hosts.Host, blocks: number, seen: Seen): Promise<
   await Promise.all(Array.from({ length: WRITERS }, write));
 }
 
-/** Looks at etcd until all snapshots are written. @returns why the run has failed, if it has. */
+/** Polls etcd until all snapshots are written. @returns why the run has failed, if it has. */
 async function watch(etcd: EtcdServers, seen: Seen): Promise<string | undefined> {
   do {
     await sleep(LOOK_MS);

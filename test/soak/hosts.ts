@@ -25,7 +25,7 @@ const CHECK_TIMEOUT_MS = 300_000;
 /** The longest time between two faults, and the longest time for which a process stands still, in milliseconds. */
 const MAX_CALM_MS = 4_000;
 const MAX_PAUSE_MS = 15_000;
-/** Commands that make a state due after about 15 seconds of load. */
+/** Commands that make a snapshot due after about 15 seconds of load. */
 const BALLAST = { keys: 16, bytes: 128 << 10, everyMs: 200 };
 
 /** What the phases of a run share. */
@@ -43,7 +43,7 @@ interface Run {
 
 /**
  * Runs hosts on a real etcd with auth, short tokens, auto-compaction and a small quota. Each round has a minute of load
- * with deploys, kills and pauses, and every other round an idle minute behind that. The history must be linearizable, and
+ * with deploys, kills and pauses, and every other round an idle minute after that. The history must be linearizable, and
  * no host may fail. With `--compact` the hosts are root and compact; otherwise they have only the permission for their prefix.
  */
 export async function hosts(options: TimedSoakOptions): Promise<Figures> {

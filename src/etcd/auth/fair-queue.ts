@@ -1,4 +1,4 @@
-interface Lane<Item> {
+interface Subqueue<Item> {
   /** Oldest first. Never empty. */
   readonly items: Item[];
   readonly takesNewest: boolean;
@@ -11,7 +11,7 @@ interface Lane<Item> {
  */
 export class FairQueue<Item> {
   /** Ordered by which is served next. */
-  readonly #lanes = new Map<string, Lane<Item>>();
+  readonly #subqueues = new Map<string, Subqueue<Item>>();
   readonly #capacity: number;
   #size = 0;
 
@@ -21,11 +21,11 @@ export class FairQueue<Item> {
 
   /** @returns the item that was dropped to stay within the capacity: the oldest of the longest subqueue. */
   add(name: string, item: Item): Item | undefined {
-    const lane = this.#lanes.get(name) ?? { items: [], takesNewest: false };
-    this.#lanes.set(name, lane);
-    lane.items.push(item);
+    const subqueue = this.#subqueues.get(name) ?? { items: [], takesNewest: false };
+    this.#subqueues.set(name, subqueue);
+    subqueue.items.push(item);
     if (++this.#size <= this.#capacity) return undefined;
-    const [longest] = [...this.#lanes].reduce((one, other) =>
+    const [longest] = [...this.#subqueues].reduce((one, other) =>
       other[1].items.length > one[1].items.length ? other : one,
     );
     return this.#removeAt(longest, 0);
@@ -33,23 +33,23 @@ export class FairQueue<Item> {
 
   /** Removes an item, if it is still queued. */
   delete(name: string, item: Item): void {
-    const at = this.#lanes.get(name)?.items.indexOf(item) ?? -1;
+    const at = this.#subqueues.get(name)?.items.indexOf(item) ?? -1;
     if (at >= 0) this.#removeAt(name, at);
   }
 
   /** Removes and returns the next item; undefined when there is none. */
   take(): Item | undefined {
-    const [first] = this.#lanes;
+    const [first] = this.#subqueues;
     if (first === undefined) return undefined;
     const [name, { items, takesNewest }] = first;
-    this.#lanes.delete(name);
-    this.#lanes.set(name, { items, takesNewest: !takesNewest });
+    this.#subqueues.delete(name);
+    this.#subqueues.set(name, { items, takesNewest: !takesNewest });
     return this.#removeAt(name, takesNewest ? -1 : 0);
   }
 
   #removeAt(name: string, at: number): Item | undefined {
-    const { items } = this.#lanes.get(name) as Lane<Item>;
-    if (items.length === 1) this.#lanes.delete(name);
+    const { items } = this.#subqueues.get(name) as Subqueue<Item>;
+    if (items.length === 1) this.#subqueues.delete(name);
     this.#size--;
     return items.splice(at, 1)[0];
   }

@@ -49,16 +49,16 @@ export class Passwords {
     await this.#thread?.close();
   }
 
-  #enqueue(lane: string, job: HashJob, signal: AbortSignal): Promise<unknown> {
+  #enqueue(source: string, job: HashJob, signal: AbortSignal): Promise<unknown> {
     return new Promise((resolve, reject) => {
       if (this.#isClosed) throw refusal("stopped");
       if (signal.aborted) throw refusal("canceled");
       const waiter = { job, resolve, reject };
       signal.addEventListener("abort", () => {
-        this.#queue.delete(lane, waiter);
+        this.#queue.delete(source, waiter);
         reject(refusal("canceled"));
       });
-      this.#queue.add(lane, waiter)?.reject(refusal("tooManyRequests"));
+      this.#queue.add(source, waiter)?.reject(refusal("tooManyRequests"));
       if (!this.#isBusy) this.#drain();
     });
   }

@@ -2,15 +2,15 @@ import type { Tokens } from "../auth/tokens.ts";
 import { EtcdError, errorOf } from "../errors.ts";
 import type { Member } from "../member/member.ts";
 import { METHODS, type MethodName } from "../proto/messages.ts";
-import { unimplemented } from "../services/unimplemented.ts";
 import type { Services } from "../services/services.ts";
+import { unimplemented } from "../services/unimplemented.ts";
 import type { Exchange } from "../transport/exchange.ts";
 import type { Pause } from "../transport/pause.ts";
-import { errorAnswer, notAllowed, quoted } from "./responses.ts";
 import { type OriginOptions, originCheck } from "./origins.ts";
 import { PAGES } from "./pages.ts";
 import { Reply } from "./reply.ts";
 import { budgetOf } from "./request-splitter.ts";
+import { errorResponse, notAllowed, quoted } from "./responses.ts";
 import { isBidirectional, methodAt } from "./routes.ts";
 import { serveStream } from "./serve-stream.ts";
 import { serveUnary } from "./serve-unary.ts";
@@ -65,7 +65,7 @@ function withPages(
       if (page === undefined) await serve(reply, path);
       else await reply.end(await page(member, new URLSearchParams(exchange.url.slice(path.length))));
     } catch (error) {
-      await reply.end(errorAnswer(errorOf(error)));
+      await reply.end(errorResponse(errorOf(error)));
     }
   };
 }

@@ -1,8 +1,8 @@
 import { EtcdError } from "../errors.ts";
 import type { Fields, MessageName } from "../proto/messages.ts";
 import { encode } from "../proto/protobuf.ts";
-import { quoted } from "./responses.ts";
 import { JsonReader } from "./json-reader.ts";
+import { quoted } from "./responses.ts";
 import { type Field, schemaOf } from "./schema.ts";
 
 /*

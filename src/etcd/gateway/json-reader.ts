@@ -54,7 +54,7 @@ export class JsonReader {
       return value;
     } catch {
       throw this.unexpected(
-        end < text.length ? "a string without control characters or bad escapes" : "a string that ends",
+        end < text.length ? "a string without control characters or bad escapes" : "a terminated string",
       );
     }
   }

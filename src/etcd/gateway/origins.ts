@@ -2,7 +2,7 @@ import { isIP } from "node:net";
 import { hostname } from "node:os";
 import { type Address, isLoopback } from "../addresses.ts";
 import type { Exchange } from "../transport/exchange.ts";
-import { type Answer, quoted, textAnswer } from "./responses.ts";
+import { type HttpResponse, quoted, textResponse } from "./responses.ts";
 
 /*
  * Protects the gateway from web pages. A page can POST to any address without a preflight, but the browser then adds an
@@ -21,9 +21,9 @@ export interface OriginOptions extends Pick<Address, "hosts" | "isTls"> {
 /** The verdict on a request. */
 export interface Admission {
   /** The CORS headers of its response. */
-  readonly headers: Answer["headers"];
+  readonly headers: HttpResponse["headers"];
   /** A refusal, or the response to a preflight. Undefined if the request is to be served. */
-  readonly answer?: Answer;
+  readonly answer?: HttpResponse;
 }
 
 /** Creates the check of Host and Origin for a port. */
@@ -72,7 +72,7 @@ function originOf(url: string): string {
   return /^https?:/i.test(url) && URL.canParse(url) ? new URL(url).origin : url;
 }
 
-function corsHeaders(origin: string): Answer["headers"] {
+function corsHeaders(origin: string): HttpResponse["headers"] {
   return {
     "access-control-allow-methods": "POST, GET, OPTIONS, PUT, DELETE",
     "access-control-allow-origin": origin,
@@ -81,12 +81,12 @@ function corsHeaders(origin: string): Answer["headers"] {
   };
 }
 
-function wrongHost(host: string): Answer {
+function wrongHost(host: string): HttpResponse {
   const advice = "add it to --host-whitelist (the option hostWhitelist), or use TLS";
-  return textAnswer(421, `The Host ${quoted(host)} is refused, to prevent DNS rebinding. To allow it, ${advice}.\n`);
+  return textResponse(421, `The Host ${quoted(host)} is refused, to prevent DNS rebinding. To allow it, ${advice}.\n`);
 }
 
-function wrongOrigin(origin: string): Answer {
+function wrongOrigin(origin: string): HttpResponse {
   const advice = "add it to --cors (the option cors)";
-  return textAnswer(403, `Requests from the Origin ${quoted(origin)} are refused. To allow them, ${advice}.\n`);
+  return textResponse(403, `Requests from the Origin ${quoted(origin)} are refused. To allow them, ${advice}.\n`);
 }

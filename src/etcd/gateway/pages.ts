@@ -1,7 +1,7 @@
 import type { Member } from "../member/member.ts";
 import { ETCD_VERSION } from "../services/cluster.ts";
-import { type Answer, jsonAnswer, textAnswer } from "./responses.ts";
 import { type Page, probePages } from "./probes.ts";
+import { type HttpResponse, jsonResponse, textResponse } from "./responses.ts";
 
 const CLUSTER_VERSION = ETCD_VERSION.replace(/\d+$/, "0");
 
@@ -12,11 +12,11 @@ export const PAGES: ReadonlyMap<string, Page> = new Map([
   ...probePages(),
 ]);
 
-async function version(): Promise<Answer> {
-  return jsonAnswer(200, { etcdserver: ETCD_VERSION, etcdcluster: CLUSTER_VERSION });
+async function version(): Promise<HttpResponse> {
+  return jsonResponse(200, { etcdserver: ETCD_VERSION, etcdcluster: CLUSTER_VERSION });
 }
 
-async function metrics(member: Member): Promise<Answer> {
+async function metrics(member: Member): Promise<HttpResponse> {
   const values = {
     [`etcd_server_version{server_version="${ETCD_VERSION}"}`]: 1,
     [`etcd_cluster_version{cluster_version="${CLUSTER_VERSION}"}`]: 1,
@@ -25,5 +25,5 @@ async function metrics(member: Member): Promise<Answer> {
     etcd_debugging_mvcc_watcher_total: member.feed.size,
   };
   const lines = Object.entries(values).map(([name, value]) => `${name} ${value}\n`);
-  return textAnswer(200, lines.join(""));
+  return textResponse(200, lines.join(""));
 }

@@ -1,7 +1,7 @@
 import { errorOf } from "../errors.ts";
 import type { Member } from "../member/member.ts";
 import { EMPTY } from "../proto/protobuf-fields.ts";
-import { type Answer, jsonAnswer, textAnswer } from "./responses.ts";
+import { type HttpResponse, jsonResponse, textResponse } from "./responses.ts";
 
 /* The health endpoints of etcd 3.5. */
 
@@ -22,7 +22,7 @@ const PROBES: Readonly<Record<string, readonly CheckName[]>> = {
 };
 
 /** Serves a GET request. */
-export type Page = (member: Member, query: URLSearchParams) => Promise<Answer>;
+export type Page = (member: Member, query: URLSearchParams) => Promise<HttpResponse>;
 
 /** `/health`, `/livez`, `/readyz`, and a path below the last two for each of their checks. */
 export function probePages(): Map<string, Page> {
@@ -37,21 +37,25 @@ export function probePages(): Map<string, Page> {
   return pages;
 }
 
-async function probe(member: Member, query: URLSearchParams, names: readonly CheckName[]): Promise<Answer> {
+async function probe(member: Member, query: URLSearchParams, names: readonly CheckName[]): Promise<HttpResponse> {
   const failures = await Promise.all(names.map((name) => CHECKS[name](member)));
   const report = names
     .map((name, at) => (failures[at] === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${failures[at]}\n`))
     .join("");
-  if (failures.some((failure) => failure !== undefined)) return textAnswer(503, `${report}\n`);
-  return textAnswer(200, `${query.has("verbose") ? report : ""}ok\n`);
+  if (failures.some((failure) => failure !== undefined)) return textResponse(503, `${report}\n`);
+  return textResponse(200, `${query.has("verbose") ? report : ""}ok\n`);
 }
 
-async function health(member: Member, query: URLSearchParams): Promise<Answer> {
-  const reason = await illnessOf(member, query.getAll("exclude"), query.get("serializable") === "true");
-  return reason === undefined ? jsonAnswer(200, { health: "true" }) : jsonAnswer(503, { health: "false", reason });
+async function health(member: Member, query: URLSearchParams): Promise<HttpResponse> {
+  const reason = await unhealthyReason(member, query.getAll("exclude"), query.get("serializable") === "true");
+  return reason === undefined ? jsonResponse(200, { health: "true" }) : jsonResponse(503, { health: "false", reason });
 }
 
-async function illnessOf(member: Member, excluded: string[], isSerializable: boolean): Promise<string | undefined> {
+async function unhealthyReason(
+  member: Member,
+  excluded: string[],
+  isSerializable: boolean,
+): Promise<string | undefined> {
   const active = member.alarms.get("NONE").find(({ alarm }) => !excluded.includes(alarm));
   if (active !== undefined) return `ALARM ${active.alarm}`;
   if (!isSerializable && !(await member.hasLeader())) return "RAFT NO LEADER";

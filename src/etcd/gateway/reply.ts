@@ -3,9 +3,9 @@ import type { MessageName } from "../proto/messages.ts";
 import type { Outgoing } from "../transport/call.ts";
 import type { Exchange } from "../transport/exchange.ts";
 import type { Pause } from "../transport/pause.ts";
-import { type Answer, JSON_TYPE } from "./responses.ts";
 import { toJson } from "./json-out.ts";
 import { longJson, WINDOW_BYTES } from "./long-json.ts";
+import { type HttpResponse, JSON_TYPE } from "./responses.ts";
 
 /** A message up to this size, in bytes, does not wait for a dedicated step. */
 const SMALL_BYTES = 4 << 10;
@@ -48,7 +48,7 @@ function piecesOf(type: MessageName, message: Outgoing): Iterable<string> | Asyn
 export class Reply {
   readonly exchange: Exchange;
   readonly #pause: Pause;
-  readonly #headers: Answer["headers"];
+  readonly #headers: HttpResponse["headers"];
   readonly #closed: Promise<void>;
   #hasBegun = false;
   #isWithinMessage = false;
@@ -57,7 +57,7 @@ export class Reply {
   #written = 0;
 
   /** @param headers are added to those of the response. */
-  constructor(exchange: Exchange, pause: Pause, headers: Answer["headers"]) {
+  constructor(exchange: Exchange, pause: Pause, headers: HttpResponse["headers"]) {
     this.exchange = exchange;
     this.#pause = pause;
     this.#headers = headers;
@@ -102,7 +102,7 @@ export class Reply {
   }
 
   /** Ends the response, or aborts it if a message is half written. */
-  async end({ status, headers, text }: Answer = { status: 200, headers: JSON_TYPE, text: "" }): Promise<void> {
+  async end({ status, headers, text }: HttpResponse = { status: 200, headers: JSON_TYPE, text: "" }): Promise<void> {
     if (this.isOver) return;
     this.#isEnding = true;
     if (this.#pause.isOn) await this.#resumed();
@@ -130,7 +130,7 @@ export class Reply {
     this.#isWithinMessage = isWithinMessage;
   }
 
-  #begin(status: number, headers: Answer["headers"]): void {
+  #begin(status: number, headers: HttpResponse["headers"]): void {
     if (!this.#hasBegun) this.exchange.respond(status, { ...headers, ...this.#headers });
     this.#hasBegun = true;
   }

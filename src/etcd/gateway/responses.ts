@@ -2,7 +2,7 @@ import { STATUS_CODES } from "node:http";
 import { CODES, type Code, type EtcdError } from "../errors.ts";
 
 /** A response that is short enough to be written in one piece. */
-export interface Answer {
+export interface HttpResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly text: string;
@@ -31,12 +31,12 @@ const STATUSES: Readonly<Record<Code, number>> = {
 };
 
 /** A JSON response. */
-export function jsonAnswer(status: number, body: object): Answer {
+export function jsonResponse(status: number, body: object): HttpResponse {
   return { status, headers: JSON_TYPE, text: JSON.stringify(body) };
 }
 
 /** A plain-text response. It may quote the request, so browsers must not sniff another type. */
-export function textAnswer(status: number, text: string): Answer {
+export function textResponse(status: number, text: string): HttpResponse {
   return {
     status,
     headers: { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" },
@@ -45,21 +45,21 @@ export function textAnswer(status: number, text: string): Answer {
 }
 
 /** The response to a failed request. */
-export function errorAnswer({ code, message }: EtcdError): Answer {
-  return jsonAnswer(STATUSES[code], { error: message, message, code: CODES[code] });
+export function errorResponse({ code, message }: EtcdError): HttpResponse {
+  return jsonResponse(STATUSES[code], { error: message, message, code: CODES[code] });
 }
 
 /** The last line of a failed stream. Its status applies only if it is also the first line. */
-export function streamErrorAnswer({ code, message }: EtcdError): Answer {
+export function streamErrorResponse({ code, message }: EtcdError): HttpResponse {
   const status = STATUSES[code];
   const error = { grpc_code: CODES[code], http_code: status, message, http_status: STATUS_CODES[status] };
   return { status, headers: JSON_TYPE, text: `${JSON.stringify({ error })}\n` };
 }
 
 /** The response to a request with the wrong HTTP method. */
-export function notAllowed(allow: "GET" | "POST", path: string): Answer {
+export function notAllowed(allow: "GET" | "POST", path: string): HttpResponse {
   const body = { error: "Method Not Allowed", message: `use ${allow} for ${path}`, code: CODES.UNIMPLEMENTED };
-  return { ...jsonAnswer(405, body), headers: { ...JSON_TYPE, allow } };
+  return { ...jsonResponse(405, body), headers: { ...JSON_TYPE, allow } };
 }
 
 const MAX_QUOTED = 100;

@@ -4,10 +4,10 @@ import type { Member } from "../member/member.ts";
 import type { MessageName } from "../proto/messages.ts";
 import { needsLeader } from "../services/grpc-methods.ts";
 import { Client, type Outgoing, type UnaryMethod } from "../transport/call.ts";
-import { errorAnswer } from "./responses.ts";
 import { fromJson } from "./json-in.ts";
 import { atDeadline, deadlineOf, metadataOf } from "./metadata.ts";
 import type { Reply } from "./reply.ts";
+import { errorResponse } from "./responses.ts";
 import type { MessageTypes } from "./routes.ts";
 
 /** While a port buffers more than this many bytes, large responses to congested clients are refused. */
@@ -36,7 +36,7 @@ export async function serveUnary(
   const client = Object.assign(new Client(deadline), { drained: () => exchange.drained() });
   exchange.whenClosed(() => client.leave());
   atDeadline(exchange, deadline, (error) => {
-    reply.end(errorAnswer(error));
+    reply.end(errorResponse(error));
     client.leave();
   });
   const request = fromJson(requestType, await exchange.read());

@@ -1,9 +1,9 @@
 import { type EtcdError, errorOf } from "../errors.ts";
 import type { MessageName } from "../proto/messages.ts";
 import type { Call, Outgoing } from "../transport/call.ts";
-import { streamErrorAnswer } from "./responses.ts";
 import { deadlineOf, metadataOf } from "./metadata.ts";
 import type { Reply } from "./reply.ts";
+import { streamErrorResponse } from "./responses.ts";
 
 /** A call is congested while it has queued more than this, in bytes. */
 const MAX_QUEUED_BYTES = 64 << 10;
@@ -56,14 +56,14 @@ export class StreamCall implements Call {
   end(error?: EtcdError): void {
     if (this.isOver) return;
     this.#isEnded = true;
-    this.#written = this.#written.then(() => this.#reply.end(error && streamErrorAnswer(error)));
+    this.#written = this.#written.then(() => this.#reply.end(error && streamErrorResponse(error)));
   }
 
   async #write(message: Outgoing): Promise<void> {
     try {
       if (!this.#reply.isOver) await this.#reply.message(this.#type, message, LINE);
     } catch (error) {
-      await this.#reply.end(streamErrorAnswer(errorOf(error)));
+      await this.#reply.end(streamErrorResponse(errorOf(error)));
     }
     this.#queuedBytes -= message.length;
   }

@@ -32,7 +32,7 @@ export class Alarms {
     if (alarm === "NONE") return undefined;
     const members = this.#members.get(alarm);
     if (members === undefined) {
-      throw new EtcdError("INVALID_ARGUMENT", `there is no alarm type ${alarm}: use NOSPACE or CORRUPT`);
+      throw new EtcdError("INVALID_ARGUMENT", `unknown alarm type ${alarm}: use NOSPACE or CORRUPT`);
     }
     if (members.size >= MAX_ALARMS && !members.has(memberID)) {
       throw new EtcdError("RESOURCE_EXHAUSTED", `there are ${MAX_ALARMS} ${alarm} alarms already: disarm some`);

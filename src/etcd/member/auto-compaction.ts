@@ -9,9 +9,9 @@ import type { Member } from "./member.ts";
 export type KeptHistory = { readonly revisions: number } | { readonly ms: number };
 
 /** The check interval for retention by revision count, in milliseconds. */
-const LOOK_MS = 1_000;
+const CHECK_MS = 1_000;
 /** The number of checks per retention period, for retention by time. */
-const LOOKS = 10;
+const CHECKS_PER_PERIOD = 10;
 
 /** Compacts the history periodically, so that it does not grow without bound. */
 export class AutoCompaction {
@@ -24,20 +24,20 @@ export class AutoCompaction {
 
   constructor(member: Member, keep: KeptHistory) {
     this.#member = member;
-    const look = () => this.#look(keep);
-    this.#timer = setInterval(look, "ms" in keep ? Math.max(1, keep.ms / LOOKS) : LOOK_MS).unref();
+    const check = () => this.#check(keep);
+    this.#timer = setInterval(check, "ms" in keep ? Math.max(1, keep.ms / CHECKS_PER_PERIOD) : CHECK_MS).unref();
   }
 
   close(): void {
     clearInterval(this.#timer);
   }
 
-  async #look(keep: KeptHistory): Promise<void> {
+  async #check(keep: KeptHistory): Promise<void> {
     if (this.#isBusy) return;
     this.#isBusy = true;
     try {
-      const present = await this.#member.revision();
-      const last = "revisions" in keep ? present - keep.revisions : this.#before(present);
+      const current = await this.#member.revision();
+      const last = "revisions" in keep ? current - keep.revisions : this.#before(current);
       if (last > this.#compacted) {
         this.#compacted = last;
         await compactTo(this.#member, last);
@@ -49,8 +49,8 @@ export class AutoCompaction {
   }
 
   /** The revision that was current one retention period ago; 0 if no check ran then. */
-  #before(present: number): number {
-    this.#seen.push(present);
-    return this.#seen.length > LOOKS ? (this.#seen.shift() ?? 0) : 0;
+  #before(current: number): number {
+    this.#seen.push(current);
+    return this.#seen.length > CHECKS_PER_PERIOD ? (this.#seen.shift() ?? 0) : 0;
   }
 }

@@ -5,8 +5,8 @@ import type { Port } from "../transport/port.ts";
 import type { Member } from "./member.ts";
 
 /**
- * A member and its port, which mirrors the peer's state to clients: connections are dropped while its thread is down,
- * nothing is answered while it is paused, and requests reach only the peers that this one can reach.
+ * A member and its port. The port mirrors the peer's state to clients: connections are dropped while its thread is
+ * down, nothing is answered while it is paused, and requests reach only the peers that this one can reach.
  */
 export class Front {
   readonly member: Member;

@@ -4,12 +4,12 @@ import { clearInterval, setInterval } from "../../timers.ts";
 import { refusal } from "../errors.ts";
 
 /** How often the peers are polled, in milliseconds. */
-const LOOK_MS = 100;
+const POLL_MS = 100;
 /** A call times out after this many polls that found no peer busy: 5 s, like any other call. */
-const MAX_IDLE_LOOKS = 50;
+const MAX_IDLE_POLLS = 50;
 
 /** The options of a cluster call that only its signal can end. */
-export interface PatientOptions {
+export interface UntimedOptions {
   readonly signal: AbortSignal;
   readonly timeoutMs: number;
 }
@@ -20,28 +20,28 @@ export interface PatientOptions {
  * @param cancelled also ends the call: the client has disconnected, or its deadline has passed.
  * @throws EtcdError on timeout; whatever the call throws.
  */
-export async function patiently<Result>(
+export async function withIdleTimeout<Result>(
   supervisor: Supervisor,
   cancelled: AbortSignal | undefined,
-  call: (options: PatientOptions) => Promise<Result>,
+  call: (options: UntimedOptions) => Promise<Result>,
 ): Promise<Result> {
   cancelled?.throwIfAborted();
   const controller = new AbortController();
   const abort = () => controller.abort(cancelled?.reason);
-  let idleLooks = 0;
+  let idlePolls = 0;
   let wasWorking = false;
-  const look = () => {
+  const poll = () => {
     // Other clients' short calls are rarely seen in two consecutive polls.
     const isWorking = Supervisor.isWorking(supervisor);
-    if (!(isWorking && wasWorking) && ++idleLooks >= MAX_IDLE_LOOKS) abort();
+    if (!(isWorking && wasWorking) && ++idlePolls >= MAX_IDLE_POLLS) abort();
     wasWorking = isWorking;
   };
-  const timer = setInterval(look, LOOK_MS).unref();
+  const timer = setInterval(poll, POLL_MS).unref();
   whenAborted(cancelled, abort);
   try {
     return await call({ signal: controller.signal, timeoutMs: Number.POSITIVE_INFINITY });
   } catch (error) {
-    throw idleLooks >= MAX_IDLE_LOOKS ? refusal("timeout") : error;
+    throw idlePolls >= MAX_IDLE_POLLS ? refusal("timeout") : error;
   } finally {
     clearInterval(timer);
     forgetAbort(cancelled, abort);

@@ -123,7 +123,7 @@ export class Lessor {
   }
 
   /** A new leader was elected. */
-  startAnew(): void {
+  onNewLeader(): void {
     for (const lease of this.#leases.values()) lease.expiresAt = this.#now + lease.TTL * 1_000;
     // Any grant with an indeterminate outcome is now decided.
     this.#isBehind = true;

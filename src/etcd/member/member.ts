@@ -21,8 +21,8 @@ import { Feed } from "../watch/feed.ts";
 import { History } from "../watch/history.ts";
 import type { Alarms } from "./alarms.ts";
 import type { Hold, Holds } from "./holds.ts";
+import { type UntimedOptions, withIdleTimeout } from "./idle-timeout.ts";
 import { fillGaps } from "./pages.ts";
-import { type PatientOptions, patiently } from "./idle-timeout.ts";
 import type { Purger } from "./purger.ts";
 
 /**
@@ -34,7 +34,7 @@ const CATCH_UP_MS = 100;
  * A write is isolated if none completed in this many milliseconds before it. Otherwise the next write soon notifies the
  * followers of its commit.
  */
-const ALONE_MS = 5;
+const ISOLATED_MS = 5;
 /**
  * The bytes of key-values that a response may inline: an equal share of `all` per request in flight, clamped to the two
  * bounds. Backpressure cannot hold back a response that the peer is building, so the rest is read while the response is
@@ -73,7 +73,7 @@ export class Member {
   /** The part of each header that never changes. */
   readonly #ids: Uint8Array;
   /** The latest revision reported at this port. */
-  #told = 0;
+  #reported = 0;
   /** The last header. */
   #header = { revision: 0, term: 0, bytes: new Uint8Array() };
   readonly #longQueries = new Semaphore(MAX_LONG_QUERIES);
@@ -109,7 +109,7 @@ export class Member {
    * The encoded response header. It is cached, since consecutive responses usually share it.
    * @param revision default: the latest reported at this port.
    */
-  header(revision = this.#told): Uint8Array {
+  header(revision = this.#reported): Uint8Array {
     if (revision !== this.#header.revision || this.term !== this.#header.term) {
       const varying = encode("ResponseHeader", { revision, raft_term: this.term });
       this.#header = { revision, term: this.term, bytes: Buffer.concat([this.#ids, varying]) };
@@ -122,20 +122,20 @@ export class Member {
     const command: EtcdCommand = [method, request, user];
     // A lease may have any number of keys.
     if (method !== "LeaseRevoke") return this.#propose(command, this.#respond);
-    return patiently(this.#supervisor, undefined, (options) => this.#propose(command, this.#respond, options));
+    return withIdleTimeout(this.#supervisor, undefined, (options) => this.#propose(command, this.#respond, options));
   }
 
   /** Like {@link propose}, for a request whose response may hold key-values. */
-  write(method: "Put" | "DeleteRange" | "Txn", asked: KeysRequest): Promise<Outgoing> {
-    return this.#withKeys(asked, (inlineBytes, options) =>
-      this.#propose([method, asked.request, asked.user, inlineBytes], (result) => result, options),
+  write(method: "Put" | "DeleteRange" | "Txn", keys: KeysRequest): Promise<Outgoing> {
+    return this.#withKeys(keys, (inlineBytes, options) =>
+      this.#propose([method, keys.request, keys.user, inlineBytes], (result) => result, options),
     );
   }
 
   /** Like {@link query}, for a request whose response may hold key-values. */
-  read(method: "Range" | "Txn", asked: KeysRequest, consistency: Consistency): Promise<Outgoing> {
-    return this.#withKeys(asked, (inlineBytes, options) =>
-      this.#inSteps([method, asked.request, asked.user, inlineBytes], asked.client, (step) =>
+  read(method: "Range" | "Txn", keys: KeysRequest, consistency: Consistency): Promise<Outgoing> {
+    return this.#withKeys(keys, (inlineBytes, options) =>
+      this.#inSteps([method, keys.request, keys.user, inlineBytes], keys.client, (step) =>
         this.#query(step, consistency, options),
       ),
     );
@@ -148,20 +148,20 @@ export class Member {
   async #inSteps(
     query: NonNullable<EtcdStep["query"]>,
     client: Pick<Client, "signal">,
-    ask: (step: EtcdStep) => Promise<EtcdResult | null>,
+    run: (step: EtcdStep) => Promise<EtcdResult | null>,
   ): Promise<EtcdResult> {
-    const result = await ask({ ticket: "", query });
+    const result = await run({ ticket: "", query });
     if (result !== null) return result;
     return this.#longQueries.run(client.signal, async () => {
       const ticket = randomUUID();
       try {
         for (;;) {
           client.signal.throwIfAborted();
-          const last = await ask({ ticket, query });
+          const last = await run({ ticket, query });
           if (last !== null) return last;
         }
       } catch (error) {
-        this.#ask({ ticket }, "local").catch(() => {});
+        this.#queryPeer({ ticket }, "local").catch(() => {});
         throw error;
       }
     });
@@ -169,14 +169,14 @@ export class Member {
 
   async #withKeys(
     { client, hasRanges }: KeysRequest,
-    call: (inlineBytes: number, options?: PatientOptions) => Promise<EtcdResult>,
+    call: (inlineBytes: number, options?: UntimedOptions) => Promise<EtcdResult>,
   ): Promise<Outgoing> {
     const { all, most, least } = INLINE_BYTES;
     const inlineBytes = Math.max(least, Math.min(most, Math.floor(all / ++this.#reading)));
     const inFlight = this.holds.enter();
     try {
       const result = await (hasRanges
-        ? patiently(this.#supervisor, client.signal, (options) => call(inlineBytes, options))
+        ? withIdleTimeout(this.#supervisor, client.signal, (options) => call(inlineBytes, options))
         : call(inlineBytes));
       const [, , gaps] = result;
       return gaps === undefined ? this.#respond(result) : fillGaps(this, this.#respond(result), gaps, client.signal);
@@ -189,11 +189,11 @@ export class Member {
   /** Reads one page of a long message from the peer. It waits as long as the client does. */
   async readPage(method: "RangePage" | "EventsPage", request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const options = { signal, timeoutMs: Number.POSITIVE_INFINITY };
-    const ask = (query: EtcdQuery | EtcdStep) => this.#ask(query, "local", options);
+    const run = (query: EtcdQuery | EtcdStep) => this.#queryPeer(query, "local", options);
     return (
       await (method === "EventsPage"
-        ? ask([method, request, null])
-        : this.#inSteps([method, request, null], { signal }, ask))
+        ? run([method, request, null])
+        : this.#inSteps([method, request, null], { signal }, run))
     )[1];
   }
 
@@ -208,10 +208,10 @@ export class Member {
       const answer = (result: unknown) => {
         if (typeof result === "string") reject(refusalOf(result));
         else {
-          this.#told = Math.max(this.#told, (result as EtcdResult)[0]);
+          this.#reported = Math.max(this.#reported, (result as EtcdResult)[0]);
           resolve(respond(result as EtcdResult));
         }
-        if (this.feed.size > 0) this.#hurryFeed();
+        if (this.feed.size > 0) this.#wakeFeed();
       };
       const failed = (error: RaftError) => {
         // The entry was rolled back, possibly because of another request in it. Distinct options make the retry a
@@ -227,12 +227,12 @@ export class Member {
    * Gets an isolated write to the watchers promptly. A follower learns of its commit only after a delay, unless a
    * linearizable query needs it.
    */
-  #hurryFeed(): void {
+  #wakeFeed(): void {
     const now = performance.now();
-    const isAlone = now - this.#wroteAt >= ALONE_MS;
+    const isIsolated = now - this.#wroteAt >= ISOLATED_MS;
     this.#wroteAt = now;
-    if (!isAlone || this.#told <= this.feed.revision) return;
-    this.#ask(["Status", new Uint8Array(), null], "linearizable").catch(() => {});
+    if (!isIsolated || this.#reported <= this.feed.revision) return;
+    this.#queryPeer(["Status", new Uint8Array(), null], "linearizable").catch(() => {});
   }
 
   /** Like {@link propose}, for a request that needs space. */
@@ -251,7 +251,7 @@ export class Member {
   }
 
   async #checkSpace(bytes: number): Promise<void> {
-    const [, response] = await this.#ask(["Status", new Uint8Array(), null], "local");
+    const [, response] = await this.#queryPeer(["Status", new Uint8Array(), null], "local");
     if (decode("StatusResponse", response).dbSize + bytes <= this.limits.quotaBackendBytes) return;
     this.alarms.activate({ memberID: this.ID, alarm: "NOSPACE" });
     throw refusal("noSpace");
@@ -267,16 +267,16 @@ export class Member {
     return this.#respond(await this.#query([method, request, user], consistency));
   }
 
-  #query(query: EtcdQuery | EtcdStep, consistency: Consistency, options?: PatientOptions): Promise<EtcdResult> {
-    return consistency === "local" ? this.#askSoon(query, options) : this.#ask(query, consistency, options);
+  #query(query: EtcdQuery | EtcdStep, consistency: Consistency, options?: UntimedOptions): Promise<EtcdResult> {
+    return consistency === "local" ? this.#queryLocal(query, options) : this.#queryPeer(query, consistency, options);
   }
 
   /**
    * Answers a query from the peer's local state, after waiting briefly for it to reach the revision reported at this
    * port.
    */
-  async #askSoon(query: EtcdQuery | EtcdStep, patient?: PatientOptions): Promise<EtcdResult> {
-    const options = { ...patient, consistency: "local", via: [this.peer.id] } as const;
+  async #queryLocal(query: EtcdQuery | EtcdStep, untimed?: UntimedOptions): Promise<EtcdResult> {
+    const options = { ...untimed, consistency: "local", via: [this.peer.id] } as const;
     try {
       return await this.#session.query<EtcdResult>(query, { ...options, timeoutMs: CATCH_UP_MS });
     } catch (error) {
@@ -287,7 +287,7 @@ export class Member {
 
   /** The peer's revision. It is never lower than that of a response already sent from this port. */
   async revision(): Promise<number> {
-    return (await this.revisions()).present;
+    return (await this.revisions()).current;
   }
 
   /**
@@ -295,8 +295,11 @@ export class Member {
    * @throws a permission error if `keys` is given and the user may not read them.
    */
   async revisions(keys?: KeyRange, user: Requester = null): Promise<Revisions> {
-    const [present, response] = await this.#ask(["Changes", encode("WatchCreateRequest", keys ?? {}), user], "local");
-    return { present, compacted: decode("WatchResponse", response).compact_revision };
+    const [current, response] = await this.#queryPeer(
+      ["Changes", encode("WatchCreateRequest", keys ?? {}), user],
+      "local",
+    );
+    return { current, compacted: decode("WatchResponse", response).compact_revision };
   }
 
   /** The peer's {@link revisions}, with a hold on all history since the compaction. */
@@ -315,19 +318,19 @@ export class Member {
     return this.peer.query(["Status", new Uint8Array(), null] satisfies EtcdQuery, { timeoutMs });
   }
 
-  #ask(query: EtcdQuery | EtcdStep, consistency: Consistency, options?: PatientOptions): Promise<EtcdResult> {
+  #queryPeer(query: EtcdQuery | EtcdStep, consistency: Consistency, options?: UntimedOptions): Promise<EtcdResult> {
     return this.#session.query<EtcdResult>(query, { consistency, via: [this.peer.id], ...options });
   }
 
   readonly #respond = ([revision, response]: EtcdResult): Uint8Array => {
-    this.#told = Math.max(this.#told, revision);
+    this.#reported = Math.max(this.#reported, revision);
     return withHeader(this.#ids, revision, this.term, response);
   };
 }
 
 /** The extent of a peer's history. */
 export interface Revisions {
-  readonly present: number;
+  readonly current: number;
   /** -1 if there was no compaction. */
   readonly compacted: number;
 }

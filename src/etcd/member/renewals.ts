@@ -18,7 +18,7 @@ export class Renewals {
   #ledAt = Number.NEGATIVE_INFINITY;
   /** The lessor's epoch in which the leader reported that auth is disabled; undefined if it is enabled. */
   #openIn: number | undefined;
-  #asking: Promise<void> | undefined;
+  #querying: Promise<void> | undefined;
 
   constructor(member: Member, lessor: Lessor) {
     this.#member = member;
@@ -32,11 +32,11 @@ export class Renewals {
   }
 
   /** @returns the lease's TTL; 0 if it does not exist. @throws if the user may not renew it, or no leader responds. */
-  async renewAsking(ID: bigint, user: string): Promise<number> {
-    this.#asking ??= this.#ask().finally(() => {
-      this.#asking = undefined;
+  async renewViaLeader(ID: bigint, user: string): Promise<number> {
+    this.#querying ??= this.#queryLeader().finally(() => {
+      this.#querying = undefined;
     });
-    await this.#asking;
+    await this.#querying;
     const renewed = this.renew(ID);
     if (renewed !== undefined) return renewed;
     const response = await this.#member.query("LeaseKeepAlive", encode("LeaseKeepAliveRequest", { ID }), user, "lease");
@@ -44,7 +44,7 @@ export class Renewals {
     return TTL === 0 ? 0 : this.#lessor.renewKnown(ID, TTL);
   }
 
-  async #ask(): Promise<void> {
+  async #queryLeader(): Promise<void> {
     const now = performance.now();
     const { epoch } = this.#lessor;
     const response = await this.#member.query("Revocations", new Uint8Array(), null, "lease");

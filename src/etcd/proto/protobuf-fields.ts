@@ -112,12 +112,12 @@ export class FieldReader {
   /** Skips the value that follows a tag. */
   skip(tag: number): void {
     const wireType = tag & 7;
-    if (tag < 8) throw unreadable(`there is no tag ${tag}`);
+    if (tag < 8) throw unreadable(`invalid tag ${tag}`);
     if (wireType === VARINT) this.id();
     else if (wireType === 1) this.#at += 8;
     else if (wireType === LENGTH_DELIMITED) this.#pass();
     else if (wireType === 5) this.#at += 4;
-    else throw unreadable(`there is no wire type ${wireType}`);
+    else throw unreadable(`invalid wire type ${wireType}`);
   }
 
   /** Skips a length-delimited value. @returns the offset of its first byte. */
@@ -171,7 +171,7 @@ class FieldWriter {
 
   /** Writes fields that are encoded already. */
   raw(bytes: Uint8Array): void {
-    if (bytes.length > 0) this.#room(bytes.length).set(bytes, this.#at);
+    if (bytes.length > 0) this.#claim(bytes.length).set(bytes, this.#at);
   }
 
   gap(gap: Gap): void {
@@ -195,7 +195,7 @@ class FieldWriter {
   }
 
   key(tag: number, key: string): void {
-    const buffer = this.#room(key.length);
+    const buffer = this.#claim(key.length);
     if (key.length > MAX_SHORT_KEY) buffer.write(key, this.#at, "latin1");
     else for (let at = 0; at < key.length; at++) buffer[this.#at + at] = key.charCodeAt(at);
     this.enclose(tag, key.length);
@@ -203,7 +203,7 @@ class FieldWriter {
 
   string(tag: number, text: string): void {
     const length = Buffer.byteLength(text);
-    this.#room(length).write(text, this.#at);
+    this.#claim(length).write(text, this.#at);
     this.enclose(tag, length);
   }
 
@@ -222,7 +222,7 @@ class FieldWriter {
   #short(value: number): void {
     let bytes = 1;
     for (let rest = value >> 7; rest > 0; rest >>= 7) bytes++;
-    const buffer = this.#room(bytes);
+    const buffer = this.#claim(bytes);
     let at = this.#at;
     let rest = value;
     for (; rest >= 0x80; rest >>= 7) buffer[at++] = rest | 0x80;
@@ -234,11 +234,11 @@ class FieldWriter {
     let rest = BigInt.asUintN(64, value);
     for (; rest >= 0x80n; rest >>= 7n) bytes.push(Number(rest & 0x7fn) | 0x80);
     bytes.push(Number(rest));
-    this.#room(bytes.length).set(bytes, this.#at);
+    this.#claim(bytes.length).set(bytes, this.#at);
   }
 
   /** Claims `bytes` bytes in front of what is written, and moves the cursor there. */
-  #room(bytes: number): Buffer {
+  #claim(bytes: number): Buffer {
     this.reserve(bytes);
     this.#at -= bytes;
     return this.#buffer;

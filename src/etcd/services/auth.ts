@@ -115,11 +115,11 @@ async function logIn(
     if (!(await passwords.verify(name, password, stored, client.signal))) throw refusal("authFailed");
     // The token exists before the hash is read again. So a concurrent change of the password is either seen here, or removes the token.
     const token = tokens.add(name);
-    const { header, token: present } = await readHash().catch((error: unknown) => {
+    const { header, token: current } = await readHash().catch((error: unknown) => {
       tokens.delete(token);
       throw error;
     });
-    if (present === stored) return encode("AuthenticateResponse", { header, token });
+    if (current === stored) return encode("AuthenticateResponse", { header, token });
     tokens.delete(token);
   }
 }

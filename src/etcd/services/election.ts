@@ -12,7 +12,7 @@ export function electionService(backing: Backing): UnaryMethods {
       const { name, lease, value } = decode("CampaignRequest", bytes);
       const queue = new Queue(backing, name, user, client);
       const place = await queue.join(lease, value);
-      return encode("CampaignResponse", { header: await queue.turn(place), leader: { name, ...place } });
+      return encode("CampaignResponse", { header: await queue.waitForFront(place), leader: { name, ...place } });
     },
     async Proclaim(bytes, user, client) {
       const { leader, value } = decode("ProclaimRequest", bytes);

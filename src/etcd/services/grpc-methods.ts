@@ -6,7 +6,7 @@ import { type Call, Client, type Method, type Receiver, type UnaryMethod } from 
 import type { Services } from "./services.ts";
 
 /** How often a stream that needs a leader checks that its member has one, in milliseconds. */
-const LOOK_MS = 300;
+const POLL_MS = 300;
 /** The stream ends after this many consecutive checks without a leader. */
 const MAX_MISSES = 3;
 
@@ -102,5 +102,5 @@ export function endWithoutLeader(member: Member, call: Call): NodeJS.Timeout {
     if (misses >= MAX_MISSES) call.end(refusal("noLeader"));
   };
   poll();
-  return setInterval(poll, LOOK_MS).unref();
+  return setInterval(poll, POLL_MS).unref();
 }

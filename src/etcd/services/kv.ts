@@ -16,8 +16,8 @@ export function kvService(member: Member) {
       member.alarms.checkCorruption();
       const range = decode("RangeRequest", request);
       checkRangeRequest(range);
-      const asked = { request, user, client, hasRanges: range.range_end !== "" };
-      return member.read("Range", asked, range.serializable ? "local" : "linearizable");
+      const keysRequest = { request, user, client, hasRanges: range.range_end !== "" };
+      return member.read("Range", keysRequest, range.serializable ? "local" : "linearizable");
     },
     Put(request, user, client) {
       member.alarms.checkCorruption();
@@ -52,11 +52,11 @@ export function kvService(member: Member) {
 function txn(member: Member, request: Uint8Array, user: string, client: Client): Promise<Outgoing> {
   const decoded = decode("TxnRequest", request);
   const { hasPuts, hasRanges } = checkTxnRequest(decoded, member.limits.maxTxnOps);
-  const asked = { request, user, client, hasRanges };
-  if (hasPuts) return member.withSpace(request, () => member.write("Txn", asked));
-  if (!isReadOnly(decoded)) return member.write("Txn", asked);
+  const keysRequest = { request, user, client, hasRanges };
+  if (hasPuts) return member.withSpace(request, () => member.write("Txn", keysRequest));
+  if (!isReadOnly(decoded)) return member.write("Txn", keysRequest);
   const isLocal = [...decoded.success, ...decoded.failure].every(({ request_range }) => request_range?.serializable);
-  return member.read("Txn", asked, isLocal ? "local" : "linearizable");
+  return member.read("Txn", keysRequest, isLocal ? "local" : "linearizable");
 }
 
 /** Compacts the history up to a revision, as a client would, and purges it. @throws EtcdError */

@@ -90,7 +90,7 @@ export function keepAliveMethod(member: Member, lessor: Lessor, tokens: Tokens):
         const { ID } = decode("LeaseKeepAliveRequest", request);
         const TTL = renewals.renew(ID);
         if (TTL !== undefined && last === undefined && !call.isCongested) return answer(ID, TTL);
-        const renewal = TTL ?? renewals.renewAsking(ID, tokens.userOf(call.headers, call.commonName)).catch(errorOf);
+        const renewal = TTL ?? renewals.renewViaLeader(ID, tokens.userOf(call.headers, call.commonName)).catch(errorOf);
         const answered = answerLater(ID, renewal, last).then(() => {
           if (last === answered) last = undefined;
         });

@@ -9,7 +9,7 @@ export function lockService(backing: Backing): UnaryMethods {
       const { name, lease } = decode("LockRequest", bytes);
       const queue = new Queue(backing, name, user, client);
       const place = await queue.join(lease, new Uint8Array());
-      return encode("LockResponse", { header: await queue.turn(place), key: place.key });
+      return encode("LockResponse", { header: await queue.waitForFront(place), key: place.key });
     },
     async Unlock(bytes, user, client) {
       const { key } = decode("UnlockRequest", bytes);

@@ -59,7 +59,7 @@ function runAlarm(alarms: Alarms, { action, ...alarm }: Message<"AlarmRequest">)
     case "DEACTIVATE":
       return [alarms.deactivate(alarm) ?? []].flat();
     default:
-      throw new EtcdError("INVALID_ARGUMENT", `there is no alarm action ${action}: use GET, ACTIVATE or DEACTIVATE`);
+      throw new EtcdError("INVALID_ARGUMENT", `unknown alarm action ${action}: use GET, ACTIVATE or DEACTIVATE`);
   }
 }
 
@@ -69,10 +69,10 @@ const SEED = 1;
 /** The hash of this member's versions up to a revision; 0 means the current revision. */
 async function hashOf(member: Member, given: number, user: string, client: Client): Promise<Fields<"HashKVResponse">> {
   await authorize(member, user, "root", "local");
-  const { present, compacted, touch, release } = await member.holdHistory(client.signal);
+  const { current, compacted, touch, release } = await member.holdHistory(client.signal);
   try {
-    const revision = given === 0 ? present : given;
-    if (revision > present) throw refusal("futureRevision");
+    const revision = given === 0 ? current : given;
+    if (revision > current) throw refusal("futureRevision");
     if (revision > 0 && revision < compacted) throw refusal("compacted");
     let part = { hash: SEED, next: "" };
     do {
@@ -81,7 +81,7 @@ async function hashOf(member: Member, given: number, user: string, client: Clien
       part = decode("HashPartResponse", await member.query("HashPart", request, null, "local"));
       touch();
     } while (part.next !== "");
-    return { header: member.header(present), hash: part.hash, compact_revision: compacted, hash_revision: revision };
+    return { header: member.header(current), hash: part.hash, compact_revision: compacted, hash_revision: revision };
   } finally {
     release();
   }

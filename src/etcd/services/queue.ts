@@ -67,7 +67,7 @@ export class Queue {
    * Waits until this place is at the front of the queue.
    * @throws EtcdError if its lease ends or the client disconnects; the place is then released.
    */
-  async turn({ key, rev }: Place): Promise<Message<"ResponseHeader"> | undefined> {
+  async waitForFront({ key, rev }: Place): Promise<Message<"ResponseHeader"> | undefined> {
     for (;;) {
       const before = await this.#range({ ...this.#keys, ...LAST, max_create_revision: rev - 1 });
       const [last] = before.kvs;
@@ -81,7 +81,7 @@ export class Queue {
     }
     const { header, kvs } = await this.#range({ key });
     if (kvs[0]?.create_revision === rev) return header;
-    throw new EtcdError("NOT_FOUND", "the lease ended before it was this client's turn");
+    throw new EtcdError("NOT_FOUND", "the lease ended before this client reached the front of the queue");
   }
 
   /** Releases a place. */
@@ -134,7 +134,7 @@ export class Queue {
         close();
         reject(error);
       };
-      const onGone = () => end(new EtcdError("CANCELLED", "the client has gone away"));
+      const onGone = () => end(new EtcdError("CANCELLED", "the client has disconnected"));
       const take = (bytes: Uint8Array) => {
         const { events, canceled, cancel_reason } = decode("WatchResponse", bytes);
         if (cancel_reason !== "") end(new EtcdError("PERMISSION_DENIED", cancel_reason));

@@ -1,6 +1,7 @@
 /*
- * The file format of bbolt, which is etcd's own store: B+ trees of pages. Pages 0 and 1 are meta pages, and the valid one with the later
- * transaction counts. It names the root of a tree whose values are buckets, each with a tree of its own. All numbers are little-endian.
+ * The file format of bbolt, etcd's storage engine: B+ trees of pages. Pages 0 and 1 are meta pages, and the valid one
+ * with the later transaction wins. It points to the root of a tree whose values are buckets, each of which is itself a
+ * tree. All numbers are little-endian.
  *
  *     each page    0 u64 number   8 u16 kind   10 u16 elements   12 u32 overflow pages that follow it   16 the elements
  *     leaf         for each entry u32 flags, u32 offset of its key from this element, u32 length of the key, u32 length of the value

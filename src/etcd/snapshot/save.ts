@@ -70,7 +70,7 @@ export function snapshotMethod(member: Member, tokens: Tokens): Method {
 
 /** Writes a member's entire state. @returns the size. */
 async function write(member: Member, database: BoltWriter, signal: AbortSignal): Promise<number> {
-  const ask = async <Name extends EtcdQuery[0]>(
+  const query = async <Name extends EtcdQuery[0]>(
     name: Name,
     request: Fields<RequestOf<Name>>,
     consistency: Consistency = "linearizable",
@@ -83,15 +83,15 @@ async function write(member: Member, database: BoltWriter, signal: AbortSignal):
   /** The TTL of each lease. */
   const granted = new Map<bigint, number>();
   const readLeases = async () => {
-    const unknown = (await ask("LeaseLeases", {})).leases.filter(({ ID }) => !granted.has(ID));
+    const unknown = (await query("LeaseLeases", {})).leases.filter(({ ID }) => !granted.has(ID));
     for (let at = 0; at < unknown.length; at += LEASES) {
-      const found = await Promise.all(unknown.slice(at, at + LEASES).map(({ ID }) => ask("LeaseTimeToLive", { ID })));
+      const found = await Promise.all(unknown.slice(at, at + LEASES).map(({ ID }) => query("LeaseTimeToLive", { ID })));
       for (const { ID, TTL, grantedTTL } of found) if (TTL >= 0) granted.set(ID, grantedTTL);
     }
   };
   // Leases have no history, and a key whose lease is missing would never expire. So they are read just before and after the revision.
   await readLeases();
-  const { present: revision, compacted, touch, release } = await member.holdHistory(signal);
+  const { current: revision, compacted, touch, release } = await member.holdHistory(signal);
   await readLeases();
 
   async function* versions(): AsyncGenerator<Entry> {
@@ -99,7 +99,7 @@ async function write(member: Member, database: BoltWriter, signal: AbortSignal):
     let change = 0;
     for (let from: string | undefined; from !== ""; ) {
       const request = { revision, compacted, from: from ?? "" };
-      const part: Message<"VersionsPartResponse"> = await ask("VersionsPart", request, "local");
+      const part: Message<"VersionsPartResponse"> = await query("VersionsPart", request, "local");
       touch();
       for (const kv of part.kvs) {
         const { mod_revision, version } = decode("KeyValue", kv);
@@ -118,7 +118,7 @@ async function write(member: Member, database: BoltWriter, signal: AbortSignal):
   }
 
   const names = async (method: "UserList" | "RoleList") => {
-    const all = method === "UserList" ? (await ask(method, {})).users : (await ask("RoleList", {})).roles;
+    const all = method === "UserList" ? (await query(method, {})).users : (await query("RoleList", {})).roles;
     return all
       .map((name) => [name, Buffer.from(name)] as const)
       .sort(([, one], [, other]) => Buffer.compare(one, other));
@@ -126,23 +126,23 @@ async function write(member: Member, database: BoltWriter, signal: AbortSignal):
 
   async function* roles(): AsyncGenerator<Entry> {
     for (const [role, name] of await names("RoleList")) {
-      const { perm } = await ask("RoleGet", { role });
+      const { perm } = await query("RoleGet", { role });
       yield [name, encode("StoredRole", { name: role, keyPermission: perm })];
     }
   }
 
-  const passwordOf = async (name: string) => (await ask("UserPassword", { name })).token;
+  const passwordOf = async (name: string) => (await query("UserPassword", { name })).token;
 
   async function* users(): AsyncGenerator<Entry> {
     for (const [name, bytes] of await names("UserList")) {
-      const { roles } = await ask("UserGet", { name });
+      const { roles } = await query("UserGet", { name });
       const password = await passwordOf(name);
       yield [bytes, encode("StoredUser", { name, password, roles, options: { no_password: password === "" } })];
     }
   }
 
   // If etcd cannot verify root's password, root would be locked out after a restore.
-  const isAuthEnabled = (await ask("AuthStatus", {})).enabled && BCRYPT.test(await passwordOf(ROOT));
+  const isAuthEnabled = (await query("AuthStatus", {})).enabled && BCRYPT.test(await passwordOf(ROOT));
   await database.bucket("alarm", []);
   await database.bucket("auth", [
     [Buffer.from("authEnabled"), Buffer.of(isAuthEnabled ? 1 : 0)],

@@ -68,7 +68,7 @@ async function isRegularFile(path: string): Promise<boolean> {
   const stats = await stat(path);
   if (!stats.isDirectory()) return stats.isFile();
   refuseEtcdDirectory(path);
-  throw new RaftError("ERR_INVALID_OPTION", `${path} is a directory; expected a backup or a snapshot of etcd`);
+  throw new RaftError("ERR_INVALID_OPTION", `${path} is a directory; expected a backup or an etcd snapshot`);
 }
 
 /** Reads the beginning of a stream. `all` yields the stream from its first byte. */
@@ -89,7 +89,7 @@ async function peek(stream: Readable): Promise<{ head: Buffer; all: AsyncIterabl
 
 function foreign(head: Buffer): RaftError {
   const digits = head.toString("hex", 0, HEAD_BYTES);
-  const [, what = "it is no backup of flotilla and no snapshot of etcd; an archive has to be unpacked first"] =
+  const [, what = "it is neither a flotilla backup nor an etcd snapshot; unpack an archive first"] =
     FOREIGN.find(([pattern]) => pattern.test(digits)) ?? [];
   return corrupt(what);
 }

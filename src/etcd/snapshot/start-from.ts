@@ -27,8 +27,8 @@ export function startFrom(file: string, options: SupervisorOptions): Promise<Sup
       else if (origin?.cluster !== cluster || origin.lastIndex !== lastIndex) {
         throw new RaftError(
           "ERR_INVALID_OPTION",
-          `snapshot: ${path} holds a cluster that was not made from ${file}. Use a new directory to import the file, ` +
-            "or leave out the option snapshot to serve that cluster",
+          `snapshot: ${path} holds a cluster that was not created from ${file}. Use a new directory to import the file, ` +
+            "or omit the snapshot option to serve that cluster",
         );
       }
     });

@@ -27,9 +27,9 @@ type WatchRequest = Message<"WatchCreateRequest">;
 export function changes(view: View, request: WatchRequest): Fields<"WatchResponse"> {
   const { start_revision, prev_kv } = request;
   const { index } = view;
-  const present = { header: { revision: index.revision } };
-  if (start_revision > index.revision) return present;
-  if (start_revision === 0) return { ...present, compact_revision: index.compacted };
+  const current = { header: { revision: index.revision } };
+  if (start_revision > index.revision) return current;
+  if (start_revision === 0) return { ...current, compact_revision: index.compacted };
   if (start_revision < index.purged)
     return { header: { revision: index.purged - 1 }, compact_revision: index.compacted };
   const events: Fields<"Event">[] = [];
@@ -55,7 +55,7 @@ export function changes(view: View, request: WatchRequest): Fields<"WatchRespons
     if (isWanted) events.push(eventOf(view, found, before));
     step.add(version, isWanted ? eventBytes(version, before) : 0);
   }
-  return { ...present, events };
+  return { ...current, events };
 }
 
 /**

@@ -15,12 +15,12 @@ export interface KeyRange {
 }
 
 /** Greater than any key, since no key contains this character. */
-const BEHIND_ALL_KEYS = "\uffff";
+const AFTER_ALL_KEYS = "\uffff";
 
 /** The inclusive start and exclusive end of a range. */
 export function boundsOf({ key, range_end }: KeyRange): Bounds {
   if (range_end === "") return [key, `${key}\0`];
-  return [key, range_end === "\0" ? BEHIND_ALL_KEYS : range_end];
+  return [key, range_end === "\0" ? AFTER_ALL_KEYS : range_end];
 }
 
 export function isWithin(key: string, { key: first, range_end }: KeyRange): boolean {

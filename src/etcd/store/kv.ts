@@ -15,8 +15,8 @@ const PREV_KV = tagsOf("PutResponse").prev_kv;
 const PREV_KVS = tagsOf("DeleteRangeResponse").prev_kvs;
 
 /** @throws EtcdError if the revision cannot be read. 0 means the current revision. */
-export function checkRevision({ index, revision: present }: View, revision: number): void {
-  if (revision > present) throw refusal("futureRevision");
+export function checkRevision({ index, revision: current }: View, revision: number): void {
+  if (revision > current) throw refusal("futureRevision");
   if (revision > 0 && revision < index.compacted) throw refusal("compacted");
 }
 

@@ -63,7 +63,7 @@ export function* rangePage(view: View, request: Message<"RangePageRequest">): St
   if (range.sort_target === "KEY") visitInKeyOrder(view, range, request, add);
   else for (let all = yield* sorted(view, range, request), at = offset; add(all[at] as Version); at++);
   const rest = {
-    range: behind(range, page.at(-1) as Version),
+    range: restAfter(range, page.at(-1) as Version),
     bytes: request.bytes - bytes,
     offset: offset + page.length,
   };
@@ -76,7 +76,7 @@ export function* rangePage(view: View, request: Message<"RangePageRequest">): St
 }
 
 /** The rest of a range that is sorted by key. Other orders continue by offset. */
-function behind(range: Message<"RangeRequest">, { key }: Version): Message<"RangeRequest"> {
+function restAfter(range: Message<"RangeRequest">, { key }: Version): Message<"RangeRequest"> {
   if (range.sort_target !== "KEY") return range;
   return range.sort_order === "DESCEND" ? { ...range, range_end: key } : { ...range, key: `${key}\0` };
 }

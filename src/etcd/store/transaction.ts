@@ -12,13 +12,13 @@ const NO_VALUE = new Uint8Array();
 export class Transaction extends View {
   declare readonly index: KeyIndex;
   declare readonly state: StateWriter;
-  readonly #made: NewVersions;
+  readonly #newVersions: NewVersions;
   #changes = 0;
 
-  /** @param made the versions that this log entry has created so far. */
-  constructor(index: KeyIndex, state: StateWriter, inlineBytes: number, made: NewVersions) {
+  /** @param newVersions the versions that this log entry has created so far. */
+  constructor(index: KeyIndex, state: StateWriter, inlineBytes: number, newVersions: NewVersions) {
     super(index, state, inlineBytes);
-    this.#made = made;
+    this.#newVersions = newVersions;
   }
 
   /** The revision of the pending changes, once there are any. */
@@ -31,12 +31,12 @@ export class Transaction extends View {
   }
 
   override message(version: Version): Uint8Array {
-    return this.#made.read(version) ?? super.message(version);
+    return this.#newVersions.read(version) ?? super.message(version);
   }
 
   /** Writes all versions that this log entry has created so far to the store. */
   write(): void {
-    this.#made.write(this.state);
+    this.#newVersions.write(this.state);
     reportProgress();
   }
 
@@ -56,8 +56,8 @@ export class Transaction extends View {
     const message = encodeKeyValue({ key, create_revision, mod_revision, version, value, lease });
     const bytes = message.length;
     const added = { key, create_revision, mod_revision, version, lease, bytes, change, record: "", place: 0 };
-    this.#made.add(added, message, change);
-    if (this.#made.isFull) this.write();
+    this.#newVersions.add(added, message, change);
+    if (this.#newVersions.isFull) this.write();
     this.index.add(added);
   }
 }

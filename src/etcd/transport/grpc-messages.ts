@@ -22,7 +22,7 @@ export function nextSize(inbox: Inbox, maxBytes: number): number {
   if (length > maxBytes) {
     throw new EtcdError("RESOURCE_EXHAUSTED", `grpc: received message larger than max (${length} vs. ${maxBytes})`);
   }
-  if (inbox.peek(0, 1) !== 0) throw new EtcdError("UNIMPLEMENTED", "flotilla does not read compressed messages");
+  if (inbox.peek(0, 1) !== 0) throw new EtcdError("UNIMPLEMENTED", "flotilla does not support compressed messages");
   return PREFIX_BYTES + length;
 }
 

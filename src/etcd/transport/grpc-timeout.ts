@@ -11,7 +11,7 @@ const UNIT_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 
 export function deadlineOf(timeout: string | undefined): number {
   if (timeout === undefined) return Number.POSITIVE_INFINITY;
   if (!/^\d{1,8}[HMSmun]$/.test(timeout)) {
-    const advice = "give up to 8 digits and one of the units H, M, S, m, u and n";
+    const advice = "use at most 8 digits and one of the units H, M, S, m, u and n";
     throw new EtcdError("INTERNAL", `malformed grpc-timeout ${JSON.stringify(timeout)}: ${advice}`);
   }
   return performance.now() + Number.parseInt(timeout, 10) * (UNIT_MS[timeout.slice(-1)] as number);

@@ -33,7 +33,7 @@ export class Http1Exchange extends BaseExchange implements Exchange {
     request.on("data", (chunk: Buffer) => {
       if (this.isClosed) return;
       inbox.push(chunk);
-      if (inbox.room <= 0) request.pause();
+      if (inbox.capacity <= 0) request.pause();
       if (!inbox.hasReservation && !account.held.isBelow(2)) account.drop();
       this.onInput();
     });

@@ -16,7 +16,7 @@ export class Inbox {
   /** Whether the reader waits for the rest of a request. Only then can the client time out. */
   isStarved = false;
   readonly #account: Account;
-  readonly #onRoom: () => void;
+  readonly #onCapacity: () => void;
   #buffer = EMPTY;
   #from = 0;
   #to = 0;
@@ -25,9 +25,9 @@ export class Inbox {
   #silentTicks = 0;
 
   /** @param onCapacity is called when {@link capacity} has grown. */
-  constructor(account: Account, onRoom: () => void) {
+  constructor(account: Account, onCapacity: () => void) {
     this.#account = account;
-    this.#onRoom = onRoom;
+    this.#onCapacity = onCapacity;
   }
 
   get size(): number {
@@ -35,7 +35,7 @@ export class Inbox {
   }
 
   /** How many more bytes the client may be allowed to send. */
-  get room(): number {
+  get capacity(): number {
     return INBOX_BYTES + this.#reserved - this.size;
   }
 
@@ -70,7 +70,7 @@ export class Inbox {
     if (!this.#account.uploads.hasCapacity) return false;
     this.#reserved = bytes;
     this.#account.uploads.add(bytes);
-    this.#onRoom();
+    this.#onCapacity();
     return true;
   }
 
@@ -80,7 +80,7 @@ export class Inbox {
     this.wasRead = true;
     this.#account.held.stalledTicks = 0;
     this.#remove(bytes);
-    this.#onRoom();
+    this.#onCapacity();
     return taken;
   }
 

@@ -28,7 +28,7 @@ export interface Watcher {
   send(batch: Batch): void;
   sendLong(long: LongRevision): void;
   /** Cancels it, because the revision `next` was purged. */
-  cancel(compacted: number, present: number): void;
+  cancel(compacted: number, current: number): void;
 }
 
 interface Waiter {
@@ -52,7 +52,7 @@ export class Feed {
   readonly #behind = new Set<Watcher>();
   #revision = 0;
   /** A revision that the peer has reached. */
-  #present = 0;
+  #current = 0;
   #isFollowing = false;
   #isCatchingUp = false;
   #waiters: Waiter[] = [];
@@ -75,9 +75,9 @@ export class Feed {
     return this.#live.all.has(watcher);
   }
 
-  /** @param present a revision that the peer has reached. */
-  add(watcher: Watcher, present: number): void {
-    this.#present = Math.max(this.#present, present);
+  /** @param current a revision that the peer has reached. */
+  add(watcher: Watcher, current: number): void {
+    this.#current = Math.max(this.#current, current);
     this.#watchers.add(watcher);
     this.#place(watcher);
   }
@@ -129,7 +129,7 @@ export class Feed {
   /** Assigns an unassigned watcher to its state. */
   #place(watcher: Watcher): void {
     if (!this.#watchers.has(watcher)) return;
-    if (!this.#isFollowing) this.#revision = this.#present;
+    if (!this.#isFollowing) this.#revision = this.#current;
     if (watcher.next > this.#revision) {
       this.#live.add(watcher);
       if (!this.#isFollowing) this.#follow();
@@ -142,7 +142,7 @@ export class Feed {
 
   async #read(...request: Parameters<History["changes"]>): Promise<Changes | undefined> {
     const changes = await this.#history.changes(...request);
-    this.#present = Math.max(this.#present, changes?.present ?? 0);
+    this.#current = Math.max(this.#current, changes?.current ?? 0);
     return changes;
   }
 
@@ -155,10 +155,10 @@ export class Feed {
       const changes = await this.#read({ ...ALL_KEYS, start_revision, prev_kv }, minIndex);
       // A watcher that wants previous values may have been added during the read.
       if (changes === undefined || (this.#live.prev_kv && !prev_kv)) continue;
-      const { batch, isLong, compacted, present, index } = changes;
+      const { batch, isLong, compacted, current, index } = changes;
       const isOrdinary = !isLong && compacted === 0;
-      this.#revision = isOrdinary ? batch.revision : present;
-      minIndex = this.#revision === present ? index + 1 : 0;
+      this.#revision = isOrdinary ? batch.revision : current;
+      minIndex = this.#revision === current ? index + 1 : 0;
       // Anything but an ordinary batch is left to the other loop.
       for (const watcher of isOrdinary ? this.#live.of(batch) : [...this.#live.all]) {
         if (!this.isLive(watcher)) continue;
@@ -181,9 +181,9 @@ export class Feed {
     this.#isCatchingUp = true;
     // Let watchers that fall behind together start together.
     await Promise.resolve();
-    for (let turn = 0; this.#behind.size > 0; turn++) {
+    for (let round = 0; this.#behind.size > 0; round++) {
       const all = [...this.#behind];
-      const { next } = turn % 2 === 0 ? all.reduce(earlier) : (all[0] as Watcher);
+      const { next } = round % 2 === 0 ? all.reduce(earlier) : (all[0] as Watcher);
       const group = all.filter((watcher) => watcher.next >= next);
       await this.#advance(group, next);
       this.settle();
@@ -195,10 +195,10 @@ export class Feed {
   async #advance(group: readonly Watcher[], start_revision: number): Promise<void> {
     const changes = await this.#read({ ...spanOf(group.map(({ interest }) => interest)), start_revision });
     if (changes === undefined) return;
-    const { batch, isLong, compacted, present } = changes;
+    const { batch, isLong, compacted, current } = changes;
     if (compacted > 0) {
       for (const watcher of group)
-        if (watcher.next <= batch.revision && this.#behind.has(watcher)) watcher.cancel(compacted, present);
+        if (watcher.next <= batch.revision && this.#behind.has(watcher)) watcher.cancel(compacted, current);
     } else if (isLong) {
       await this.#advanceLong(
         group.filter(({ next }) => next === start_revision),

@@ -21,7 +21,7 @@ export interface Changes {
   /** The last compaction if the first revision was purged, and otherwise 0. */
   readonly compacted: number;
   /** The peer's revision, and the last log entry that it had applied. */
-  readonly present: number;
+  readonly current: number;
   readonly index: number;
 }
 
@@ -39,10 +39,10 @@ export class History {
   async changes(request: Fields<"WatchCreateRequest">, minIndex = 0): Promise<Changes | undefined> {
     try {
       const { answer, index } = await this.#read(["Changes", encode("WatchCreateRequest", request), null], minIndex);
-      const [present, response] = answer;
+      const [current, response] = answer;
       const { header, events, fragment, compact_revision } = decode("ChangesResponse", response);
-      const batch = new Batch(events, header?.revision ?? present);
-      return { batch, isLong: fragment, compacted: compact_revision, present, index };
+      const batch = new Batch(events, header?.revision ?? current);
+      return { batch, isLong: fragment, compacted: compact_revision, current, index };
     } catch {
       return delay(PAUSE_MS, undefined);
     }

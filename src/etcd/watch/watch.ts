@@ -128,8 +128,8 @@ class Watch implements WatchCall {
     if (revisions instanceof EtcdError) {
       this.#refuse(`rpc error: code = ${nameOf(revisions.code)} desc = ${revisions.message}`);
     } else if (create_request !== undefined) this.#create(create_request, revisions);
-    else if (cancel_request !== undefined) this.#cancel(cancel_request.watch_id, revisions.present);
-    else if (progress_request !== undefined) return this.#tellProgress(revisions.present);
+    else if (cancel_request !== undefined) this.#cancel(cancel_request.watch_id, revisions.current);
+    else if (progress_request !== undefined) return this.#notifyProgress(revisions.current);
     return undefined;
   }
 
@@ -137,18 +137,18 @@ class Watch implements WatchCall {
     this.send({ watch_id: NO_WATCHER, created: true, canceled: true, cancel_reason }, revision);
   }
 
-  #create(request: CreateRequest, { present, compacted }: Revisions): void {
+  #create(request: CreateRequest, { current, compacted }: Revisions): void {
     const interest = interestOf(request, this.member.limits.maxRequestBytes);
     const reason = this.#reasonAgainst(request, interest);
     if (reason !== undefined) {
-      this.#refuse(reason, present);
+      this.#refuse(reason, current);
       return;
     }
     const watch_id = request.watch_id === 0 ? this.#newId() : request.watch_id;
-    this.send({ watch_id, created: true }, present);
-    const start_revision = request.start_revision || present + 1;
+    this.send({ watch_id, created: true }, current);
+    const start_revision = request.start_revision || current + 1;
     if (start_revision < compacted) {
-      this.send({ watch_id, canceled: true, compact_revision: compacted }, present);
+      this.send({ watch_id, canceled: true, compact_revision: compacted }, current);
       return;
     }
     const { progress_notify } = request;
@@ -157,7 +157,7 @@ class Watch implements WatchCall {
     this.#load.watchers += weightOf(interest);
     this.#created++;
     this.#progress = undefined;
-    this.member.feed.add(watcher, present);
+    this.member.feed.add(watcher, current);
   }
 
   /** Ids are never reused, since the client may still cancel the watcher that had one. */
@@ -185,14 +185,14 @@ class Watch implements WatchCall {
   }
 
   /** Notifies the client that it has all events up to a revision, as soon as that is true. */
-  async #tellProgress(revision: number): Promise<void> {
+  async #notifyProgress(revision: number): Promise<void> {
     if (this.#progress?.revision !== revision) {
       this.#progress = { revision, reached: this.member.feed.reached([...this.#watchers.values()], revision) };
     }
     const created = this.#created;
     await this.#progress.reached;
     // The response covers all watchers of the call, including any created meanwhile.
-    if (this.#created !== created) return this.#tellProgress(revision);
+    if (this.#created !== created) return this.#notifyProgress(revision);
     this.send({ watch_id: NO_WATCHER }, revision);
   }
 }

@@ -87,9 +87,9 @@ export class CallWatcher implements Watcher {
     }
   }
 
-  cancel(compact_revision: number, present: number): void {
+  cancel(compact_revision: number, current: number): void {
     const { watch_id } = this.#options;
-    this.#watch.send({ watch_id, canceled: true, compact_revision }, present);
+    this.#watch.send({ watch_id, canceled: true, compact_revision }, current);
     this.#watch.remove(watch_id);
   }
 

@@ -1,6 +1,6 @@
 import { RaftError } from "../../base/errors.ts";
-import { NO_FORMER_HOST } from "../../hosts/join.ts";
 import { Host } from "../../hosts/host.ts";
+import { NO_FORMER_HOST } from "../../hosts/join.ts";
 import { type Code, decodeJson, type Guard } from "../../hosts/layout.ts";
 import { at } from "../../hosts/move.ts";
 import type { EtcdOptions, HostOptions } from "../../hosts/options.ts";

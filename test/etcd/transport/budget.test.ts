@@ -152,7 +152,7 @@ describe("the memory of clients", () => {
 
   it("has limits that are validated", () => {
     expect(() => limitsOf({ maxClientBytes: 256 })).toThrow(
-      "limits.maxClientBytes is 256: give a number of at least 1048576",
+      "limits.maxClientBytes is 256: expected a number of at least 1048576",
     );
     expect(() => limitsOf({ maxStreams: Number.NaN })).toThrow("limits.maxStreams is NaN");
   });

@@ -5,7 +5,7 @@ import { type Account, Budget } from "../../../src/etcd/transport/budget.ts";
 import { Congestion } from "../../../src/etcd/transport/congestion.ts";
 import { Inbox } from "../../../src/etcd/transport/inbox.ts";
 
-it("long JSON responses of many connections take turns with the memory for pages", async () => {
+it("long JSON responses of many connections share the memory for pages", async () => {
   const budget = new Budget(limitsOf({ maxClientBytes: 16 << 20 }));
   const accounts = Array.from({ length: 20 }, () => budget.open(() => {}) as Account);
   const exchanges = accounts.map(

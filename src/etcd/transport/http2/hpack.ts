@@ -87,7 +87,7 @@ export class HeaderReader {
 
   #field(index: number): Field {
     const field = index <= STATIC.length ? STATIC[index - 1] : this.#table[index - 1 - STATIC.length];
-    if (field === undefined) throw new Error(`there is no field with index ${index}`);
+    if (field === undefined) throw new Error(`invalid field index ${index}`);
     return field;
   }
 

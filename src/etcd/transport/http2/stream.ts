@@ -157,7 +157,7 @@ export class Http2Stream {
   }
 
   #replenish(): void {
-    const increment = this.inbox.room - this.#window;
+    const increment = this.inbox.capacity - this.#window;
     if (increment < INBOX_BYTES - SMALL_REQUEST_BYTES || this.inbox.hasEnded || this.#cost === 0) return;
     this.#window += increment;
     this.#host.scheduler.writer.numbers(WINDOW_UPDATE, this.id, increment);
