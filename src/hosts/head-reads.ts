@@ -1,29 +1,29 @@
-import type { Insistent } from "./etcd.ts";
+import type { RetryingClient } from "./etcd.ts";
 import type { Layout } from "./layout.ts";
 import type { LogReader } from "./log-reader.ts";
 
-/** The surroundings of {@link HeadReads}. */
+/** The dependencies of {@link HeadReads}. */
 export interface HeadReadsOptions {
-  readonly requests: Insistent;
+  readonly requests: RetryingClient;
   readonly layout: Layout;
   readonly reader: LogReader;
-  /** The query with this number may be answered from the present state. */
+  /** The query with this id may be answered from the current state. */
   readonly release: (id: number) => void;
   readonly onFailed: (error: unknown) => void;
 }
 
 /**
- * Finds out when linearizable queries may be answered: when this host has carried out the batch that was the last one
- * after the query had come. Everything that was acknowledged before the query is in the log up to there. One look at the
- * head of the log is enough for all queries that wait.
+ * Decides when linearizable queries may be answered: once this host has applied the batch that was the head of the log
+ * at some point after the query arrived. Everything acknowledged before the query is at or before that batch. One read
+ * of the head serves all waiting queries.
  */
 export class HeadReads {
   readonly #options: HeadReadsOptions;
-  /** The queries that wait for the next look. */
-  #unasked: number[] = [];
-  #isAsking = false;
-  #isLookDue = false;
-  /** The queries that wait until this host has read a revision. */
+  /** The queries waiting for the next read of the head. */
+  #pending: number[] = [];
+  #isReading = false;
+  #isPollDue = false;
+  /** The queries waiting for this host to reach a revision. */
   #waiting: { readonly revision: number; readonly ids: readonly number[] }[] = [];
 
   constructor(options: HeadReadsOptions) {
@@ -31,36 +31,36 @@ export class HeadReads {
   }
 
   add(id: number): void {
-    this.#unasked.push(id);
-    void this.#ask();
+    this.#pending.push(id);
+    void this.#readHead();
   }
 
-  /** Looks at the head without a query, so that a watch that has fallen silent is noticed. */
-  look(): void {
-    this.#isLookDue = true;
-    void this.#ask();
+  /** Reads the head even without a query, to detect a stalled watch. */
+  poll(): void {
+    this.#isPollDue = true;
+    void this.#readHead();
   }
 
-  /** This host has carried out everything up to a revision. */
+  /** This host has applied everything up to `revision`. */
   reached(revision: number): void {
     while (this.#waiting[0] !== undefined && this.#waiting[0].revision <= revision) {
       for (const id of this.#waiting.shift()?.ids ?? []) this.#options.release(id);
     }
   }
 
-  async #ask(): Promise<void> {
-    if (this.#isAsking || (this.#unasked.length === 0 && !this.#isLookDue)) return;
-    this.#isLookDue = false;
-    this.#isAsking = true;
-    const ids = this.#unasked;
-    this.#unasked = [];
+  async #readHead(): Promise<void> {
+    if (this.#isReading || (this.#pending.length === 0 && !this.#isPollDue)) return;
+    this.#isPollDue = false;
+    this.#isReading = true;
+    const ids = this.#pending;
+    this.#pending = [];
     const { requests, layout, reader, onFailed } = this.#options;
     try {
       const known = reader.head;
       const { kvs } = await requests.call("Range", { key: layout.head, keys_only: true });
       const revision = kvs[0]?.mod_revision ?? 0;
       if (revision < known) return reader.restored();
-      // A later look holds for earlier queries too. It is lower only if a restore has lost what they wait for.
+      // A later read is valid for earlier queries too. It is lower only if a restore lost the batch they wait for.
       this.#waiting = this.#waiting.map((waiting) => ({ ...waiting, revision: Math.min(waiting.revision, revision) }));
       if (ids.length > 0) this.#waiting.push({ revision, ids });
       this.reached(reader.revision);
@@ -68,7 +68,7 @@ export class HeadReads {
     } catch (error) {
       onFailed(error);
     }
-    this.#isAsking = false;
-    void this.#ask();
+    this.#isReading = false;
+    void this.#readHead();
   }
 }

@@ -11,9 +11,9 @@ import type { PeerId } from "../raft/message.ts";
 import type { SnapshotInfo } from "../raft/snapshot-info.ts";
 import type { Clock } from "./clock.ts";
 import { Digests } from "./digests.ts";
-import { type Entrance, enter, lost } from "./entrance.ts";
-import { type Etcd, Insistent, is, isRefusal, refusalOf } from "./etcd.ts";
+import { type Etcd, is, isRefusal, RetryingClient, refusalOf } from "./etcd.ts";
 import { HeadReads } from "./head-reads.ts";
+import { join, lost, type StartPoint } from "./join.ts";
 import { type Code, decodeBatch, decodeJson, type Guard, isSameCode, type Layout, type Manifest } from "./layout.ts";
 import { LogReader, restored } from "./log-reader.ts";
 import { LogSizes } from "./log-sizes.ts";
@@ -21,25 +21,25 @@ import { LogTime } from "./log-time.ts";
 import { type Commands, LogWriter } from "./log-writer.ts";
 import { Membership } from "./membership.ts";
 import { Presence, type Report } from "./presence.ts";
-import { Room } from "./room.ts";
-import { StateSchedule } from "./state-schedule.ts";
-import { StateWriter } from "./state-writer.ts";
+import { Quota } from "./quota.ts";
+import { SnapshotSchedule } from "./snapshot-schedule.ts";
+import { SnapshotWriter } from "./snapshot-writer.ts";
 import { type KeyValue, Replaced, readChunks } from "./stored-log.ts";
 
-/** The number of the only client, the app's thread. */
+/** The id of the only client, the app's thread. */
 const APP = 1;
-/** How often a host looks whether another one has written the last state, in milliseconds. */
-const HAND_OVER_LOOK_MS = 200;
-/** The same while it stops. */
-const STOP_LOOK_MS = 20;
+/** How often a host checks whether another one has written the final snapshot, in milliseconds. */
+const HAND_OVER_POLL_MS = 200;
+/** The same interval while the host is stopping. */
+const STOP_POLL_MS = 20;
 
-/** The surroundings of a host's replica: a thread and a real etcd, or a simulator. */
+/** The environment of a host's replica: a thread and a real etcd, or a simulator. */
 export interface HostReplicaOptions {
   /** The name of the replica in the app. */
   readonly id: PeerId;
-  /** The name of this host in etcd, which no other thread has ever had. */
+  /** The name of this host in etcd, unique to this thread. */
   readonly host: string;
-  /** The id of the replicated state machine, if this host knows it from before. */
+  /** The id of the replicated state machine, if this host knows it from an earlier start. */
   readonly cluster: string | undefined;
   readonly etcd: Etcd;
   readonly layout: Layout;
@@ -51,22 +51,26 @@ export interface HostReplicaOptions {
   readonly compacts: boolean;
   /** See `EtcdSettings`. */
   readonly quotaBytes: number;
-  /** A state is written when the log since the last one has as many bytes as that, and at least this many. */
+  /** A snapshot is due when the log since the last one is as large as that snapshot, and at least this large. */
   readonly minLogBytes: number;
-  /** Whether the app wants to know what is applied. */
+  /** Whether to report applied entries to the app. */
   readonly trace: boolean;
   readonly reply: (replies: readonly ChannelReply[]) => void;
-  /** The replica cannot go on. */
+  /** The replica cannot continue. */
   readonly onFailed: (error: unknown) => void;
-  /** The host knows the id of the replicated state machine. No command was carried out yet. */
+  /** Called with the id of the replicated state machine, before any command is applied. */
   readonly onCluster: (cluster: string, past?: readonly FormerCluster[]) => void;
-  /** There is a new state in etcd, or this host has begun with one (`installed`). */
-  readonly onState: (state: { readonly index: number; readonly bytes: number; readonly installed: boolean }) => void;
-  /** etcd is nearly full, and commands are refused with this error; undefined when there is room again. */
+  /** etcd has a new snapshot, or this host has started from one (`installed`). */
+  readonly onSnapshot: (snapshot: {
+    readonly index: number;
+    readonly bytes: number;
+    readonly installed: boolean;
+  }) => void;
+  /** etcd is nearly full, and commands are refused with this error; undefined once there is space again. */
   readonly onFull: (error: RaftError | undefined) => void;
-  /** A part of a state was written. */
+  /** A snapshot chunk was written. */
   readonly onProgress: () => void;
-  /** Something that the operator should change. Each message comes once. */
+  /** Something that the operator should change. Each message is reported once. */
   readonly onWarning: (message: string) => void;
 }
 
@@ -78,12 +82,12 @@ interface Proposal extends Commands {
 }
 
 /**
- * The replica of a state machine on one host. It carries out the log in etcd, puts the app's commands there, and answers
- * the app's queries.
+ * The replica of a state machine on one host. It applies the log stored in etcd, appends the app's commands to it, and
+ * answers the app's queries.
  */
 export class HostReplica {
   readonly #options: HostReplicaOptions;
-  readonly #requests: Insistent;
+  readonly #requests: RetryingClient;
   readonly #over = new AbortController();
   readonly #replies: Replies;
   readonly #queries = new Queries();
@@ -92,13 +96,13 @@ export class HostReplica {
   readonly #writer: LogWriter<Proposal>;
   readonly #reader: LogReader;
   readonly #headReads: HeadReads;
-  readonly #states: StateWriter;
+  readonly #snapshots: SnapshotWriter;
   readonly #membership: Membership;
-  readonly #room: Room;
+  readonly #quota: Quota;
   readonly #presence: Presence;
   readonly #digests = new Digests();
   readonly #sizes = new LogSizes();
-  readonly #schedule: StateSchedule;
+  readonly #schedule: SnapshotSchedule;
   #guard: Guard | undefined;
   #generation = 0;
   /** See {@link Report}. */
@@ -108,14 +112,14 @@ export class HostReplica {
   #isLeaving = false;
   /** The last entry whose result was published in a digest. */
   #published = 0;
-  /** Settles when the state for a host with newer code was written. */
+  /** Settles when the snapshot for a host with newer code has been written. */
   #handingOver: Promise<void> | undefined;
-  #isTurnDue = false;
+  #isReplyDue = false;
 
   constructor(options: HostReplicaOptions) {
     const { etcd, clock, layout, host, replica } = options;
     this.#options = options;
-    const requests = new Insistent(etcd, clock, this.#over.signal);
+    const requests = new RetryingClient(etcd, clock, this.#over.signal);
     this.#requests = requests;
     const warned = new Set<string>();
     const warn = (message: string) => {
@@ -133,7 +137,7 @@ export class HostReplica {
       stamp: () => this.#time.stamp(clock.now(), clock.wall()),
       onPut: (batch, previous) => this.#reader.put(batch, previous),
       onFound: (revision) => this.#reader.expect(revision),
-      onNoSpace: () => this.#room.alarmed(),
+      onNoSpace: () => this.#quota.alarmed(),
       onRefused: (proposals, error) => this.#refuse(proposals, refusalOf(error)),
     });
     this.#reader = new LogReader({
@@ -152,7 +156,7 @@ export class HostReplica {
       reader: this.#reader,
       release: (id) => {
         this.#queries.release(id, replica.lastApplied);
-        this.#turnSoon();
+        this.#scheduleReplies();
       },
       onFailed: (error) => this.#fail(error),
     });
@@ -166,7 +170,7 @@ export class HostReplica {
       report: () => this.#report(),
       onReport: (report, other) => this.#compare(report, other),
     });
-    this.#room = new Room({
+    this.#quota = new Quota({
       requests,
       layout,
       clock,
@@ -178,20 +182,20 @@ export class HostReplica {
         if (error !== undefined) this.#refuse(this.#writer.takeWaiting(), error);
         options.onFull(error);
       },
-      onTight: (hasRoomForState) => {
+      onTight: (snapshotFits) => {
         this.#presence.publish();
-        if (hasRoomForState && this.#sizes.log > 0) this.#schedule.writeAfter(0);
+        if (snapshotFits && this.#sizes.log > 0) this.#schedule.writeAfter(0);
       },
       warn,
     });
-    this.#schedule = new StateSchedule({
+    this.#schedule = new SnapshotSchedule({
       clock,
       sizes: this.#sizes,
       minLogBytes: options.minLogBytes,
-      maxLogBytes: () => this.#room.maxLogBytes,
-      write: () => this.#writeDueState(),
+      maxLogBytes: () => this.#quota.maxLogBytes,
+      write: () => this.#writeDueSnapshot(),
     });
-    this.#states = new StateWriter({
+    this.#snapshots = new SnapshotWriter({
       requests,
       layout,
       clock,
@@ -200,7 +204,7 @@ export class HostReplica {
       lease,
       compacts: options.compacts,
       confirm: async () => {
-        await this.#presence.ask().catch(() => {});
+        await this.#presence.requestReports().catch(() => {});
         this.#over.signal.throwIfAborted();
       },
       onProgress: options.onProgress,
@@ -214,43 +218,43 @@ export class HostReplica {
   }
 
   /**
-   * Loads the state and the log, and goes on with them.
+   * Loads the snapshot and the log, and starts following the log.
    * @throws RaftError if the prefix holds something else, or the state of newer code; EtcdError.
    */
   async begin(): Promise<void> {
     const { id, layout, host, code, clock, cluster } = this.#options;
     for (let isMember = false; ; isMember = true) {
-      const entrance = await enter({ requests: this.#requests, layout, clock, host, code, cluster });
+      const start = await join({ requests: this.#requests, layout, clock, host, code, cluster });
       if (!isMember) {
-        this.#joined = entrance.outline.revision;
+        this.#joined = start.outline.revision;
         await this.#membership.begin();
-        // Not before: a new state machine needs a prefix without keys.
+        // Only now, because a new state machine needs an empty prefix.
         this.#presence.publish();
       }
       try {
-        await this.#load(entrance);
+        await this.#load(start);
         break;
       } catch (error) {
         if (error instanceof Replaced) continue;
-        // Without this host's key, the former code may come back at once.
+        // Remove this host's key, so that the previous code can be restarted immediately.
         await this.#membership.end();
         throw error;
       }
     }
-    await this.#greet();
+    await this.#exchangeReports();
     this.#isUp = true;
-    this.#room.update();
+    this.#quota.update();
     this.#replies.addClient(APP);
     this.#replies.add(APP, { kind: "leader", term: 1, leader: id });
-    this.#turnSoon();
+    this.#scheduleReplies();
   }
 
-  /** Takes a request of the app. `begin` must have resolved before. */
+  /** Handles a request from the app. `begin` must have resolved. */
   request(request: ChannelRequest): void {
     switch (request.kind) {
       case "propose":
         if (this.#guard?.isClosing) this.#refuse([request], replaced());
-        else if (this.#room.error !== undefined) this.#refuse([request], this.#room.error);
+        else if (this.#quota.error !== undefined) this.#refuse([request], this.#quota.error);
         else this.#writer.add(request);
         break;
       case "query":
@@ -262,46 +266,46 @@ export class HostReplica {
       default:
         request satisfies never;
     }
-    this.#turnSoon();
+    this.#scheduleReplies();
   }
 
   /**
-   * Ends the replica. The last host writes the state first, so that the next start may have another version of the state
-   * machine.
+   * Stops the replica. The last host writes a snapshot first, so that the next start may use another version of the
+   * state machine.
    */
   async end(): Promise<void> {
     if (this.#over.signal.aborted) return;
     this.#writer.end();
     this.#isLeaving = true;
-    // Without the state, the next start carries out the log again.
-    await this.#writeLastState().catch(() => {});
+    // Without the snapshot, the next start replays the log.
+    await this.#writeFinalSnapshot().catch(() => {});
     this.#stop();
     await this.#membership.end();
   }
 
-  /** Of hosts that stop together, each learns that the others stop too. The lock lets one of them write. */
-  async #writeLastState(): Promise<void> {
+  /** Hosts that stop together each learn that the others are stopping too. The lock picks the one that writes. */
+  async #writeFinalSnapshot(): Promise<void> {
     const { clock, etcd, layout } = this.#options;
-    // These requests are made once, since nobody stops a host to wait for etcd.
-    const { reports } = await this.#presence.ask();
+    // These requests are not retried: stopping must not wait for an unavailable etcd.
+    const { reports } = await this.#presence.requestReports();
     const head = (await etcd.call("Range", { key: layout.head, keys_only: true })).kvs[0]?.mod_revision ?? 0;
     this.#reader.expect(head);
     const isLast = reports.every(({ isLeaving }) => isLeaving);
     for (;;) {
-      // A host with newer code waits for this state.
+      // A host with newer code may be waiting for this snapshot.
       await this.#handingOver;
-      // A state that this host has begun is of use to all.
-      const isNeeded = this.#states.isWriting || (isLast && (this.#sizes.log > 0 || this.#reader.revision < head));
+      // Finish a snapshot that is already in progress, since all hosts benefit.
+      const isNeeded = this.#snapshots.isWriting || (isLast && (this.#sizes.log > 0 || this.#reader.revision < head));
       if (!isNeeded || this.#over.signal.aborted) return;
-      if (!this.#states.isWriting && this.#reader.revision >= head) {
-        if (!this.#room.hasRoomForState || (await this.#writeState())) return;
+      if (!this.#snapshots.isWriting && this.#reader.revision >= head) {
+        if (!this.#quota.snapshotFits || (await this.#writeSnapshot())) return;
       }
-      // The manifest is on its way, another host has the lock, or one that was killed still has it.
-      await clock.delay(STOP_LOOK_MS);
+      // The manifest is in flight, or the lock is held by another host, possibly a killed one.
+      await clock.delay(STOP_POLL_MS);
     }
   }
 
-  /** Ends the replica at once, as if its process had died. */
+  /** Stops the replica immediately, as if its process had died. */
   abandon(): void {
     this.#stop();
     this.#membership.abandon();
@@ -311,7 +315,7 @@ export class HostReplica {
     this.#over.abort(reason);
     this.#reader.end();
     this.#writer.end();
-    this.#room.end();
+    this.#quota.end();
   }
 
   #fail(error: unknown): void {
@@ -321,12 +325,12 @@ export class HostReplica {
     this.#options.onFailed(error);
   }
 
-  async #load({ outline, guard, generation: present, manifest }: Entrance): Promise<void> {
-    // An earlier attempt may have installed a state, and a replica cannot go back.
+  async #load({ outline, guard, generation: current, manifest }: StartPoint): Promise<void> {
+    // An earlier attempt may have installed a snapshot, and a replica cannot roll back.
     if ((manifest?.generation ?? 0) < this.#sizes.generation) throw restored();
     this.#guard = guard;
-    this.#generation = present;
-    const { layout, clock, replica, onState, onCluster } = this.#options;
+    this.#generation = current;
+    const { layout, clock, replica, onSnapshot, onCluster } = this.#options;
     onCluster(guard.cluster, guard.past);
     if (manifest !== undefined) {
       const { generation, ...described } = manifest;
@@ -337,17 +341,20 @@ export class HostReplica {
       }
       replica.restore(info, chunks);
       this.#time.seen(info.time, clock.now(), clock.wall());
-      this.#sizes.setState(manifest);
-      onState({ index: info.index, bytes: info.bytes, installed: true });
+      this.#sizes.setSnapshot(manifest);
+      onSnapshot({ index: info.index, bytes: info.bytes, installed: true });
     }
-    this.#writer.guarded(present);
+    this.#writer.guarded(current);
     await this.#reader.begin(outline);
   }
 
-  /** Asks the other hosts for the log's time, and compares results with them. Without an answer, this host's wall clock is taken at its word. */
-  async #greet(): Promise<void> {
+  /**
+   * Requests the log's time from the other hosts, and compares results with them. If none replies, this host's wall
+   * clock is trusted.
+   */
+  async #exchangeReports(): Promise<void> {
     const { clock } = this.#options;
-    const { reports } = await this.#presence.ask().catch(() => ({ reports: [] }));
+    const { reports } = await this.#presence.requestReports().catch(() => ({ reports: [] }));
     this.#over.signal.throwIfAborted();
     if (reports.every(({ time }) => time === undefined)) this.#time.advance(clock.wall(), clock.now());
     this.#knowsTime = true;
@@ -360,32 +367,32 @@ export class HostReplica {
     return { joined: this.#joined, time, marks: this.#digests.marks, isLeaving: this.#isLeaving };
   }
 
-  /** @throws RaftError `ERR_MACHINE_MODULE` if an earlier host has had other results. */
+  /** @throws RaftError `ERR_MACHINE_MODULE` if the results differ from those of a host that joined earlier. */
   #compare({ joined, time, marks }: Report, other: string): void {
     const { clock, host } = this.#options;
     if (time !== undefined && !this.#knowsTime) this.#time.advance(time, clock.now());
     const mark = marks.find((one) => this.#digests.contradicts(one));
     if (mark === undefined) return;
     if (joined > this.#joined || (joined === this.#joined && other > host)) {
-      // It finds the same in this host's report.
+      // The other host will find the same mismatch in this host's report, and stop.
       this.#presence.publish();
       return;
     }
     throw new RaftError(
       "ERR_MACHINE_MODULE",
-      `the results of the commands up to entry ${mark[1]} differ from those of the host ${other}, which was up before this one. ` +
+      `the results of the commands up to entry ${mark[1]} differ from those of the host ${other}, which joined earlier. ` +
         "If apply was changed, raise the state machine's version; otherwise it is not deterministic",
     );
   }
 
-  /** Called every few seconds. @param hasNewLease then this host's key is gone. */
+  /** Called every few seconds. @param hasNewLease if true, this host's key expired with the old lease. */
   #tick(hasNewLease: boolean): void {
     if (this.#over.signal.aborted) return;
     if (hasNewLease || this.#presence.isDue || this.#options.replica.lastApplied > this.#published)
       this.#presence.publish();
     if (!this.#isUp) return;
-    this.#headReads.look();
-    if (this.#membership.lease === undefined) this.#room.alarmed();
+    this.#headReads.poll();
+    if (this.#membership.lease === undefined) this.#quota.alarmed();
   }
 
   #onPut(kv: KeyValue): void {
@@ -393,16 +400,16 @@ export class HostReplica {
     if (kv.key === layout.guard) this.#onGuard(kv);
     else if (kv.key === layout.manifest) this.#onManifest(kv);
     else this.#onBatch(kv);
-    this.#turnSoon();
+    this.#scheduleReplies();
   }
 
-  /** A new generation begins. See `LogWriter` for what that means for the commands under way. */
+  /** A new generation begins. See `LogWriter` for what that means for commands in flight. */
   #onGuard(kv: KeyValue): void {
     const guard = decodeJson<Guard>(kv.key, kv.value);
     this.#checkGuard(guard);
     this.#guard = guard;
     this.#generation = kv.mod_revision;
-    this.#states.guarded(kv.mod_revision, guard.by === this.#options.host && !guard.isClosing);
+    this.#snapshots.guarded(kv.mod_revision, guard.by === this.#options.host && !guard.isClosing);
     this.#writer.guarded(guard.isClosing ? undefined : kv.mod_revision);
     if (guard.isClosing) {
       this.#refuse(this.#writer.takeWaiting(), replaced());
@@ -410,29 +417,29 @@ export class HostReplica {
     }
   }
 
-  /** @throws RaftError if this host may not carry out the batches under a guard. */
+  /** @throws RaftError if this host must not apply the batches under this guard. */
   #checkGuard({ cluster, code }: Guard): void {
     if (cluster !== this.cluster) throw lost();
     if (!isSameCode(code, this.#options.code)) throw replaced();
   }
 
-  /** A host with newer code waits for the state at the end of the log: writes it, unless another host does. */
+  /** Writes the final snapshot that a host with newer code is waiting for, unless another host does. */
   async #handOver(generation: number): Promise<void> {
     const isClosed = () => this.#generation === generation;
     while (this.#sizes.generation < generation) {
-      // The newer host has given up, and the log goes on.
+      // The newer host abandoned the upgrade, and the log is open again.
       if (!isClosed()) return;
-      if (await this.#states.writeClosed(generation, isClosed, this.#sizes.generation)) break;
-      await this.#options.clock.delay(HAND_OVER_LOOK_MS);
+      if (await this.#snapshots.writeClosed(generation, isClosed, this.#sizes.generation)) break;
+      await this.#options.clock.delay(HAND_OVER_POLL_MS);
       this.#over.signal.throwIfAborted();
     }
   }
 
   #onManifest(kv: KeyValue): void {
     const manifest = decodeJson<Manifest>(kv.key, kv.value);
-    this.#sizes.setState(manifest);
-    this.#room.update();
-    this.#options.onState({ index: manifest.index, bytes: manifest.bytes, installed: false });
+    this.#sizes.setSnapshot(manifest);
+    this.#quota.update();
+    this.#options.onSnapshot({ index: manifest.index, bytes: manifest.bytes, installed: false });
   }
 
   #onBatch(kv: KeyValue): void {
@@ -443,7 +450,7 @@ export class HostReplica {
     const isFirst = this.#digests.begin(generation, kv.key);
     let at = 0;
     for (const batch of parseBatches(entries)) {
-      // Those that were moved here from a directory keep their terms and times.
+      // Entries moved here from a directory keep their terms and times.
       this.#time.seen(Math.max(time, batch.time), clock.now(), clock.wall());
       this.#apply(batch.bytes, batch.term || generation, mine?.[at]);
       at++;
@@ -453,9 +460,9 @@ export class HostReplica {
     this.#sizes.addBatch(generation, kv.value.length);
     this.#headReads.reached(kv.mod_revision);
     if (!this.#isUp) return;
-    // With the last digest of the generation before.
+    // Publishes the final digest of the previous generation.
     if (isFirst) this.#presence.publish();
-    this.#room.update();
+    this.#quota.update();
     this.#schedule.grown(mine !== undefined);
   }
 
@@ -465,13 +472,13 @@ export class HostReplica {
     const batch = stampBatch(packed, { firstIndex: index, term, time: this.#time.last });
     const applied: AppliedEntry[] = [];
     const entries = new EntryReader(batch, index);
-    /** A command that was repeated has its stored result, which need not be the same object on a host that has loaded a state. */
-    const wereAsked: boolean[] = [];
-    const results = replica.apply(entries, batch.lastIndex, (wasAsked) => {
-      wereAsked.push(wasAsked);
-      if (trace) applied.push(describeApplied(entries, wasAsked));
+    /** A duplicate command returns its stored result, which may differ in form on a host that loaded a snapshot. */
+    const wereExecuted: boolean[] = [];
+    const results = replica.apply(entries, batch.lastIndex, (wasExecuted) => {
+      wereExecuted.push(wasExecuted);
+      if (trace) applied.push(describeApplied(entries, wasExecuted));
     });
-    for (const [at, result] of results.entries()) if (wereAsked[at]) this.#digests.add(result);
+    for (const [at, result] of results.entries()) if (wereExecuted[at]) this.#digests.add(result);
     if (trace) this.#replies.addForAll({ kind: "applied", incarnation: 1, entries: applied });
     if (proposal === undefined) return;
     const { firstId, count, notifyAppended } = proposal;
@@ -483,7 +490,7 @@ export class HostReplica {
     for (const { firstId, count } of proposals) {
       this.#replies.add(APP, { kind: "refused", firstId, count, error: errorData(error, error.code) });
     }
-    this.#turnSoon();
+    this.#scheduleReplies();
   }
 
   #query(query: QueryBatch, isLocal: boolean): void {
@@ -495,33 +502,33 @@ export class HostReplica {
     this.#headReads.add(this.#queries.add(query));
   }
 
-  /** Answers queries and sends replies, once for everything that has arrived. */
-  #turnSoon(): void {
-    if (this.#isTurnDue) return;
-    this.#isTurnDue = true;
+  /** Schedules one pass that answers queries and sends replies for everything that has arrived. */
+  #scheduleReplies(): void {
+    if (this.#isReplyDue) return;
+    this.#isReplyDue = true;
     void this.#options.clock.delay(0).then(() => {
-      this.#isTurnDue = false;
+      this.#isReplyDue = false;
       if (this.#over.signal.aborted) return;
       const isDone = this.#answerer.answer();
       this.#replies.tell();
-      if (!isDone) this.#turnSoon();
+      if (!isDone) this.#scheduleReplies();
     });
   }
 
-  async #writeDueState(): Promise<void> {
-    if (this.#over.signal.aborted || this.#isLeaving || this.#guard?.isClosing || !this.#room.hasRoomForState) return;
+  async #writeDueSnapshot(): Promise<void> {
+    if (this.#over.signal.aborted || this.#isLeaving || this.#guard?.isClosing || !this.#quota.snapshotFits) return;
     try {
-      await this.#writeState();
+      await this.#writeSnapshot();
     } catch (error) {
-      if (is(error, "noSpace")) this.#room.alarmed();
-      // After a refusal the log goes on until the commands stop.
+      if (is(error, "noSpace")) this.#quota.alarmed();
+      // After a refusal, the log keeps growing until commands are refused too.
       else if (!isRefusal(error)) this.#fail(error);
     }
   }
 
-  async #writeState(): Promise<boolean> {
+  async #writeSnapshot(): Promise<boolean> {
     const guard = this.#guard;
-    return guard !== undefined && this.#states.write(guard, this.#generation, this.#sizes.generation);
+    return guard !== undefined && this.#snapshots.write(guard, this.#generation, this.#sizes.generation);
   }
 }
 

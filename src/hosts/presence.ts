@@ -2,45 +2,48 @@ import type { Clock } from "./clock.ts";
 import type { Mark } from "./digests.ts";
 import type { KeyValue, Place } from "./stored-log.ts";
 
-/** How long a host waits for the answers of the others, in milliseconds. One that was killed has a key for a while, and gives none. */
-const ANSWER_MS = 1_000;
+/**
+ * How long a host waits for the others' reports, in milliseconds. A killed host keeps its key for a while, but never
+ * replies.
+ */
+const REPORT_TIMEOUT_MS = 1_000;
 
-/** What a host says of itself. */
+/** What a host publishes about itself. */
 export interface Report {
-  /** A revision from its start. Of two hosts that disagree, the one with the later stops. */
+  /** etcd's revision when the host started. If two hosts disagree, the one that joined later stops. */
   readonly joined: number;
-  /** The log's time when it wrote this. Missing while it does not know that. */
+  /** The log's time when this was written. Missing until the host knows it. */
   readonly time?: number | undefined;
   readonly marks: readonly Mark[];
-  /** Whether it stops, and will put no more batches. */
+  /** Whether the host is stopping, and will append no more batches. */
   readonly isLeaving: boolean;
 }
 
-/** The value of a host's key, in JSON. That of an earlier version of flotilla is empty. */
+/** The value of a host's key, in JSON. Earlier versions of flotilla wrote an empty value. */
 interface Published extends Report {
-  /** Whether the others are to publish theirs at once. */
+  /** Whether this requests an immediate report from the other hosts. */
   readonly isAsking: boolean;
-  /** The revision of the last question that it has seen. */
+  /** The revision of the last such request that the host has seen. */
   readonly answers: number;
 }
 
-/** The surroundings of a {@link Presence}. */
+/** The dependencies of a {@link Presence}. */
 export interface PresenceOptions extends Place {
   readonly clock: Clock;
   readonly host: string;
   readonly lease: () => bigint | undefined;
   readonly report: () => Report;
-  /** Another host has published a report. All batches that it has applied were applied here before. */
+  /** Another host has published a report. Every batch that it had applied has already been applied here. */
   readonly onReport: (report: Report, host: string) => void;
 }
 
-/** Publishes this host's report under its key in `hosts/`, and takes those of the others from the watch. */
+/** Publishes this host's report under its key in `hosts/`, and receives the others' reports from the watch. */
 export class Presence {
   readonly #options: PresenceOptions;
   readonly #key: string;
-  /** The latest report of each host since a question of this one. */
-  readonly #questions = new Set<{ readonly reports: Map<string, Published>; onReport(): void }>();
-  #lastQuestion = 0;
+  /** For each pending request of this host, the latest report from each other host. */
+  readonly #pending = new Set<{ readonly reports: Map<string, Published>; onReport(): void }>();
+  #lastRequest = 0;
   #isDue = false;
   #isPublishing = false;
 
@@ -54,52 +57,52 @@ export class Presence {
     return this.#isDue;
   }
 
-  /** Publishes the present report, after the one that is in flight. */
+  /** Publishes the current report, after any that is in flight. */
   publish(): void {
     this.#isDue = true;
     if (!this.#isPublishing) void this.#publishDue();
   }
 
   /**
-   * Asks the other hosts for their reports, and waits briefly.
-   * @returns the answers, and the revision of the question.
-   * @throws EtcdError; it makes one attempt.
+   * Requests the other hosts' reports, and waits briefly for them.
+   * @returns the reports, and the revision of the request.
+   * @throws EtcdError; it does not retry.
    */
-  async ask(): Promise<{ readonly reports: Report[]; readonly revision: number }> {
+  async requestReports(): Promise<{ readonly reports: Report[]; readonly revision: number }> {
     const { requests, layout, clock } = this.#options;
-    const question = { reports: new Map<string, Published>(), onReport() {} };
-    this.#questions.add(question);
+    const request = { reports: new Map<string, Published>(), onReport() {} };
+    this.#pending.add(request);
     try {
       const revision = await this.#put(true);
       const { kvs } = await requests.etcd.call("Range", layout.hosts);
       const others = kvs.filter(({ key, value }) => key !== this.#key && parse(value)?.isLeaving === false);
-      const answerOf = ({ key }: KeyValue) => {
-        const report = question.reports.get(key);
+      const reportOf = ({ key }: KeyValue) => {
+        const report = request.reports.get(key);
         return report !== undefined && (report.answers >= revision || report.isAsking) ? [report] : [];
       };
       await new Promise<void>((resolve) => {
-        question.onReport = () => others.every((other) => answerOf(other).length > 0) && resolve();
-        question.onReport();
-        void clock.delay(ANSWER_MS).then(resolve);
+        request.onReport = () => others.every((other) => reportOf(other).length > 0) && resolve();
+        request.onReport();
+        void clock.delay(REPORT_TIMEOUT_MS).then(resolve);
       });
-      return { reports: others.flatMap(answerOf), revision };
+      return { reports: others.flatMap(reportOf), revision };
     } finally {
-      this.#questions.delete(question);
+      this.#pending.delete(request);
     }
   }
 
-  /** The watch has brought a host's key. */
+  /** The watch has delivered a host's key. */
   take({ key, value, mod_revision }: KeyValue): void {
     const report = key === this.#key ? undefined : parse(value);
     if (report === undefined) return;
     this.#options.onReport(report, Buffer.from(key.slice(this.#options.layout.hosts.key.length), "latin1").toString());
     if (report.isAsking) {
-      this.#lastQuestion = Math.max(this.#lastQuestion, mod_revision);
+      this.#lastRequest = Math.max(this.#lastRequest, mod_revision);
       this.publish();
     }
-    for (const question of this.#questions) {
-      question.reports.set(key, report);
-      question.onReport();
+    for (const request of this.#pending) {
+      request.reports.set(key, report);
+      request.onReport();
     }
   }
 
@@ -122,7 +125,7 @@ export class Presence {
     const lease = this.#options.lease();
     if (lease === undefined) return 0;
     const value = Buffer.from(
-      JSON.stringify({ ...report(), isAsking, answers: this.#lastQuestion } satisfies Published),
+      JSON.stringify({ ...report(), isAsking, answers: this.#lastRequest } satisfies Published),
     );
     return (await requests.etcd.call("Put", { key: this.#key, value, lease })).header?.revision ?? 0;
   }

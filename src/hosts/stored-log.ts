@@ -1,26 +1,27 @@
 import { RaftError } from "../base/errors.ts";
 import type { Message } from "../etcd/proto/messages.ts";
-import { type Insistent, is } from "./etcd.ts";
+import { is, type RetryingClient } from "./etcd.ts";
 import type { Layout, Manifest } from "./layout.ts";
 
 /*
- * Reads a state and a log from the present keys. Their values never change, so this needs none of etcd's history, which may be compacted
- * sooner than a slow link has carried them. They are deleted only after a newer manifest was put.
+ * Reads a snapshot and a log from the current keys. Their values never change, so this does not depend on etcd's
+ * history, which may be compacted before a slow link has transferred them. They are deleted only after a newer manifest
+ * has been written.
  */
 
 /** About how many bytes of batches one request reads. */
 const PAGE_BYTES = 1 << 20;
-/** What a batch is taken for whose key does not tell its bytes. */
+/** The assumed size of a batch whose key does not record it. */
 const UNKNOWN_BYTES = PAGE_BYTES / 2;
 /** How many keys one request lists. etcd reads their values too. */
 const LISTED_KEYS = 256;
 
-/** What is put into the log. */
+/** A put in the log. */
 export type KeyValue = Pick<Message<"KeyValue">, "key" | "value" | "mod_revision">;
 
-/** An etcd in which the keys of one prefix are read and written. */
+/** An etcd client, and the keys of one prefix. */
 export interface Place {
-  readonly requests: Insistent;
+  readonly requests: RetryingClient;
   readonly layout: Layout;
 }
 
@@ -32,7 +33,7 @@ export interface Outline {
   readonly head: KeyValue | undefined;
 }
 
-/** A newer state has replaced what was being read. */
+/** A newer snapshot has replaced what was being read. */
 export class Replaced extends Error {}
 
 /** @throws EtcdError */
@@ -50,20 +51,20 @@ export async function readOutline({ requests, layout }: Place): Promise<Outline>
   }
 }
 
-/** Reads the parts of the outline's state. @throws Replaced; RaftError `ERR_STORAGE_LOST`; EtcdError */
+/** Reads the chunks of the outline's snapshot. @throws Replaced; RaftError `ERR_STORAGE_LOST`; EtcdError */
 export async function* readChunks(place: Place, outline: Outline, manifest: Manifest): AsyncGenerator<Uint8Array> {
   for (let number = 0; number < manifest.chunks; number++) {
     const [chunk] = (await place.requests.call("Range", { key: place.layout.chunk(manifest.generation, number) }, true))
       .kvs;
-    if (chunk === undefined) throw await missing(place, outline, `part ${number} of the state`);
+    if (chunk === undefined) throw await missing(place, outline, `chunk ${number} of the snapshot`);
     yield chunk.value;
   }
 }
 
 /**
- * Reads the batches of the outline's log, in their order.
- * @param generation that of its state, or 0.
- * @param after only those behind this revision.
+ * Reads the batches of the outline's log, in order.
+ * @param generation the generation of its snapshot, or 0.
+ * @param after only batches after this revision are read.
  * @throws Replaced; RaftError `ERR_STORAGE_LOST`; EtcdError
  */
 export async function readBatches(place: Place, outline: Outline, generation: number, after = 0): Promise<KeyValue[]> {
@@ -109,8 +110,8 @@ function pagesOf(keys: readonly string[], layout: Layout): string[][] {
 }
 
 async function checkManifest({ requests, layout }: Place, { manifest }: Outline): Promise<void> {
-  const [present] = (await requests.call("Range", { key: layout.manifest, keys_only: true })).kvs;
-  if (present?.mod_revision !== manifest?.mod_revision) throw new Replaced();
+  const [current] = (await requests.call("Range", { key: layout.manifest, keys_only: true })).kvs;
+  if (current?.mod_revision !== manifest?.mod_revision) throw new Replaced();
 }
 
 async function missing(place: Place, outline: Outline, what: string): Promise<RaftError> {

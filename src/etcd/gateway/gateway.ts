@@ -2,28 +2,28 @@ import type { Tokens } from "../auth/tokens.ts";
 import { EtcdError, errorOf } from "../errors.ts";
 import type { Member } from "../member/member.ts";
 import { METHODS, type MethodName } from "../proto/messages.ts";
-import { unimplemented } from "../services/left-out.ts";
 import type { Services } from "../services/services.ts";
+import { unimplemented } from "../services/unimplemented.ts";
 import type { Exchange } from "../transport/exchange.ts";
 import type { Pause } from "../transport/pause.ts";
-import { errorAnswer, notAllowed, quoted } from "./answers.ts";
 import { type OriginOptions, originCheck } from "./origins.ts";
 import { PAGES } from "./pages.ts";
 import { Reply } from "./reply.ts";
 import { budgetOf } from "./request-splitter.ts";
+import { errorResponse, notAllowed, quoted } from "./responses.ts";
 import { isBidirectional, methodAt } from "./routes.ts";
 import { serveStream } from "./serve-stream.ts";
 import { serveUnary } from "./serve-unary.ts";
 
 /*
- * The JSON gateway: etcd's API by plain HTTP, at the port of gRPC. The message of a request is posted as JSON. A stream answers with a line
- * for each of its messages.
+ * The JSON gateway: etcd's API over plain HTTP, on the gRPC port. The request message is posted as JSON. A stream
+ * responds with one line per message.
  */
 
-/** Answers a request by HTTP. It never rejects. */
+/** Serves an HTTP request. Never rejects. */
 export type Gateway = (exchange: Exchange) => Promise<void>;
 
-/** Serves a member's methods as JSON, and the pages that tools look at. */
+/** Serves a member's methods as JSON, and the monitoring pages. */
 export function gateway(member: Member, tokens: Tokens, { unary, streams }: Services, origins: OriginOptions): Gateway {
   const budget = budgetOf(member.limits);
   const context = { member, tokens, backlogBytes: 0 };
@@ -40,7 +40,7 @@ export function gateway(member: Member, tokens: Tokens, { unary, streams }: Serv
   });
 }
 
-/** Serves only the pages, for a port of `metricsUrls`. @param pause that of the port. */
+/** Serves only the monitoring pages, on a port of `metricsUrls`. @param pause the port's pause state. */
 export function metricsGateway(member: Member, origins: OriginOptions, pause: Pause): Gateway {
   return withPages(member, origins, pause, (_, path) => Promise.reject(notFound(path)));
 }
@@ -65,7 +65,7 @@ function withPages(
       if (page === undefined) await serve(reply, path);
       else await reply.end(await page(member, new URLSearchParams(exchange.url.slice(path.length))));
     } catch (error) {
-      await reply.end(errorAnswer(errorOf(error)));
+      await reply.end(errorResponse(errorOf(error)));
     }
   };
 }

@@ -4,24 +4,26 @@ import type { Member } from "../member/member.ts";
 import type { MessageName } from "../proto/messages.ts";
 import { needsLeader } from "../services/grpc-methods.ts";
 import { Client, type Outgoing, type UnaryMethod } from "../transport/call.ts";
-import { errorAnswer } from "./answers.ts";
 import { fromJson } from "./json-in.ts";
 import { atDeadline, deadlineOf, metadataOf } from "./metadata.ts";
 import type { Reply } from "./reply.ts";
+import { errorResponse } from "./responses.ts";
 import type { MessageTypes } from "./routes.ts";
 
-/** While a port holds more than this for its clients, in bytes, large responses to congested ones are refused. */
+/** While a port buffers more than this many bytes, large responses to congested clients are refused. */
 const MAX_BACKLOG_BYTES = 96 << 20;
 
 /** What the unary calls of a port share. */
 export interface UnaryContext {
   readonly member: Member;
   readonly tokens: Tokens;
-  /** The bytes of responses that are in memory and not completely written. The transport does not know of them yet. */
+  /**
+   * The bytes of responses that are in memory and not yet fully written. The transport does not account for them yet.
+   */
   backlogBytes: number;
 }
 
-/** Reads the request of a unary method, and writes its response. @throws what the request or the method fails with. */
+/** Reads the request of a unary method, and writes its response. @throws any error from the request or the method. */
 export async function serveUnary(
   reply: Reply,
   method: UnaryMethod,
@@ -34,7 +36,7 @@ export async function serveUnary(
   const client = Object.assign(new Client(deadline), { drained: () => exchange.drained() });
   exchange.whenClosed(() => client.leave());
   atDeadline(exchange, deadline, (error) => {
-    reply.end(errorAnswer(error));
+    reply.end(errorResponse(error));
     client.leave();
   });
   const request = fromJson(requestType, await exchange.read());

@@ -2,52 +2,55 @@ import { clearInterval, setInterval } from "../../timers.ts";
 import { compactTo } from "../services/kv.ts";
 import type { Member } from "./member.ts";
 
-/** How much history stays readable: the last revisions, or all that was the present within so many milliseconds. */
+/**
+ * How much history stays readable: a number of revisions, or every revision that was current within the last `ms`
+ * milliseconds.
+ */
 export type KeptHistory = { readonly revisions: number } | { readonly ms: number };
 
-/** How often it is looked what may go when revisions are counted, in milliseconds. */
-const LOOK_MS = 1_000;
-/** For a time it is looked so many times within that time. */
-const LOOKS = 10;
+/** The check interval for retention by revision count, in milliseconds. */
+const CHECK_MS = 1_000;
+/** The number of checks per retention period, for retention by time. */
+const CHECKS_PER_PERIOD = 10;
 
-/** Compacts the history again and again, so that it does not grow for ever. */
+/** Compacts the history periodically, so that it does not grow without bound. */
 export class AutoCompaction {
   readonly #member: Member;
   readonly #timer: NodeJS.Timeout;
-  /** The revisions at the last looks, the oldest first. */
+  /** The revisions at the most recent checks, oldest first. */
   readonly #seen: number[] = [];
   #compacted = 0;
   #isBusy = false;
 
   constructor(member: Member, keep: KeptHistory) {
     this.#member = member;
-    const look = () => this.#look(keep);
-    this.#timer = setInterval(look, "ms" in keep ? Math.max(1, keep.ms / LOOKS) : LOOK_MS).unref();
+    const check = () => this.#check(keep);
+    this.#timer = setInterval(check, "ms" in keep ? Math.max(1, keep.ms / CHECKS_PER_PERIOD) : CHECK_MS).unref();
   }
 
   close(): void {
     clearInterval(this.#timer);
   }
 
-  async #look(keep: KeptHistory): Promise<void> {
+  async #check(keep: KeptHistory): Promise<void> {
     if (this.#isBusy) return;
     this.#isBusy = true;
     try {
-      const present = await this.#member.revision();
-      const last = "revisions" in keep ? present - keep.revisions : this.#before(present);
+      const current = await this.#member.revision();
+      const last = "revisions" in keep ? current - keep.revisions : this.#before(current);
       if (last > this.#compacted) {
         this.#compacted = last;
         await compactTo(this.#member, last);
       }
     } catch {
-      // A client may have compacted more than this. Otherwise a later look does it.
+      // A client may already have compacted further. Otherwise a later check retries.
     }
     this.#isBusy = false;
   }
 
-  /** The revision that was the present the kept time ago; 0 when there was no look then. */
-  #before(present: number): number {
-    this.#seen.push(present);
-    return this.#seen.length > LOOKS ? (this.#seen.shift() ?? 0) : 0;
+  /** The revision that was current one retention period ago; 0 if no check ran then. */
+  #before(current: number): number {
+    this.#seen.push(current);
+    return this.#seen.length > CHECKS_PER_PERIOD ? (this.#seen.shift() ?? 0) : 0;
   }
 }

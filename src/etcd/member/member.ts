@@ -20,18 +20,25 @@ import { Feed } from "../watch/feed.ts";
 import { History } from "../watch/history.ts";
 import type { Alarms } from "./alarms.ts";
 import type { Hold, Holds } from "./holds.ts";
+import { type UntimedOptions, withIdleTimeout } from "./idle-timeout.ts";
 import { fillGaps } from "./pages.ts";
-import { type PatientOptions, patiently } from "./patience.ts";
 import type { Purger } from "./purger.ts";
 import { type BatchOptions, RequestBatcher } from "./request-batcher.ts";
 
-/** How long a read that may be old waits until the peer has what was told at its port, in milliseconds. If the peer is cut off, it may never. */
-const CATCH_UP_MS = 100;
-/** A write is alone if none was answered for so many milliseconds before it. Otherwise the next one soon tells the followers of it. */
-const ALONE_MS = 5;
 /**
- * The bytes of key-values that a response may hold: a share of these for all requests in flight, within the two bounds. Backpressure
- * cannot hold back a response that the peer is building, so more is read only while it is sent.
+ * How long a serializable read waits for the peer to reach the revision already reported at its port, in milliseconds.
+ * A partitioned peer may never reach it.
+ */
+const CATCH_UP_MS = 100;
+/**
+ * A write is isolated if none completed in this many milliseconds before it. Otherwise the next write soon notifies the
+ * followers of its commit.
+ */
+const ISOLATED_MS = 5;
+/**
+ * The bytes of key-values that a response may inline: an equal share of `all` per request in flight, clamped to the two
+ * bounds. Backpressure cannot hold back a response that the peer is building, so the rest is read while the response is
+ * sent.
  */
 const INLINE_BYTES = { all: 8 << 20, most: 1 << 20, least: 4 << 10 } as const;
 
@@ -44,7 +51,7 @@ export interface KeysRequest {
   readonly hasRanges: boolean;
 }
 
-/** A peer as etcd's clients know it. What comes in at its port goes through it. */
+/** A peer as etcd's clients see it. All requests to its port pass through here. */
 export class Member {
   readonly peer: Peer;
   readonly ID: bigint;
@@ -55,24 +62,24 @@ export class Member {
   readonly purger: Purger;
   readonly holds: Holds;
   readonly feed: Feed;
-  /** While the peer is paused. Everything at its port waits for the end. */
+  /** On while the peer is paused. Everything at its port waits for the pause to end. */
   readonly pause = new Pause();
-  /** The latest term that the cluster has had a leader in. */
+  /** The latest term in which the cluster had a leader. */
   term = 0;
   readonly #supervisor: Supervisor;
   readonly #session: Session;
-  /** For all that may change something. */
+  /** Used for all requests that may write. */
   readonly #batcher: RequestBatcher;
   /** The part of each header that never changes. */
   readonly #ids: Uint8Array;
-  /** The latest revision that was told at this port. */
-  #told = 0;
+  /** The latest revision reported at this port. */
+  #reported = 0;
   /** The last header. */
   #header = { revision: 0, term: 0, bytes: new Uint8Array() };
   readonly #longQueries = new Semaphore(MAX_LONG_QUERIES);
   /** The number of requests in flight whose responses may hold key-values. */
   #reading = 0;
-  /** When the last write was answered while there were watchers. */
+  /** When the last write completed while there were watchers. */
   #wroteAt = Number.NEGATIVE_INFINITY;
 
   constructor(supervisor: Supervisor, peer: Peer, limits: Limits, alarms: Alarms, purger: Purger) {
@@ -85,7 +92,7 @@ export class Member {
     this.idOf = (id) => idOf(`${supervisor.cluster} ${id}`);
     this.ID = this.idOf(peer.id);
     this.#ids = encode("ResponseHeader", { cluster_id: idOf(supervisor.cluster), member_id: this.ID });
-    // It has the name of the peer, by which `Front` keeps it from the peers that this one cannot reach.
+    // Named after the peer, so that `Front` can block it from the peers that this one cannot reach.
     this.#session = supervisor.session({ client: peer.id });
     this.#batcher = new RequestBatcher(this.#session);
     this.feed = new Feed(new History(this.#session, peer.id));
@@ -93,16 +100,16 @@ export class Member {
     purger.barriers.add((timeoutMs) => this.#barrier(timeoutMs));
   }
 
-  /** Whether the peer leads, or knows the leader. */
+  /** Whether the peer is the leader, or knows one. */
   async hasLeader(): Promise<boolean> {
     return (await this.peer.status()).leader !== undefined;
   }
 
   /**
-   * The header of a response, as bytes: most answers in a row have the same.
-   * @param revision without it, the latest that was told at this port.
+   * The encoded response header. It is cached, since consecutive responses usually share it.
+   * @param revision default: the latest reported at this port.
    */
-  header(revision = this.#told): Uint8Array {
+  header(revision = this.#reported): Uint8Array {
     if (revision !== this.#header.revision || this.term !== this.#header.term) {
       const varying = encode("ResponseHeader", { revision, raft_term: this.term });
       this.#header = { revision, term: this.term, bytes: Buffer.concat([this.#ids, varying]) };
@@ -110,48 +117,51 @@ export class Member {
     return this.#header.bytes;
   }
 
-  /** Has a request carried out exactly once. @returns its response, as bytes. */
+  /** Applies a request exactly once. @returns its encoded response. */
   propose(method: EtcdCommand[0], request: Uint8Array, user: Requester): Promise<Uint8Array> {
     const command: EtcdCommand = [method, request, user];
     // A lease may have any number of keys.
     if (method !== "LeaseRevoke") return this.#propose(command, this.#respond);
-    return patiently(this.#supervisor, undefined, (options) => this.#propose(command, this.#respond, options));
+    return withIdleTimeout(this.#supervisor, undefined, (options) => this.#propose(command, this.#respond, options));
   }
 
   /** Like {@link propose}, for a request whose response may hold key-values. */
-  write(method: "Put" | "DeleteRange" | "Txn", asked: KeysRequest): Promise<Outgoing> {
-    return this.#withKeys(asked, (inlineBytes, options) =>
-      this.#propose([method, asked.request, asked.user, inlineBytes], (result) => result, options),
+  write(method: "Put" | "DeleteRange" | "Txn", keys: KeysRequest): Promise<Outgoing> {
+    return this.#withKeys(keys, (inlineBytes, options) =>
+      this.#propose([method, keys.request, keys.user, inlineBytes], (result) => result, options),
     );
   }
 
   /** Like {@link query}, for a request whose response may hold key-values. */
-  read(method: "Range" | "Txn", asked: KeysRequest, consistency: Consistency): Promise<Outgoing> {
-    return this.#withKeys(asked, (inlineBytes, options) =>
-      this.#inSteps([method, asked.request, asked.user, inlineBytes], asked.client, (step) =>
+  read(method: "Range" | "Txn", keys: KeysRequest, consistency: Consistency): Promise<Outgoing> {
+    return this.#withKeys(keys, (inlineBytes, options) =>
+      this.#inSteps([method, keys.request, keys.user, inlineBytes], keys.client, (step) =>
         this.#query(step, consistency, options),
       ),
     );
   }
 
-  /** Asks for one step of a query after the other. Most have only one. The others hold memory at the peer, so they take turns. */
+  /**
+   * Runs a query step by step. Most need only one step. The others hold memory at the peer, so their concurrency is
+   * limited.
+   */
   async #inSteps(
     query: NonNullable<EtcdStep["query"]>,
     client: Pick<Client, "signal">,
-    ask: (step: EtcdStep) => Promise<EtcdResult | null>,
+    run: (step: EtcdStep) => Promise<EtcdResult | null>,
   ): Promise<EtcdResult> {
-    const result = await ask({ ticket: "", query });
+    const result = await run({ ticket: "", query });
     if (result !== null) return result;
     return this.#longQueries.run(client.signal, async () => {
       const ticket = randomUUID();
       try {
         for (;;) {
           client.signal.throwIfAborted();
-          const last = await ask({ ticket, query });
+          const last = await run({ ticket, query });
           if (last !== null) return last;
         }
       } catch (error) {
-        this.#ask({ ticket }, "local").catch(() => {});
+        this.#queryPeer({ ticket }, "local").catch(() => {});
         throw error;
       }
     });
@@ -159,14 +169,14 @@ export class Member {
 
   async #withKeys(
     { client, hasRanges }: KeysRequest,
-    call: (inlineBytes: number, options?: PatientOptions) => Promise<EtcdResult>,
+    call: (inlineBytes: number, options?: UntimedOptions) => Promise<EtcdResult>,
   ): Promise<Outgoing> {
     const { all, most, least } = INLINE_BYTES;
     const inlineBytes = Math.max(least, Math.min(most, Math.floor(all / ++this.#reading)));
     const inFlight = this.holds.enter();
     try {
       const result = await (hasRanges
-        ? patiently(this.#supervisor, client.signal, (options) => call(inlineBytes, options))
+        ? withIdleTimeout(this.#supervisor, client.signal, (options) => call(inlineBytes, options))
         : call(inlineBytes));
       const [, , gaps] = result;
       return gaps === undefined ? this.#respond(result) : fillGaps(this, this.#respond(result), gaps, client.signal);
@@ -176,14 +186,14 @@ export class Member {
     }
   }
 
-  /** Has the peer read a page of a long message. It takes as long as the client waits. */
+  /** Reads one page of a long message from the peer. It waits as long as the client does. */
   async readPage(method: "RangePage" | "EventsPage", request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const options = { signal, timeoutMs: Number.POSITIVE_INFINITY };
-    const ask = (query: EtcdQuery | EtcdStep) => this.#ask(query, "local", options);
+    const run = (query: EtcdQuery | EtcdStep) => this.#queryPeer(query, "local", options);
     return (
       await (method === "EventsPage"
-        ? ask([method, request, null])
-        : this.#inSteps([method, request, null], { signal }, ask))
+        ? run([method, request, null])
+        : this.#inSteps([method, request, null], { signal }, run))
     )[1];
   }
 
@@ -198,13 +208,14 @@ export class Member {
       const answer = (result: unknown) => {
         if (typeof result === "string") reject(refusalOf(result));
         else {
-          this.#told = Math.max(this.#told, (result as EtcdResult)[0]);
+          this.#reported = Math.max(this.#reported, (result as EtcdResult)[0]);
           resolve(respond(result as EtcdResult));
         }
-        if (this.feed.size > 0) this.#hurryFeed();
+        if (this.feed.size > 0) this.#wakeFeed();
       };
       const failed = (error: RaftError) => {
-        // Nothing of the entry was applied, and another request may be at fault. With options of its own this one travels alone.
+        // The entry was rolled back, possibly because of another request in it. Distinct options make the retry a
+        // separate entry.
         if (options === undefined && isUnexpected(error)) resolve(this.#propose(command, respond, {}));
         else reject(error);
       };
@@ -212,13 +223,16 @@ export class Member {
     });
   }
 
-  /** Lets the watchers hear of a write that is alone. A follower learns of its commit only after a while, unless a linearizable query needs it. */
-  #hurryFeed(): void {
+  /**
+   * Gets an isolated write to the watchers promptly. A follower learns of its commit only after a delay, unless a
+   * linearizable query needs it.
+   */
+  #wakeFeed(): void {
     const now = performance.now();
-    const isAlone = now - this.#wroteAt >= ALONE_MS;
+    const isIsolated = now - this.#wroteAt >= ISOLATED_MS;
     this.#wroteAt = now;
-    if (!isAlone || this.#told <= this.feed.revision) return;
-    this.#ask(["Status", new Uint8Array(), null], "linearizable").catch(() => {});
+    if (!isIsolated || this.#reported <= this.feed.revision) return;
+    this.#queryPeer(["Status", new Uint8Array(), null], "linearizable").catch(() => {});
   }
 
   /** Like {@link propose}, for a request that needs space. */
@@ -226,7 +240,10 @@ export class Member {
     return this.withSpace(request, () => this.propose(method, request, user));
   }
 
-  /** Calls `write` if there is space for a request. When there is too little, an alarm refuses all of these until it is disarmed. */
+  /**
+   * Calls `write` if the request fits in the quota. Otherwise it raises an alarm, which refuses all such requests until
+   * it is disarmed.
+   */
   withSpace<Response>(request: Uint8Array, write: () => Promise<Response>): Promise<Response> {
     this.alarms.checkSpace();
     if (this.limits.quotaBackendBytes === Number.POSITIVE_INFINITY) return write();
@@ -234,13 +251,13 @@ export class Member {
   }
 
   async #checkSpace(bytes: number): Promise<void> {
-    const [, response] = await this.#ask(["Status", new Uint8Array(), null], "local");
+    const [, response] = await this.#queryPeer(["Status", new Uint8Array(), null], "local");
     if (decode("StatusResponse", response).dbSize + bytes <= this.limits.quotaBackendBytes) return;
     this.alarms.activate({ memberID: this.ID, alarm: "NOSPACE" });
     throw refusal("noSpace");
   }
 
-  /** Has a request answered that changes nothing. */
+  /** Runs a read-only request. */
   async query(
     method: EtcdQuery[0],
     request: Uint8Array,
@@ -250,13 +267,16 @@ export class Member {
     return this.#respond(await this.#query([method, request, user], consistency));
   }
 
-  #query(query: EtcdQuery | EtcdStep, consistency: Consistency, options?: PatientOptions): Promise<EtcdResult> {
-    return consistency === "local" ? this.#askSoon(query, options) : this.#ask(query, consistency, options);
+  #query(query: EtcdQuery | EtcdStep, consistency: Consistency, options?: UntimedOptions): Promise<EtcdResult> {
+    return consistency === "local" ? this.#queryLocal(query, options) : this.#queryPeer(query, consistency, options);
   }
 
-  /** Has a query answered with what the peer has. That is what was told at this port, too, unless the peer does not get it soon. */
-  async #askSoon(query: EtcdQuery | EtcdStep, patient?: PatientOptions): Promise<EtcdResult> {
-    const options = { ...patient, consistency: "local", via: [this.peer.id] } as const;
+  /**
+   * Answers a query from the peer's local state, after waiting briefly for it to reach the revision reported at this
+   * port.
+   */
+  async #queryLocal(query: EtcdQuery | EtcdStep, untimed?: UntimedOptions): Promise<EtcdResult> {
+    const options = { ...untimed, consistency: "local", via: [this.peer.id] } as const;
     try {
       return await this.#session.query<EtcdResult>(query, { ...options, timeoutMs: CATCH_UP_MS });
     } catch (error) {
@@ -265,18 +285,21 @@ export class Member {
     }
   }
 
-  /** The peer's revision. It is never before that of an answer that was given at this port. */
+  /** The peer's revision. It is never lower than that of a response already sent from this port. */
   async revision(): Promise<number> {
-    return (await this.revisions()).present;
+    return (await this.revisions()).current;
   }
 
   /**
-   * The peer's {@link revision}, and that of its last compaction.
-   * @throws what tells that the user may not read these keys, if there are any.
+   * The peer's {@link revision}, and the revision of its last compaction.
+   * @throws a permission error if `keys` is given and the user may not read them.
    */
   async revisions(keys?: KeyRange, user: Requester = null): Promise<Revisions> {
-    const [present, response] = await this.#ask(["Changes", encode("WatchCreateRequest", keys ?? {}), user], "local");
-    return { present, compacted: decode("WatchResponse", response).compact_revision };
+    const [current, response] = await this.#queryPeer(
+      ["Changes", encode("WatchCreateRequest", keys ?? {}), user],
+      "local",
+    );
+    return { current, compacted: decode("WatchResponse", response).compact_revision };
   }
 
   /** The peer's {@link revisions}, with a hold on all history since the compaction. */
@@ -295,19 +318,19 @@ export class Member {
     return this.peer.query(["Status", new Uint8Array(), null] satisfies EtcdQuery, { timeoutMs });
   }
 
-  #ask(query: EtcdQuery | EtcdStep, consistency: Consistency, options?: PatientOptions): Promise<EtcdResult> {
+  #queryPeer(query: EtcdQuery | EtcdStep, consistency: Consistency, options?: UntimedOptions): Promise<EtcdResult> {
     return this.#session.query<EtcdResult>(query, { consistency, via: [this.peer.id], ...options });
   }
 
   readonly #respond = ([revision, response]: EtcdResult): Uint8Array => {
-    this.#told = Math.max(this.#told, revision);
+    this.#reported = Math.max(this.#reported, revision);
     return withHeader(this.#ids, revision, this.term, response);
   };
 }
 
-/** How far the history of a peer reaches. */
+/** The extent of a peer's history. */
 export interface Revisions {
-  readonly present: number;
+  readonly current: number;
   /** -1 if there was no compaction. */
   readonly compacted: number;
 }
@@ -317,7 +340,7 @@ function isUnexpected({ code, cause }: RaftError): boolean {
   return code === "ERR_MACHINE_THREW" && (cause as Error | undefined)?.name !== "EtcdError";
 }
 
-/** 63 bits of a hash, and never 0, which would mean that there is none. */
+/** 63 bits of a hash; never 0, which means "no id". */
 function idOf(name: string): bigint {
   return (createHash("sha256").update(name).digest().readBigUInt64BE() >> 1n) | 1n;
 }

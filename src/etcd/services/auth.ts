@@ -20,7 +20,7 @@ export interface AuthShared {
   readonly passwords: Passwords;
 }
 
-/** The service Auth of a member. The cluster gets hashes in the place of passwords. */
+/** A member's Auth service. The cluster receives only hashes, never passwords. */
 export function authService(member: Member, shared: AuthShared, listings: Listings): UnaryMethods {
   const { tokens, passwords, lessor } = shared;
   const change = changer(member);
@@ -92,14 +92,16 @@ function changer(member: Member) {
       return response;
     } catch (error) {
       if (onChange === undefined || !(error instanceof RaftError && error.outcome === "unknown")) throw error;
-      // Only for root: otherwise anybody could log users out while there is no leader.
+      // Only for root: otherwise anyone could log users out while there is no leader.
       await authorize(member, user, "root", "local").then(onChange, () => {});
       throw error;
     }
   };
 }
 
-/** Checks a password and issues a token. The request's own token is ignored: clients send their expired one along. */
+/**
+ * Checks a password and issues a token. The request's own token is ignored, since clients still send their expired one.
+ */
 async function logIn(
   member: Member,
   { tokens, passwords }: AuthShared,
@@ -113,16 +115,19 @@ async function logIn(
     if (!(await passwords.verify(name, password, stored, client.signal))) throw refusal("authFailed");
     // The token exists before the hash is read again. So a concurrent change of the password is either seen here, or removes the token.
     const token = tokens.add(name);
-    const { header, token: present } = await readHash().catch((error: unknown) => {
+    const { header, token: current } = await readHash().catch((error: unknown) => {
       tokens.delete(token);
       throw error;
     });
-    if (present === stored) return encode("AuthenticateResponse", { header, token });
+    if (current === stored) return encode("AuthenticateResponse", { header, token });
     tokens.delete(token);
   }
 }
 
-/* The checks below precede the proposal. In the state machine they would change the results of entries that earlier versions have logged. */
+/*
+ * The checks below run before the proposal. In the state machine they would change the results of entries logged by
+ * earlier versions.
+ */
 
 /** @throws EtcdError when a request names a user or role that the store cannot hold. */
 function checkNames(method: MethodName, request: Uint8Array): void {

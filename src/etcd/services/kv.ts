@@ -6,18 +6,18 @@ import { checkKey, checkPutRequest, checkRangeRequest, checkTxnRequest } from ".
 import { isReadOnly } from "../store/txn.ts";
 import type { Client, Outgoing, UnaryMethods } from "../transport/call.ts";
 
-/** A longer transaction takes milliseconds to validate, which a client without a token does not get. */
+/** A larger transaction takes milliseconds to validate, so the client must authenticate first. */
 const LARGE_TXN_BYTES = 64 << 10;
 
-/** The service KV of a member. */
+/** A member's KV service. */
 export function kvService(member: Member) {
   return {
     Range(request, user, client) {
       member.alarms.checkCorruption();
       const range = decode("RangeRequest", request);
       checkRangeRequest(range);
-      const asked = { request, user, client, hasRanges: range.range_end !== "" };
-      return member.read("Range", asked, range.serializable ? "local" : "linearizable");
+      const keysRequest = { request, user, client, hasRanges: range.range_end !== "" };
+      return member.read("Range", keysRequest, range.serializable ? "local" : "linearizable");
     },
     Put(request, user, client) {
       member.alarms.checkCorruption();
@@ -52,14 +52,14 @@ export function kvService(member: Member) {
 function txn(member: Member, request: Uint8Array, user: string, client: Client): Promise<Outgoing> {
   const decoded = decode("TxnRequest", request);
   const { hasPuts, hasRanges } = checkTxnRequest(decoded, member.limits.maxTxnOps);
-  const asked = { request, user, client, hasRanges };
-  if (hasPuts) return member.withSpace(request, () => member.write("Txn", asked));
-  if (!isReadOnly(decoded)) return member.write("Txn", asked);
+  const keysRequest = { request, user, client, hasRanges };
+  if (hasPuts) return member.withSpace(request, () => member.write("Txn", keysRequest));
+  if (!isReadOnly(decoded)) return member.write("Txn", keysRequest);
   const isLocal = [...decoded.success, ...decoded.failure].every(({ request_range }) => request_range?.serializable);
-  return member.read("Txn", asked, isLocal ? "local" : "linearizable");
+  return member.read("Txn", keysRequest, isLocal ? "local" : "linearizable");
 }
 
-/** Compacts the history up to a revision, as a client would, and removes it. @throws EtcdError */
+/** Compacts the history up to a revision, as a client would, and purges it. @throws EtcdError */
 export async function compactTo(member: Member, revision: number): Promise<void> {
   await member.propose("Compact", encode("CompactionRequest", { revision }), null);
   await member.purger.purge(member, revision);

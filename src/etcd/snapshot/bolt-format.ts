@@ -1,6 +1,7 @@
 /*
- * The file format of bbolt, which is etcd's own store: B+ trees of pages. Pages 0 and 1 are meta pages, and the valid one with the later
- * transaction counts. It names the root of a tree whose values are buckets, each with a tree of its own. All numbers are little-endian.
+ * The file format of bbolt, etcd's storage engine: B+ trees of pages. Pages 0 and 1 are meta pages, and the valid one
+ * with the later transaction wins. It points to the root of a tree whose values are buckets, each of which is itself a
+ * tree. All numbers are little-endian.
  *
  *     each page    0 u64 number   8 u16 kind   10 u16 elements   12 u32 overflow pages that follow it   16 the elements
  *     leaf         for each entry u32 flags, u32 offset of its key from this element, u32 length of the key, u32 length of the value
@@ -29,10 +30,10 @@ export const IS_BUCKET = 1;
 export const MAGIC = 0xed0cdaed;
 export const VERSION = 2;
 
-/** What a bucket has under a key. */
+/** A key and its value in a bucket. */
 export type Entry<Bytes = Uint8Array> = readonly [key: Bytes, value: Bytes];
 
-/** The checksum that belongs to the content of a meta page: FNV-1a of 64 bits. */
+/** The checksum of a meta page's content: 64-bit FNV-1a. */
 export function checksumOf(meta: Uint8Array): bigint {
   let hash = 0xcbf29ce484222325n;
   for (const byte of meta.subarray(0, 56)) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);

@@ -5,10 +5,10 @@ import { Congestion } from "./congestion.ts";
 import type { Exchange } from "./exchange.ts";
 import { Inbox } from "./inbox.ts";
 
-/** What a write costs beside its bytes, with the framing of its chunk. */
+/** The overhead charged per write, including its chunk framing. */
 const WRITE_BYTES = 256;
 
-/** An exchange by HTTP/1.1. */
+/** An exchange over HTTP/1.1. */
 export class Http1Exchange extends BaseExchange implements Exchange {
   readonly method: string;
   readonly url: string;
@@ -33,7 +33,7 @@ export class Http1Exchange extends BaseExchange implements Exchange {
     request.on("data", (chunk: Buffer) => {
       if (this.isClosed) return;
       inbox.push(chunk);
-      if (inbox.room <= 0) request.pause();
+      if (inbox.capacity <= 0) request.pause();
       if (!inbox.hasReservation && !account.held.isBelow(2)) account.drop();
       this.onInput();
     });

@@ -5,7 +5,10 @@ import { type Interest, spanOf } from "./interest.ts";
 import { LiveWatchers } from "./live-watchers.ts";
 import { LongRevision } from "./long-revision.ts";
 
-/** How long a purge waits for a watcher that lacks what it would remove, in milliseconds: for one that reads, and for one that does not. */
+/**
+ * How long a purge waits for a watcher that still needs the purged versions, in milliseconds: if it is reading, and if
+ * it is congested.
+ */
 const GRACE_MS = { reading: 30_000, congested: 1_000 } as const;
 
 const ALL_KEYS = { key: "\0", range_end: "\0" } as const;
@@ -13,7 +16,10 @@ const ALL_KEYS = { key: "\0", range_end: "\0" } as const;
 /** Receives the changes of a range of keys. */
 export interface Watcher {
   readonly interest: Interest;
-  /** The first revision that it has not received. The feed advances it, but not for a live watcher that nothing concerns. */
+  /**
+   * The first revision that it has not received. The feed advances it, except for a live watcher with no matching
+   * events.
+   */
   next: number;
   /** Whether its client must read before it gets more. */
   readonly isCongested: boolean;
@@ -21,8 +27,8 @@ export interface Watcher {
   /** Sends its events from the revision `next` on. */
   send(batch: Batch): void;
   sendLong(long: LongRevision): void;
-  /** Ends it, because the revision `next` was purged. */
-  cancel(compacted: number, present: number): void;
+  /** Cancels it, because the revision `next` was purged. */
+  cancel(compacted: number, current: number): void;
 }
 
 interface Waiter {
@@ -33,21 +39,20 @@ interface Waiter {
 }
 
 /**
- * Passes the changes of a peer on to all watchers at its port. A watcher is in one of three states:
- *
+ * Distributes a peer's changes to all watchers at its port. A watcher is in one of three states:
  * - live: it has all changes up to {@link revision}. One loop reads each new change once for all of them.
- * - behind: a second loop reads the history, each batch for all that have come as far as its beginning.
- * - parked: its client does not read. Its events stay in the history, so it takes no memory.
+ * - behind: a second loop reads the history, sharing each batch among all watchers that have reached its start.
+ * - parked: its client is not reading. Its events stay in the history, so it uses no memory.
  */
 export class Feed {
   readonly #history: Pick<History, "changes" | "sizes">;
   readonly #watchers = new Set<Watcher>();
   readonly #live = new LiveWatchers<Watcher>();
-  /** The one that has waited longest is the first. */
+  /** Longest waiting first. */
   readonly #behind = new Set<Watcher>();
   #revision = 0;
   /** A revision that the peer has reached. */
-  #present = 0;
+  #current = 0;
   #isFollowing = false;
   #isCatchingUp = false;
   #waiters: Waiter[] = [];
@@ -70,9 +75,9 @@ export class Feed {
     return this.#live.all.has(watcher);
   }
 
-  /** @param present a revision that the peer has reached. */
-  add(watcher: Watcher, present: number): void {
-    this.#present = Math.max(this.#present, present);
+  /** @param current a revision that the peer has reached. */
+  add(watcher: Watcher, current: number): void {
+    this.#current = Math.max(this.#current, current);
     this.#watchers.add(watcher);
     this.#place(watcher);
   }
@@ -96,7 +101,10 @@ export class Feed {
     if (this.#waiters.length > 0) this.#waiters = this.#waiters.filter((waiter) => !this.#isOver(waiter));
   }
 
-  /** Whether the purge of a compaction is to wait for a watcher. An event needs the revision before it too, for its previous value. */
+  /**
+   * Whether the purge of a compaction must wait for a watcher. An event also needs the preceding revision, for its
+   * previous value.
+   */
   needs(compacted: number, waitedMs: number): boolean {
     if (waitedMs >= GRACE_MS.reading) return false;
     for (const watcher of this.#watchers) {
@@ -118,10 +126,10 @@ export class Feed {
     return true;
   }
 
-  /** Gives a watcher that is in no state the one that it belongs in. */
+  /** Assigns an unassigned watcher to its state. */
   #place(watcher: Watcher): void {
     if (!this.#watchers.has(watcher)) return;
-    if (!this.#isFollowing) this.#revision = this.#present;
+    if (!this.#isFollowing) this.#revision = this.#current;
     if (watcher.next > this.#revision) {
       this.#live.add(watcher);
       if (!this.#isFollowing) this.#follow();
@@ -134,7 +142,7 @@ export class Feed {
 
   async #read(...request: Parameters<History["changes"]>): Promise<Changes | undefined> {
     const changes = await this.#history.changes(...request);
-    this.#present = Math.max(this.#present, changes?.present ?? 0);
+    this.#current = Math.max(this.#current, changes?.current ?? 0);
     return changes;
   }
 
@@ -145,12 +153,12 @@ export class Feed {
       const start_revision = this.#revision + 1;
       const { prev_kv } = this.#live;
       const changes = await this.#read({ ...ALL_KEYS, start_revision, prev_kv }, minIndex);
-      // A watcher that wants previous values may have come during the read.
+      // A watcher that wants previous values may have been added during the read.
       if (changes === undefined || (this.#live.prev_kv && !prev_kv)) continue;
-      const { batch, isLong, compacted, present, index } = changes;
+      const { batch, isLong, compacted, current, index } = changes;
       const isOrdinary = !isLong && compacted === 0;
-      this.#revision = isOrdinary ? batch.revision : present;
-      minIndex = this.#revision === present ? index + 1 : 0;
+      this.#revision = isOrdinary ? batch.revision : current;
+      minIndex = this.#revision === current ? index + 1 : 0;
       // Anything but an ordinary batch is left to the other loop.
       for (const watcher of isOrdinary ? this.#live.of(batch) : [...this.#live.all]) {
         if (!this.isLive(watcher)) continue;
@@ -165,16 +173,17 @@ export class Feed {
   }
 
   /**
-   * The loop of the watchers that are behind. Every other batch is that of the earliest, which collects the others on its way: all catch
-   * up in one pass. Those in between are for the one that has waited longest, so that early ones cannot starve the rest.
+   * The loop of the watchers that are behind. Alternate batches serve the earliest watcher, which picks up the others
+   * on its way, so all catch up in one pass. The batches in between serve the longest-waiting watcher, so that early
+   * ones cannot starve the rest.
    */
   async #catchUp(): Promise<void> {
     this.#isCatchingUp = true;
-    // Watchers that become behind together begin together.
+    // Let watchers that fall behind together start together.
     await Promise.resolve();
-    for (let turn = 0; this.#behind.size > 0; turn++) {
+    for (let round = 0; this.#behind.size > 0; round++) {
       const all = [...this.#behind];
-      const { next } = turn % 2 === 0 ? all.reduce(earlier) : (all[0] as Watcher);
+      const { next } = round % 2 === 0 ? all.reduce(earlier) : (all[0] as Watcher);
       const group = all.filter((watcher) => watcher.next >= next);
       await this.#advance(group, next);
       this.settle();
@@ -182,14 +191,14 @@ export class Feed {
     this.#isCatchingUp = false;
   }
 
-  /** Reads one batch from a revision on, for watchers that are not before it. */
+  /** Reads one batch from `start_revision`, for watchers that are at or after it. */
   async #advance(group: readonly Watcher[], start_revision: number): Promise<void> {
     const changes = await this.#read({ ...spanOf(group.map(({ interest }) => interest)), start_revision });
     if (changes === undefined) return;
-    const { batch, isLong, compacted, present } = changes;
+    const { batch, isLong, compacted, current } = changes;
     if (compacted > 0) {
       for (const watcher of group)
-        if (watcher.next <= batch.revision && this.#behind.has(watcher)) watcher.cancel(compacted, present);
+        if (watcher.next <= batch.revision && this.#behind.has(watcher)) watcher.cancel(compacted, current);
     } else if (isLong) {
       await this.#advanceLong(
         group.filter(({ next }) => next === start_revision),
@@ -217,7 +226,7 @@ export class Feed {
     }
     for (const watcher of group) {
       if (!this.#behind.delete(watcher)) continue;
-      // Also to a congested one: the response takes no memory until it is read.
+      // Send even to a congested watcher: the response uses no memory until it is read.
       watcher.sendLong(long);
       watcher.next = revision + 1;
       this.#place(watcher);
@@ -225,7 +234,7 @@ export class Feed {
   }
 }
 
-/** Sends a watcher its events of a batch. @returns false if there are some, and it cannot take them now. */
+/** Sends a watcher its events from a batch. @returns false if there are some, and it cannot accept them now. */
 function offer(batch: Batch, watcher: Watcher): boolean {
   if (watcher.isCongested) return !batch.concerns(watcher.interest);
   watcher.send(batch);

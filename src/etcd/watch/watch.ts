@@ -8,16 +8,16 @@ import type { Call, Method } from "../transport/call.ts";
 import { type Interest, interestOf } from "./interest.ts";
 import { CallWatcher, type WatchCall } from "./watcher.ts";
 
-/** The codes of errors that refuse one watcher. After any other error the whole call ends. */
+/** The error codes that refuse only one watcher. Any other error ends the whole call. */
 const ABOUT_USERS: readonly Code[] = ["PERMISSION_DENIED", "INVALID_ARGUMENT", "UNAUTHENTICATED"];
 /** The watch id of a response that belongs to no watcher, or to all of a call. */
 const NO_WATCHER = -1;
-/** Keys of a watcher with more bytes than these count as several watchers, which bounds the memory of all. */
+/** A watcher whose keys are longer than this counts as several watchers, which bounds their total memory. */
 const KEY_BYTES_PER_WATCHER = 256;
 
 type CreateRequest = Message<"WatchCreateRequest">;
 
-/** The method Watch. One call may have any number of watchers. */
+/** The Watch method. One call may have any number of watchers. */
 export function watchMethod(member: Member, tokens: Tokens): Method {
   const load = { watchers: 0 };
   return (call) => {
@@ -34,7 +34,7 @@ class Watch implements WatchCall {
   readonly member: Member;
   readonly call: Call;
   readonly #tokens: Tokens;
-  /** What all calls at the member count against `maxWatchers`. */
+  /** The count for `maxWatchers`, shared by all calls at the member. */
   readonly #load: { watchers: number };
   readonly #watchers = new Map<number, CallWatcher>();
   readonly #end = new AbortController();
@@ -42,7 +42,7 @@ class Watch implements WatchCall {
   #nextId = 0;
   /** How many watchers were created. */
   #created = 0;
-  /** Resolves when all requests so far were taken up. */
+  /** Resolves when all requests so far have been processed. */
   #taken: Promise<unknown> = Promise.resolve();
   #drained: Promise<void> | undefined;
   /** The progress requests that wait for the same revision. */
@@ -89,9 +89,9 @@ class Watch implements WatchCall {
     this.call.send(encode("WatchResponse", { ...response, header: this.member.header(revision) }));
   }
 
-  /** Answers requests in their order, by which clients know what an answer belongs to. Resolves when this one is answered. */
+  /** Answers requests in order, which is how clients match responses to them. Resolves when this one is answered. */
   async take(request: Message<"WatchRequest">): Promise<void> {
-    // A compaction after the peer's answer must wait for the new watcher.
+    // A compaction that follows the peer's response must wait for the new watcher.
     const inFlight = this.member.holds.enter();
     const taken = Promise.all([this.#revisionsFor(request), this.#taken]);
     this.#taken = taken.catch(() => {}).then(() => {});
@@ -122,14 +122,14 @@ class Watch implements WatchCall {
     }
   }
 
-  /** @returns a promise if the answer comes later, and need not be in order. */
+  /** @returns a promise if the response is sent later, possibly out of order. */
   #answer(request: Message<"WatchRequest">, revisions: Revisions | EtcdError): Promise<void> | undefined {
     const { create_request, cancel_request, progress_request } = request;
     if (revisions instanceof EtcdError) {
       this.#refuse(`rpc error: code = ${nameOf(revisions.code)} desc = ${revisions.message}`);
     } else if (create_request !== undefined) this.#create(create_request, revisions);
-    else if (cancel_request !== undefined) this.#cancel(cancel_request.watch_id, revisions.present);
-    else if (progress_request !== undefined) return this.#tellProgress(revisions.present);
+    else if (cancel_request !== undefined) this.#cancel(cancel_request.watch_id, revisions.current);
+    else if (progress_request !== undefined) return this.#notifyProgress(revisions.current);
     return undefined;
   }
 
@@ -137,18 +137,18 @@ class Watch implements WatchCall {
     this.send({ watch_id: NO_WATCHER, created: true, canceled: true, cancel_reason }, revision);
   }
 
-  #create(request: CreateRequest, { present, compacted }: Revisions): void {
+  #create(request: CreateRequest, { current, compacted }: Revisions): void {
     const interest = interestOf(request, this.member.limits.maxRequestBytes);
     const reason = this.#reasonAgainst(request, interest);
     if (reason !== undefined) {
-      this.#refuse(reason, present);
+      this.#refuse(reason, current);
       return;
     }
     const watch_id = request.watch_id === 0 ? this.#newId() : request.watch_id;
-    this.send({ watch_id, created: true }, present);
-    const start_revision = request.start_revision || present + 1;
+    this.send({ watch_id, created: true }, current);
+    const start_revision = request.start_revision || current + 1;
     if (start_revision < compacted) {
-      this.send({ watch_id, canceled: true, compact_revision: compacted }, present);
+      this.send({ watch_id, canceled: true, compact_revision: compacted }, current);
       return;
     }
     const { progress_notify } = request;
@@ -157,10 +157,10 @@ class Watch implements WatchCall {
     this.#load.watchers += weightOf(interest);
     this.#created++;
     this.#progress = undefined;
-    this.member.feed.add(watcher, present);
+    this.member.feed.add(watcher, current);
   }
 
-  /** No id is used again, since the client may still cancel the watcher that had it. */
+  /** Ids are never reused, since the client may still cancel the watcher that had one. */
   #newId(): number {
     while (this.#watchers.has(this.#nextId)) this.#nextId++;
     return this.#nextId++;
@@ -184,15 +184,15 @@ class Watch implements WatchCall {
     this.member.feed.settle();
   }
 
-  /** Tells the client that it has all events up to a revision, as soon as that is true. */
-  async #tellProgress(revision: number): Promise<void> {
+  /** Notifies the client that it has all events up to a revision, as soon as that is true. */
+  async #notifyProgress(revision: number): Promise<void> {
     if (this.#progress?.revision !== revision) {
       this.#progress = { revision, reached: this.member.feed.reached([...this.#watchers.values()], revision) };
     }
     const created = this.#created;
     await this.#progress.reached;
-    // The answer speaks for all watchers of the call, also for one that was created meanwhile.
-    if (this.#created !== created) return this.#tellProgress(revision);
+    // The response covers all watchers of the call, including any created meanwhile.
+    if (this.#created !== created) return this.#notifyProgress(revision);
     this.send({ watch_id: NO_WATCHER }, revision);
   }
 }
@@ -201,7 +201,7 @@ function weightOf({ key, range_end }: Interest): number {
   return Math.ceil((key.length + range_end.length) / KEY_BYTES_PER_WATCHER);
 }
 
-/** The name of a status code as Go writes it: clients compare the whole text. */
+/** The name of a status code as Go writes it: clients compare the whole message. */
 function nameOf(code: Code): string {
   return code.toLowerCase().replace(/(?:^|_)(\w)/g, (_, letter: string) => letter.toUpperCase());
 }

@@ -37,7 +37,7 @@ export class CallWatcher implements Watcher {
   next: number;
   readonly #watch: WatchCall;
   readonly #options: WatcherOptions;
-  /** Whether it has sent events since the last turn of progress notifications. These are only for quiet watchers. */
+  /** Whether it has sent events since the last round of progress notifications, which only idle watchers receive. */
   #hasSent = false;
 
   constructor(watch: WatchCall, options: WatcherOptions) {
@@ -87,9 +87,9 @@ export class CallWatcher implements Watcher {
     }
   }
 
-  cancel(compact_revision: number, present: number): void {
+  cancel(compact_revision: number, current: number): void {
     const { watch_id } = this.#options;
-    this.#watch.send({ watch_id, canceled: true, compact_revision }, present);
+    this.#watch.send({ watch_id, canceled: true, compact_revision }, current);
     this.#watch.remove(watch_id);
   }
 

@@ -1,17 +1,17 @@
 import { STATUS_CODES } from "node:http";
 import { CODES, type Code, type EtcdError } from "../errors.ts";
 
-/** A response that is short enough to be written at once. */
-export interface Answer {
+/** A response that is short enough to be written in one piece. */
+export interface HttpResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly text: string;
 }
 
-/** The headers of a response in JSON. */
+/** The headers of a JSON response. */
 export const JSON_TYPE = { "content-type": "application/json" } as const;
 
-/** The status codes of HTTP for those of gRPC. */
+/** Maps gRPC status codes to HTTP status codes. */
 const STATUSES: Readonly<Record<Code, number>> = {
   OK: 200,
   CANCELLED: 408,
@@ -30,13 +30,13 @@ const STATUSES: Readonly<Record<Code, number>> = {
   UNAUTHENTICATED: 401,
 };
 
-/** An answer in JSON. */
-export function jsonAnswer(status: number, body: object): Answer {
+/** A JSON response. */
+export function jsonResponse(status: number, body: object): HttpResponse {
   return { status, headers: JSON_TYPE, text: JSON.stringify(body) };
 }
 
-/** An answer in plain text. It may quote the request, so browsers must not guess another type. */
-export function textAnswer(status: number, text: string): Answer {
+/** A plain-text response. It may quote the request, so browsers must not sniff another type. */
+export function textResponse(status: number, text: string): HttpResponse {
   return {
     status,
     headers: { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" },
@@ -44,22 +44,22 @@ export function textAnswer(status: number, text: string): Answer {
   };
 }
 
-/** The answer to a request that has failed. */
-export function errorAnswer({ code, message }: EtcdError): Answer {
-  return jsonAnswer(STATUSES[code], { error: message, message, code: CODES[code] });
+/** The response to a failed request. */
+export function errorResponse({ code, message }: EtcdError): HttpResponse {
+  return jsonResponse(STATUSES[code], { error: message, message, code: CODES[code] });
 }
 
-/** The last line of a stream that has failed. Its status applies only if it is the first line too. */
-export function streamErrorAnswer({ code, message }: EtcdError): Answer {
+/** The last line of a failed stream. Its status applies only if it is also the first line. */
+export function streamErrorResponse({ code, message }: EtcdError): HttpResponse {
   const status = STATUSES[code];
   const error = { grpc_code: CODES[code], http_code: status, message, http_status: STATUS_CODES[status] };
   return { status, headers: JSON_TYPE, text: `${JSON.stringify({ error })}\n` };
 }
 
-/** The answer to a request with the wrong HTTP method. */
-export function notAllowed(allow: "GET" | "POST", path: string): Answer {
+/** The response to a request with the wrong HTTP method. */
+export function notAllowed(allow: "GET" | "POST", path: string): HttpResponse {
   const body = { error: "Method Not Allowed", message: `use ${allow} for ${path}`, code: CODES.UNIMPLEMENTED };
-  return { ...jsonAnswer(405, body), headers: { ...JSON_TYPE, allow } };
+  return { ...jsonResponse(405, body), headers: { ...JSON_TYPE, allow } };
 }
 
 const MAX_QUOTED = 100;
