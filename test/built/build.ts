@@ -31,6 +31,7 @@ export async function setup(project: TestProject): Promise<() => Promise<void>> 
   await promisify(execFile)(process.execPath, ["join-page.mjs", fileURLToPath(new URL("src", built))], { cwd: ROOT });
   // Compiled code finds the package.json here.
   await cp(new URL("package.json", ROOT), new URL("package.json", built));
+  await cp(new URL("bench/rivals", ROOT), new URL("bench/rivals", built), { recursive: true });
   await writeFile(new URL("tsconfig.json", built), JSON.stringify({ compilerOptions: { paths: PATHS } }));
   project.provide("built", built.href);
   return () => rm(outDir, { recursive: true, force: true });

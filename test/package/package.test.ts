@@ -55,6 +55,7 @@ describe("the package", { timeout: LONG_MS }, () => {
       "CHANGELOG.md",
       "LICENSE",
       "README.md",
+      "bench",
       "dist",
       "docs",
       "package.json",

@@ -1,8 +1,7 @@
-import { readFile, writeFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { CannotRun } from "../bench.ts";
-import { ETCD_RAFT_PROGRAM } from "./etcd-raft-program.ts";
 import { findProgram, startProcess } from "./process.ts";
-import { compiledOnce, loopArguments, runProgram } from "./program.ts";
+import { compiledOnce, loopArguments, runProgram, sourceFile } from "./program.ts";
 import type { Rival } from "./rival.ts";
 
 const NAME = "etcd-raft";
@@ -10,8 +9,8 @@ const NAME = "etcd-raft";
 const GOPATH = "/usr/share/gocode";
 const VERSION_FILE = `${GOPATH}/src/go.etcd.io/etcd/version/version.go`;
 /**
- * How many threads run Go's code at the same time. A member that waits for the disk keeps its place until the runtime
- * notices, so with as many places as cores the other members would often wait too.
+ * A member that blocks on the disk holds its scheduler slot (P) until Go's runtime notices, so with only one slot per
+ * core the other members would often have to wait too.
  */
 const GOMAXPROCS = "8";
 
@@ -24,14 +23,14 @@ export async function findEtcdRaft(): Promise<Rival> {
       "etcd's Raft library or Go is not installed (Debian: apt-get install golang-go golang-etcd-server-dev)",
     );
   }
-  const program = compiledOnce(NAME, async (to) => {
-    await writeFile(`${to}.go`, ETCD_RAFT_PROGRAM);
-    return startProcess(go, ["build", "-o", to, `${to}.go`], { env: { GO111MODULE: "off", GOFLAGS: "", GOPATH } });
-  });
+  const env = { GO111MODULE: "off", GOFLAGS: "", GOPATH };
+  const program = compiledOnce(NAME, (to) =>
+    startProcess(go, ["build", "-o", to, sourceFile("etcd-raft.go")], { env }),
+  );
   return {
     name: `${NAME} ${/\bVersion\s*=\s*"(.+)"/.exec(source)?.[1] ?? ""}`.trim(),
     differs:
-      "etcd-raft: three members in one process, which pass each other messages in memory. Each has a log of etcd's package wal. The clients are in the same process. All commands that wait are proposed in one message, and all reads that wait share one round to the followers.",
+      "etcd-raft: three members in one process, which pass each other messages in memory. Each has a log of etcd's package wal. The clients are in the same process. All queued commands are proposed in one message, and all queued reads share one ReadIndex round.",
     async run(context, contest) {
       const file = await program(context);
       return runProgram(NAME, context, contest, (folder) =>

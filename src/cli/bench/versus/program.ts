@@ -1,19 +1,20 @@
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import type { BenchContext } from "../bench.ts";
 import { Latencies } from "../latencies.ts";
 import type { RivalProcess } from "./process.ts";
 import type { Contest, ContestRun } from "./rival.ts";
 
-/** How long a program may take to start, to write its keys and to end, beside the warm-up and the measurement. */
+/** How long a program may take to start, write its keys and exit, on top of the warm-up and the measurement. */
 const MAX_OVERHEAD_MS = 90_000;
-/** etcd takes a snapshot after so many entries by default. */
+/** etcd's default number of entries between snapshots. */
 const MAX_SNAPSHOT_EVERY = 100_000;
 const MIN_SNAPSHOT_EVERY = 1_000;
-/** The values between two snapshots have at most this size together, since the libraries keep entries in memory. */
+/** Limits the total size of the values between two snapshots, since the libraries keep entries in memory. */
 const MAX_BYTES_BETWEEN_SNAPSHOTS = 64 << 20;
 
-/** After how many entries the rivals that are libraries take a snapshot, and release the log before it. */
+/** The number of entries after which the rival libraries take a snapshot and compact their log. */
 function snapshotEvery(bytes: number): number {
   const entries = Math.floor(MAX_BYTES_BETWEEN_SNAPSHOTS / bytes);
   return Math.max(MIN_SNAPSHOT_EVERY, Math.min(MAX_SNAPSHOT_EVERY, entries));
@@ -26,9 +27,9 @@ export function loopArguments({ outstanding, bytes, warmUpSeconds, seconds }: Co
 }
 
 /**
- * Runs a program that consists of a rival and of the clients of the closed loop. It ends by itself, prints the line
+ * Runs a program that contains both a rival and the clients of the closed loop. It exits by itself, prints the line
  * "done <operations> <microseconds> <milliseconds of CPU time>", and leaves the latencies in the file `latencies` of
- * its folder: whole microseconds, one a line.
+ * its folder: integer microseconds, one per line.
  */
 export async function runProgram(
   name: string,
@@ -43,7 +44,7 @@ export async function runProgram(
     const deadline = AbortSignal.timeout(MAX_OVERHEAD_MS + (contest.warmUpSeconds + contest.seconds) * 1_000);
     const code = await endOf(name, program, AbortSignal.any([context.signal, deadline]));
     const [, count, micros, cpu] = /^done (\d+) (\d+) (\d+)$/m.exec(program.output()) ?? [];
-    if (code !== 0 || count === undefined) throw new Error(`${name} ended with ${code}: ${program.output()}`);
+    if (code !== 0 || count === undefined) throw new Error(`${name} exited with ${code}: ${program.output()}`);
     return {
       done: Number(count),
       seconds: Number(micros) / 1e6,
@@ -78,24 +79,29 @@ async function readLatencies(file: string): Promise<Latencies> {
   return latencies;
 }
 
+/** The path of a rival's source file. `bench/rivals` is next to `src` in a clone, and next to `dist` in the package. */
+export function sourceFile(name: string): string {
+  return fileURLToPath(new URL(`../../../../bench/rivals/${name}`, import.meta.url));
+}
+
 /**
  * Compiles a program when it is first needed, into the benchmark's folder. All runs then use the same file.
  * `compile` starts the compiler, which writes the file `to`.
  */
 export function compiledOnce(
   name: string,
-  compile: (to: string) => Promise<RivalProcess>,
+  compile: (to: string) => RivalProcess,
 ): (context: BenchContext) => Promise<string> {
   let compiled: Promise<string> | undefined;
   return (context) => {
     compiled ??= (async () => {
       const to = join(await mkdtemp(join(context.folder, `${name}-program-`)), name);
-      const compiler = await compile(to);
+      const compiler = compile(to);
       const stop = () => void compiler.stop();
       context.signal.addEventListener("abort", stop, { once: true });
       const code = await compiler.ended;
       context.signal.removeEventListener("abort", stop);
-      if (code !== 0) throw new Error(`the program for ${name} was not compiled: ${compiler.output()}`);
+      if (code !== 0) throw new Error(`the program for ${name} failed to compile: ${compiler.output()}`);
       return to;
     })();
     return compiled;

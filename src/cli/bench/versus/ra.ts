@@ -1,19 +1,19 @@
 import { existsSync } from "node:fs";
-import { readdir, writeFile } from "node:fs/promises";
+import { readdir } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { type BenchContext, CannotRun } from "../bench.ts";
 import { findProgram, freePorts, startProcess } from "./process.ts";
-import { compiledOnce, loopArguments, runProgram } from "./program.ts";
-import { RA_MODULE, RA_PROGRAM } from "./ra-program.ts";
+import { compiledOnce, loopArguments, runProgram, sourceFile } from "./program.ts";
 import type { Contest, ContestRun, Rival } from "./rival.ts";
 
+const RA_MODULE = "flotilla_ra";
 /** Where Debian's rabbitmq-server puts its libraries. */
 const RABBITMQ = "/usr/lib/rabbitmq/lib";
 /** The libraries that ra consists of and needs. */
 const LIBRARIES = ["ra", "aten", "gen_batch_server", "seshat"];
 /**
- * The flags that RabbitMQ's start script gives Erlang by default and that matter here: threads without work sleep at
- * once instead of using up the time of the others, and connections between nodes have a larger buffer. All nodes of a
+ * The flags that RabbitMQ's start script gives Erlang by default and that matter here: idle schedulers sleep
+ * instead of busy-waiting, and connections between nodes have a larger buffer. All nodes of a
  * run get them, through the environment.
  */
 const ERL_FLAGS = "+sbwt none +sbwtdcpu none +sbwtdio none +zdbbl 128000";
@@ -73,12 +73,11 @@ async function findInstalled(): Promise<Installed> {
   return { erl, erlc, epmd, version, paths };
 }
 
-/** Compiles the program for this version of Erlang. Its module has the name of the file. */
+/** Compiles the program for this version of Erlang. The module name must match the file name. */
 function compiler({ erlc, paths }: Installed) {
-  return compiledOnce(RA_MODULE, async (to) => {
-    await writeFile(`${to}.erl`, RA_PROGRAM);
-    return startProcess(erlc, [...withPaths(paths), "-o", dirname(to), `${to}.erl`]);
-  });
+  return compiledOnce(RA_MODULE, (to) =>
+    startProcess(erlc, [...withPaths(paths), "-o", dirname(to), sourceFile(`${RA_MODULE}.erl`)]),
+  );
 }
 
 async function run(

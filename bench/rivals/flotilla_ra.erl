@@ -1,17 +1,12 @@
-/** The name of the Erlang module below. */
-export const RA_MODULE = "flotilla_ra";
-
-/**
- * The closed loop of the comparison in Erlang, for ra. It starts three members in this Erlang node, or in this one and
- * two more. Processes in the leader's node keep the commands outstanding. The latencies of the measurement go to a file,
- * in µs. The state machine is a map, and lets ra release the log before a snapshot from time to time.
- *
- * Arguments: a folder, "one" or "three" nodes, "put" or "read", the number of client processes that write, the number of
- * outstanding commands, the bytes of a value, the number of entries between two snapshots, and the duration of the
- * warm-up and of the measurement in ms.
- */
-export const RA_PROGRAM = `
--module(${RA_MODULE}).
+%% The closed loop of `flotilla bench versus` for ra. Starts three members, either in this Erlang node or in this one
+%% and two more. The clients are processes in the leader's node. The state machine is a map, and periodically lets ra
+%% take a snapshot and truncate the log.
+%%
+%% Arguments: <directory> one|three put|read <writer processes> <outstanding> <value bytes> <entries per snapshot>
+%%            <warm-up ms> <measurement ms>
+%%
+%% runProgram in src/cli/bench/versus/program.ts describes the output.
+-module(flotilla_ra).
 -behaviour(ra_machine).
 -export([main/0, start_member/1, load/4, runtime/0, init/1, apply/3]).
 
@@ -25,7 +20,7 @@ apply(#{index := Index}, {put, Key, Value}, {Every, Map}) ->
     end.
 
 main() ->
-    %% Erlang starts this process so that it outlives those it is linked to. It must end when a client fails.
+    %% Erlang starts this process with exits trapped, but it must terminate when a client fails.
     process_flag(trap_exit, false),
     [Folder, Form, Operation | Numbers] = init:get_plain_arguments(),
     [Writers, Outstanding, Bytes, Every, WarmMs, Ms] = [list_to_integer(Text) || Text <- Numbers],
@@ -42,7 +37,7 @@ main() ->
         "read" -> {read, Outstanding, Outstanding}
     end,
     {Times, Micros, Runtime} = rpc(LeaderNode, load, [Leader, Clients, binary:copy(<<"x">>, Bytes), {WarmMs, Ms, Nodes}]),
-    ok = file:write_file(filename:join(Folder, "latencies"), [[integer_to_list(Time), $\\n] || Time <- Times]),
+    ok = file:write_file(filename:join(Folder, "latencies"), [[integer_to_list(Time), $\n] || Time <- Times]),
     io:format("done ~b ~b ~b~n", [length(Times), Micros, Runtime]),
     halt(0).
 
@@ -67,7 +62,7 @@ start_member(Folder) ->
 
 runtime() -> element(1, erlang:statistics(runtime)).
 
-%% Runs the closed loop with so many client processes, which share the outstanding commands.
+%% Runs the closed loop with Processes client processes, which share the outstanding commands.
 load(Leader, {Operation, Processes, Outstanding}, Value, {WarmMs, Ms, Nodes}) ->
     Loaded = case Operation of put -> []; read -> lists:seq(1, 1000) end,
     [{ok, ok, _} = ra:process_command(Leader, {put, key(At), Value}, 30000) || At <- Loaded],
@@ -107,7 +102,7 @@ collect(Leader, Value, From, Until, Times) ->
             Now = now_us(),
             [put(Leader, At + 31, Value) || {{At, _}, _} <- Applied],
             New = [Now - Sent || {{_, Sent}, _} <- Applied, Now >= From],
-            %% Goes on until there is at least one latency.
+            %% Continues until there is at least one latency.
             case {Now >= Until, New ++ Times} of
                 {true, [_ | _] = All} -> All;
                 {_, All} -> collect(Leader, Value, From, Until, All)
@@ -130,4 +125,3 @@ read(Leader, At, From, Until, Times) ->
     Now = now_us(),
     New = if Now >= From -> [Now - Sent | Times]; true -> Times end,
     if Now >= Until, New =/= [] -> New; true -> read(Leader, At + 31, From, Until, New) end.
-`;

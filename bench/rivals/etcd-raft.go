@@ -1,12 +1,11 @@
-/**
- * The closed loop of the comparison in Go, for etcd's packages raft and wal. Three members are in this process and pass
- * each other messages over channels. The state machine is a map in memory.
- *
- * Arguments: "put" or "read", the number of outstanding commands, the bytes of a value, the number of entries between
- * two snapshots, and the duration of the warm-up and of the measurement in ms. The current folder gets the logs and the
- * latencies.
- */
-export const ETCD_RAFT_PROGRAM = `package main
+// The closed loop of `flotilla bench versus` for etcd's raft and wal packages. Three members run in this process and
+// exchange messages over channels. The state machine is an in-memory map.
+//
+// Usage: etcd-raft put|read <outstanding> <value bytes> <entries per snapshot> <warm-up ms> <measurement ms>
+//
+// Writes the logs and the latencies to the current directory. runProgram in src/cli/bench/versus/program.ts describes
+// the output.
+package main
 
 import (
 	"bufio"
@@ -45,7 +44,7 @@ const (
 	entriesKept     = 5000
 	maxFiles        = 5
 	purgeEvery      = 30 * time.Second
-	// maxGroup is the most commands that are proposed with one message.
+	// maxGroup is the maximum number of commands in one proposal message.
 	maxGroup = 4096
 )
 
@@ -55,8 +54,7 @@ func must(err error) {
 	}
 }
 
-// A member is a node of the library with its log, its state machine, and the loop that carries out what the node asks
-// for.
+// A member is a raft.Node with its log, its state machine and the loop that handles its Ready values.
 type member struct {
 	id            uint64
 	node          raft.Node
@@ -68,7 +66,7 @@ type member struct {
 	others        map[uint64]*member
 	leads         int32
 
-	// The fields below belong to the loop.
+	// The fields below are owned by the loop.
 	state     map[string][]byte
 	members   raftpb.ConfState
 	applied   uint64
@@ -76,15 +74,15 @@ type member struct {
 	saving    sync.WaitGroup
 	readIndex uint64
 
-	// clients are those of the leader. The other members have none.
+	// clients is nil except on the leader.
 	clients *clients
 }
 
 // clients are the channels between the clients and the leader's loop.
 type clients struct {
 	answers []chan struct{}
-	// reads holds the keys that the current round reads, by client. The loop answers them when it has applied the index
-	// that the library confirmed, and then says so on readsDone.
+	// reads holds the keys that the current round reads, by client. The loop serves them once it has applied the
+	// confirmed read index, and then signals readsDone.
 	reads     map[int]string
 	readsDone chan struct{}
 }
@@ -149,7 +147,7 @@ func (m *member) handle(ready raft.Ready) {
 		}
 		atomic.StoreInt32(&m.leads, leads)
 	}
-	// As in etcd, a leader sends its entries while it writes them. A follower must write before it answers.
+	// As in etcd, a leader sends its entries in parallel with writing them. A follower must write before it replies.
 	isLeader := m.isLeader()
 	if isLeader {
 		m.send(ready.Messages)
@@ -212,7 +210,7 @@ func (m *member) answerReads() {
 	m.clients.readsDone <- struct{}{}
 }
 
-// takeSnapshot copies the state, and writes it while the loop goes on, as etcd does.
+// takeSnapshot copies the state, and writes it in the background, as etcd does.
 func (m *member) takeSnapshot() {
 	state := make(map[string][]byte, len(m.state))
 	for key, value := range m.state {
@@ -283,7 +281,7 @@ func findLeader(all []*member) *member {
 	}
 }
 
-// proposeAll proposes the commands that arrive. Those that wait at the same time share a message.
+// proposeAll proposes incoming commands, batching all that are queued into one message.
 func proposeAll(leader *member, commands <-chan []byte) {
 	for command := range commands {
 		entries := []raftpb.Entry{{Data: command}}
@@ -299,8 +297,8 @@ type read struct {
 	key    string
 }
 
-// readAll carries out the reads that arrive, in one round after the other as etcd does. Those that wait at the same time
-// share a round, in which the leader confirms that it still leads.
+// readAll serves incoming reads with one ReadIndex round at a time, as etcd does. All queued reads share a round, in
+// which the leader confirms its leadership.
 func readAll(leader *member, reads <-chan read) {
 	for number := uint64(1); ; number++ {
 		one := <-reads
@@ -310,7 +308,7 @@ func readAll(leader *member, reads <-chan read) {
 			round[next.client] = next.key
 		}
 		leader.clients.reads = round
-		// The number is different in each round, so that a late answer to one round does not confirm the next one.
+		// Each round has a unique number, so that a late reply to one round cannot confirm the next.
 		must(leader.node.ReadIndex(context.Background(), binary.BigEndian.AppendUint64(nil, number)))
 		<-leader.clients.readsDone
 	}
@@ -342,7 +340,7 @@ func main() {
 		answers[i] = make(chan struct{}, 1)
 	}
 	leader := findLeader(startMembers(uint64(snapshotEvery)))
-	// The loop of the leader sees this field, since the first command reaches it later and through channels.
+	// This write is visible to the leader's loop: it happens before the channel send of the first command.
 	leader.clients = &clients{answers: answers, readsDone: make(chan struct{}, 1)}
 	commands := make(chan []byte, outstanding)
 	reads := make(chan read, outstanding)
@@ -413,4 +411,3 @@ func main() {
 	must(file.Close())
 	fmt.Println("done", total, took.Microseconds(), used.Milliseconds())
 }
-`;

@@ -1,12 +1,12 @@
-/**
- * The closed loop of the comparison in C, for canonical's raft. Three threads are the members. Each has its own event
- * loop, and uses the log and the TCP transport that come with the library. The state machine is a map in memory.
+/*
+ * The closed loop of `flotilla bench versus` for Canonical's C raft. Each of the three members is a thread with its own
+ * event loop, and uses the library's log and TCP transport. The state machine is an in-memory map.
  *
- * Arguments: the ports of the three members, the number of outstanding commands, the bytes of a value, the number of
- * entries between two snapshots, and the duration of the warm-up and of the measurement in ms. The current folder gets
- * the logs and the latencies.
+ * Usage: c-raft <port> <port> <port> <outstanding> <value bytes> <entries per snapshot> <warm-up ms> <measurement ms>
+ *
+ * Writes the logs and the latencies to the current directory. runProgram in src/cli/bench/versus/program.ts describes
+ * the output.
  */
-export const C_RAFT_PROGRAM = String.raw`
 #define _GNU_SOURCE
 #include <pthread.h>
 #include <raft.h>
@@ -23,14 +23,14 @@ export const C_RAFT_PROGRAM = String.raw`
 #define MEMBERS 3
 #define KEYS 1000
 #define KEY_BYTES 8
-/* The size of the map. It is a power of two and larger than KEYS. */
+/* The capacity of the map: a power of two, larger than KEYS. */
 #define SLOTS 4096
-/* The library writes a group of commands to one segment, so the group must be smaller. */
+/* The library writes a group of commands to one segment, so a group must be smaller than a segment. */
 #define SEGMENT_BYTES (64 << 20)
 #define MAX_GROUP_BYTES (8 << 20)
 #define TIMER_MS 5
 
-/* A command and an entry of a snapshot. The library wants sizes that are multiples of 8. */
+/* A command, or an entry of a snapshot. The library requires sizes to be multiples of 8. */
 struct command {
     uint64_t client;
     char key[KEY_BYTES];
@@ -68,7 +68,7 @@ static size_t value_bytes, command_bytes;
 static double warm_up_seconds, seconds;
 
 static struct member members[MEMBERS];
-/* The clients belong to the thread of the member that became the leader first. */
+/* The clients are owned by the thread of the first member to become leader. */
 static struct client *clients;
 static struct client *idle;
 static pthread_mutex_t election = PTHREAD_MUTEX_INITIALIZER;
@@ -76,7 +76,7 @@ static pthread_mutex_t election = PTHREAD_MUTEX_INITIALIZER;
 static enum { WARM_UP, MEASURING, OVER } phase = WARM_UP;
 static double phase_began_at, cpu_before;
 static double *latencies;
-static size_t latency_count, latency_room;
+static size_t latency_count, latency_capacity;
 
 static double now(void)
 {
@@ -92,7 +92,7 @@ static double cpu_seconds(void)
     return usage.ru_utime.tv_sec + usage.ru_stime.tv_sec + (usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6;
 }
 
-/* Ends the process when a call of the library has failed. */
+/* Exits if a library call failed. */
 static void must(int status, const char *what)
 {
     if (status == 0) return;
@@ -119,12 +119,12 @@ static void put(struct member *member, const struct command *command)
     memcpy(slot->value, command->value, value_bytes);
 }
 
-static void on_answer(struct client *client)
+static void on_reply(struct client *client)
 {
     if (phase == MEASURING) {
-        if (latency_count == latency_room) {
-            latency_room = latency_room == 0 ? 1 << 20 : 2 * latency_room;
-            latencies = realloc(latencies, latency_room * sizeof *latencies);
+        if (latency_count == latency_capacity) {
+            latency_capacity = latency_capacity == 0 ? 1 << 20 : 2 * latency_capacity;
+            latencies = realloc(latencies, latency_capacity * sizeof *latencies);
         }
         latencies[latency_count++] = now() - client->sent_at;
     }
@@ -138,8 +138,8 @@ static int apply(struct raft_fsm *fsm, const struct raft_buffer *buffer, void **
     const struct command *command = buffer->base;
     put(member, command);
     *result = NULL;
-    /* The library has one callback for a group of commands. So clients are answered here, each for its own command. */
-    if (member->has_clients) on_answer(&clients[command->client]);
+    /* The library calls back only once per group of commands, so each client gets its reply here instead. */
+    if (member->has_clients) on_reply(&clients[command->client]);
     return 0;
 }
 
@@ -178,7 +178,7 @@ static void on_group(struct raft_apply *request, int status, void *result)
     free(request);
 }
 
-/* Sends the next command of each idle client. Those that are idle at the same time share a call and a write. */
+/* Sends the next command of each idle client. The commands are batched into one call and one write. */
 static void send_commands(struct member *member)
 {
     static struct raft_buffer *group;
@@ -202,7 +202,7 @@ static void send_commands(struct member *member)
 static void on_check(struct uv_check_s *check) { send_commands(check->data); }
 static void on_prepare(struct uv_prepare_s *prepare) { send_commands(prepare->data); }
 
-/* Prints the result and ends the process. */
+/* Prints the result and exits. */
 static void finish(double took)
 {
     double cpu = cpu_seconds() - cpu_before;
@@ -246,8 +246,8 @@ static void on_timer(struct uv_timer_s *timer)
 }
 
 /*
- * The library's transport leaves Nagle's algorithm on, which can delay a small message by 40 ms. Its interface lets a
- * program wrap the function that connects, and so turn the algorithm off. All members have the same two functions.
+ * The library's transport leaves Nagle's algorithm on, which can delay a small message by 40 ms. Wrapping its
+ * connect function lets us turn that off. The two saved pointers are the same for all members.
  */
 static int (*library_connect)(struct raft_uv_transport *, struct raft_uv_connect *, raft_id, const char *, raft_uv_connect_cb);
 static raft_uv_connect_cb library_on_connect;
@@ -325,4 +325,3 @@ int main(int argc, char **argv)
     for (int i = 0; i < MEMBERS; i++) pthread_join(threads[i], NULL);
     return 1;
 }
-`;
