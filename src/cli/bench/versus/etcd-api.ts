@@ -52,7 +52,7 @@ export const ETCD_API = {
 } as const;
 
 export interface StatusResponse {
-  readonly header: { readonly member_id: string };
+  readonly header: { readonly member_id: string; readonly revision: string };
   readonly leader: string;
   readonly version: string;
 }

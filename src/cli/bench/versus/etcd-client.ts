@@ -3,6 +3,7 @@ import { ETCD_API, type RangeResponse, type StatusResponse } from "./etcd-api.ts
 
 /** A connection to one member of an etcd cluster. */
 export interface EtcdClient {
+  readonly address: string;
   put(key: string, value: Uint8Array): Promise<void>;
   /** Linearizable. */
   get(key: string): Promise<Uint8Array | undefined>;
@@ -11,7 +12,7 @@ export interface EtcdClient {
 }
 
 /** The number of connections that share the calls of a client. A server handles them in parallel. */
-export const CONNECTIONS = 4;
+const CONNECTIONS = 4;
 /** Without this option gRPC opens one connection to an address, however many clients there are. */
 const OWN_CONNECTION = { "grpc.use_local_subchannel_pool": 1 };
 
@@ -42,6 +43,7 @@ export async function etcdClients(): Promise<(address: string) => EtcdClient> {
     const callKv = <Response>(method: string, request: object) =>
       call<Response>(kvs[calls++ % CONNECTIONS] as Stub, method, request);
     return {
+      address,
       put: (key, value) => callKv("Put", { key: Buffer.from(key), value }),
       async get(key) {
         const { kvs } = await callKv<RangeResponse>("Range", { key: Buffer.from(key) });

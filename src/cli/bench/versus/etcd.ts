@@ -3,14 +3,16 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
+import { encode } from "../../../etcd/proto/protobuf.ts";
 import { type BenchContext, CannotRun } from "../bench.ts";
-import { closedLoop } from "../loops.ts";
-import { CONNECTIONS, type EtcdClient, etcdClients } from "./etcd-client.ts";
-import { cpuSecondsOf, findProgram, freePorts, type RivalProcess, startProcess } from "./process.ts";
+import { type EtcdClient, etcdClients } from "./etcd-client.ts";
+import { findH2load, MAX_CONNECTIONS, runH2load } from "./h2load.ts";
+import { findProgram, freePorts, type RivalProcess, startProcess } from "./process.ts";
 import type { Contest, ContestRun, Rival } from "./rival.ts";
 
 const MEMBERS = 3;
-const KEYS = 1_000;
+/** h2load repeats a single request, so all calls use one key. */
+const KEY = "key";
 /** How long the members may take to elect a leader. */
 const MAX_START_MS = 60_000;
 
@@ -18,11 +20,12 @@ const MAX_START_MS = 60_000;
 export async function findEtcd(): Promise<Rival> {
   const program = findProgram("etcd");
   if (program === undefined) throw new CannotRun("etcd is not installed (Debian: apt-get install etcd-server)");
+  findH2load();
   const { stdout } = await promisify(execFile)(program, ["--version"]);
   const connect = await etcdClients();
   return {
     name: `etcd ${/etcd Version: (\S+)/.exec(stdout)?.[1] ?? ""}`.trim(),
-    differs: `etcd: three processes on loopback, all with their data on this disk. The client is in this process, shares the cores with them, and calls the leader over ${CONNECTIONS} gRPC connections (HTTP/2). flotilla has no sockets, neither between client and peers nor between peers.`,
+    differs: `etcd: three processes on loopback, all with their data on this disk. The client is h2load, which shares the cores with them and calls the leader over up to ${MAX_CONNECTIONS} gRPC connections, always with the same key. flotilla has no sockets, neither between client and peers nor between peers.`,
     run: (context, contest) => run(context, contest, program, connect),
   };
 }
@@ -48,7 +51,7 @@ async function run(
       ...["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer],
       ...["--initial-cluster", cluster, "--initial-cluster-token", folder],
     ];
-    // On some processors, such as ARM, etcd starts only if this variable confirms that it should.
+    // On some processors, such as ARM, etcd starts only if this variable is set.
     return startProcess(program, args, { cwd: folder, env: { ETCD_UNSUPPORTED_ARCH: process.arch } });
   });
   const clients = members.map(({ client }) => connect(client.replace("http://", "")));
@@ -61,41 +64,31 @@ async function run(
   }
 }
 
-/** Runs the closed loop at the leader of a cluster that speaks etcd's API. */
+/** Runs the closed loop against the leader of a cluster that serves etcd's API. */
 export async function measureEtcd(
   context: BenchContext,
-  { operation, outstanding, bytes, seconds, warmUpSeconds }: Contest,
+  contest: Contest,
   clients: readonly EtcdClient[],
   processes: readonly RivalProcess[],
 ): Promise<ContestRun> {
   const leader = await findLeader(context, clients, processes);
-  const value = Buffer.alloc(bytes, "x");
-  const key = (client: number, round: number) => `k${(client * 31 + round) % KEYS}`;
-  if (operation === "read") await Promise.all(Array.from({ length: KEYS }, (_, at) => leader.put(`k${at}`, value)));
-  const pids = processes.map(({ pid }) => pid);
-  let before: number | undefined;
-  let after: number | undefined;
-  const { span, done, failures, failure, latencies } = await closedLoop(
-    (client, round) => (operation === "put" ? leader.put(key(client, round), value) : leader.get(key(client, round))),
-    {
-      outstanding,
-      seconds,
-      warmUpSeconds,
-      signal: context.signal,
-      onBegin: () => {
-        before = cpuSecondsOf(pids);
-      },
-      onEnd: () => {
-        after = cpuSecondsOf(pids);
-      },
-    },
-  );
-  const clientCpuSeconds = span.cpuSeconds;
-  const cpuSeconds = before === undefined || after === undefined ? undefined : clientCpuSeconds + after - before;
-  return { done, failures, failure, latencies, seconds: span.seconds, cpuSeconds, clientCpuSeconds };
+  const value = Buffer.alloc(contest.bytes, "x");
+  const revision = async () => Number((await leader.status()).header.revision);
+  await leader.put(KEY, value);
+  const before = await revision();
+  const isPut = contest.operation === "put";
+  const { responses, responseBytes, ...run } = await runH2load(context, contest, {
+    url: `http://${leader.address}/etcdserverpb.KV/${isPut ? "Put" : "Range"}`,
+    message: isPut ? encode("PutRequest", { key: KEY, value }) : encode("RangeRequest", { key: KEY }),
+    pids: processes.map(({ pid }) => pid),
+  });
+  // Every successful put increments the revision, and every successful read returns the value.
+  const atMost = isPut ? (await revision()) - before : Math.floor(responseBytes / contest.bytes);
+  if (atMost < responses) throw new Error(`at least ${responses - atMost} of ${responses} calls failed`);
+  return { ...run, failures: 0, failure: undefined };
 }
 
-/** Waits until a member leads and has accepted a write. */
+/** Waits until a member is leader and has accepted a write. */
 async function findLeader(
   { signal }: BenchContext,
   clients: readonly EtcdClient[],
@@ -118,5 +111,5 @@ async function findLeader(
     await sleep(50, undefined, { signal });
   }
   const output = (ended ?? processes[0])?.output() ?? "";
-  throw new Error(`etcd ${ended === undefined ? `has no leader after ${MAX_START_MS} ms` : "ended"}: ${output}`);
+  throw new Error(`etcd ${ended === undefined ? `has no leader after ${MAX_START_MS} ms` : "exited"}: ${output}`);
 }

@@ -6,11 +6,13 @@ import { isSource, ownModule, resolvePackage } from "../../../home.ts";
 import type { BenchContext } from "../bench.ts";
 import { measureEtcd } from "./etcd.ts";
 import { type EtcdClient, etcdClients } from "./etcd-client.ts";
+import { findH2load } from "./h2load.ts";
 import { type RivalProcess, startProcess } from "./process.ts";
 import type { Contest, ContestRun, Rival } from "./rival.ts";
 
 /** etcd's API as `flotilla etcd` serves it, to be compared with etcd itself. @throws CannotRun */
 export async function findFlotillaEtcd(): Promise<Rival> {
+  findH2load();
   const connect = await etcdClients();
   return {
     name: "flotilla etcd",
@@ -39,7 +41,7 @@ async function run(
   }
 }
 
-/** The addresses that the program prints when it has started; none when it ends before. */
+/** The addresses that the program prints once it has started; empty if it exits first. */
 async function hostsOf(server: RivalProcess, signal: AbortSignal): Promise<string[]> {
   let isOver = false;
   server.ended.then(() => {

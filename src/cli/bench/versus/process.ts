@@ -13,19 +13,19 @@ interface ProcessOptions {
 /** A running process of a rival. */
 export interface RivalProcess {
   readonly pid: number;
-  /** The last characters that it has printed. */
+  /** The tail of its output. */
   output(): string;
-  /** Resolves with the exit code when the process has ended; with null if a signal ended it or it did not start. */
+  /** Resolves with the exit code, or with null if the process was killed by a signal or failed to start. */
   readonly ended: Promise<number | null>;
   stop(): Promise<void>;
 }
 
 /** How many characters of its output are kept. */
 const MAX_OUTPUT = 4_000;
-/** How long a process may take to end before it is killed. */
+/** How long a process has to exit after SIGTERM before it gets SIGKILL. */
 const MAX_STOP_MS = 5_000;
 
-/** Starts a program. The end of its output is kept for error messages. */
+/** Starts a program. The tail of its output is kept for error messages. */
 export function startProcess(
   command: string,
   args: readonly string[],
@@ -67,7 +67,7 @@ export function startProcess(
   };
 }
 
-/** Finds a program in the PATH; undefined if it is not there. */
+/** Finds a program in the PATH; undefined if it is not found. */
 export function findProgram(name: string): string | undefined {
   return (process.env["PATH"] ?? "")
     .split(delimiter)
@@ -92,7 +92,7 @@ export function cpuSecondsOf(pids: readonly number[]): number | undefined {
   try {
     let ticks = 0;
     for (const pid of pids) {
-      // The program's name, in brackets, may contain spaces. The fields after it do not.
+      // The program's name, in parentheses, may contain spaces. The fields after it do not.
       const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)?.split(" ") ?? [];
       ticks += Number(fields[11]) + Number(fields[12]);
     }
@@ -102,7 +102,7 @@ export function cpuSecondsOf(pids: readonly number[]): number | undefined {
   }
 }
 
-/** Finds TCP ports of this machine that are free at the moment. */
+/** Finds local TCP ports that are currently free. */
 export async function freePorts(count: number): Promise<number[]> {
   const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
   await Promise.all(servers.map((server) => once(server, "listening")));

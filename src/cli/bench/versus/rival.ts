@@ -21,9 +21,9 @@ export interface ContestRun {
   /** The error of the first operation that failed. */
   readonly failure: string | undefined;
   readonly latencies: Latencies;
-  /** The CPU time of all processes of the run, the client's among them. Undefined where it is unknown. */
+  /** The CPU time of all processes of the run, including the client's. Undefined if unknown. */
   readonly cpuSeconds: number | undefined;
-  /** The part of it that the client used. Undefined where it is unknown. */
+  /** The client's part of `cpuSeconds`. Undefined if unknown. */
   readonly clientCpuSeconds: number | undefined;
 }
 
@@ -33,8 +33,8 @@ export interface Rival {
   readonly name: string;
   /** How its setup differs from that of flotilla. */
   readonly differs: string;
-  /** What it can be measured with. Default: everything. */
+  /** The operations that it supports. Default: all. */
   readonly operations?: readonly Operation[];
-  /** Starts a cluster in a folder of its own, runs the loop, and stops the cluster. */
+  /** Starts a cluster in a new folder, runs the loop, and stops the cluster. */
   run(context: BenchContext, contest: Contest): Promise<ContestRun>;
 }
