@@ -49,7 +49,7 @@ for (const { title, ...workload } of WORKLOADS) {
   }
 }
 
-/** Gives a read in the second half of the history the answer of a much earlier read of the same key. */
+/** Makes a read in the second half of the history return the result of a much earlier read of the same key. */
 function makeStale(history: ReturnType<typeof generateHistory>): void {
   const half = Math.floor(history.length / 2);
   for (let at = half; at < history.length; at++) {

@@ -72,7 +72,7 @@ try {
   await Promise.all(servers.map((server) => server.kill()));
 }
 
-/** @returns a cell for each server. After a failure a server sits out the row's other rounds. */
+/** @returns a cell for each server. A server that fails skips the row's remaining rounds. */
 async function measure(row: Row): Promise<Cell[]> {
   const cells = new Map<Server, Cell>(servers.map((server) => [server, unfilled.has(server) ? "fails to fill" : []]));
   for (let round = 1; round <= rounds; round++) {
@@ -89,7 +89,10 @@ async function measure(row: Row): Promise<Cell[]> {
   return [...cells.values()];
 }
 
-/** @returns the figure, or the reason for a failure. A server that fails is ended, so that it does not slow down the others. */
+/**
+ * @returns the figure, or the reason for a failure. A server that fails is killed, so that it does not slow down the
+ * others.
+ */
 async function trial(row: Row, server: Server): Promise<number | string> {
   try {
     await limited(prepare(row, server)).catch((error: Error) => {

@@ -6,7 +6,7 @@ import { encode } from "../src/etcd/proto/protobuf.ts";
 import { EtcdClient, type Reply } from "../test/etcd/client.ts";
 
 /*
- * Measures the etcd that listens at a URL, be it flotilla's or etcd itself. The calls are made by h2load, of Debian's package
+ * Measures the etcd that listens at a URL, either flotilla's or etcd itself. The calls are made by h2load, from Debian's package
  * nghttp2-client, since a client in Node.js takes longer for a call than the server.
  *
  *     npx tsx bench/etcd.ts http://127.0.0.1:2379
@@ -17,7 +17,7 @@ const OUTSTANDING = [
   { connections: 10, streams: 100 },
 ];
 const SECONDS = 4;
-/** V8 compiles for so many seconds. */
+/** Seconds of warm-up for V8's optimizer. */
 const WARM_UP = 8;
 const WATCHERS = 1_000;
 const WATCH_STREAMS = 10;
@@ -33,7 +33,7 @@ const CALLS = {
   "renew a lease": ["Lease/LeaseKeepAlive", encode("LeaseKeepAliveRequest", { ID: BigInt(ID) })],
 } as const;
 
-/** Makes the same call again and again. @returns how many were made each second, with each number of outstanding calls. */
+/** Repeats one call. @returns the calls per second at each level of concurrency. */
 function measure(method: string, message: Uint8Array): string[] {
   const folder = mkdtempSync(join(tmpdir(), "flotilla-bench-"));
   const body = join(folder, "body");
@@ -44,12 +44,12 @@ function measure(method: string, message: Uint8Array): string[] {
     return OUTSTANDING.map(({ connections, streams }) => {
       const load = ["-t1", `-c${connections}`, `-m${streams}`, `-D${SECONDS}`, `--warm-up-time=${WARM_UP}`, "-d", body];
       const headers = ["-H", "content-type: application/grpc", "-H", "te: trailers"];
-      const said = execFileSync("h2load", [...load, ...headers, `${host}/etcdserverpb.${method}`], {
+      const output = execFileSync("h2load", [...load, ...headers, `${host}/etcdserverpb.${method}`], {
         encoding: "utf8",
       });
-      const [, rate] = /finished in .*?, ([\d.]+) req\/s/.exec(said) ?? [];
-      const [, failed] = /(\d+) failed/.exec(said) ?? [];
-      if (rate === undefined || failed !== "0") throw new Error(`h2load: ${said}`);
+      const [, rate] = /finished in .*?, ([\d.]+) req\/s/.exec(output) ?? [];
+      const [, failed] = /(\d+) failed/.exec(output) ?? [];
+      if (rate === undefined || failed !== "0") throw new Error(`h2load: ${output}`);
       return Math.round(Number(rate)).toLocaleString("en");
     });
   } finally {
@@ -57,7 +57,7 @@ function measure(method: string, message: Uint8Array): string[] {
   }
 }
 
-/** @returns the median time in ms until a thousand watchers of a key know of a put. */
+/** @returns the median time in ms until a thousand watchers of a key have received a put. */
 async function watch(): Promise<number> {
   const streams = Array.from({ length: WATCH_STREAMS }, () => client.stream("Watch", "Watch"));
   for (const stream of streams) {
@@ -67,14 +67,14 @@ async function watch(): Promise<number> {
   }
   const latencies: number[] = [];
   const begin = performance.now();
-  // The first puts are for Node and Go to get warm.
+  // The first puts warm up Node and Go.
   for (let round = 0; performance.now() - begin < 2 * SECONDS * 1_000; round++) {
     const from = performance.now();
-    const told = streams.map(async (stream) => {
+    const received = streams.map(async (stream) => {
       for (let events = 0; events < WATCHERS / WATCH_STREAMS; )
         events += ((await stream.next()) as Reply).events.length;
     });
-    await Promise.all([client.put("watched", String(round)), ...told]);
+    await Promise.all([client.put("watched", String(round)), ...received]);
     if (from - begin > SECONDS * 1_000) latencies.push(performance.now() - from);
   }
   for (const stream of streams) stream.end();
@@ -86,5 +86,5 @@ console.log("calls a second, with 1, 64 and 1,000 outstanding");
 for (const [name, [method, message]] of Object.entries(CALLS)) {
   console.log(`${name}: ${measure(method, message).join(", ")}`);
 }
-console.log(`${WATCHERS} watchers of a key know of a put after ${(await watch()).toFixed(1)} ms (median)`);
+console.log(`${WATCHERS} watchers of a key receive a put after ${(await watch()).toFixed(1)} ms (median)`);
 client.close();

@@ -9,7 +9,7 @@ export interface Workload {
   readonly operations: number;
   readonly keys: number;
   readonly clients: number;
-  /** The part of the calls that get no answer, 0 to 1. Half of them take effect, some of these much later. */
+  /** The fraction of calls that get no response, 0 to 1. Half of them take effect, some much later. */
   readonly unknown: number;
   /** Whether some of the puts name the version that they replace, and some of the reads return the version. */
   readonly versions?: boolean;
@@ -40,8 +40,8 @@ const VERSIONED: readonly KeyValueInput["op"][] = [
 type Call = { client: number; call: number; effect: number; end: number; isUnknown: boolean };
 
 /**
- * Generates a history. Each client makes one call after the other, with a short pause after each answer. A call lasts
- * 0.5 to 5 ms, and one in a hundred up to 100 ms. It takes effect at a random moment in that time.
+ * Generates a history. Each client makes sequential calls, with a short pause after each response. A call lasts 0.5 to
+ * 5 ms, and one in a hundred up to 100 ms. It takes effect at a random moment in that time.
  */
 export function generateHistory(workload: Workload): Operation<KeyValueInput, unknown>[] {
   const random = seededRandom(workload.seed);

@@ -47,7 +47,7 @@ for (let round = 1; round <= options.rounds; round++) {
 const method = `Rounds: ${options.rounds}, each ${options.seconds} s after ${options.warmUpSeconds} s of warm-up.`;
 console.log([results.table(contestants.map(({ name }) => name)), `${method} ${machine}`, ...notes].join("\n\n"));
 
-/** A trial that fails is noted, and the others go on. */
+/** A failed trial is recorded, and the others continue. */
 async function runTrial(round: number, name: string, benchCase: Case, contestant: Contestant): Promise<void> {
   const { execArgv, warmUpSeconds, seconds } = options;
   const label = `Round ${round}, ${name}, ${contestant.name}`;

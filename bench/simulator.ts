@@ -4,7 +4,7 @@ import { DEFAULT_LIMITS } from "../src/raft/options.ts";
 import { drawPlan, type Plan } from "../src/testing/simulator/plan.ts";
 import { runPlan } from "../src/testing/simulator/run.ts";
 
-// Measures how many seconds of virtual time the simulator plays in a second of CPU time: in one thread, with all
+// Measures how many seconds of virtual time the simulator runs in a second of CPU time: in one thread, with all
 // checks, for five peers with the default timing, their faults, and 20 commands a second. The CPU time is that of the
 // whole process, with the threads that compile and collect garbage. Compiled code is a little faster (`npm run build`,
 // and dist/ in place of src/).
@@ -15,7 +15,7 @@ const { values } = parseArgs({
   options: {
     seeds: { type: "string", default: "80" },
     for: { type: "string", default: "60000" },
-    /** The number of seeds that are played first and not counted, while Node compiles the code. */
+    /** The number of warm-up seeds, which are not counted. */
     warm: { type: "string", default: "20" },
   },
 });

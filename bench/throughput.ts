@@ -1,7 +1,7 @@
 import { runAlone } from "./run.ts";
 
 /*
- * Measures how many commands a second a cluster carries out. Each client has one command outstanding. The clients are
+ * Measures how many commands a second a cluster applies. Each client has one command outstanding. The clients are
  * promises in one thread, as in an app, and the table also shows how much CPU time they take.
  *
  *     npx tsx bench/throughput.ts --peers 3 --outstanding 1,64,1000,4000 --bytes 256 --durability disk --runs 5

@@ -3,13 +3,13 @@ import { restore, Supervisor } from "flotilla";
 const supervisor = await Supervisor.start({ directory: "./data" });
 try {
   await supervisor.propose({ op: "put", key: "greeting", value: "hello" });
-  // Writes the whole cluster to one file. The cluster goes on meanwhile.
+  // Writes the whole cluster to one file. The cluster keeps running.
   await supervisor.backup("./monday.backup");
 } finally {
   await supervisor.stop();
 }
 
-// Makes a new cluster from the file, here with five peers.
+// Creates a new cluster from the file, here with five peers.
 const { peers } = await restore("./monday.backup", "./restored", { peers: 5 });
 const restored = await Supervisor.start({ directory: "./restored", peers });
 try {

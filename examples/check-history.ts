@@ -11,12 +11,12 @@ import {
 const supervisor = await Supervisor.start({ peers: 3 });
 const history = new History<KeyValueInput, unknown>();
 
-/** Appends to a key and reads it, again and again, and records every call. */
+/** Appends to a key and reads it in a loop, and records every call. */
 async function client(name: string): Promise<void> {
   for (let turn = 0; turn < 20; turn++) {
     const append: KeyValueInput = { op: "append", key: "k", value: `${name}${turn} ` };
     const get: KeyValueInput = { op: "get", key: "k" };
-    // `record` notes a call that rejects, too: as failed, or as of unknown outcome. So the error may be ignored here.
+    // `record` also records a call that rejects, as failed or as indeterminate, so the error can be ignored here.
     await history.record(name, append, async () => (await supervisor.propose(append)).result).catch(() => {});
     await history.record(name, get, () => supervisor.query(get)).catch(() => {});
   }

@@ -24,7 +24,7 @@ export default class Counter implements StateMachine<Command, number, "total", n
     return new TextEncoder().encode(String(this.#total));
   }
 
-  /** Replaces the state by that of a snapshot. The bytes are the same, but may be cut into other chunks. */
+  /** Replaces the state with a snapshot's. The bytes are the same, but may be chunked differently. */
   restore(chunks: Iterable<Uint8Array>): void {
     this.#total = Number(new TextDecoder().decode(Buffer.concat([...chunks])));
   }

@@ -1,7 +1,7 @@
 import { Etcd3 } from "etcd3";
 import { startEtcd } from "flotilla/etcd";
 
-// An etcd of three members, in this process. The client is the npm package etcd3, and knows nothing of flotilla.
+// A three-member etcd cluster in this process. The client is the npm package etcd3, and knows nothing of flotilla.
 const etcd = await startEtcd({ peers: 3 });
 const leader = await etcd.leader();
 const others = etcd.supervisor.peers.filter((peer) => peer !== leader);

@@ -1,11 +1,11 @@
-/** Locks that end by themselves. Each has a token, which is greater than those of all locks before. */
+/** Locks that expire. Each has a fencing token, which is greater than all earlier ones. */
 export default class FencedLock {
   locks = new Map<string, { readonly token: number; readonly until: number }>();
   lastToken = 0;
 
   /**
-   * Takes the lock, or returns undefined if somebody has it. Send the token along with everything that you do under the lock, and let
-   * the receiver refuse a token that is lower than one it has seen: a holder that slept does not know that its lock has ended.
+   * Takes the lock, or returns undefined if it is held. Send the token along with everything that you do under the lock, and let
+   * the receiver refuse a token that is lower than one it has seen: a holder that was paused does not know that its lock has expired.
    */
   acquire(name: string, forMs: number): number | undefined {
     const now = Date.now();
@@ -15,7 +15,7 @@ export default class FencedLock {
     return this.lastToken;
   }
 
-  /** Keeps the lock for longer. Returns false if it has ended. */
+  /** Extends the lock. Returns false if it has expired. */
   renew(name: string, token: number, forMs: number): boolean {
     const lock = this.locks.get(name);
     if (lock?.token !== token || lock.until <= Date.now()) return false;

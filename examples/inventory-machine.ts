@@ -3,14 +3,14 @@ import type { ApplyContext, StateMachine } from "flotilla";
 export type Command = { readonly op: "receive" | "ship"; readonly item: string; readonly count: number };
 export type Query = { readonly item: string };
 
-/** How many of an item there are. These objects are never changed, only replaced, so a snapshot may share them. */
+/** The stock of an item. These objects are never changed, only replaced, so a snapshot may share them. */
 interface Stock {
   readonly item: string;
   readonly count: number;
   readonly changedAt: number;
 }
 
-/** A warehouse. It goes on applying commands while its snapshot is encoded, piece by piece. */
+/** A warehouse. It keeps applying commands while its snapshot is encoded, piece by piece. */
 export default class Inventory implements StateMachine<Command, number, Query, number> {
   /** The version of the snapshot format. Raise it when you change the format. */
   readonly version = 1;

@@ -1,9 +1,9 @@
 import { emit } from "flotilla";
 
-/** A job as a worker gets it. `lease` proves that the worker still has it. */
+/** A job as a worker gets it. `lease` proves that the worker still holds it. */
 export type Job = { readonly id: number; readonly task: string; readonly lease: number };
 
-/** Jobs that are each done once, by a worker that has a lease. If the lease ends before, another worker gets the job. */
+/** Jobs that are each done once, by a worker that holds a lease. If the lease expires first, another worker gets the job. */
 export default class JobQueue {
   jobs = new Map<number, { task: string; lease: number; until: number }>();
   lastId = 0;
@@ -15,7 +15,7 @@ export default class JobQueue {
     return id;
   }
 
-  /** Takes the first job that nobody works on. */
+  /** Takes the first job that is not leased. */
   take(leaseMs: number): Job | undefined {
     for (const [id, job] of this.jobs) {
       if (job.until > Date.now()) continue;
@@ -25,7 +25,7 @@ export default class JobQueue {
     return undefined;
   }
 
-  /** Ends a job. Returns false if the lease ended before, and another worker has the job. */
+  /** Completes a job. Returns false if the lease has expired and another worker has the job. */
   finish({ id, lease }: Job): boolean {
     return this.jobs.get(id)?.lease === lease && this.jobs.delete(id);
   }

@@ -12,14 +12,14 @@ try {
   const puts = await Promise.all([kv.put("stock/apples", 9, { version }), kv.put("stock/apples", 8, { version })]);
   console.log(`of two, ${puts.filter(({ ok }) => ok).length} sold apples`);
 
-  // The leader is killed while it has a command. The client sends it again, and it takes effect exactly once.
+  // The leader is killed with a command in flight. The client retries it, and it takes effect exactly once.
   const leader = await supervisor.leader();
   const appended = kv.append("log", "sold ", { timeoutMs: 30_000 });
   await leader.crash();
   await appended;
   console.log(`the log says: ${(await kv.get("log", { timeoutMs: 30_000 }))?.value}`);
 
-  // A transaction carries out all of its commands or none.
+  // A transaction applies all of its commands or none.
   const before = kv.lastSeen;
   await kv.txn([
     { op: "put", key: "stock/pears", value: 5 },

@@ -11,7 +11,7 @@ try {
   const leader = await cluster.checkOneLeader();
   await cluster.one({ op: "put", key: "a", value: 2 }, 4);
 
-  // The old leader may take a command before it hears of the new one, and then lose it. `retry` proposes it again.
+  // The old leader may accept a command before it learns of the new one, and then lose it. `retry` proposes it again.
   await cluster.connect(old.id);
   await cluster.one({ op: "put", key: "a", value: 3 }, 5, { retry: true });
 

@@ -20,7 +20,7 @@ export default class Ledger implements DurableStateMachine<Command, number, stri
     return add(from, -amount);
   }
 
-  /** Answers with the balances of all accounts whose names begin with `prefix`. */
+  /** Returns the balances of all accounts whose names begin with `prefix`. */
   query(prefix: string, state: StateReader): unknown {
     return Object.fromEntries(state.entries({ prefix }));
   }

@@ -1,6 +1,6 @@
 import { Supervisor } from "flotilla";
 
-// Shows each step of one command. With `trace: "applied"`, events tell which entries each peer has applied.
+// Shows each step of one command. With `trace: "applied"`, events report which entries each peer has applied.
 const supervisor = await Supervisor.start({ peers: 3, trace: "applied" });
 try {
   const events = supervisor.events();

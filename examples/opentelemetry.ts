@@ -30,7 +30,7 @@ async function exportCountersAndGauges(meter: Meter, supervisor: Supervisor): Pr
 }
 
 /**
- * Exports how long commands take. OpenTelemetry makes its histograms from single measurements, so these come from flotilla's
+ * Exports how long commands take. OpenTelemetry builds its histograms from individual measurements, so these come from flotilla's
  * diagnostics channel and not from `supervisor.metrics()`.
  */
 function exportDurations(meter: Meter): void {

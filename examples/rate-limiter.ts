@@ -4,10 +4,10 @@ const EVERY_MS = 1_000;
 
 /** Limits how often each client may do something. */
 export default class RateLimiter {
-  /** Until when each client has used up its requests. The client that asked least recently comes first. */
+  /** Until when each client has used up its requests. The least recently seen client comes first. */
   used = new Map<string, number>();
 
-  /** Takes a request. Returns 0 if it is allowed, or how many milliseconds the client has to wait. */
+  /** Counts a request. Returns 0 if it is allowed, or how many milliseconds the client has to wait. */
   take(client: string): number {
     const now = Date.now();
     const until = Math.max(now, this.used.get(client) ?? 0) + EVERY_MS;

@@ -1,4 +1,4 @@
-/** A shop that never sells what it has not got. */
+/** A shop that never sells more than it has in stock. */
 export default class ShoppingCart {
   stock = new Map<string, number>();
   carts = new Map<string, Map<string, number>>();

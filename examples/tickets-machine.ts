@@ -6,7 +6,7 @@ export type Command =
   | { readonly op: "close"; readonly number: number };
 export type Query = { readonly number: number };
 
-/** Tickets, numbered from 1 in the order in which they are opened. It has a bug: it may give a number twice. */
+/** Tickets, numbered from 1 in the order in which they are opened. It has a bug: it may issue a number twice. */
 export default class Tickets implements StateMachine<Command, number, Query, string | undefined> {
   #titles = new Map<number, string>();
   #lastNumber = 0;
@@ -33,7 +33,7 @@ export default class Tickets implements StateMachine<Command, number, Query, str
   }
 }
 
-/** What the clients of a simulation do. All chance must come from `random`, so that a seed can be played again. */
+/** What the clients of a simulation do. All randomness must come from `random`, so that a seed can be replayed. */
 export const simulation: Workload = {
   command(random, count): Command {
     if (random() < 0.5) return { op: "open", title: `ticket ${count}` };

@@ -23,7 +23,7 @@ const FULL_SIZE = 100_000;
 const keyOf = (number: number) => `/registry/pods/${String(number).padStart(8, "0")}`;
 const format = (number: number) => number.toLocaleString("en");
 
-/** Puts the first `keys` keys, with values of 1 KB. */
+/** Puts the first `keys` keys, with 1 KB values. */
 export function fill(client: Client, keys: number): Promise<void> {
   return repeat(Math.ceil(keys / PUTS_A_TXN), 8, (txn) => {
     const first = txn * PUTS_A_TXN;
@@ -34,7 +34,10 @@ export function fill(client: Client, keys: number): Promise<void> {
   });
 }
 
-/** The rows for a store of so many keys. Those that write come last, so that the others find the store as it was filled. */
+/**
+ * The rows for a store of the given size. Those that write come last, so that the others see the store as it was
+ * filled.
+ */
 export function rowsOf(keys: number): Row[] {
   const scaled = (full: number) => Math.ceil(full * Math.min(1, keys / FULL_SIZE));
   const put = encode("PutRequest", { key: "small", value: VALUE.subarray(0, 100) });
@@ -54,7 +57,7 @@ function restart(name: string, label: string, verify?: "ends"): Row {
   return { name, label, prepare: (server) => server.stop(), measure: (server) => timed(() => server.start(verify)) };
 }
 
-/** Lists all keys as Kubernetes does, and again until `leastMs` have passed, since /proc counts in steps of 10 ms. */
+/** Lists all keys as Kubernetes does, repeating for at least `leastMs`, since /proc counts in steps of 10 ms. */
 function paging(keys: number, leastMs: number): Row {
   const measure = async (server: Server) => {
     const revision = await server.client.revision();
@@ -78,7 +81,9 @@ function largeRange(keys: number): Row {
   return { name: "large-range", label: `a range of ${format(keys / 1_000)} MB, ms`, measure };
 }
 
-/** Repeats a call for `ms`, after a warm-up of the same length. The rate depends on this client too, the CPU time hardly. */
+/**
+ * Repeats a call for `ms`, after a warm-up of the same length. This client affects the rate, but hardly the CPU time.
+ */
 function smallCalls(name: string, method: string, request: Uint8Array, ms: number): Row[] {
   const load = async (server: Server) => {
     let calls = 0;
@@ -99,7 +104,7 @@ function smallCalls(name: string, method: string, request: Uint8Array, ms: numbe
   return [row("rate", "calls a second"), row("cpu", "µs of CPU time each")];
 }
 
-/** Each watcher has a key of its own, and the revisions are puts of 1 KB to these keys in rotation. */
+/** Each watcher watches a different key, and the revisions are 1 KB puts to these keys in rotation. */
 function lateWatchers(watchers: number, revisions: number): Row {
   const watched = (number: number) => `/watched/${number % watchers}`;
   const prepare = ({ client }: Server) =>
@@ -122,7 +127,7 @@ function lateWatchers(watchers: number, revisions: number): Row {
   return { name: "watchers", label, prepare, measure };
 }
 
-/** From the request until it is answered and a watcher has all events. */
+/** The time from the request until it has completed and a watcher has received all events. */
 function watchedDelete(keys: number): Row {
   const deleted = { key: keyOf(0), range_end: keyOf(keys) };
   const measure = async ({ client }: Server) => {

@@ -21,7 +21,7 @@ const etcd = await startEtcd(JSON.parse(process.argv[2]));
 process.once("SIGTERM", () => etcd.stop());
 `;
 
-/** One member in a process of its own. Its data outlasts a restart. */
+/** One member in a separate process. Its data survives a restart. */
 export class Server {
   readonly contestant: Contestant;
   readonly #folder: string;
@@ -84,7 +84,7 @@ export class Server {
     await running.ended;
   }
 
-  /** Ends the process within seconds, in whatever state it is. Calls in progress fail. */
+  /** Terminates the process within seconds, whatever its state. Calls in flight fail. */
   async kill(): Promise<void> {
     this.#disconnect();
     await this.#process?.stop();

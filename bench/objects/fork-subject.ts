@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { FlotillaSubject, Setup } from "./subject.ts";
 import type { Request } from "./subject-process.ts";
 
-/** A contestant in a process of its own. Make one request at a time. Disposing of it ends the process. */
+/** A contestant in a separate process. Make one request at a time. Disposing of it terminates the process. */
 export interface ForkedSubject extends FlotillaSubject, AsyncDisposable {
   /** Sends SIGKILL. A request in flight rejects. */
   kill(): void;

@@ -4,7 +4,7 @@ import { type ForkedSubject, forkSubject } from "./fork-subject.ts";
 import type { LoadResult } from "./load.ts";
 import { BUILDS, type Case, type Figures, type Trial } from "./trial.ts";
 
-// Hosts, each in a process of its own, write to one object on an etcd of three members.
+// Hosts, each in a separate process, write to one object on a three-member etcd cluster.
 
 const ITEMS = 1_000;
 const ON_ETCD = { contestants: BUILDS, skipped: hasEtcd ? undefined : "etcd is not in the PATH" };
@@ -46,7 +46,7 @@ export function killedHost(outstanding: number): Case {
   };
 }
 
-/** Starts a fresh etcd and its hosts, warms them up, and ends all of them after `use`. */
+/** Starts a fresh etcd and its hosts, warms them up, and stops them all after `use`. */
 async function withHosts<Result>(
   trial: Trial,
   count: number,

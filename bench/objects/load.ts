@@ -11,7 +11,7 @@ export interface LoadResult {
 }
 
 /**
- * Runs a closed loop, and rejects as soon as a call does. It uses no timer and nothing of Node, since it also runs in
+ * Runs a closed loop, and rejects as soon as a call does. It uses no timers and no Node APIs, since it also runs in
  * workerd, and since calls without I/O can starve timers.
  */
 export async function runLoad(call: () => Promise<unknown>, { outstanding, seconds }: Load): Promise<LoadResult> {

@@ -9,10 +9,10 @@ acknowledged before it began. With "-" as the file it goes to stdout, for exampl
   flotilla backup ./data - | zstd > data.backup.zst
 
 Options:
-  --overwrite  replaces a file that is there, after the backup is complete
+  --overwrite  replaces an existing file once the backup is complete
   --help       this text
 
-Exit codes: 0 the backup is complete, 1 it failed and there is none, 2 wrong usage, 130 interrupted.
+Exit codes: 0 the backup is complete, 1 it failed and no backup was written, 2 wrong usage, 130 interrupted.
 `;
 
 /** The subcommand `backup`. @returns the exit code. @throws UsageError; RaftError as the function `backup` does. */

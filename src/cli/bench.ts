@@ -12,14 +12,15 @@ import { parseWithArguments, UsageError } from "./usage.ts";
 
 const HELP = `flotilla bench [name...]: measures flotilla and the limits of this machine
 
-Without a name all benchmarks run, which takes hours, or minutes with --quick. Lists have commas: --outstanding 1,64.
+Without a name all benchmarks run, which takes hours, or minutes with --quick.
+Lists are comma-separated: --outstanding 1,64.
 
 Options:
   --quick            smaller sizes and a single run of each: for a first look, not for results
   --json <file>      writes all results to a file
-  --report <folder>  draws the results: index.html, which needs no other file, each chart as SVG, and results.json
+  --report <folder>  draws the results: a self-contained index.html, each chart as SVG, and results.json
   --from <file>      runs nothing, and draws the results that --json wrote earlier; needs --report
-  --directory <path> the folder for the stores (default: where temporary files are, if that is on a disk)
+  --directory <path> the folder for the stores (default: the temporary directory, if it is on a disk)
   --help             this text
 
 Benchmarks and their options, with the default and, if it differs, the default with --quick:
@@ -58,10 +59,11 @@ export async function bench(args: string[]): Promise<number> {
     return 0;
   }
   if (from !== undefined) {
-    if (report === undefined) throw new UsageError("--from: --report is missing, which says where to draw it");
+    if (report === undefined) throw new UsageError("--from: --report is missing, which names the output folder");
     const others = Object.entries({ ...values, from: undefined, report: undefined });
     const ignored = [...positionals, ...others.flatMap(([name, value]) => (value ? [`--${name}`] : []))];
-    if (ignored.length > 0) throw new UsageError(`--from runs nothing: it goes with --report alone, not ${ignored[0]}`);
+    if (ignored.length > 0)
+      throw new UsageError(`--from runs nothing: it can only be combined with --report, not ${ignored[0]}`);
     const document = await readDocument(from);
     await prepareReport(report);
     await writeReport(report, document);
@@ -75,7 +77,7 @@ export async function bench(args: string[]): Promise<number> {
   }
   for (const name of Object.keys(given)) {
     if (benches.some(({ options }) => Object.hasOwn(options, name))) continue;
-    throw new UsageError(`--${name} is no option of ${benches.map((one) => one.name).join(", ")}`);
+    throw new UsageError(`--${name} is not an option of ${benches.map((one) => one.name).join(", ")}`);
   }
   if (json !== undefined) await prepareFile("--json", json);
   if (report !== undefined) await prepareReport(report);
@@ -100,7 +102,7 @@ export async function bench(args: string[]): Promise<number> {
   }
 }
 
-/** Checks that the report can be written, before hours are spent on measuring. @throws UsageError */
+/** Checks that the report can be written before hours are spent measuring. @throws UsageError */
 async function prepareReport(folder: string): Promise<void> {
   try {
     await mkdir(folder, { recursive: true });
@@ -130,7 +132,7 @@ async function writeReport(folder: string, document: BenchDocument): Promise<voi
   process.stdout.write(`${join(folder, "index.html")}\n`);
 }
 
-/** Reads what --json wrote. @throws UsageError when the file holds something else. */
+/** Reads a file written by --json. @throws UsageError if it contains anything else. */
 async function readDocument(file: string): Promise<BenchDocument> {
   let document: unknown;
   try {
@@ -142,7 +144,7 @@ async function readDocument(file: string): Promise<BenchDocument> {
   return document;
 }
 
-/** Whether a value has the form of a document. The file may come from another program. */
+/** Whether a value has the shape of a document. The file may come from another program. */
 function isDocument(value: unknown): value is BenchDocument {
   if (typeof value !== "object" || value === null) return false;
   const { format, machine, results, skipped } = value as Partial<Record<keyof BenchDocument, unknown>>;
@@ -150,7 +152,7 @@ function isDocument(value: unknown): value is BenchDocument {
   return format === 1 && isMachine && Array.isArray(results) && Array.isArray(skipped);
 }
 
-/** The benchmarks with these names; all without names. @throws UsageError for an unknown name. */
+/** The benchmarks with these names, or all if there are no names. @throws UsageError for an unknown name. */
 function select(names: readonly string[]): readonly Bench[] {
   if (names.length === 0) return BENCHES;
   for (const name of names) {

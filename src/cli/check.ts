@@ -14,7 +14,7 @@ import { parseNumber, parseWithArguments, UsageError } from "./usage.ts";
 
 const HELP = `flotilla check <history>: checks whether a history of a key-value map is linearizable
 
-The file has a JSON object for each call, one on each line or all in an array. "-" reads from stdin:
+The file has a JSON object for each call, one per line or all in an array. "-" reads from stdin:
   {"client":1,"op":"put","key":"k","value":"v","call":100,"return":250,"outcome":"ok"}
 The ops are put, get, append, delete, cas and set.
 It also reads Jepsen's files history.edn, history.txt and log, if they are about registers: read, write and cas,
@@ -24,7 +24,7 @@ The first line of the output is one word: ok, illegal or undecided.
 
 Options:
   --html <file>  draws the operations that are illegal, and those around them
-  --timeout <s>  ends the check as undecided after this number of seconds (default: no limit)
+  --timeout <s>  stops with the verdict undecided after this many seconds (default: no limit)
   --json         prints the whole result as one JSON document after the first line
   --help         this text
 
@@ -69,14 +69,14 @@ async function checkFile(args: string[]): Promise<number> {
   const interrupt = listenForInterrupt();
   try {
     const { operations, isTimed } = readHistory(await readInput(file, interrupt.signal));
-    if (operations.length === 0) process.stderr.write("flotilla check: there is no operation in it\n");
+    if (operations.length === 0) process.stderr.write("flotilla check: the history has no operations\n");
     const result = await checkLinearizable(operations, keyValueModel, { ...limit, signal: interrupt.signal });
     process.stdout.write(`${result.verdict}\n${values.json ? `${toJsonText(result, 2)}\n` : inText(result)}`);
     if (values.html !== undefined && result.verdict === "illegal") {
       await writeFile(values.html, drawHistory(result.violations, keyValueModel));
     }
     if (!isTimed && result.verdict === "illegal") {
-      process.stderr.write("flotilla check: the file has no times: what is given in ns are numbers of lines\n");
+      process.stderr.write("flotilla check: the file has no timestamps: the values shown in ns are line numbers\n");
     }
     return EXIT_CODES[result.verdict];
   } catch (error) {
@@ -94,7 +94,11 @@ function inText(result: Result): string {
     case "illegal":
       return `${counts}\n${result.violations.map((violation) => explain(violation, keyValueModel)).join("\n")}`;
     case "undecided": {
-      const reasons = { time: "the time was up", steps: "the steps were used up", memory: "it takes too much memory" };
+      const reasons = {
+        time: "the time limit was reached",
+        steps: "the step limit was reached",
+        memory: "the memory limit was reached",
+      };
       return counts + result.undecided.map(({ partition, reason }) => `${partition}: ${reasons[reason]}\n`).join("");
     }
     default:

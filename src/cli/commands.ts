@@ -8,10 +8,10 @@ interface Command {
   readonly run: (args: string[]) => Promise<number>;
 }
 
-// The code of a command is loaded only when the command runs, so that `--help` is quick.
+// Commands are loaded lazily, so that `--help` is fast.
 const COMMANDS: Readonly<Record<string, Command>> = {
   demo: {
-    summary: "runs five durable peers under load and faults, and checks that they keep all promises",
+    summary: "runs five durable peers under load and faults, and checks all guarantees",
     run: async (args) => (await import("./demo.ts")).demo(args),
   },
   lab: {
@@ -23,7 +23,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     run: async (args) => (await import("./etcd.ts")).etcd(args),
   },
   simulate: {
-    summary: "plays clusters with faults in virtual time, and checks every property of Raft",
+    summary: "simulates clusters with faults in virtual time, and checks every property of Raft",
     run: async (args) => (await import("./simulate.ts")).simulateSeeds(args),
   },
   bench: {
@@ -43,7 +43,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     run: async (args) => (await import("./backup.ts")).backup(args),
   },
   restore: {
-    summary: "makes a new cluster from a backup or from a snapshot of etcd",
+    summary: "creates a new cluster from a backup or from a snapshot of etcd",
     run: async (args) => (await import("./restore.ts")).restore(args),
   },
   move: {
@@ -51,7 +51,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     run: async (args) => (await import("./move.ts")).move(args),
   },
   rebuild: {
-    summary: "makes new stores for peers that have lost theirs; the cluster must be stopped",
+    summary: "creates new stores for peers that have lost theirs; the cluster must be stopped",
     run: async (args) => (await import("./rebuild.ts")).rebuild(args),
   },
 };
@@ -69,7 +69,7 @@ Options:
   --help     this text; after a command, the options of that command
   --version  the version
 
-Exit codes: 0 success, 1 failure, 2 wrong usage, 130 interrupted; check has others.
+Exit codes: 0 success, 1 failure, 2 wrong usage, 130 interrupted; check has different ones.
 `;
 
 /**

@@ -9,17 +9,17 @@ import { lineView, liveView, type View } from "./demo/view.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { parseInteger, parseNumber, parseOptions } from "./usage.ts";
 
-const HELP = `flotilla demo: runs five durable peers under load and faults, and checks that they keep all promises
+const HELP = `flotilla demo: runs five durable peers under load and faults, and checks all guarantees
 
 Options:
   --seconds <n>      how long the faults last, in seconds (default 15)
   --clients <n>      number of clients, each with one command at a time (default 8)
-  --seed <n>         decides which peers and messages the faults hit (default 1); threads keep their own time
+  --seed <n>         decides which peers and messages the faults hit (default 1); thread timing still varies
   --directory <path> the cluster's directory, which is kept (default: a temporary one, removed at the end)
   --page             shows the cluster in a browser, live, and lets you inject faults by hand
   --help             this text
 
-Exit codes: 0 all promises were kept, 1 one was broken, 2 wrong usage, 130 interrupted.
+Exit codes: 0 all guarantees held, 1 one was violated, 2 wrong usage, 130 interrupted.
 `;
 
 /** The subcommand `demo`. @returns the exit code. @throws UsageError */
@@ -47,7 +47,7 @@ export async function demo(args: string[]): Promise<number> {
     return listening;
   };
   let interrupt = listen();
-  /** Lasts until the user interrupts, which then ends the viewing and not the demo. */
+  /** Resolves on the next interrupt, which ends only the interactive phase, not the demo. */
   const viewing = async () => {
     interrupt.release();
     const enough = listenForInterrupt();

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { parse } from "yaml";
 import { UsageError } from "./usage.ts";
 
-/** The sections of the file, and what the names of their flags begin with. */
+/** The sections of the file, and the prefixes of their flags. */
 const SECTIONS = new Map([
   ["client-transport-security", ""],
   ["peer-transport-security", "peer-"],
@@ -11,19 +11,18 @@ const SECTIONS = new Map([
 /** The flags of the first section. etcd ignores them outside it. */
 const CLIENT_SECURITY = ["cert-file", "key-file", "client-cert-auth", "trusted-ca-file"];
 
-/** The file has durations as nanoseconds too. */
+/** In the file, a duration may also be a number of nanoseconds. */
 const DURATION = /watch-progress-notify-interval$/;
 
 /**
  * Reads etcd's configuration file: YAML or JSON, in UTF-8 or, with a byte order mark, UTF-16.
- * @returns the values as the command line would have them, by the names of the flags. Empty values and zeros, which stand for the
- * defaults, are left out.
- * @throws UsageError when the file cannot be read, or is no such configuration.
+ * @returns the values in command-line form, by flag name. Empty values and zeros mean the default, and are omitted.
+ * @throws UsageError if the file cannot be read or is not a valid configuration.
  */
 export function readConfigFile(file: string): Map<string, string> {
   try {
     const flags = new Map<string, string>();
-    // With this schema all scalars stay text, so a name such as 007 or a large number is not changed.
+    // With this schema all scalars stay strings, so a name such as 007 or a large number is preserved.
     const root: unknown = parse(decodeText(readFileSync(file)), { schema: "failsafe", merge: true, uniqueKeys: false });
     for (const [name, value] of settingsOf(root)) {
       const text = textOf(name, value);

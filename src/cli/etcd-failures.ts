@@ -7,7 +7,7 @@ export function report(message: string): void {
   process.stderr.write(`flotilla etcd: ${message}\n`);
 }
 
-/** Reports members that crash or fail, with the causes. It is a logger so that it also sees those that fail during the start. */
+/** Reports members that crash or fail, with the causes. As a logger, it also sees failures during startup. */
 export const failureLogger: Logger = { debug() {}, info() {}, warn: reportWithCauses, error: reportWithCauses };
 
 function reportWithCauses(message: string, fields: { readonly error?: Error } = {}): void {
@@ -15,13 +15,13 @@ function reportWithCauses(message: string, fields: { readonly error?: Error } = 
   for (let cause = fields.error?.cause; cause instanceof Error; cause = cause.cause) {
     if (!line.includes(cause.message)) line += `: ${cause.message}`;
   }
-  // The advice is for programs.
+  // The original advice is meant for API users.
   report(line.replace("start the peer with start()", "run this command again"));
 }
 
-/** Resolves when the signal is aborted, when all members have failed for good, or when the cluster has ended by itself. */
+/** Resolves when the signal is aborted, all members have failed permanently, or the cluster has shut itself down. */
 export async function untilNoneIsLeft(supervisor: Supervisor, signal: AbortSignal): Promise<void> {
-  // Before the states are read, so that no change is missed.
+  // Subscribe before reading the states, so that no change is missed.
   const events = supervisor.events({ signal });
   const isAnyLeft = async () => {
     const statuses = await Promise.all(supervisor.peers.map((peer) => peer.status()));

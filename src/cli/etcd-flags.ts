@@ -36,7 +36,7 @@ const FLAGS = {
   help: yes,
 } as const;
 
-/** Those for clusters of several processes, for etcd's own log and files, and for what flotilla always does or never. */
+/** Flags for multi-process clusters, for etcd's own logging and files, and for behaviour that is fixed in flotilla. */
 const WITHOUT_EFFECT = {
   "listen-peer-urls": text,
   "initial-advertise-peer-urls": text,
@@ -85,18 +85,20 @@ const WITHOUT_EFFECT = {
 
 const OPTIONS = { ...FLAGS, ...WITHOUT_EFFECT } as const;
 
-/** For the help. */
+/** Listed in the help text. */
 export const flagsWithoutEffect = Object.keys(WITHOUT_EFFECT).map((name) => `--${name}`);
 
-/** The flags that etcd does not read from the environment or a file. Images of containers have ETCD_VERSION for another purpose. */
+/**
+ * The flags that are not read from the environment or a file. Container images set ETCD_VERSION for another purpose.
+ */
 const OWN = ["peers", "verify", "version", "help"];
 const SETTINGS = Object.keys(OPTIONS).filter((name) => !OWN.includes(name));
 
 /**
- * Reads the command line as etcd does. A flag that is not there may be in the environment: `--data-dir` as `ETCD_DATA_DIR`. With
- * `--config-file` the file replaces both, but for the flags that are not etcd's.
- * @param warn is told of the settings in the file that are ignored.
- * @throws UsageError for a flag that is unknown, and for a file that cannot be used.
+ * Parses the command line as etcd does. A missing flag is taken from the environment: `--data-dir` from
+ * `ETCD_DATA_DIR`. With `--config-file` the file replaces both, except for flotilla's own flags.
+ * @param warn called for each setting in the file that is ignored.
+ * @throws UsageError for an unknown flag or an unusable file.
  */
 export function parseFlags(args: readonly string[], environment: NodeJS.ProcessEnv, warn: (message: string) => void) {
   const given = new Set(args.map((arg) => FLAG.exec(arg)?.[1]));
@@ -110,7 +112,7 @@ export function parseFlags(args: readonly string[], environment: NodeJS.ProcessE
   return { ...parseOptions(flagsOfFile(file, warn), OPTIONS), peers, verify, "config-file": file };
 }
 
-/** etcd ignores the keys that it does not know. So does this, with a warning unless they are switched off. */
+/** Ignores unknown keys, as etcd does, but warns unless their value is false. */
 function flagsOfFile(file: string, warn: (message: string) => void): string[] {
   return [...readConfigFile(file)].flatMap(([name, value]) => {
     // etcd reads YAML 1.1, which has more words for true and false.
@@ -123,10 +125,10 @@ function flagsOfFile(file: string, warn: (message: string) => void): string[] {
   });
 }
 
-/** A flag, and what stands behind `=`. */
+/** Matches a flag's name, and its value after `=`. */
 const FLAG = /^--?([a-z][a-z0-9-]+)(?:=(.*))?$/s;
 
-/** Go takes `-name` for `--name`, and `--pre-vote=true` for `--pre-vote`. */
+/** Normalizes Go's flag syntax, which accepts `-name` for `--name` and `--pre-vote=true` for `--pre-vote`. */
 function plainFlag(arg: string): string[] {
   const [, name = "", value] = FLAG.exec(arg) ?? [];
   if (!Object.hasOwn(OPTIONS, name)) return [arg];

@@ -9,7 +9,7 @@ import { flagsWithoutEffect, parseFlags } from "./etcd-flags.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { parseInteger, UsageError } from "./usage.ts";
 
-/** Names, with commas, in lines that fit into a terminal. */
+/** Joins names with commas, wrapped to fit a terminal. */
 function wrapped(names: readonly string[]): string {
   const lines = [""];
   for (const name of names) {
@@ -22,48 +22,48 @@ function wrapped(names: readonly string[]): string {
 
 const HELP = `flotilla etcd: serves etcd's v3 API on this machine
 
-Any client of etcd can use it. The keys are in --data-dir, and are there again after a restart.
+Any etcd client can use it. The keys are stored in --data-dir, and survive a restart.
 
 Options, which are etcd's flags:
-  --listen-client-urls <urls>    where to listen; several have the same port (default: http://localhost:2379)
-  --advertise-client-urls <url>  the URL that clients are told when they ask for the members (default: the same)
+  --listen-client-urls <urls>    where to listen; all URLs must have the same port (default: http://localhost:2379)
+  --advertise-client-urls <url>  the URL that the member list reports to clients (default: the same)
   --listen-metrics-urls <urls>   further URLs, which serve only /metrics, /version, /health, /livez and /readyz
   --host-whitelist <names>       the Host headers that plain HTTP may have, or * (default: on loopback, IP addresses, this
                                  machine's names and the advertised ones; otherwise *)
   --cors <origins>               the web pages that may use the JSON gateway, or * (default: on loopback, none)
   --config-file <file>           etcd's YAML file; etcd's other flags and the environment are then ignored
   --name <name>                  the name of the member (default: default)
-  --data-dir <directory>         where the keys are (default: <name>.etcd)
-  --max-request-bytes <n>        the longest request that writes (default: 1572864)
-  --max-txn-ops <n>              the most operations of a transaction (default: 128)
-  --max-concurrent-streams <n>   the most calls at a time of one connection (default: 10000)
-  --quota-backend-bytes <n>      the size at which nothing more can be put; 0 for none (default: 0)
-  --snapshot-count <n>           the most log entries between two snapshots (default: 100000)
+  --data-dir <directory>         where the keys are stored (default: <name>.etcd)
+  --max-request-bytes <n>        the maximum size of a write request (default: 1572864)
+  --max-txn-ops <n>              the maximum number of operations in a transaction (default: 128)
+  --max-concurrent-streams <n>   the maximum number of concurrent calls per connection (default: 10000)
+  --quota-backend-bytes <n>      the size above which puts are rejected; 0 for no limit (default: 0)
+  --snapshot-count <n>           the maximum number of log entries between snapshots (default: 100000)
   --auto-compaction-retention <n>, --auto-compaction-mode <periodic|revision>
-                                 how much history is kept: so many hours, a duration such as 30m, or so many revisions
+                                 how much history is kept: a number of hours or revisions, or a duration such as 30m
                                  (default: 0, which is all, and periodic)
   --watch-progress-notify-interval <duration>, --experimental-watch-progress-notify-interval <duration>
-                                 how often watchers are told that nothing has changed (default: 10m)
+                                 how often idle watchers get a progress notification (default: 10m)
   --cert-file <file>, --key-file <file>
                                  the certificate and key for TLS, for a URL that begins with https
   --cipher-suites <names>        which ciphers TLS may use
   --client-cert-auth, --trusted-ca-file <file>, --client-crl-file <file>
-                                 clients need a certificate that one of these has signed and that is not revoked
-  --unsafe-no-fsync              what was put last may be lost when the machine fails
-  --version                      tells which version of etcd's API this is
+                                 clients need an unrevoked certificate signed by a trusted CA
+  --unsafe-no-fsync              the latest writes may be lost if the machine fails
+  --version                      prints the version of etcd's API that is served
   --help                         this text
 
-  --peers <n>                    not etcd's: the number of members, each at the port behind that of the one before (default: 1)
+  --peers <n>                    not etcd's: the number of members, on consecutive ports (default: 1)
   --verify <full|ends|false>     not etcd's: how much of the stores is checked for damage at the start (default: full)
 
-A flag may be in the environment: --data-dir as ETCD_DATA_DIR.
+Flags can also be set in the environment: --data-dir as ETCD_DATA_DIR.
 
 These flags of etcd are accepted, and have no effect here:
 ${wrapped(flagsWithoutEffect)}
 
 A member that crashes or fails is reported on stderr.
 
-Exit codes: 0 it was ended by SIGINT or SIGTERM, 1 it could not start or all members have failed, 2 wrong usage.
+Exit codes: 0 stopped by SIGINT or SIGTERM, 1 it could not start or all members have failed, 2 wrong usage.
 `;
 
 const INTERVAL = "watch-progress-notify-interval";
@@ -146,7 +146,7 @@ async function serve(values: ReturnType<typeof parseFlags>): Promise<number> {
     },
   });
   if (tls.requestCert && !isTls)
-    report("--client-cert-auth has no effect on a URL that begins with http: all clients are let in");
+    report("--client-cert-auth has no effect on a URL that begins with http: all clients are accepted");
   process.stdout.write(`etcd's v3 API is served at ${server.hosts.join(", ")}, with the keys in ${directory}\n`);
   if (metricsUrls !== undefined) process.stdout.write(`metrics are served at ${server.metricsUrls.join(", ")}\n`);
   await untilNoneIsLeft(server.supervisor, interrupt.signal);
@@ -157,7 +157,7 @@ async function serve(values: ReturnType<typeof parseFlags>): Promise<number> {
   return hasFailed ? 1 : 0;
 }
 
-/** The items between commas; undefined if there are none. */
+/** Splits a comma-separated list; undefined if it is empty. */
 function listOf(given = ""): string[] | undefined {
   const items = given.split(",").flatMap((item) => item.trim() || []);
   return items.length === 0 ? undefined : items;
@@ -169,7 +169,7 @@ function parseUrl(option: string, url: string): Address {
   throw new UsageError(`--${option}: expected a URL such as http://127.0.0.1:2379, got "${url}"`);
 }
 
-/** @param given URLs with commas between them. */
+/** @param given comma-separated URLs. */
 function parseClientUrls(given: string): Address {
   const addresses = (listOf(given) ?? [given]).map((url) => parseUrl("listen-client-urls", url));
   const { port, isTls } = addresses[0] as Address;
@@ -185,15 +185,15 @@ function parseVerify(given: string): "full" | "ends" | false {
   throw new UsageError(`--verify: expected full, ends or false, got "${given}"`);
 }
 
-/** A list of revoked certificates as text, which is all that Node reads. */
+/** Converts a certificate revocation list to PEM, the only format that Node reads. */
 function toPem(list: Buffer): string {
-  // In binary form it begins with the mark of a sequence.
+  // DER starts with the SEQUENCE tag.
   if (list[0] !== 0x30) return list.toString();
   const lines = list.toString("base64").match(/.{1,64}/g) ?? [];
   return ["-----BEGIN X509 CRL-----", ...lines, "-----END X509 CRL-----", ""].join("\n");
 }
 
-/** The names that OpenSSL has for ciphers, with colons between them. @param given the standard names, with commas. */
+/** Converts comma-separated IANA cipher suite names to OpenSSL's colon-separated names. */
 function opensslNames(given: string): string {
   const nameOf = (name: string) =>
     /_WITH_/.test(name)
@@ -219,7 +219,7 @@ function parseRetention(mode: string, given: string): KeptHistory | undefined {
   return { ms: parseDuration(option, /^\d+$/.test(given) ? `${given}h` : given) };
 }
 
-/** A duration as Go writes it, such as 1m30s. @returns milliseconds. */
+/** Parses a Go duration, such as 1m30s. @returns milliseconds. */
 function parseDuration(option: string, given: string): number {
   const parts = [...given.matchAll(/(\d+(?:\.\d+)?)(ns|us|ms|s|m|h)/g)];
   if (parts.length === 0 || parts.map(([part]) => part).join("") !== given) {

@@ -16,7 +16,7 @@ export async function readInput(file: string, signal: AbortSignal): Promise<Uint
     throw new UsageError(`check: "${file}" is a folder: name the file, such as history.edn in it`);
   }
   if (found.size > MAX_TEXT_BYTES) throw tooLong();
-  // Only the size of a regular file is known before it is read, not that of a pipe.
+  // The size is known in advance only for a regular file, not for a pipe.
   return found.isFile() ? await readFile(file, { signal }) : await collect(createReadStream(file), signal);
 }
 

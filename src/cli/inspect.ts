@@ -11,7 +11,7 @@ const HELP = `flotilla inspect <directory>: shows what is in the stores of a clu
 flotilla inspect <file>: shows the same for a backup; "-" reads it from stdin
 
 The directory is that of a cluster, or of a single peer's store. The cluster may be running. Its data is not changed. Each
-store is read in a process of its own, so that a broken store cannot crash the command.
+store is read in a separate process, so that a broken store cannot crash the command.
 
 Options:
   --entries <a..b>  also prints the log entries from index a to b; either may be left out
@@ -52,7 +52,7 @@ export async function inspect(args: string[]): Promise<number> {
 
 async function inspectOne(store: FoundStore, range: readonly [number, number] | undefined): Promise<Inspected> {
   const { peer, path } = store;
-  if (store.isUnborn)
+  if (store.isUninitialized)
     return { peer, path, report: { ...EMPTY_REPORT, remarks: ["it was never started"] }, entries: [] };
   const entries: Entry[] = [];
   const onEntries = (read: readonly Parameters<typeof readEntry>[0][]) => {

@@ -1,7 +1,7 @@
-/** The signals by which terminals and service managers end a program, with the exit codes that shells expect. */
+/** The signals with which terminals and service managers stop a program, and the exit codes that shells expect. */
 const INTERRUPTS = { SIGINT: 130, SIGTERM: 143 } as const;
 
-/** Tells a command to end early: the user has interrupted it, or the program that reads its output has gone. */
+/** Signals a command to stop early: the user interrupted it, or its stdout was closed by the reader. */
 export interface Interrupt {
   readonly signal: AbortSignal;
   /** The exit code for a command that ends because `signal` was aborted. */
@@ -10,14 +10,14 @@ export interface Interrupt {
   release(): void;
 }
 
-/** The commands that are running. All of them end when the reader of the output has gone. */
+/** The running commands. All of them are aborted when stdout is closed. */
 const running = new Set<AbortController>();
 
 function endAll(): void {
   for (const controller of running) controller.abort();
 }
 
-/** Listens for the interruption of this process. */
+/** Listens for SIGINT, SIGTERM and a closed stdout. */
 export function listenForInterrupt(): Interrupt {
   const controller = new AbortController();
   let exitCode = 1;
@@ -29,7 +29,7 @@ export function listenForInterrupt(): Interrupt {
     process.once(signal, stop);
     return () => process.off(signal, stop);
   });
-  // Never removed: a command that ends may still write, and an error without a listener would end the process.
+  // Never removed: a command may still write while it shuts down, and an unhandled error would crash the process.
   if (!process.stdout.listeners("error").includes(endAll)) process.stdout.on("error", endAll);
   running.add(controller);
   return {

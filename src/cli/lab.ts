@@ -16,7 +16,7 @@ A name selects every test whose name contains it, such as "3B". Without a name a
 
 Options:
   --times <n>    how often each test runs (default 1); the figures are medians
-  --seed <n>     the seed of all random choices (default: random, printed when a test fails); threads keep their own time
+  --seed <n>     the seed of all random choices (default: random, printed when a test fails); thread timing varies
   --json         prints the figures of every run as JSON instead of the table
   --trace        prints a timeline of every run, with a column for each peer; to stderr with --json
   --page <file>  writes the first run that fails, or else the last one, as an HTML file to read step by step
@@ -34,7 +34,7 @@ interface Tested {
   readonly runs: readonly LabRun[];
 }
 
-/** What the page of a run is made of. */
+/** The data from which a run's page is rendered. */
 interface KeptRun {
   readonly scenario: Scenario;
   readonly run: LabRun;
@@ -49,7 +49,7 @@ interface Plan {
   /** The seed of every run. Undefined: each run draws its own. */
   readonly seed: number | undefined;
   readonly trace: ((line: string) => void) | undefined;
-  /** Takes what happened in a run, if a page is wanted. */
+  /** Receives the recording of each run, if a page was requested. */
   readonly keep: ((run: KeptRun) => void) | undefined;
   readonly signal: AbortSignal;
 }
@@ -104,16 +104,15 @@ function select(names: readonly string[]): readonly Scenario[] {
   const selected = new Set<Scenario>();
   for (const part of names) {
     const found = scenarios.filter(({ name }) => name.toLowerCase().includes(part.toLowerCase()));
-    if (found.length === 0)
-      throw new UsageError(`no test of the lab is named like "${part}"; \`lab --help\` lists them`);
+    if (found.length === 0) throw new UsageError(`no lab test matches "${part}"; \`lab --help\` lists them`);
     for (const scenario of found) selected.add(scenario);
   }
   return scenarios.filter((scenario) => selected.has(scenario));
 }
 
 /**
- * Runs the tests one after the other, so that they do not slow each other down. Prints each row of the table as soon as
- * it is known.
+ * Runs the tests sequentially, so that they do not slow each other down. Prints each row of the table as soon as it is
+ * known.
  */
 async function testAll(plan: Plan, print: ((line: string) => void) | undefined): Promise<readonly Tested[]> {
   const tested: Tested[] = [];

@@ -5,16 +5,16 @@ import { parseWithArguments, UsageError } from "./usage.ts";
 
 const HELP = `flotilla move <directory> --etcd <addresses> --prefix <prefix>: moves a stopped cluster to etcd
 
-The prefix must be empty. The directory stays as it is, so you can go back to it as long as nothing was done in etcd.
-With --back it makes a new cluster in an empty directory from what is in etcd. Stop all hosts before;
+The prefix must be empty. The directory stays as it is, so you can go back to it as long as nothing was written in etcd.
+With --back it creates a new cluster in an empty directory from the data in etcd. Stop all hosts first;
 after hosts were killed it waits about 10 seconds for their leases. It fails if etcd does not answer for 15 seconds.
 
 Options:
-  --etcd <addresses>  the members of the etcd cluster, with commas between them: http://etcd-1:2379,http://etcd-2:2379
-  --prefix <prefix>   what all keys in etcd begin with, such as stock/
+  --etcd <addresses>  the members of the etcd cluster, comma-separated: http://etcd-1:2379,http://etcd-2:2379
+  --prefix <prefix>   the prefix of all keys in etcd, such as stock/
   --back              moves from etcd to the directory
-  --user <name>       a user of etcd. Its password is read from the variable ETCD_PASSWORD
-  --cacert <file>     the certificates of the authorities that signed those of etcd
+  --user <name>       the etcd user. The password is read from the variable ETCD_PASSWORD
+  --cacert <file>     the CA certificates with which to verify etcd
   --cert <file>       the certificate of this client
   --key <file>        the key of that certificate
   --help              this text
@@ -41,8 +41,8 @@ export async function move(args: string[]): Promise<number> {
   const [directory, ...others] = positionals;
   if (directory === undefined) throw new UsageError("move: a directory is missing");
   if (others.length > 0) throw new UsageError(`move: expected one directory, got also "${others.join('", "')}"`);
-  if (values.etcd === undefined) throw new UsageError("move: say with --etcd where the etcd cluster is");
-  if (values.prefix === undefined) throw new UsageError("move: say with --prefix what the keys in etcd begin with");
+  if (values.etcd === undefined) throw new UsageError("move: --etcd is missing: the addresses of the etcd cluster");
+  if (values.prefix === undefined) throw new UsageError("move: --prefix is missing: the prefix of the keys in etcd");
   const { user: username, cacert, cert, key } = values;
   const password = process.env["ETCD_PASSWORD"] ?? "";
   const etcd: EtcdOptions = {
@@ -72,14 +72,14 @@ export async function move(args: string[]): Promise<number> {
     return 0;
   } catch (error) {
     if (!interrupt.signal.aborted) throw error;
-    process.stderr.write("flotilla move: ended early; repeat it\n");
+    process.stderr.write("flotilla move: ended early; run it again\n");
     return interrupt.exitCode;
   } finally {
     interrupt.release();
   }
 }
 
-/** @throws the errors of the file system, which name the file. */
+/** @throws file system errors, which name the file. */
 async function pem(file: string | undefined): Promise<Uint8Array | undefined> {
   return file === undefined ? undefined : readFile(file);
 }

@@ -1,4 +1,4 @@
-/** The smallest value that at least `part` of all values, 0 to 1, do not exceed; NaN if there are none. */
+/** The nearest-rank quantile `part` (0 to 1); NaN if there are no values. */
 export function quantile(values: readonly number[], part: number): number {
   const sorted = [...values].sort((a, b) => a - b);
   return sorted[Math.max(0, Math.ceil(part * sorted.length) - 1)] ?? Number.NaN;

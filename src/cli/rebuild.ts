@@ -1,7 +1,7 @@
 import { rebuildPeers } from "../actors/backup/rebuild.ts";
 import { parseWithArguments, UsageError } from "./usage.ts";
 
-const HELP = `flotilla rebuild <directory> <peer>...: makes new stores for peers that have lost theirs
+const HELP = `flotilla rebuild <directory> <peer>...: creates new stores for peers that have lost theirs
 
 The cluster in the directory must be stopped. Fewer than a majority of its peers may be lost, and all other stores must be
 sound. Each lost peer gets a copy of the most up-to-date log, and a term in which no peer has voted. What is left of its
@@ -22,7 +22,7 @@ export async function rebuild(args: string[]): Promise<number> {
   }
   const [directory, ...lost] = positionals;
   if (directory === undefined) throw new UsageError("rebuild: a directory is missing");
-  if (lost.length === 0) throw new UsageError("rebuild: say which peers are lost");
+  if (lost.length === 0) throw new UsageError("rebuild: name the peers that are lost");
   for (const { peer, from, lastIndex, currentTerm, aside } of await rebuildPeers(directory, lost)) {
     const old = aside === undefined ? "" : `; what was left of it is in ${aside}`;
     process.stdout.write(`${peer} has the log of ${from}, to entry ${lastIndex}, and term ${currentTerm}${old}\n`);

@@ -8,10 +8,10 @@ import { storageError } from "../storage/tables/codec.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { parseWithArguments, UsageError } from "./usage.ts";
 
-const HELP = `flotilla restore <file> <directory>: makes a new cluster from a backup or from a snapshot of etcd
+const HELP = `flotilla restore <file> <directory>: creates a new cluster from a backup or from a snapshot of etcd
 
-The directory must be empty or not exist yet. The new cluster holds everything that is in the backup. It has an identity
-of its own, so the old cluster may go on running. With "-" as the file the backup is read from stdin:
+The directory must be empty or not exist yet. The new cluster holds everything that is in the backup. It has a new
+identity, so the old cluster may keep running. With "-" as the file the backup is read from stdin:
   zstd -dc data.backup.zst | flotilla restore - ./data
 
 A snapshot of etcd is the file of "etcdctl snapshot save", or member/snap/db of an etcd that has stopped. Its keys, history,
@@ -22,7 +22,7 @@ Options:
   --help           this text
 
 To check a backup without restoring it: flotilla inspect <file>
-Exit codes: 0 the cluster is ready, 1 there is none, 2 wrong usage, 130 interrupted.
+Exit codes: 0 the cluster is ready, 1 it failed and no cluster was created, 2 wrong usage, 130 interrupted.
 `;
 
 /** The subcommand `restore`. @returns the exit code. @throws UsageError; RaftError as the function `restore` does. */
@@ -37,7 +37,7 @@ export async function restore(args: string[]): Promise<number> {
   }
   const [file, directory, ...others] = positionals;
   if (file === undefined) throw new UsageError("restore: a backup is missing");
-  if (directory === undefined) throw new UsageError("restore: say into which directory");
+  if (directory === undefined) throw new UsageError("restore: a directory is missing");
   if (others.length > 0)
     throw new UsageError(`restore: expected a file and a directory, got also "${others.join('", "')}"`);
   const interrupt = listenForInterrupt();
@@ -64,22 +64,22 @@ function report({ cluster, lastIndex, peers, backup }: RestoreResult, directory:
   if (!isEtcdSnapshot(backup)) {
     return (
       `cluster ${cluster} up to entry ${lastIndex}, with the peers ${peers.join(", ")}\n` +
-      `made of cluster ${backup.cluster}, as it was at ${backup.time}\n`
+      `restored from cluster ${backup.cluster}, as it was at ${backup.time}\n`
     );
   }
   const path = shellWord(directory.startsWith("-") ? `./${directory}` : directory);
   return (
-    `cluster ${cluster} with the peers ${peers.join(", ")}, made of a snapshot of etcd. To serve it:\n` +
+    `cluster ${cluster} with the peers ${peers.join(", ")}, restored from a snapshot of etcd. To serve it:\n` +
     `  flotilla etcd --data-dir ${path}${peers.length === 1 ? "" : ` --peers ${peers.length}`}\n`
   );
 }
 
-/** The names that `flotilla etcd --peers` gives to so many members. */
+/** The member names that `flotilla etcd --peers <count>` uses. */
 function memberNames(count: number): string[] {
   return count === 1 ? ["default"] : Array.from({ length: count }, (_, at) => `default${at + 1}`);
 }
 
-/** Parses a number of peers, or their names with commas between them. */
+/** Parses a number of peers, or a comma-separated list of names. */
 function parsePeers(text: string): number | string[] {
   return /^\d+$/.test(text) ? Number(text) : text.split(",").map((name) => name.trim());
 }

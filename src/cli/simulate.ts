@@ -9,10 +9,10 @@ import { type SimulateOptions, type SimulationReport, simulate } from "../testin
 import { listenForInterrupt } from "./interrupt.ts";
 import { parseInteger, parseOptions, UsageError } from "./usage.ts";
 
-const HELP = `flotilla simulate: plays clusters with faults in virtual time, one for each seed, and checks every property of Raft
+const HELP = `flotilla simulate: runs clusters with faults in virtual time, one for each seed, and checks every property of Raft
 
 Options:
-  --seeds <a>..<b>    the seeds to play (default: 1..100)
+  --seeds <a>..<b>    the seeds to run (default: 1..100)
   --machine <module>  a state machine whose module exports a workload as "simulation" (default: the key-value map)
   --for <time>        how long the faults of each seed last, such as 500ms, 90s or 10m (default: 60s)
   --peers <n>         number of peers, 1 to 7 (default: each seed decides)
@@ -22,9 +22,9 @@ Options:
   --json              prints the whole result as one JSON document
   --help              this text
 
-For a seed that fails it prints the command that plays it again. These options leave out what the failure does not need:
-  --keep <places>     plays only these of the seed's faults, such as 0,4, or none
-  --quiet             plays without noise on the links
+For a failing seed it prints the command that replays it. These options leave out what the failure does not need:
+  --keep <indexes>    injects only these of the seed's faults, such as 0,4, or none
+  --quiet             runs without noise on the links
   --until <time>      ends the faults earlier than --for
 
 Exit codes: 0 all properties hold, 1 one does not, 2 wrong usage, 130 interrupted.
@@ -67,7 +67,7 @@ export async function simulateSeeds(args: string[]): Promise<number> {
     reduction: isReduced
       ? {
           quiet,
-          ...(keep !== undefined && { keep: parsePlaces(keep) }),
+          ...(keep !== undefined && { keep: parseIndexes(keep) }),
           ...(until !== undefined && { untilMs: parseTime("until", until) }),
         }
       : undefined,
@@ -107,7 +107,7 @@ function formatReport(report: SimulationReport, wallSeconds: number, machine: st
     lines.push(...trace, "");
     if (faults.length > 0) lines.push("the faults that are left:", ...faults.map((fault) => `  ${fault}`), "");
     lines.push(`seed ${seed}: ${check}, after ${(atMs / 1_000).toFixed(3)} s`, `  ${message}`);
-    lines.push("to play it again:", `  ${commandOf(failure, machine)}`, "");
+    lines.push("to replay it:", `  ${commandOf(failure, machine)}`, "");
   }
   const speed = Math.round(report.seconds / wallSeconds);
   const played = `${report.seeds} ${report.seeds === 1 ? "seed" : "seeds"}, ${Math.round(report.seconds)} simulated seconds`;
@@ -116,12 +116,12 @@ function formatReport(report: SimulationReport, wallSeconds: number, machine: st
   return `${lines.join("\n")}\n`;
 }
 
-/** The command that plays a failure again. */
+/** The command that replays a failure. */
 function commandOf({ replay }: SimulationFailure, machine: string | undefined): string {
   return `flotilla simulate ${replay}${machine === undefined ? "" : ` --machine ${machine}`}`;
 }
 
-/** Shows the progress on a single line of a terminal. Prints nothing if `stream` is no terminal. */
+/** Shows progress on a single line. Prints nothing if `stream` is not a terminal. */
 function progressOn(stream: NodeJS.WriteStream, count: number) {
   let shown = 0;
   return {
@@ -150,9 +150,9 @@ function parseTime(option: string, text: string): number {
   return Number(match[1]) * UNITS[match[2] as keyof typeof UNITS];
 }
 
-function parsePlaces(text: string): readonly number[] {
+function parseIndexes(text: string): readonly number[] {
   if (text === "none") return [];
-  if (!/^\d+(,\d+)*$/.test(text)) throw new UsageError(`--keep: expected places such as 0,4, or none, got "${text}"`);
+  if (!/^\d+(,\d+)*$/.test(text)) throw new UsageError(`--keep: expected indexes such as 0,4, or none, got "${text}"`);
   return text.split(",").map(Number);
 }
 

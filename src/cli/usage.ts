@@ -1,14 +1,14 @@
 import { homedir } from "node:os";
 import { type ParseArgsConfig, parseArgs } from "node:util";
 
-/** A mistake in the command line. The message tells which. */
+/** A mistake in the command line. */
 export class UsageError extends Error {
   override readonly name = "UsageError";
 }
 
 /**
- * Parses the command line of a subcommand that takes only options.
- * @throws UsageError for an unknown option, a missing value, or any other argument.
+ * Parses the command line of a subcommand that accepts only options.
+ * @throws UsageError for an unknown option, a missing value, or a positional argument.
  */
 export function parseOptions<const Options extends NonNullable<ParseArgsConfig["options"]>>(
   args: string[],
@@ -18,7 +18,7 @@ export function parseOptions<const Options extends NonNullable<ParseArgsConfig["
 }
 
 /**
- * Parses the options and the other arguments of a subcommand.
+ * Parses the options and positional arguments of a subcommand.
  * @throws UsageError for an unknown option or a missing value.
  */
 export function parseWithArguments<const Options extends NonNullable<ParseArgsConfig["options"]>>(
@@ -28,22 +28,22 @@ export function parseWithArguments<const Options extends NonNullable<ParseArgsCo
   return asUsage(() => parseArgs({ args: normalize(args), options, allowPositionals: true }));
 }
 
-/** Dashes that editors and chat programs put in the place of two hyphens. */
+/** Dashes that editors and chat programs substitute for two hyphens. */
 const DASHES = /^[\u2010-\u2015\u2212]+/;
 
-/** The `~` in `--directory=~/data`. Shells replace it by the home directory only at the beginning of an argument. */
+/** The `~` in `--directory=~/data`. Shells expand it only at the start of an argument. */
 const HOME = /(?<=^--[a-z-]+=)~(?=$|\/)/;
 
 /**
- * Replaces `~` after `--option=` by the home directory.
- * @throws UsageError for an option that begins with another dash.
+ * Expands `~` after `--option=` to the home directory.
+ * @throws UsageError for an option that starts with a typographic dash.
  */
 function normalize(args: readonly string[]): string[] {
   const end = args.includes("--") ? args.indexOf("--") : args.length;
   return args.map((arg, at) => {
     if (at >= end) return arg;
     if (!DASHES.test(arg)) return arg.replace(HOME, () => homedir());
-    throw new UsageError(`"${arg}" begins with a dash that is no hyphen: write ${arg.replace(DASHES, "--")}`);
+    throw new UsageError(`"${arg}" begins with a dash that is not a hyphen: write ${arg.replace(DASHES, "--")}`);
   });
 }
 
@@ -60,7 +60,7 @@ function asUsage<Result>(parse: () => Result): Result {
 
 /**
  * Parses the value of an option as a number.
- * @throws UsageError when it is no number from `min` to `max`.
+ * @throws UsageError unless it is a number from `min` to `max`.
  */
 export function parseNumber(name: string, text: string, min: number, max: number): number {
   const value = text.trim() === "" ? Number.NaN : Number(text);
@@ -69,7 +69,7 @@ export function parseNumber(name: string, text: string, min: number, max: number
   throw new UsageError(`--${name}: expected a number from ${min} to ${max}, got "${text}"${hint}`);
 }
 
-/** Parses the value of an option as a whole number, like {@link parseNumber}. */
+/** Like {@link parseNumber}, for integers. */
 export function parseInteger(name: string, text: string, min: number, max: number): number {
   const value = parseNumber(name, text, min, max);
   // In many countries a point separates thousands, so 10.000 may mean ten or ten thousand.

@@ -49,7 +49,7 @@ describe("flotilla backup, inspect and restore", () => {
     const restored = await flotilla("restore", "copy", "new", "--peers", "a,b");
     expect(restored).toMatchObject({ code: 0, err: "" });
     expect(restored.out).toMatch(
-      /^cluster [\w-]+ up to entry \d+, with the peers a, b\nmade of cluster [\w-]+, as it was at 20/,
+      /^cluster [\w-]+ up to entry \d+, with the peers a, b\nrestored from cluster [\w-]+, as it was at 20/,
     );
     const supervisor = await startCluster({ directory: join(root, "new"), peers: ["a", "b"] });
     expect(await supervisor.query({ op: "get", key: "k" })).toBe("v");
@@ -65,7 +65,7 @@ describe("flotilla backup, inspect and restore", () => {
     expect(stdout).toContain("backup -: sound");
   });
 
-  test("tell where a backup is broken", async () => {
+  test("report where a backup is broken", async () => {
     const folder = temporaryFolder();
     await flotilla("backup", "data", join(folder, "copy"));
     const bytes = readFileSync(join(folder, "copy"));
@@ -103,7 +103,7 @@ describe("flotilla backup, inspect and restore", () => {
     [["backup", "data"], "say which file"],
     [["backup", "data", "one", "two"], 'got also "two"'],
     [["restore"], "a backup is missing"],
-    [["restore", "copy"], "into which directory"],
+    [["restore", "copy"], "a directory is missing"],
     [["restore", "copy", "new", "--peer", "3"], "Unknown option '--peer'"],
   ])("%j is wrong usage", async (args, message) => {
     const { code, err } = await flotilla(...args);

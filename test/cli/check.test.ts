@@ -40,13 +40,13 @@ async function run(...args: string[]): Promise<{ code: number; out: string; err:
   }
 }
 
-test("prints ok in the first line, and ends with exit code 0", async () => {
+test("prints ok in the first line, and exits with code 0", async () => {
   expect(await run(file(OK))).toEqual({ code: 0, out: "ok\noperations: 1, keys: 1\n", err: "" });
-  const err = "flotilla check: there is no operation in it\n";
+  const err = "flotilla check: the history has no operations\n";
   expect(await run(file(""))).toEqual({ code: 0, out: "ok\noperations: 0, keys: 0\n", err });
 });
 
-test("prints illegal and the reason, draws a picture, and ends with exit code 1", async () => {
+test("prints illegal and the reason, draws a picture, and exits with code 1", async () => {
   const html = join(folder(), "picture.html");
   const { code, out } = await run(file(ILLEGAL), "--html", html);
   expect(code).toBe(1);
@@ -70,8 +70,8 @@ test("checks versions, and prints them", async () => {
   expect(out).toContain("leaves the state { version: 2, value: 'w' }");
 });
 
-test("prints undecided when the time is up, and ends with exit code 2", async () => {
-  // So many concurrent operations that the check takes more than one turn on any machine.
+test("prints undecided when the time is up, and exits with code 2", async () => {
+  // So many concurrent operations that the check takes more than one loop iteration on any machine.
   const lines = Array.from({ length: 60 }, (_, client) => {
     const output = client === 0 ? "never" : String(client % 7);
     const put = { client, op: "put", key: "k", value: String(client % 7), call: client, return: 1_000 };
@@ -80,7 +80,7 @@ test("prints undecided when the time is up, and ends with exit code 2", async ()
   });
   const { code, out } = await run(file(lines.join("")), "--timeout", "0");
   expect(code).toBe(2);
-  expect(out).toMatch(/^undecided\n.*\nk: the time was up\n$/);
+  expect(out).toMatch(/^undecided\n.*\nk: the time limit was reached\n$/);
 });
 
 test("--json prints a JSON document after the first line", async () => {
@@ -96,7 +96,7 @@ test("warns that line numbers replace missing times", async () => {
   const { code, out, err } = await run(file(history));
   expect(code).toBe(1);
   expect(out).toContain("client 0: get register → 5, 1 to 2 ns");
-  expect(err).toBe("flotilla check: the file has no times: what is given in ns are numbers of lines\n");
+  expect(err).toBe("flotilla check: the file has no timestamps: the values shown in ns are line numbers\n");
 });
 
 test("prints all digits of numbers above 2^53", async () => {
@@ -115,13 +115,13 @@ test.each([
   [["–json", "a"], /write --json/],
   [["--htlm", "a"], /Unknown option '--htlm'/],
   [["nowhere.jsonl"], /ENOENT.*nowhere\.jsonl/],
-])("%j prints no verdict, and ends with exit code 3", async (args, message) => {
+])("%j prints no verdict, and exits with code 3", async (args, message) => {
   const { code, out, err } = await run(...args);
   expect({ code, out }).toEqual({ code: 3, out: "" });
   expect(err).toMatch(message);
 });
 
-test("for a broken file it prints the line number and no verdict, and ends with exit code 3", async () => {
+test("for a broken file it prints the line number and no verdict, and exits with code 3", async () => {
   expect(await run(file(`${OK}${OK.slice(0, 40)}`))).toMatchObject({
     code: 3,
     out: "",

@@ -19,8 +19,8 @@ test.each([
   [["demo", "--seed", "10.000"], '--seed: "10.000" could be two numbers: write digits alone'],
   [["demo", "--seconds", "1,5"], 'got "1,5": write digits alone, and a point before decimals'],
   [["demo", "--seconds", "10_000"], '--seconds: expected a number from 1 to 3600, got "10_000": write digits'],
-  [["demo", "—seconds", "3"], '"—seconds" begins with a dash that is no hyphen: write --seconds'],
-])("%j is wrong usage, and the message tells why", async (args, message) => {
+  [["demo", "—seconds", "3"], '"—seconds" begins with a dash that is not a hyphen: write --seconds'],
+])("%j is wrong usage, and the message says why", async (args, message) => {
   const error = await flotilla(args).catch((reason: unknown) => reason);
   expect(error).toBeInstanceOf(UsageError);
   expect((error as UsageError).message).toContain(message);

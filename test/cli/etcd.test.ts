@@ -27,7 +27,7 @@ function end(child: ChildProcess): Promise<unknown> {
   return new Promise((resolve) => child.once("exit", resolve));
 }
 
-test("flotilla etcd serves what was put before its last end", async () => {
+test("flotilla etcd serves what was put before its last shutdown", async () => {
   const args = ["--listen-client-urls", "http://127.0.0.1:0", "--data-dir", temporaryFolder(), "--name=m0"];
   for (const values of [[], ["1"]]) {
     const child = start([...args, "--initial-cluster", "m0=http://127.0.0.1:2380", "--max-txn-ops", "1"]);

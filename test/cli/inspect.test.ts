@@ -113,7 +113,7 @@ describe("flotilla inspect", () => {
     expect(await run(directory, "--entries", "..0").catch((error) => error)).toBeInstanceOf(UsageError);
   });
 
-  test("reports broken stores, goes on with the others, and ends with exit code 1", async () => {
+  test("reports broken stores, continues with the others, and exits with code 1", async () => {
     const directory = copied((copy) => {
       truncateSync(join(copy, "p1", "data.mdb"), 20_000);
       writeFileSync(join(copy, "p2", "data.mdb"), "something else");
@@ -137,7 +137,7 @@ describe("flotilla inspect", () => {
     });
     const { code, printed } = await runJson(swapped);
     expect(code).toBe(1);
-    expect(printed.stores[0]?.problems.join()).toContain('it is of peer "p2", where "p1" should be');
+    expect(printed.stores[0]?.problems.join()).toContain('it belongs to peer "p2", expected "p1"');
     expect(printed.stores[2]?.problems).toEqual(["there is no data file"]);
 
     const unborn = copied((copy) => {
@@ -175,7 +175,7 @@ describe("flotilla inspect", () => {
     [["--entrys", "1..2"], "Unknown option '--entrys'"],
     [[".", "--entries", "5"], 'got "5"'],
     [[".", "--entries", "9..8"], 'got "9..8"'],
-    [["EMPTY"], "holds no cluster, and is no store"],
+    [["EMPTY"], "is neither a cluster's directory nor a store"],
   ])("%j is wrong usage", async (args, message) => {
     const empty = join(copied(), "empty");
     mkdirSync(empty);

@@ -92,7 +92,7 @@ describe("flotilla lab", { timeout: LONG_MS }, () => {
     expect(page).toContain('"kind":"commit"');
   });
 
-  test("ends with exit code 1 when a test fails, says why, and goes on with the next", async () => {
+  test("exits with code 1 when a test fails, says why, and continues with the next", async () => {
     // No cluster can start, since the temporary folder is a file.
     vi.stubEnv("TMPDIR", MAIN);
     const out = vi.spyOn(process.stdout, "write").mockReturnValue(true);
@@ -106,7 +106,7 @@ describe("flotilla lab", { timeout: LONG_MS }, () => {
     expect(err.mock.calls.join("")).toContain(MAIN);
   });
 
-  test("ends cleanly and with exit code 130 when it is interrupted", async () => {
+  test("exits cleanly with code 130 when it is interrupted", async () => {
     const child = spawn(process.execPath, [command(), "lab", "Figure83C", "--trace"], options());
     const ended = new Promise((resolve) => child.once("exit", resolve));
     let seen = "";
@@ -127,7 +127,7 @@ describe("flotilla lab", { timeout: LONG_MS }, () => {
   });
 
   test.each([
-    [["Membership"], 'no test of the lab is named like "Membership"'],
+    [["Membership"], 'no lab test matches "Membership"'],
     [["--times", "0"], '--times: expected a number from 1 to 10000, got "0"'],
     [["--seed", "1.5"], '--seed: expected a whole number, got "1.5"'],
     [["--tiems", "2"], "Unknown option '--tiems'"],

@@ -55,18 +55,18 @@ describe("flotilla", { timeout: LONG_MS }, () => {
     expect(await flotilla("--version")).toEqual({ code: 0, out: `${version}\n`, err: "" });
   });
 
-  test("tells what is wrong with its arguments, and ends with exit code 2", async () => {
+  test("reports what is wrong with its arguments, and exits with code 2", async () => {
     const err = 'flotilla: there is no command "dmeo"\nTry: flotilla --help\n';
     expect(await flotilla("dmeo")).toEqual({ code: 2, out: "", err });
   });
 
-  test("tells why it failed, and ends with exit code 1", async () => {
+  test("reports why it failed, and exits with code 1", async () => {
     const { code, err } = await flotilla("demo", "--directory", MAIN);
     expect(code).toBe(1);
     expect(err).toMatch(/^flotilla: .*main\.ts/);
   });
 
-  test("demo ends cleanly and with exit code 130 when it is interrupted", async () => {
+  test("demo exits cleanly with code 130 when it is interrupted", async () => {
     const child = spawn(process.execPath, [command(), "demo"], options());
     const ended = new Promise((resolve) => child.once("exit", resolve));
     const err = text(child.stderr);

@@ -16,7 +16,7 @@ async function run(...args: string[]): Promise<{ code: number; out: string }> {
   }
 }
 
-test("rebuild tells whose log the peer has now, and the cluster starts with all peers", async () => {
+test("rebuild reports whose log the peer has now, and the cluster starts with all peers", async () => {
   const directory = join(temporaryFolder(), "cluster");
   const cluster = await startCluster({ directory });
   await allUp(cluster);

@@ -16,7 +16,7 @@ it.each([
     "reduction.untilMs: expected a number of milliseconds from 1 to forMs, which is 60000, got 120000",
   ],
   ["--peers 8", '--peers: expected a number from 1 to 7, got "8"'],
-  ["--keep first", '--keep: expected places such as 0,4, or none, got "first"'],
+  ["--keep first", '--keep: expected indexes such as 0,4, or none, got "first"'],
   ["--machine nowhere.ts", '--machine: there is no file "nowhere.ts"'],
   ["--quiet", "reduction: expected a single seed with it, got [ 1, 100 ]"],
 ])("simulate %s is refused", async (args, message) => {

@@ -92,13 +92,13 @@ describe("the verdict", () => {
 
   test("finds acknowledged commands in the wrong order", () => {
     expect(judge(evidence(["acked", "acked", "acked"], [0, 2, 1]))).toEqual([
-      "command 1 of run-1 is in the state behind command 2, which was begun after it was acknowledged",
+      "command 1 of run-1 is in the state after command 2, which was sent after it was acknowledged",
     ]);
   });
 
   test("finds a command of unknown outcome before one that was acknowledged earlier", () => {
     expect(judge(evidence(["acked", "unknown"], [1, 0]))).toEqual([
-      "command 0 of run-1 is in the state behind command 1, which was begun after it was acknowledged",
+      "command 0 of run-1 is in the state after command 1, which was sent after it was acknowledged",
     ]);
   });
 

@@ -7,7 +7,7 @@ import type { LoadResult } from "../load.ts";
 import type { Setup, Subject } from "../subject.ts";
 import type { Job } from "./worker.ts";
 
-/** Starts a fresh workerd on a free port of 127.0.0.1. Disposing of it ends the process. */
+/** Starts a fresh workerd on a free port of 127.0.0.1. Disposing of it terminates the process. */
 export async function startWorkerd(setup: Setup): Promise<Subject & AsyncDisposable> {
   const { contestant, compiled, directory, workload, size } = setup;
   const config = join(compiled, "workerd", "config.capnp");

@@ -3,7 +3,7 @@ import { parseInteger, parseNumber, UsageError } from "../usage.ts";
 import type { BenchResult } from "./document.ts";
 import type { LoopTimes } from "./loops.ts";
 
-/** An option of a benchmark. Its value is a text that the benchmark parses. */
+/** An option of a benchmark. Its value is a string that the benchmark parses. */
 export interface BenchOption {
   readonly default: string;
   /** The default with `--quick`. */
@@ -11,7 +11,7 @@ export interface BenchOption {
   readonly help: string;
 }
 
-/** What a benchmark gets beside its options. */
+/** What a benchmark receives besides its options. */
 export interface BenchContext {
   /** A temporary folder on a disk, which is removed at the end. */
   readonly folder: string;
@@ -22,7 +22,7 @@ export interface BenchContext {
   skip(reason: string): void;
 }
 
-/** A benchmark cannot run on this machine. The message tells what is missing. */
+/** A benchmark cannot run on this machine. The message says what is missing. */
 export class CannotRun extends Error {
   override readonly name = "CannotRun";
 }
@@ -39,10 +39,10 @@ export interface Bench {
 /** Runs a benchmark, and yields each result as soon as it is known. @throws CannotRun */
 export type BenchRun = (context: BenchContext) => AsyncGenerator<BenchResult>;
 
-/** The options of benchmarks that measure for some time. */
+/** The options of benchmarks that run for a fixed time. */
 export const TIMES = {
   seconds: { default: "4", quick: "1", help: "seconds for which each run is measured, after its warm-up" },
-  "warm-up": { default: "8", quick: "1", help: "seconds of load before that, while Node compiles the code" },
+  "warm-up": { default: "8", quick: "1", help: "seconds of load before that, while V8 optimizes the code" },
   runs: { default: "5", quick: "1", help: "number of runs; the table shows their median and spread" },
 } as const satisfies Record<string, BenchOption>;
 
@@ -51,7 +51,7 @@ export interface Times extends LoopTimes {
   readonly runs: number;
 }
 
-/** The options of benchmarks with one number of peers and one size of values. */
+/** The options of benchmarks with a single cluster size and value size. */
 export const SIZES = {
   peers: { default: "3", quick: "3", help: "number of peers" },
   bytes: { default: "256", quick: "256", help: "size of the values" },
@@ -59,10 +59,10 @@ export const SIZES = {
 
 const MAX_PEERS = 64;
 const MAX_VALUE_BYTES = 512 * 1024;
-/** The most clients, each with one call outstanding. */
+/** The maximum number of clients, each with one call outstanding. */
 const MAX_CLIENTS = 100_000;
 const DURABILITIES: readonly Durability[] = ["disk", "process"];
-/** The key-value map whose state is in memory, and the one whose state is in the store. */
+/** The in-memory key-value map, and the one that keeps its state in the store. */
 const MACHINES = ["memory", "durable"] as const;
 export type MachineKind = (typeof MACHINES)[number];
 
@@ -81,10 +81,10 @@ export class OptionValues {
     return this.#given.has(name);
   }
 
-  /** The value as text. @throws UsageError when there is no such option. */
+  /** The value as a string. @throws UsageError if there is no such option. */
   text(name: string): string {
     const value = this.#values[name];
-    if (value === undefined) throw new UsageError(`--${name} is no option of this benchmark`);
+    if (value === undefined) throw new UsageError(`--${name} is not an option of this benchmark`);
     return value;
   }
 
@@ -93,17 +93,17 @@ export class OptionValues {
     return parseNumber(name, this.text(name), min, max);
   }
 
-  /** A whole number from `min` to `max`. @throws UsageError */
+  /** An integer from `min` to `max`. @throws UsageError */
   integer(name: string, min = 1, max = 1e12): number {
     return parseInteger(name, this.text(name), min, max);
   }
 
-  /** Whole numbers with commas between them. @throws UsageError */
+  /** A comma-separated list of integers. @throws UsageError */
   integers(name: string, min = 1, max = 1e12): number[] {
     return this.#list(name, (text) => parseInteger(name, text, min, max));
   }
 
-  /** Some of `choices`, with commas between them. @throws UsageError */
+  /** A comma-separated subset of `choices`. @throws UsageError */
   choices<Choice extends string>(name: string, choices: readonly Choice[]): Choice[] {
     return this.#list(name, (text) => chosen(name, text, choices, "some"));
   }
@@ -113,7 +113,7 @@ export class OptionValues {
     return chosen(name, this.text(name), choices, "one");
   }
 
-  // Options that several benchmarks have. All of these methods throw UsageErrors.
+  // Options shared by several benchmarks. All of these methods throw UsageError.
 
   times(): Times {
     return {
@@ -157,7 +157,7 @@ export class OptionValues {
     return this.choices("machine", MACHINES);
   }
 
-  /** Parses a list with commas. Repeated values count once. */
+  /** Parses a comma-separated list, dropping duplicates. */
   #list<Value>(name: string, parse: (text: string) => Value): Value[] {
     return [
       ...new Set(
@@ -175,7 +175,7 @@ function chosen<Choice extends string>(name: string, text: string, choices: read
   throw new UsageError(`--${name}: expected ${many} of ${choices.join(", ")}, got "${text}"`);
 }
 
-/** Calls `once` for each run, one after the other, and reports the progress. */
+/** Calls `once` for each run, sequentially, and reports progress. */
 export async function repeat<Run>(
   { progress, signal }: BenchContext,
   what: string,

@@ -15,15 +15,15 @@ import type { BenchContext } from "./bench.ts";
 export interface BenchCluster extends AsyncDisposable {
   readonly supervisor: Supervisor;
   /**
-   * The number of writes of all peers so far: records of their journals and transactions of LMDB. With durability
-   * "disk", each waited for the disk. Undefined when a peer kept changing a file while it was read.
+   * The number of writes by all peers so far: journal records and LMDB transactions. With durability "disk", each one
+   * was synced. Undefined if a peer kept changing a file while it was being read.
    */
   writes(): number | undefined;
   /** The disk space of the peers' files, in MB. */
   diskMb(): number;
 }
 
-/** Starts a cluster in a new folder below the benchmark's. Resolves when all peers are up and a leader is elected. */
+/** Starts a cluster in a new subfolder of the benchmark's. Resolves once all peers are up and a leader is elected. */
 export async function startCluster(
   context: Pick<BenchContext, "folder" | "signal">,
   options: SupervisorOptions,
@@ -69,10 +69,10 @@ export async function startCluster(
   return cluster;
 }
 
-/** How often `writesOf` reads files that their peer changes meanwhile, before it gives up. */
+/** How many times `writesOf` tries to read files that their peer is changing concurrently. */
 const MAX_ATTEMPTS = 5;
 
-/** The number of writes to the store in `path`, by the numbers that its transactions and records carry. */
+/** The number of writes to the store in `path`, derived from the sequence numbers of its transactions and records. */
 function writesOf(path: string): number | undefined {
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
     const { value } = checkPages(path, "metas").next();
@@ -84,7 +84,7 @@ function writesOf(path: string): number | undefined {
 
 const NO_BYTES = new Uint8Array();
 
-/** The content of the value file that was written to last. */
+/** The contents of the most recently written value file. */
 function latestValues(path: string): Uint8Array {
   const files = valueFilesIn(path).map((number) => ({ number, at: statSync(valueFile(path, number)).mtimeMs }));
   const [latest] = files.sort((a, b) => b.at - a.at);
@@ -93,7 +93,7 @@ function latestValues(path: string): Uint8Array {
 
 const POLL_MS = 1;
 
-/** Waits until `holds` answers true. @throws Error that names `what` when that takes longer than `timeoutMs`. */
+/** Polls until `holds` returns true. @throws Error that names `what` after `timeoutMs`. */
 export async function until(
   { signal }: Pick<BenchContext, "signal">,
   what: string,
@@ -102,7 +102,7 @@ export async function until(
 ): Promise<void> {
   const deadline = performance.now() + timeoutMs;
   while (!(await holds())) {
-    if (performance.now() > deadline) throw new Error(`${what}: not after ${timeoutMs / 1_000} s`);
+    if (performance.now() > deadline) throw new Error(`${what}: timed out after ${timeoutMs / 1_000} s`);
     await sleep(POLL_MS, undefined, { signal });
   }
 }

@@ -1,4 +1,4 @@
-/** A number that each run measures once: the median of the runs, and their spread. */
+/** A value measured once per run: the median of the runs, and their spread. */
 export interface Figure {
   readonly median: number;
   readonly low: number;
@@ -7,7 +7,7 @@ export interface Figure {
   readonly runs: readonly number[];
 }
 
-/** A distribution of measured values. `part` of them, 0 to 1, do not exceed `value`. The quantiles ascend. */
+/** A distribution of measured values, as ascending quantiles: the fraction `part` of the values are at most `value`. */
 export interface Distribution {
   readonly unit: "ms";
   readonly count: number;
@@ -52,12 +52,12 @@ export interface Machine {
   readonly flags: readonly string[];
 }
 
-/** The document that `--json` writes and `--report` draws. */
+/** The document that `--json` writes and `--report` renders. */
 export interface BenchDocument {
   readonly format: 1;
   /** When the benchmarks began, as ISO 8601. */
   readonly at: string;
-  /** The command line that repeats the benchmarks. */
+  /** The command line that reproduces the results. */
   readonly command: string;
   readonly machine: Machine;
   readonly results: readonly BenchResult[];

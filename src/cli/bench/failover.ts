@@ -8,10 +8,10 @@ import type { BenchResult } from "./document.ts";
 import { figure, figures } from "./figures.ts";
 import { Latencies } from "./latencies.ts";
 
-/** The time between two commands of the client that waits for the next commit. */
+/** The interval between the probe commands that detect the next commit. */
 const PROBE_MS = 1;
 const PROBE_OPTIONS = { timeoutMs: 20_000 };
-/** The trials are divided into this number of groups. The table shows the spread of the medians of the groups. */
+/** The trials are split into this many groups. The table shows the spread of the groups' medians. */
 const GROUPS = 5;
 
 type Fault = "crash" | "pause" | "partition";
@@ -21,24 +21,24 @@ const FAULTS: Readonly<
   Record<
     Fault,
     {
-      strike(supervisor: Supervisor, id: string): Promise<void>;
+      inject(supervisor: Supervisor, id: string): Promise<void>;
       undo(supervisor: Supervisor, id: string): Promise<void>;
     }
   >
 > = {
   // Nothing to undo: the restart policy starts the thread again.
-  crash: { strike: (supervisor, id) => supervisor.peer(id).crash(), undo: async () => {} },
+  crash: { inject: (supervisor, id) => supervisor.peer(id).crash(), undo: async () => {} },
   pause: {
-    strike: (supervisor, id) => supervisor.peer(id).pause(),
+    inject: (supervisor, id) => supervisor.peer(id).pause(),
     undo: (supervisor, id) => supervisor.peer(id).resume(),
   },
   partition: {
-    strike: (supervisor, id) => supervisor.faults.isolate(id),
+    inject: (supervisor, id) => supervisor.faults.isolate(id),
     undo: (supervisor) => supervisor.faults.heal(),
   },
 };
 
-/** Injects faults into the leader, one after the other, and measures the time to the next commit. */
+/** Repeatedly injects a fault into the leader, and measures the time to the next commit. */
 export const failover: Bench = {
   name: "failover",
   summary: "the time from a leader's crash, pause or partition to the next commit",
@@ -59,13 +59,13 @@ export const failover: Bench = {
   },
 };
 
-/** One fault of the leader. The times count from when the fault is in force. */
+/** One fault of the leader. Times are measured from when the fault takes effect. */
 interface Trial {
-  /** The time until clients hear of a new leader. */
+  /** The time until clients see a new leader. */
   readonly electedMs: number;
-  /** The time before: from the call that injects the fault until it is in force. */
+  /** The time from the call that injects the fault until it takes effect. */
   readonly strikeMs: number;
-  /** The time until a client has the answer to a command that a new leader committed. */
+  /** The time until a client receives the result of a command that a new leader committed. */
   readonly commitMs: number;
   /** How many terms it took to elect that leader. */
   readonly terms: number;
@@ -93,7 +93,7 @@ async function measure(
     const committed = new Latencies();
     const strikes = new Latencies();
     for (let at = 0; at < count; at++) {
-      const { electedMs, commitMs, strikeMs, terms } = await strikeOnce(context, cluster.supervisor, fault, shortest);
+      const { electedMs, commitMs, strikeMs, terms } = await runTrial(context, cluster.supervisor, fault, shortest);
       elected.record(electedMs);
       committed.record(commitMs);
       strikes.record(strikeMs);
@@ -112,7 +112,7 @@ async function measure(
     parameters: { fault, peers, "election ms": `${shortest}–${shortest * 2}`, trials },
     figures: {
       ...figures(all),
-      // Of all trials: a single group has too few for these percentiles.
+      // Computed over all trials: a single group has too few for these percentiles.
       "p90 ms": figure([latencies.quantile(0.9)]),
       "p99 ms": figure([latencies.quantile(0.99)]),
       "max ms": figure([latencies.quantile(1)]),
@@ -120,28 +120,23 @@ async function measure(
     },
     distribution: latencies.distribution(),
     notes: [
-      'Times count from when the fault is in force (the thread has ended, its loop is paused, or its links are cut) until a client has the answer to a command that a new leader committed. The client sends a command every millisecond. "strike" is the time from the call that injects the fault until it is in force, and is not counted. A crash waits until the thread is outside native code, so the other peers may hear of it slightly before the time begins to count. Medians are those of five groups of the trials; all other figures are of all trials.',
+      'Times are measured from when the fault takes effect (the thread has exited, its loop is paused, or its links are cut) until a client receives the result of a command that a new leader committed. The client sends a command every millisecond. "strike" is the time from the call that injects the fault until it takes effect, and is not counted. A crash waits until the thread is outside native code, so the other peers may be notified slightly before the clock starts. Medians are those of five groups of the trials; all other figures are of all trials.',
     ],
   };
 }
 
-async function strikeOnce(
-  context: BenchContext,
-  supervisor: Supervisor,
-  fault: Fault,
-  shortest: number,
-): Promise<Trial> {
+async function runTrial(context: BenchContext, supervisor: Supervisor, fault: Fault, shortest: number): Promise<Trial> {
   await settle(context, supervisor);
-  // A restarted peer grants no vote for the shortest election timeout. The random part makes the fault fall on any
-  // moment between two heartbeats.
+  // A restarted peer grants no vote for the minimum election timeout. The jitter spreads the faults evenly over the
+  // heartbeat interval.
   await sleep(shortest + Math.random() * 100, undefined, { signal: context.signal });
   const { id } = await supervisor.leader();
   const { currentTerm } = await supervisor.peer(id).status();
-  const orderedAt = performance.now();
-  await FAULTS[fault].strike(supervisor, id);
+  const injectedAt = performance.now();
+  await FAULTS[fault].inject(supervisor, id);
   const from = performance.now();
   try {
-    return { ...(await nextCommit(supervisor, id, currentTerm, from)), strikeMs: from - orderedAt };
+    return { ...(await nextCommit(supervisor, id, currentTerm, from)), strikeMs: from - injectedAt };
   } finally {
     await FAULTS[fault].undo(supervisor, id);
   }
@@ -162,8 +157,8 @@ async function settle(context: BenchContext, supervisor: Supervisor): Promise<vo
 }
 
 /**
- * Proposes commands until one is answered that was committed in a later term than `term`.
- * @param from when the fault of `oldLeader` was in force.
+ * Proposes commands until one is committed in a term later than `term`.
+ * @param from when the fault of `oldLeader` took effect.
  */
 function nextCommit(
   supervisor: Supervisor,
@@ -197,7 +192,7 @@ function nextCommit(
       }
       supervisor.propose({ op: "put", key: "failover", value: 1 }, options).then(
         (done) => {
-          // Commands that the old leader committed may be answered late.
+          // Results of commands that the old leader committed may arrive late.
           if (done.term <= term || controller.signal.aborted) return;
           const commitMs = performance.now() - from;
           end();

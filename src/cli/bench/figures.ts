@@ -6,7 +6,7 @@ export function figure(runs: readonly number[]): Figure {
   return { median: median(runs), low: quantile(runs, 0), high: quantile(runs, 1), runs };
 }
 
-/** Summarizes several runs, name by name. A run without a finite number under a name is left out there. */
+/** Summarizes each named figure over several runs, ignoring values that are missing or not finite. */
 export function figures(runs: readonly Readonly<Record<string, number | undefined>>[]): Record<string, Figure> {
   const names = new Set(runs.flatMap((run) => Object.keys(run)));
   const found: Record<string, Figure> = {};
@@ -17,7 +17,7 @@ export function figures(runs: readonly Readonly<Record<string, number | undefine
   return found;
 }
 
-/** Formats a number for people: about three significant digits, and commas between thousands. */
+/** Formats a number with about three significant digits and thousands separators. */
 export function short(value: number): string {
   if (!Number.isFinite(value)) return "-";
   const digits = Math.abs(value) >= 100 ? 0 : Math.abs(value) >= 10 ? 1 : Math.abs(value) >= 1 ? 2 : 3;

@@ -2,13 +2,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Supervisor } from "../../actors/supervisor.ts";
 import type { BenchContext } from "./bench.ts";
 
-/** About how many bytes an entry of the map takes in a snapshot, beside its value. */
+/** The approximate size of a map entry in a snapshot, excluding its value. */
 export const MAP_ENTRY_BYTES = 20;
-/** The most bytes and the most commands that are outstanding at a time. */
+/** Limits on the bytes and the commands in flight. */
 const MAX_OUTSTANDING_BYTES = 8 << 20;
 const MAX_OUTSTANDING = 4_000;
 const LONG_TIMEOUT = { timeoutMs: 120_000 };
-/** How long to wait before a failed command is sent again. */
+/** How long to wait before retrying a failed command. */
 const PAUSE_MS = 10;
 
 /** What to write: `keys` different keys with values of `bytes` bytes. Further commands overwrite them. */
@@ -19,14 +19,13 @@ export interface Filling {
   readonly commands?: number;
 }
 
-/** How often a command may fail before `fill` gives up. */
+/** The maximum number of attempts per command. */
 const MAX_ATTEMPTS = 10;
 
 /**
- * Fills the state or the log of a cluster as fast as possible. Commands that fail, as in an election, are sent again.
- * Each value is different: equal ones could share one string in memory.
- * @throws the error of a command that failed `MAX_ATTEMPTS` times. Nothing should be measured on a state that is half
- * written.
+ * Fills the state or the log of a cluster as fast as possible. Commands that fail, as in an election, are retried. The
+ * values are distinct, since equal ones could share one string in memory.
+ * @throws the error of a command that failed `MAX_ATTEMPTS` times. A partly written state must not be measured.
  */
 export async function fill(
   context: Pick<BenchContext, "signal">,

@@ -10,8 +10,9 @@ export interface TemporaryFolder extends AsyncDisposable {
 }
 
 /**
- * Makes a temporary folder on a disk: in `parent`, or by default where temporary files are, unless those are in memory.
- * @throws UsageError when that is not on a disk, or the folder cannot be made.
+ * Creates a temporary folder on a disk: in `parent`, or by default in the first temporary directory that is not in
+ * memory.
+ * @throws UsageError if the location is not on a disk, or the folder cannot be created.
  */
 export async function temporaryFolder(parent: string | undefined): Promise<TemporaryFolder> {
   const place = parent ?? [tmpdir(), "/var/tmp", process.cwd()].find(isOnDisk);
@@ -21,7 +22,7 @@ export async function temporaryFolder(parent: string | undefined): Promise<Tempo
     throw new UsageError(`--directory: "${parent}" does not exist, or is in memory, where an fsync costs nothing`);
   }
   const path = await mkdtemp(join(place, "flotilla-bench-")).catch((error: Error) => {
-    throw new UsageError(`no folder can be made in "${place}": ${error.message}; name another with --directory`);
+    throw new UsageError(`cannot create a folder in "${place}": ${error.message}; name another with --directory`);
   });
   return { path, [Symbol.asyncDispose]: () => rm(path, { recursive: true, force: true }) };
 }

@@ -78,8 +78,8 @@ interface Setting extends Times {
 }
 
 /**
- * Measures each size on a new cluster, since measuring makes the log longer, far beyond a small size. Larger sizes take
- * turns with a cluster of the smallest size.
+ * Measures each size on a new cluster, since a measurement grows the log far beyond the small sizes. Larger sizes are
+ * interleaved with a cluster of the smallest size.
  */
 async function* grow(
   context: BenchContext,
@@ -144,8 +144,8 @@ function start(context: BenchContext, setting: Setting, peers: number): Promise<
 
 /**
  * Measures commands on a cluster.
- * @param small a cluster of the smallest size, to compare with. The two are measured in turns, since the speed of a
- * machine varies from minute to minute.
+ * @param small a cluster of the smallest size, as a baseline. The two are interleaved, since a machine's speed varies
+ * from minute to minute.
  */
 async function cost(
   context: BenchContext,
@@ -195,12 +195,12 @@ async function cost(
     distribution: together(runs.map(({ latencies }) => latencies)),
     notes: [
       ...failureNotes(runs),
-      'The log or the state has the given size when the first run begins. The log then grows with each run: "last index" is its end after the run. The ratios compare with a new cluster of the smallest size, measured in turns. RSS is that of the whole process. It includes the second cluster, and the pages of LMDB\'s files that the system keeps in memory.',
+      'The log or the state has the given size when the first run begins. The log then grows with each run: "last index" is its end after the run. The ratios compare with a new cluster of the smallest size, in interleaved runs. RSS is that of the whole process. It includes the second cluster, and the pages of LMDB\'s files that the system keeps in memory.',
     ],
   };
 }
 
-/** Measures a cluster that has nothing to do. */
+/** Measures an idle cluster. */
 async function idle(context: BenchContext, setting: Setting, peers: number): Promise<BenchResult> {
   await using cluster = await start(context, setting, peers);
   await sleep(500, undefined, { signal: context.signal });

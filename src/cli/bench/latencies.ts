@@ -3,7 +3,7 @@ import type { Distribution } from "./document.ts";
 
 const NANOS_PER_MS = 1e6;
 const MAX_NANOS = 3_600_000 * NANOS_PER_MS;
-/** The percentiles of a distribution. They are densest near 100, where latencies are most interesting. */
+/** The percentiles of a distribution. They are densest near 100, to show the tail. */
 const PERCENTS = [
   ...Array.from({ length: 20 }, (_, at) => at * 5),
   ...[96, 97, 98, 98.5, 99, 99.25, 99.5, 99.75, 99.9, 99.95, 99.975, 99.99, 99.995, 99.999],
@@ -16,7 +16,7 @@ const PERCENTS = [
 export class Latencies {
   readonly #histogram: RecordableHistogram = createHistogram({ lowest: 1, highest: MAX_NANOS, figures: 3 });
 
-  /** Latencies from a histogram that another thread has recorded. */
+  /** Wraps a histogram that another thread recorded. */
   static of(histogram: RecordableHistogram): Latencies {
     const latencies = new Latencies();
     latencies.#histogram.add(histogram);
@@ -41,7 +41,7 @@ export class Latencies {
     this.#histogram.add(other.#histogram);
   }
 
-  /** The latency in ms that `part` of all latencies, 0 to 1, do not exceed; NaN if there are none. */
+  /** The quantile `part` (0 to 1), in ms; NaN if there are no latencies. */
   quantile(part: number): number {
     if (this.count === 0) return Number.NaN;
     if (part >= 1) return this.#histogram.max / NANOS_PER_MS;
@@ -67,7 +67,7 @@ export class Latencies {
   }
 }
 
-/** The latencies of several runs as one distribution. */
+/** Merges the latencies of several runs into one distribution. */
 export function together(all: readonly Latencies[]): Distribution {
   const sum = new Latencies();
   for (const one of all) sum.add(one);

@@ -10,7 +10,9 @@ import { type Latencies, together } from "./latencies.ts";
 import { failureNotes, type LoopTimes, openLoop, openLoopMicros } from "./loops.ts";
 import { clientShare } from "./meter.ts";
 
-/** How long a cluster rests after it was filled, so that garbage collection after that does not affect the figures. */
+/**
+ * How long a cluster idles after it was filled, so that the resulting garbage collection does not affect the figures.
+ */
 const REST_MS = 1_000;
 const LONG_TIMEOUT = { timeoutMs: 120_000 };
 
@@ -80,7 +82,7 @@ async function* measure(
       distribution: together(phases.map(({ latencies }) => latencies)),
       notes: [
         ...failureNotes(phases),
-        'Latencies count from when a command was due. They include how late the loop itself was ("loop late"), since the clients are in the app\'s thread, which also encodes the commands and receives the answers. The loop sends the commands that are due once a millisecond, which alone adds half a millisecond on average.',
+        'Latencies count from when a command was due. They include how late the loop itself was ("loop late"), since the clients are in the app\'s thread, which also encodes the commands and receives the results. The loop sends the commands that are due once a millisecond, which alone adds half a millisecond on average.',
       ],
     };
   }
@@ -139,7 +141,7 @@ async function runOnce(
     isOver = true;
     await settled;
   });
-  // Rejects if a snapshot failed, since the figures are then not those of snapshots.
+  // Rejects if a snapshot failed, since the run would not have measured what it claims.
   await Promise.all(takers);
   return {
     none: withoutSnapshots,

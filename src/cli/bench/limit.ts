@@ -13,12 +13,12 @@ import type { Load } from "./load.ts";
 import { type LoadThread, startLoadThread } from "./load-thread.ts";
 import { describe, loadResult } from "./throughput.ts";
 
-/** About how many bytes a command takes beside its value. */
+/** The approximate size of a command, excluding its value. */
 const COMMAND_BYTES = 24;
 /** Numbers of commands in a transaction. */
 const BATCHES = [1, 64, 1_000];
 
-/** Measures what the machine allows: the upper bounds of what a cluster can do on it. */
+/** Measures the limits of the machine, which bound what a cluster can do on it. */
 export const limit: Bench = {
   name: "limit",
   summary: "what this machine allows: fsyncs, commits of LMDB, messages between threads, a pipeline without Raft",
@@ -40,7 +40,7 @@ export const limit: Bench = {
       if (durabilities.includes("disk")) {
         for (const writers of new Set([1, peers])) yield await syncs(context, writers, times);
       }
-      for (const way of ["bell", "loop"] as const) yield await hops(context, way, times);
+      for (const way of ["wakeup", "loop"] as const) yield await hops(context, way, times);
       for (const durability of durabilities) {
         for (const bytes of sizes) {
           for (const environments of new Set([1, peers])) {
@@ -102,7 +102,7 @@ function asFigures({ writes, seconds, p50, p99 }: DiskFigures) {
   return { "writes/s": writes / seconds, "p50 ms": p50, "p99 ms": p99 };
 }
 
-/** Writes in several threads at once, each to a file of its own. They begin together when all are ready. */
+/** Writes from several threads concurrently, each to a separate file. They start together once all are ready. */
 async function writeAtOnce(
   { folder }: BenchContext,
   writers: number,
@@ -121,7 +121,7 @@ async function writeAtOnce(
     const words = new Int32Array(start);
     const ended = Promise.all(all);
     let isOver = false;
-    // If a thread fails before it is ready, the others still begin, and end before their folder is removed.
+    // If a thread fails before it is ready, the others still start, and finish before their folder is removed.
     Promise.allSettled([ended]).then(() => {
       isOver = true;
     });
@@ -157,13 +157,13 @@ async function hops(context: BenchContext, way: HopTask["way"], times: Times): P
   });
   return {
     bench: "limit",
-    series: way === "bell" ? "there and back, woken by a bell" : "there and back, through event loops",
+    series: way === "wakeup" ? "there and back, woken by a bell" : "there and back, through event loops",
     parameters: { bytes: 64 },
     figures: figures(runs.map(({ p50, p99 }) => ({ "p50 ms": p50, "p99 ms": p99 }))),
   };
 }
 
-/** Measures the two pipelines and the cluster in turns, so that other load on the machine affects all of them. */
+/** Interleaves the two pipelines and the cluster, so that other load on the machine affects them equally. */
 async function* compare(
   context: BenchContext,
   thread: LoadThread,
@@ -209,7 +209,7 @@ async function* compare(
     },
     notes: [
       ...(result.notes ?? []),
-      "The bare pipeline has the same threads, ports and packed messages as the cluster. It writes transactions of LMDB or records of a store's journal. It holds no elections, checks nothing, applies nothing and keeps no log in memory, and its client makes no promise for each command.",
+      "The bare pipeline has the same threads, ports and packed messages as the cluster. It writes transactions of LMDB or records of a store's journal. It holds no elections, checks nothing, applies nothing and keeps no log in memory, and its client creates no promise per command.",
     ],
   };
 }

@@ -2,7 +2,7 @@ import { inspect } from "node:util";
 import { runLoad } from "./load.ts";
 import type { LoadReply, LoadRequest, LoadTask } from "./load-thread.ts";
 
-/** A thread that runs the loads it is sent, one after the other, until its port is closed. */
+/** A thread that runs the loads it receives, one at a time, until its port is closed. */
 export default function load({ port }: LoadTask): Promise<void> {
   let controller = new AbortController();
   port.on("message", async (request: LoadRequest) => {

@@ -15,14 +15,14 @@ export type LoadRequest =
   | { readonly kind: "run"; readonly load: Load; readonly loopTimes: LoopTimes; readonly folder: string }
   | { readonly kind: "abort" };
 
-/** The thread's answer: what a run measured, or why it failed. */
+/** The thread's reply: what a run measured, or why it failed. */
 export type LoadReply =
   | (Omit<LoadRun, "latencies"> & { readonly histogram: RecordableHistogram })
   | { readonly error: string };
 
 /**
- * A thread for the clients of a load and the supervisor that they call. Nothing else runs in it. So nothing else adds
- * to the latencies, and the CPU time of the thread is that of the clients.
+ * A dedicated thread for the clients of a load and the supervisor that they call. Nothing else adds to the latencies,
+ * and the thread's CPU time is that of the clients.
  */
 export interface LoadThread extends AsyncDisposable {
   /** Starts a cluster, runs a load on it in a closed loop, and stops it. */
@@ -30,15 +30,15 @@ export interface LoadThread extends AsyncDisposable {
 }
 
 /**
- * Starts the thread. It is used for all runs, so that its code stays compiled. It comes from no pool, since pools kill
- * their threads, and a thread with a supervisor must end by itself.
+ * Starts the thread. It is reused for all runs, so that its code stays optimized. It is not pooled, since pools
+ * terminate their threads, and a thread with a supervisor must exit by itself.
  */
 export function startLoadThread(): LoadThread {
   const { port1, port2 } = new MessageChannel();
   const port: Port = port1;
   const ended = runTask<void>("cli/bench/load-task", { port: port2 } satisfies LoadTask, [port2]);
   const lost = ended.then(() => Promise.reject(new Error("the thread of the load ended before its run")));
-  // `run` reports this error. Without a run nobody needs it.
+  // `run` reports this error. It is irrelevant if no run is in progress.
   lost.catch(() => {});
   const send = (request: LoadRequest) => port.postMessage(request);
   return {

@@ -10,7 +10,7 @@ import { clientShare } from "./meter.ts";
 /** The number of keys that commands write to. It is fixed, so that the state does not grow. */
 export const KEYS = 1_000;
 
-/** How commands are sent: with the supervisor's `propose`, in a session, or by the client of the key-value map. */
+/** How commands are sent: with the supervisor's `propose`, in a session, or through the key-value client. */
 export const WAYS = ["supervisor", "session", "kv"] as const;
 export type Way = (typeof WAYS)[number];
 
@@ -84,7 +84,7 @@ export async function runLoad(
   };
 }
 
-/** The function that clients write a key with. All of them share one session or key-value client, as in an app. */
+/** The function with which clients write a key. They all share one session or key-value client, as in an app. */
 function putter(supervisor: Supervisor, by: Way): (key: string, value: string) => Promise<unknown> {
   switch (by) {
     case "supervisor":

@@ -16,9 +16,9 @@ export interface LoopRun {
   readonly latencies: Latencies;
 }
 
-/** How long a loop takes. */
+/** The duration of a loop. */
 export interface LoopTimes {
-  /** How long the loop runs before it is measured: Node compiles a cluster's code during its first seconds. */
+  /** How long the loop runs before it is measured: V8 optimizes a cluster's code during its first seconds. */
   readonly warmUpSeconds: number;
   /** How long the loop is measured after that. */
   readonly seconds: number;
@@ -27,7 +27,7 @@ export interface LoopTimes {
 interface LoopOptions extends LoopTimes {
   /**
    * Runs while the loop is measured. The measurement then lasts until this resolves, and `seconds` is ignored. In an
-   * open loop each call of `nextPhase` begins a phase with figures of its own.
+   * open loop each call to `nextPhase` starts a phase that is measured separately.
    */
   readonly during?: ((nextPhase: () => void) => Promise<unknown>) | undefined;
   readonly signal: AbortSignal;
@@ -36,14 +36,14 @@ interface LoopOptions extends LoopTimes {
   readonly onEnd?: () => Promise<void> | void;
 }
 
-/** How long a client waits after a failed call, so that the calls of many clients do not slow down an election. */
+/** How long a client backs off after a failed call, so that a flood of calls does not slow down an election. */
 const PAUSE_MS = 10;
 
 /**
- * Runs `outstanding` clients, each with one call at a time, to measure how much a system can do.
+ * Measures throughput with `outstanding` clients, each making one call at a time.
  *
- * Latencies count from the call, and only calls that are answered during the measurement count. Clients that wait make
- * no further calls, so a stall shows as a single slow call for each client. An open loop shows how long users would
+ * Latency is measured from the call, and only calls that complete during the measurement count. A waiting client makes
+ * no further calls, so a stall shows up as just one slow call per client. Use an open loop to see how long users would
  * wait.
  */
 export async function closedLoop(
@@ -89,27 +89,27 @@ export async function closedLoop(
 }
 
 /**
- * The most calls that an open loop makes in one turn of the event loop. After a stall many calls are due. To make all
- * of them in one turn would be another stall, with even more calls due after it.
+ * The maximum number of calls that an open loop makes per event loop iteration. After a stall many calls are due, and
+ * making them all at once would cause another stall, with even more calls due after it.
  */
-const MAX_CALLS_PER_TURN = 1_000;
+const MAX_CALLS_PER_ITERATION = 1_000;
 
-/** What an open loop measured, also of itself. */
+/** What an open loop measured, including its own lag. */
 export interface OpenLoopRun extends LoopRun {
-  /** How late the loop itself was: the times from when a call was due until it was made. The latencies include them. */
+  /** The loop's own lag: the time from when a call was due until it was made. It is included in the latencies. */
   readonly lateness: Latencies;
-  /** How many calls had no answer when the measurement ended. The loop still waited for their answers. */
+  /** The number of calls still in flight when the measurement ended. The loop waited for them afterwards. */
   readonly unanswered: number;
-  /** The figures of each phase. There is one phase, unless `during` began more. */
+  /** The figures of each phase. There is one phase, unless `during` started more. */
   readonly phases: readonly Pick<OpenLoopRun, "latencies" | "lateness" | "failures" | "failure">[];
 }
 
 /**
- * Makes calls at a steady rate, whether or not the ones before were answered, to measure how long users wait. A latency
- * counts from when its call was due, so that calls that wait during a stall count in full (no coordinated omission).
+ * Measures how long users wait, by making calls at a fixed rate whether or not earlier ones have completed. Latency is
+ * measured from when a call was due, so a stall counts in full (no coordinated omission).
  */
 export async function openLoop(call: Call, options: LoopOptions & { readonly rate: number }): Promise<OpenLoopRun> {
-  // A call belongs to the phase in which it was due, however late it is made or answered.
+  // A call belongs to the phase in which it was due, however late it is made or completes.
   let phase = newPhase();
   let phases: Phase[] = [];
   let done = 0;
@@ -137,8 +137,8 @@ export async function openLoop(call: Call, options: LoopOptions & { readonly rat
       answered.finally(() => waiting.delete(answered));
     }
   };
-  const timer = setInterval(makeDueCalls, 1, MAX_CALLS_PER_TURN);
-  /** Makes all calls that are due, so that they belong to the phase that ends. */
+  const timer = setInterval(makeDueCalls, 1, MAX_CALLS_PER_ITERATION);
+  /** First makes all calls that are due, so that they count towards the phase that is ending. */
   const beginPhase = () => {
     makeDueCalls(Number.POSITIVE_INFINITY);
     phase = newPhase();
@@ -157,7 +157,7 @@ export async function openLoop(call: Call, options: LoopOptions & { readonly rat
       nextPhase,
       isEmpty: () => false,
       end() {
-        // The loop goes on for a moment. Calls that are due from now on belong to a phase that is not reported.
+        // The loop keeps running briefly. Calls that are due from now on belong to a phase that is not reported.
         beginPhase();
         return { done };
       },
@@ -195,13 +195,13 @@ function together(phases: readonly Phase[]): Phase {
   return all;
 }
 
-/** Waits for the warm-up to end, and then measures a loop that is running. */
+/** Waits out the warm-up, then measures a running loop. */
 async function measure<Seen extends object>(
   { seconds, warmUpSeconds, during, signal, onBegin, onEnd }: LoopOptions,
   counts: {
     readonly begin: () => void;
     readonly nextPhase: () => void;
-    /** Whether no call has ended yet. The measurement then goes on, since there would be no figures. */
+    /** Whether no call has completed yet. If so the measurement is extended, since there would be no figures. */
     readonly isEmpty: () => boolean;
     readonly end: () => Seen;
   },
@@ -221,14 +221,14 @@ async function measure<Seen extends object>(
 const OWN_COST_TIMES: LoopTimes = { warmUpSeconds: 0.2, seconds: 0.2 };
 
 /**
- * The load generator's own cost in a closed loop, in microseconds of CPU time for each call. It is measured with calls
- * that do nothing and are answered in the next turn of the event loop.
+ * The load generator's overhead in a closed loop, in microseconds of CPU time per call. It is measured with no-op calls
+ * that complete in the next event loop iteration.
  */
 export function closedLoopMicros(outstanding: number, signal: AbortSignal): Promise<number> {
   return ownMicros((call) => closedLoop(call, { outstanding, ...OWN_COST_TIMES, signal }));
 }
 
-/** {@link closedLoopMicros} of the open loop. */
+/** Like {@link closedLoopMicros}, for the open loop. */
 export function openLoopMicros(rate: number, signal: AbortSignal): Promise<number> {
   return ownMicros((call) => openLoop(call, { rate, ...OWN_COST_TIMES, signal }));
 }
@@ -252,5 +252,7 @@ async function ownMicros(loop: (call: Call) => Promise<LoopRun>): Promise<number
 /** A note on the calls that failed in these runs; none if no call failed. */
 export function failureNotes(runs: readonly { readonly failure?: string | undefined }[]): string[] {
   const failure = runs.find((run) => run.failure !== undefined)?.failure;
-  return failure === undefined ? [] : [`Some calls failed. They are in no latency. The first failed with ${failure}`];
+  return failure === undefined
+    ? []
+    : [`Some calls failed. They are excluded from the latencies. The first failed with ${failure}`];
 }

@@ -2,12 +2,12 @@ import { readFileSync, statfsSync } from "node:fs";
 import { cpus, loadavg, release, totalmem, type } from "node:os";
 import type { Machine } from "./document.ts";
 
-/** File systems of Linux that keep files in memory, by the type that statfs gives. */
+/** Linux's in-memory file systems, by the type that statfs reports. */
 const MEMORY_FILE_SYSTEMS: ReadonlyMap<number, string> = new Map([
   [0x01021994, "tmpfs"],
   [0x858458f6, "ramfs"],
 ]);
-/** The names of common file systems of Linux. */
+/** The names of common Linux file systems. */
 const FILE_SYSTEMS: ReadonlyMap<number, string> = new Map([
   ...MEMORY_FILE_SYSTEMS,
   [0xef53, "ext4"],
@@ -42,7 +42,7 @@ export function describeMachine(folder: string): Machine {
   };
 }
 
-/** Flags that make Node load a module first. They show only how the source is run, so the report leaves them out. */
+/** Flags that make Node preload a module. They only show how the source is run, so the report omits them. */
 const MODULE_FLAGS = new Set(["--import", "--require", "-r", "--loader", "--experimental-loader"]);
 
 /** The flags that tune Node, such as `--v8-pool-size=2`, from its command line and from NODE_OPTIONS. */

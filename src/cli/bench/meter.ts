@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { performance } from "node:perf_hooks";
 
-/** What this process used in a span of time. */
+/** The resources that this process used during a span of time. */
 export interface Span {
   readonly seconds: number;
   /** The CPU time of all threads of this process. */
@@ -15,7 +15,7 @@ export interface Span {
   readonly rssMb: number;
 }
 
-/** Begins a span. The returned function ends it, and must be called in the same thread. */
+/** Starts a span. The returned function ends it, and must be called on the same thread. */
 export function startSpan(): () => Span {
   const from = performance.now();
   const cpu = process.cpuUsage();
@@ -33,7 +33,7 @@ export function startSpan(): () => Span {
   };
 }
 
-/** The CPU time of the calling thread so far. Linux tells it in this file; undefined elsewhere. */
+/** The CPU time of the calling thread so far. Undefined except on Linux. */
 function threadCpuNanos(): number | undefined {
   try {
     return Number(readFileSync("/proc/thread-self/schedstat", "utf8").split(" ")[0]);
@@ -44,10 +44,10 @@ function threadCpuNanos(): number | undefined {
 
 /**
  * The clients' share of the CPU time:
- * - "app's thread busy %": how much of one core the clients' thread used. Near 100 the clients set the pace, not the
- *   cluster.
- * - "app's thread %": the part of the process's CPU time that this thread used.
- * - "generator %": the part of the process's CPU time that the load generator alone would have used.
+ * - "app's thread busy %": how much of one core the clients' thread used. Near 100 the clients are the bottleneck, not
+ *   the cluster.
+ * - "app's thread %": this thread's share of the process's CPU time.
+ * - "generator %": the share of the process's CPU time that the load generator alone would have used.
  * @param generatorMicros see `closedLoopMicros` and `openLoopMicros`.
  */
 export function clientShare(
@@ -62,7 +62,7 @@ export function clientShare(
   };
 }
 
-/** How often the threads of this process have slept so far, and so were woken up. Undefined except on Linux. */
+/** The voluntary context switches of all threads of this process so far. Undefined except on Linux. */
 export function countWakeUps(): number | undefined {
   try {
     let sum = 0;

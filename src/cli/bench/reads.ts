@@ -17,7 +17,7 @@ type Read = (query: { readonly op: "get"; readonly key: string }, client: number
 
 /** A way to read. */
 interface Way {
-  /** Whether AppendEntries are sent only to confirm that the leader still leads. Their number then tells the rounds. */
+  /** Whether AppendEntries are sent only to confirm leadership, so that counting them gives the number of rounds. */
   readonly hasRounds: boolean;
   readonly read: (supervisor: Supervisor) => Promise<Read>;
 }
@@ -53,7 +53,7 @@ const WAYS: Readonly<Record<WayName, Way>> = {
   mixed: { hasRounds: false, read: fromLeader },
 };
 
-/** Measures how many reads a second a cluster answers in a closed loop. */
+/** Measures read throughput in a closed loop. */
 export const reads: Bench = {
   name: "reads",
   summary: "reads a second in a closed loop, for every way to read, and mixed with commands 9:1",

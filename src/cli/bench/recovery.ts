@@ -24,7 +24,7 @@ export const recovery: Bench = {
     away: {
       default: "stopped,partitioned",
       quick: "stopped,partitioned",
-      help: "how the lagging follower was away",
+      help: "why the lagging follower was unavailable",
     },
     missed: { default: "2000000", quick: "50000", help: "entries that the lagging follower lacks" },
     "state-mb": { default: "500", quick: "20", help: "size of the snapshot that is installed or backed up" },

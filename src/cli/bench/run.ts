@@ -14,9 +14,9 @@ export interface BenchPlan {
   readonly quick: boolean;
   /** The options that were given, by name. Each is an option of at least one of the benchmarks. */
   readonly given: Readonly<Record<string, string>>;
-  /** The folder for the stores. Undefined: where temporary files are. */
+  /** The directory for the stores. Undefined: the system's temporary directory. */
   readonly directory: string | undefined;
-  /** Ends the benchmarks early. The results so far are kept. */
+  /** Aborts the benchmarks. The results so far are kept. */
   readonly signal: AbortSignal;
   /** Prints tables and errors. */
   readonly print: (text: string) => void;
@@ -25,7 +25,7 @@ export interface BenchPlan {
 }
 
 /**
- * Runs the benchmarks one after the other and prints the table of each. When one fails, the others still run.
+ * Runs the benchmarks in sequence and prints a table for each. If one fails, the others still run.
  * @throws UsageError before anything is measured.
  */
 export async function runBenches(

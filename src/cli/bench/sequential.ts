@@ -12,7 +12,7 @@ const MIT_MS = { plain: 15.7, snapshots: 3.2 };
 /** How many appends run before the measurement. */
 const WARM_UP = 100;
 
-/** Measures how long a single client waits that appends to a key, one append after the other. */
+/** Measures the latency of a single client that appends to a key sequentially. */
 export const sequential: Bench = {
   name: "sequential",
   summary: "how long a single client of flotilla/kv waits: the Speed tests of MIT's lab, on disk",

@@ -54,7 +54,7 @@ async function* measure(
       parameters: { package: isSource ? "source, with tsx" : "built", directory, peers, durability },
       figures: figures(all.map((run) => ({ "first commit ms": run[directory] }))),
       notes: [
-        "Times count from the start of Node until the program has the answer to its first command. The stores in a used directory are verified first. When flotilla runs from its source, all threads compile TypeScript, so only figures of the built package are typical.",
+        "Times count from the start of Node until the program has the result of its first command. The stores in a used directory are verified first. When flotilla runs from its source, all threads compile TypeScript, so only figures of the built package are typical.",
       ],
     };
   }
@@ -71,7 +71,7 @@ await supervisor.stop();
 `;
 }
 
-/** Runs a program to its end. @returns the milliseconds until it first printed something. */
+/** Runs a program to completion. @returns the milliseconds until its first output. */
 async function firstCommit({ signal }: BenchContext, program: string): Promise<number> {
   const loader = loaderForThreads();
   const args = loader === undefined ? [] : ["--import", asModule(loader).href];
@@ -89,7 +89,7 @@ async function firstCommit({ signal }: BenchContext, program: string): Promise<n
   child.stderr.on("data", (chunk: Buffer) => {
     errors += chunk.toString();
   });
-  // Waits for the end of the process also if it is killed, since its folder is removed next.
+  // Wait for the process to exit even if it is killed, since its folder is removed next.
   const code = await new Promise<number | null>((resolve) => {
     child.once("error", (error) => {
       errors += `${error.message}\n`;
@@ -100,5 +100,5 @@ async function firstCommit({ signal }: BenchContext, program: string): Promise<n
   signal.throwIfAborted();
   if (code === 0 && committedMs !== undefined) return committedMs;
   const late = performance.now() - from >= MAX_PROGRAM_MS ? ` after ${MAX_PROGRAM_MS / 1_000} s` : "";
-  throw new Error(`the program ended with exit code ${code}${late}, and has not committed: ${errors}`);
+  throw new Error(`the program exited with code ${code}${late}, without committing: ${errors}`);
 }

@@ -9,7 +9,7 @@ import { failureNotes } from "./loops.ts";
 /** The values of the parameters that are not varied. */
 const BASE: Required<Load> = { peers: 3, bytes: 256, outstanding: 1_000, durability: "disk", by: "supervisor" };
 
-/** Measures how many commands a second a cluster carries out in a closed loop. */
+/** Measures command throughput in a closed loop. */
 export const throughput: Bench = {
   name: "throughput",
   summary: "commands a second in a closed loop, over outstanding commands, sizes, peers, durabilities and clients",

@@ -19,7 +19,7 @@ const FINDERS: Readonly<Record<string, () => Promise<Rival>>> = {
   "etcd-raft": findEtcdRaft,
   "flotilla-etcd": findFlotillaEtcd,
 };
-/** Those that are other programs. */
+/** The rivals that are not flotilla itself. */
 const OTHERS = "etcd,ra-one-node,ra-three-nodes,c-raft,etcd-raft";
 
 const OURS = "flotilla";
@@ -78,11 +78,11 @@ async function findRivals(context: BenchContext, names: readonly string[]): Prom
       context.skip(`${name}: ${error.message}`);
     }
   }
-  if (found.length === 0) throw new CannotRun("nobody to compare with is installed");
+  if (found.length === 0) throw new CannotRun("no rival is installed");
   return found;
 }
 
-/** Measures flotilla and its rivals in turns, so that other load on the machine affects all of them. */
+/** Interleaves flotilla and its rivals, so that other load on the machine affects them equally. */
 async function* compete(
   context: BenchContext,
   rivals: readonly Rival[],
@@ -100,7 +100,7 @@ async function* compete(
         runs.set(rival.name, await rival.run(context, contest));
       } catch (error) {
         context.signal.throwIfAborted();
-        // The rival is left out of further runs. The others go on.
+        // Skip this rival from now on, and continue with the others.
         failed.add(rival);
         context.skip(`${title}: ${rival.name}: ${error instanceof Error ? error.message : String(error)}`);
       }

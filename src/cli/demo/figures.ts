@@ -10,20 +10,20 @@ export class Figures {
   refused = 0;
   /** The number of leaders that were elected. */
   elections = 0;
-  /** The number of peers' threads that died. */
+  /** The number of peer threads that died. */
   crashes = 0;
   /** Times from the death of a leader's thread to the next acknowledged command. */
   readonly failovers: number[] = [];
   #leader: { readonly peer: string; readonly term: number } | undefined;
   #death: { readonly at: number; readonly term: number } | undefined;
 
-  /** Notes the outcome of a client's command. */
+  /** Records the outcome of a client's command. */
   onAttempt(attempt: Attempt): void {
     this[attempt.outcome]++;
     if (attempt.outcome === "acked") this.#onAck(attempt.term);
   }
 
-  /** Notes an event of the cluster. */
+  /** Records a cluster event. */
   onEvent(event: ClusterEvent): void {
     if (event.type === "leader") {
       this.elections++;

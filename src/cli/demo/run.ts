@@ -1,8 +1,8 @@
 import { performance } from "node:perf_hooks";
 import { Supervisor } from "../../actors/supervisor.ts";
 import { hashSeed, seededRandom } from "../../base/random.ts";
+import { describe, problemIn } from "./events.ts";
 import { Figures } from "./figures.ts";
-import { describe, problemIn } from "./news.ts";
 import { play, type Step } from "./script.ts";
 import { finalPeers, untilAllAreEqual, valuesOf } from "./settle.ts";
 import type { Evidence } from "./verdict.ts";
@@ -18,11 +18,11 @@ export interface RunOptions {
   readonly clients: number;
   readonly view: View;
   /**
-   * Serves the page of the cluster, and waits with the faults until somebody looks at it. After them the clients go on until this
-   * promise resolves, so that the viewer can inject others. Default: there is no page.
+   * If set, the cluster's page is served, and the faults start only once it is opened. After the faults the clients
+   * keep running until this promise resolves, so that the user can inject more. Default: no page.
    */
   readonly viewing?: (() => Promise<void>) | undefined;
-  /** Ends the run early. `run` then rejects and leaves nothing running. */
+  /** Aborts the run. `run` then rejects and leaves nothing running. */
   readonly signal: AbortSignal;
 }
 
@@ -41,8 +41,8 @@ const SHOW_EVERY_MS = 100;
 const SHOWS_A_SECOND = 1000 / SHOW_EVERY_MS;
 
 /**
- * Runs clients on a new cluster while the script injects faults, waits until all peers are equal, and stops the
- * cluster.
+ * Runs clients against a new cluster while the script injects faults, waits until all peers have converged, and stops
+ * the cluster.
  */
 export async function run(options: RunOptions): Promise<Run> {
   const { directory, seconds, seed, clients: count, view, viewing, signal: given } = options;
@@ -55,8 +55,8 @@ export async function run(options: RunOptions): Promise<Run> {
   const problems: string[] = [];
   let step = "";
 
-  say(`${PEERS} peers, each a thread with a store of its own in ${directory}`);
-  // Who kills by hand may do so as often as he likes.
+  say(`${PEERS} peers, each a thread with its own store in ${directory}`);
+  // There is no limit on how often the user may kill peers from the page.
   const restart = viewing === undefined ? undefined : { intensity: Number.POSITIVE_INFINITY };
   const supervisor = await Supervisor.start({ peers: PEERS, directory, seed, restart });
   const follow = async () => {
@@ -106,12 +106,12 @@ export async function run(options: RunOptions): Promise<Run> {
       }
       await play({ supervisor, random, signal, say }, seconds * 1000, onStep);
       if (viewing === undefined) return;
-      onStep({ title: "now break it yourself, on the page; Ctrl-C ends it, and checks everything" });
+      onStep({ title: "now break it yourself, on the page; Ctrl-C stops and checks everything" });
       await Promise.race([viewing(), once(signal)]);
       signal.throwIfAborted();
     };
     const playing = act();
-    // A client ends before the script only if it fails.
+    // A client finishes before the script only if it fails.
     const failed = work.then(() => playing);
     await Promise.race([playing, failed]);
     workEnd.abort();
@@ -126,7 +126,7 @@ export async function run(options: RunOptions): Promise<Run> {
     const histories = clients.map(({ history }) => history);
     const values = await valuesOf(supervisor, histories);
     const peers = await finalPeers(supervisor);
-    say("all peers have applied the same");
+    say("all peers have applied the same entries");
     await show();
     return { evidence: { histories, values, peers }, figures, seconds: workSeconds, problems };
   } finally {
@@ -138,7 +138,7 @@ export async function run(options: RunOptions): Promise<Run> {
   }
 }
 
-/** Resumes and starts the peers that the viewer of the page has paused or stopped. */
+/** Resumes or starts the peers that the user paused or stopped from the page. */
 async function reviveAll({ peers }: Supervisor): Promise<void> {
   for (const peer of peers) {
     const { state } = await peer.status();

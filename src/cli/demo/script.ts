@@ -3,7 +3,7 @@ import type { Peer } from "../../actors/peer-handle.ts";
 import type { Supervisor } from "../../actors/supervisor.ts";
 import type { Random } from "../../base/random.ts";
 
-/** What a step of the script works with. */
+/** The context of a step of the script. */
 export interface Stage {
   readonly supervisor: Supervisor;
   readonly random: Random;
@@ -97,7 +97,7 @@ export const STEPS: readonly Step[] = [
       } finally {
         await leader.resume();
       }
-      stage.say(`${leader.id} goes on, and reads all messages that have arrived meanwhile`);
+      stage.say(`${leader.id} resumes, and reads the messages that arrived meanwhile`);
       await wait(stage, ms * 0.4);
     },
   },
@@ -125,7 +125,7 @@ export const STEPS: readonly Step[] = [
 ];
 
 /**
- * Plays all steps in `ms` milliseconds, plus the time that killed peers take to restart.
+ * Runs all steps in `ms` milliseconds, plus the time that killed peers take to restart.
  * @throws when the signal is aborted.
  */
 export async function play(stage: Stage, ms: number, onStep: (step: Step) => void): Promise<void> {

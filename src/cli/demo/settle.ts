@@ -17,7 +17,7 @@ export async function untilAllAreEqual(supervisor: Supervisor, signal: AbortSign
     const statuses = await Promise.all(supervisor.peers.map((peer) => peer.status()));
     if (areEqual(statuses)) return;
     if (Date.now() > deadline)
-      throw new Error(`the peers have not become equal in ${MAX_WAIT_MS / 1000} s: ${summary(statuses)}`);
+      throw new Error(`the peers did not converge within ${MAX_WAIT_MS / 1000} s: ${summary(statuses)}`);
     await sleep(POLL_MS, undefined, { signal });
   }
 }
@@ -39,7 +39,7 @@ function summary(statuses: readonly PeerStatus[]): string {
     .join("; ");
 }
 
-/** Asks each peer for its own state, not for that of the leader. */
+/** Queries each peer's local state, not the leader's. */
 export function finalPeers(supervisor: Supervisor): Promise<FinalPeer[]> {
   return Promise.all(
     supervisor.peers.map(async (peer) => {

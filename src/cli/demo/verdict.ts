@@ -18,7 +18,7 @@ export interface FinalPeer {
   readonly digest: string;
 }
 
-/** A peer's log. Each peer may have deleted another part of the entries that its snapshot covers. */
+/** A peer's log. Peers may have compacted their logs up to different indexes. */
 export interface PeerLog {
   readonly id: string;
   readonly firstIndex: number;
@@ -30,7 +30,7 @@ export interface PeerLog {
 /** Everything that `judge` compares. */
 export interface Evidence {
   readonly histories: readonly History[];
-  /** The texts that the clients wrote, by key, as the cluster returns them. */
+  /** The values that the clients wrote, by key, as the cluster returns them. */
   readonly values: ReadonlyMap<string, unknown>;
   readonly peers: readonly FinalPeer[];
   /** The log of every peer. */
@@ -38,9 +38,9 @@ export interface Evidence {
 }
 
 /**
- * Checks that the cluster kept its promises: no acknowledged command is lost, none is applied twice or out of order,
- * and all peers agree. Commands that every peer has deleted from its log are checked by the state alone.
- * @returns a sentence for each broken promise; none if all were kept.
+ * Checks the cluster's guarantees: no acknowledged command is lost, none is applied twice or out of order, and all
+ * peers agree. Commands that every peer has compacted away are checked against the state only.
+ * @returns a description of each violation.
  */
 export function judge({ histories, values, peers, logs }: Evidence): string[] {
   const [longest, ...others] = logs.toSorted((one, other) => one.firstIndex - other.firstIndex);
@@ -54,7 +54,7 @@ export function judge({ histories, values, peers, logs }: Evidence): string[] {
   ];
 }
 
-/** The log that begins first. All others are compared with it. */
+/** The log with the lowest first index. All others are compared with it. */
 interface ReferenceLog extends PeerLog {
   readonly entries: readonly LogEntry[];
 }
@@ -86,9 +86,9 @@ function differingLog(reference: ReferenceLog, { id, lastIndex, entries }: PeerL
 }
 
 /**
- * Checks a client's texts: they hold each acknowledged number once, each number of unknown outcome at most once, and no
- * refused number. The client began a command after the outcomes of all earlier ones were known. So an acknowledged
- * number never stands after a higher one.
+ * Checks a client's values: they contain each acknowledged number once, each number of unknown outcome at most once,
+ * and no refused number. The client sent a command only after it knew the outcomes of all earlier ones, so an
+ * acknowledged number never follows a higher one.
  */
 function wrongInState(history: History, values: ReadonlyMap<string, unknown>): string[] {
   const { client, attempts } = history;
@@ -107,7 +107,7 @@ function wrongInState(history: History, values: ReadonlyMap<string, unknown>): s
       if (attempt.outcome === "refused") problems.push(`${name} was refused, and is in the state`);
       if (seen.has(number)) problems.push(`${name} is in the state twice`);
       else if (attempt.outcome === "acked" && number < highest) {
-        problems.push(`${name} is in the state behind command ${highest}, which was begun after it was acknowledged`);
+        problems.push(`${name} is in the state after command ${highest}, which was sent after it was acknowledged`);
       }
       seen.add(number);
       highest = Math.max(highest, number);
@@ -122,8 +122,8 @@ function wrongInState(history: History, values: ReadonlyMap<string, unknown>): s
 }
 
 /**
- * Checks that each acknowledged command is in the log at the index and term it was acknowledged with, and no command is
- * there twice.
+ * Checks that each acknowledged command is in the log at the index and term it was acknowledged with, and that no
+ * command appears twice.
  */
 function wrongInLog(histories: readonly History[], { firstIndex, entries }: ReferenceLog): string[] {
   const problems: string[] = [];

@@ -4,7 +4,7 @@ import { colourOf, type Snapshot, table } from "./table.ts";
 /** Where a view writes: standard output, or a substitute in a test. */
 export interface Output {
   write(text: string): unknown;
-  /** The width of the terminal; undefined if the output is none. */
+  /** The width of the terminal; undefined if the output is not a terminal. */
   readonly columns?: number | undefined;
 }
 
@@ -12,7 +12,7 @@ export interface Output {
 export interface View {
   /** Shows an event that happened `seconds` after the start. */
   say(seconds: number, text: string): void;
-  /** Shows a line that stays where it can be seen. */
+  /** Shows a line that stays visible. */
   announce(text: string): void;
   /** Shows the state of the cluster. Called ten times a second. */
   show(snapshot: Snapshot): void;
@@ -22,7 +22,7 @@ export interface View {
 
 /** How many events the live view shows below its table. */
 const MAX_EVENTS = 10;
-/** The line view prints one of so many calls of `show`: one line a second. */
+/** The line view prints on every tenth call to `show`: one line a second. */
 const SHOWS_PER_LINE = 10;
 
 /** For a terminal: a table that is redrawn in place, with the latest events below it. */
@@ -52,7 +52,7 @@ export function liveView(output: Output, hasColours: boolean): View {
     },
   };
 
-  /** Removes what was shown last. */
+  /** The escape sequence that erases the previous frame. */
   function clear(): string {
     return `${height === 0 ? "" : `\x1b[${height}A`}\r\x1b[J`;
   }

@@ -4,10 +4,7 @@ import { RaftError } from "../../base/errors.ts";
 import type { Figures } from "./figures.ts";
 import { type Attempt, commandOf, type History } from "./history.ts";
 
-/**
- * How long a client waits for an answer. It is shorter than a fault lasts, so that clients also send commands during
- * the fault.
- */
+/** The clients' timeout. It is shorter than a fault lasts, so that clients also send commands during the fault. */
 const TIMEOUT_MS = 750;
 /** How long a client waits after a command was refused. */
 const PAUSE_MS = 10;
@@ -15,13 +12,11 @@ const PAUSE_MS = 10;
 /** A running client. */
 export interface Client {
   readonly history: History;
-  /**
-   * Resolves when the client has ended, which it does after the signal. Rejects for an error that no client should get.
-   */
+  /** Resolves when the client has stopped, after the signal is aborted. Rejects on an unexpected error. */
   readonly done: Promise<void>;
 }
 
-/** Starts a client that proposes one command after the other and notes the outcome of each. */
+/** Starts a client that proposes commands sequentially and records the outcome of each. */
 export function startClient(supervisor: Supervisor, client: string, figures: Figures, signal: AbortSignal): Client {
   const attempts: Attempt[] = [];
   return { history: { client, attempts }, done: work(supervisor, client, attempts, figures, signal) };

@@ -9,7 +9,7 @@ export interface InspectedBackup {
   readonly file: string;
   /** Undefined when it cannot be read. */
   readonly header: BackupHeader | undefined;
-  /** The entries that were asked for; undefined when none were. */
+  /** The requested entries; undefined if none were requested. */
   readonly entries: readonly Entry[] | undefined;
   /** Why the backup cannot be restored; empty when it can be. */
   readonly problems: readonly string[];

@@ -12,7 +12,7 @@ export interface Entry {
   readonly kind: string;
   /** The decoded command, or the configuration; undefined for a no-op. */
   readonly command?: unknown;
-  /** Of a command in a client's session: the session's id, and the command's number in it. */
+  /** For a session command: the session's id and the command's sequence number. */
   readonly session?: { readonly id: number; readonly sequence: number };
   /** Why the command could not be decoded. */
   readonly undecodable?: string;

@@ -10,7 +10,7 @@ export interface Inspected {
   readonly peer: string;
   readonly path: string;
   readonly report: StoreReport;
-  /** The entries that were asked for; undefined when none were. */
+  /** The requested entries; undefined if none were requested. */
   readonly entries: readonly Entry[] | undefined;
 }
 
@@ -86,7 +86,7 @@ function backupFields(header: BackupHeader): Field[] {
     ["term", String(currentTerm)],
     [
       "state",
-      state === null ? "none" : `behind entry ${state.index}; ${state.bytes} bytes, of version ${state.version}`,
+      state === null ? "none" : `after entry ${state.index}; ${state.bytes} bytes, of version ${state.version}`,
     ],
     ["log", lastIndex < first ? "empty" : `entries ${first}..${lastIndex}`],
   ];
@@ -113,7 +113,7 @@ function fields(report: StoreReport): Field[] {
   add("term", hardState, ({ currentTerm, votedFor }) => `${currentTerm}, voted for ${votedFor ?? "nobody"}`);
   add("configuration", configuration, ({ voters }) => voters.join(", "));
   add("log", log, ({ firstIndex, lastIndex, terms, batches, bytes }) => {
-    const range = lastIndex < firstIndex ? `empty, behind entry ${lastIndex}` : `entries ${firstIndex}..${lastIndex}`;
+    const range = lastIndex < firstIndex ? `empty, after entry ${lastIndex}` : `entries ${firstIndex}..${lastIndex}`;
     const runs = terms.map((run) => `${run.term} from ${run.firstIndex}`).join(", ");
     const size = bytes === undefined ? "" : `; ${bytes} bytes in ${batches} records`;
     return `${range}; terms ${runs || "?"}${size}`;
@@ -126,9 +126,9 @@ function fields(report: StoreReport): Field[] {
         `${snapshot.bytes} bytes in ${snapshot.chunks} chunks, of version ${snapshot.version}`,
   ]);
   if (applied !== undefined) {
-    lines.push(["state", `of a durable machine, version ${applied.version}, behind entry ${applied.index}`]);
+    lines.push(["state", `of a durable machine, version ${applied.version}, after entry ${applied.index}`]);
   }
-  const unused = records.unused === 0 ? "" : `, ${records.unused} of them of records that wait to be removed`;
+  const unused = records.unused === 0 ? "" : `, ${records.unused} of them in records awaiting removal`;
   lines.push(["checksums", `${records.good} good, ${records.bad} bad${unused}`]);
   return lines;
 }

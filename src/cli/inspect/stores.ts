@@ -5,14 +5,14 @@ import { isStore } from "../../storage/inspection/inspect-store.ts";
 import type { StoreReport } from "../../storage/inspection/store-report.ts";
 import { UsageError } from "../usage.ts";
 
-/** A store that is to be inspected. */
+/** A store to inspect. */
 export interface FoundStore {
   readonly peer: string;
   readonly path: string;
   /** The identity that cluster.json gives the store; undefined when cluster.json is missing or broken. */
   readonly expected: { readonly cluster: string; readonly peer: string; readonly store: string } | undefined;
   /** Whether the peer has never started, so that it has no store yet. */
-  readonly isUnborn: boolean;
+  readonly isUninitialized: boolean;
 }
 
 /** The stores in a directory. */
@@ -46,7 +46,7 @@ export function findStores(given: string): FoundStores {
   }
   const stores = identity === undefined ? storesWithoutIdentity(directory) : storesOf(directory, identity);
   if (identity === undefined && problems.length === 0) {
-    if (stores.length === 0) throw new UsageError(`inspect: ${directory} holds no cluster, and is no store`);
+    if (stores.length === 0) throw new UsageError(`inspect: ${directory} is neither a cluster's directory nor a store`);
     problems.push("there are stores, but no cluster.json");
   }
   return { directory, cluster: identity?.cluster, stores, problems };
@@ -56,13 +56,13 @@ export function findStores(given: string): FoundStores {
 export function problemsOf({ expected }: FoundStore, { identity }: StoreReport): string[] {
   if (expected === undefined || identity === undefined) return [];
   const differs = (["cluster", "peer", "store"] as const).filter((field) => identity[field] !== expected[field]);
-  return differs.map((field) => `it is of ${field} "${identity[field]}", where "${expected[field]}" should be`);
+  return differs.map((field) => `it belongs to ${field} "${identity[field]}", expected "${expected[field]}"`);
 }
 
 function storesOf(directory: string, { cluster, peers }: Identity): FoundStore[] {
   return Object.entries(peers).map(([peer, { store, born }]) => {
     const path = join(directory, peer);
-    return { peer, path, expected: { cluster, peer, store }, isUnborn: !born && !isStore(path) };
+    return { peer, path, expected: { cluster, peer, store }, isUninitialized: !born && !isStore(path) };
   });
 }
 
@@ -76,5 +76,5 @@ function storesWithoutIdentity(directory: string): FoundStore[] {
 }
 
 function unknownStore(path: string): FoundStore {
-  return { peer: basename(path), path, expected: undefined, isUnborn: false };
+  return { peer: basename(path), path, expected: undefined, isUninitialized: false };
 }

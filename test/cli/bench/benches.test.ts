@@ -123,7 +123,7 @@ test("reads at followers are skipped if there are no followers", async () => {
 describe("a comparison with others", { timeout: LONG_MS }, () => {
   const versus = BENCHES.filter(({ name }) => name === "versus");
 
-  test("tells which rivals are not installed, and does not fail", async () => {
+  test("reports which rivals are not installed, and does not fail", async () => {
     vi.stubEnv("PATH", folder());
     onTestFinished(() => void vi.unstubAllEnvs());
     const { document, failed, printed } = await run(versus, {});
@@ -137,12 +137,12 @@ describe("a comparison with others", { timeout: LONG_MS }, () => {
     ]) {
       expect(printed).toContain(`not installed (Debian: apt-get install ${packages})`);
     }
-    expect(document.skipped.map(({ reason }) => reason)).toContain("nobody to compare with is installed");
+    expect(document.skipped.map(({ reason }) => reason)).toContain("no rival is installed");
   });
 
-  /** What each rival is called, and files or folders that are there if it is installed. Nothing else needs the rivals. */
+  /** What each rival is called, and files or folders that exist if it is installed. Nothing else needs the rivals. */
   const RIVALS = {
-    etcd: ["etcd", "/usr/bin/etcd"],
+    etcd: ["etcd", "/usr/bin/etcd", "/usr/bin/h2load"],
     "ra-one-node": ["ra, one node", "/usr/lib/rabbitmq/lib"],
     "ra-three-nodes": ["ra, three nodes", "/usr/lib/rabbitmq/lib"],
     "c-raft": ["c-raft", "/usr/include/raft.h", "/usr/include/uv.h"],
@@ -213,7 +213,7 @@ describe("the command", { timeout: LONG_MS }, () => {
     expect(warn.mock.calls.flat().join("")).toContain("throughput: 1 peers, 256 B, 1 outstanding, process, run 2 of 2");
   });
 
-  test("goes on when one benchmark fails, tells why, and keeps the results of the others", async () => {
+  test("continues when one benchmark fails, says why, and keeps the results of the others", async () => {
     const named = (name: string, error: Error | undefined): Bench => ({
       name,
       summary: "nothing",
@@ -236,7 +236,7 @@ describe("the command", { timeout: LONG_MS }, () => {
     expect(printed).toMatch(/not run: Error: broken/);
   });
 
-  test("keeps the results when it is ended early, and tells what was not measured", async () => {
+  test("keeps the results when it is ended early, and reports what was not measured", async () => {
     const controller = new AbortController();
     const named = (name: string): Bench => ({
       name,
@@ -290,7 +290,7 @@ describe("the command", { timeout: LONG_MS }, () => {
 
   test.each([
     [["nothing"], 'there is no benchmark "nothing"'],
-    [["limit", "--trials", "3"], "--trials is no option of limit"],
+    [["limit", "--trials", "3"], "--trials is not an option of limit"],
     [["throughput", "--seconds", "soon"], '--seconds: expected a number from 0.05 to 3600, got "soon"'],
     [["failover", "--faults", "crash,fire"], '--faults: expected some of crash, pause, partition, got "fire"'],
     [["throughput", "--directory", "/dev/shm"], "--directory"],
@@ -298,7 +298,7 @@ describe("the command", { timeout: LONG_MS }, () => {
     [["reads", "--outstanding", "1.5"], 'reads: --outstanding: expected a whole number, got "1.5"'],
     [["start", "--runs", ""], "start: --runs: expected a number"],
     [["throughput", "--fast"], "Unknown option '--fast'"],
-  ])("%j is wrong usage, and the message tells why", async (args, message) => {
+  ])("%j is wrong usage, and the message says why", async (args, message) => {
     const write = vi.spyOn(process.stdout, "write").mockImplementation(() => true);
     onTestFinished(() => write.mockRestore());
     await expect(flotilla(["bench", ...args])).rejects.toThrow(message);

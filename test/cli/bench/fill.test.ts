@@ -24,7 +24,7 @@ test("all keys are written, although some commands fail", async () => {
   for (const value of written.values()) expect(value).toHaveLength(20);
 });
 
-test("fill gives up on a cluster in which all commands fail", async () => {
+test("fill rejects for a cluster in which all commands fail", async () => {
   const { propose } = cluster(() => true);
   await expect(fill({ signal }, { propose }, { keys: 50, bytes: 20 })).rejects.toThrow("no leader");
 });

@@ -15,7 +15,7 @@ function context(signal = new AbortController().signal): BenchContext {
   return { folder, signal, progress: () => {}, skip: () => {} };
 }
 
-test("a load runs in a thread of its own, which reports its own CPU time", async () => {
+test("a load runs in a dedicated thread, which reports its own CPU time", async () => {
   await using thread = startLoadThread();
   const { figures, latencies, failure } = await thread.run(context(), LOAD, BRIEFLY);
   expect(failure).toBeUndefined();
@@ -36,7 +36,7 @@ test.each(WAYS)("the commands of a load can be sent by: %s", async (by) => {
   expect(figures["commits/s"]).toBeGreaterThan(0);
 });
 
-test("a run that fails tells why, and the thread can run the next one", async () => {
+test("a run that fails says why, and the thread can run the next one", async () => {
   await using thread = startLoadThread();
   const gone = { ...context(), folder: "/nowhere" };
   await expect(thread.run(gone, LOAD, BRIEFLY)).rejects.toThrow(/ENOENT.*\/nowhere/);

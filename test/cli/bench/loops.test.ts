@@ -128,7 +128,7 @@ describe("the open loop", () => {
       await new Promise((resolve) => setImmediate(resolve));
       if (!isOver) mostBetween = Math.max(mostBetween, made - number);
     };
-    // The stall is neither at the beginning nor at the end, where the loop makes all due calls in one turn.
+    // The stall is neither at the beginning nor at the end, where the loop makes all due calls in one loop iteration.
     const during = async () => {
       isToStall = true;
       await sleep(1_000);
@@ -162,7 +162,7 @@ test.each([
   expect(Number.isFinite(micros)).toBe(true);
 });
 
-test("a span tells the CPU time of the thread that measures", async () => {
+test("a span reports the CPU time of the thread that measures", async () => {
   const stop = startSpan();
   const end = performance.now() + 60_000;
   let burnt = process.cpuUsage();

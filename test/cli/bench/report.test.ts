@@ -138,7 +138,7 @@ test("--from accepts only a document of --json, together with --report", async (
   for (const extra of ["throughput", "--quick", "--seconds=3"]) {
     const name = extra.replace(/=.*/, "");
     const drawn = flotilla(["bench", extra, "--from", file, "--report", folder()]);
-    await expect(drawn).rejects.toThrow(`it goes with --report alone, not ${name}`);
+    await expect(drawn).rejects.toThrow(`it can only be combined with --report, not ${name}`);
   }
   await expect(flotilla(["bench", "--from", join(folder(), "none"), "--report", folder()])).rejects.toThrow("ENOENT");
 });

@@ -8,9 +8,7 @@ import { Latencies } from "../latencies.ts";
 
 /** What a thread writes, and for how long. */
 export interface DiskTask {
-  /**
-   * `sync`: writes to a file, each with an fdatasync. `commit`: transactions of LMDB, each with one record of the log.
-   */
+  /** `sync`: file writes, each followed by fdatasync. `commit`: LMDB transactions, each with one log record. */
   readonly kind: "sync" | "commit";
   /** The thread's own folder, or for `sync` its own file. Neither exists yet. */
   readonly path: string;
@@ -19,7 +17,7 @@ export interface DiskTask {
   readonly bytes: number;
   /** How long to measure, after a warm-up of the same length. */
   readonly seconds: number;
-  /** Two Int32 words. The thread adds 1 to the first when it is ready, and begins when the second is not 0. */
+  /** Two Int32 words. The thread increments the first when it is ready, and starts when the second is nonzero. */
   readonly start: SharedArrayBuffer;
 }
 
@@ -38,7 +36,7 @@ export default async function write(task: DiskTask): Promise<DiskFigures> {
   if (kind === "sync") {
     const file = openSync(path, "w");
     try {
-      // The file has its full size from now on. Otherwise each fdatasync would also write the new size.
+      // Preallocate the file. Otherwise each fdatasync would also write the new size.
       writeSync(file, data, 0, bytes, 0);
       return measure(task, start, () => {
         writeSync(file, data, 0, bytes, 0);

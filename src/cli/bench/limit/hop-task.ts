@@ -7,10 +7,10 @@ import { Latencies } from "../latencies.ts";
 /** One of two threads that send a message back and forth. */
 export interface HopTask {
   readonly role: "ping" | "pong";
-  /** How the threads wait for a message: in the event loop, or on a bell, as peers do. */
-  readonly way: "loop" | "bell";
+  /** How the threads wait for a message: in the event loop, or on a wake-up signal, as peers do. */
+  readonly way: "loop" | "wakeup";
   readonly port: Port;
-  /** Two words: the bell of ping, and that of pong. */
+  /** Two words: the wake-up signals of ping and pong. */
   readonly wakeups: SharedArrayBuffer;
   /** How long to measure, after a warm-up of the same length. */
   readonly seconds: number;
@@ -18,15 +18,15 @@ export interface HopTask {
 
 export interface HopFigures {
   readonly rounds: number;
-  /** Percentiles of the time for a message and its answer, in ms. */
+  /** Percentiles of the round-trip time, in ms. */
   readonly p50: number;
   readonly p99: number;
 }
 
-/** The longest sleep on a bell. A message ends it earlier. */
+/** The longest wait for a wake-up signal. */
 const MAX_SLEEP_MS = 1_000;
 
-/** Sends or answers messages until the time is over. Ping then sends an empty message, which ends pong. */
+/** Sends or echoes messages until the time is up. Ping then sends an empty message, which stops pong. */
 export default async function hop(task: HopTask): Promise<HopFigures> {
   const { role, port, seconds } = task;
   const latencies = new Latencies();
@@ -36,7 +36,7 @@ export default async function hop(task: HopTask): Promise<HopFigures> {
   const send = (bytes: number) => {
     sentAt = performance.now();
     port.postMessage(new Uint8Array(bytes));
-    if (task.way === "bell") wake(new Int32Array(task.wakeups), role === "ping" ? 1 : 0);
+    if (task.way === "wakeup") wake(new Int32Array(task.wakeups), role === "ping" ? 1 : 0);
   };
   const receive = (message: unknown) => {
     if (role === "pong") {
@@ -51,13 +51,13 @@ export default async function hop(task: HopTask): Promise<HopFigures> {
     send(isOver ? 0 : 64);
   };
   if (role === "ping") send(64);
-  if (task.way === "bell") receiveByBell(task, receive, () => isOver);
+  if (task.way === "wakeup") receiveByWakeup(task, receive, () => isOver);
   else await receiveByEventLoop(port, receive, () => isOver);
   port.close();
   return { rounds: latencies.count, p50: latencies.quantile(0.5), p99: latencies.quantile(0.99) };
 }
 
-function receiveByBell(
+function receiveByWakeup(
   { port, wakeups, role }: HopTask,
   receive: (message: unknown) => void,
   isOver: () => boolean,
@@ -66,9 +66,9 @@ function receiveByBell(
   const own = role === "ping" ? 0 : 1;
   const mailbox = new Mailbox([{ next: messagesOf(port), receive }]);
   while (!isOver()) {
-    const heard = wakeupCount(words, own);
+    const seen = wakeupCount(words, own);
     mailbox.drain();
-    if (!isOver()) sleep(words, own, heard, MAX_SLEEP_MS);
+    if (!isOver()) sleep(words, own, seen, MAX_SLEEP_MS);
   }
 }
 

@@ -1,7 +1,7 @@
 import type { Port } from "../../../actors/threads/task.ts";
 import type { Durability } from "../../../storage/store.ts";
 
-/** How the pipeline writes: with transactions of LMDB, or to the journal that a store has in front of LMDB. */
+/** How the pipeline writes: with LMDB transactions, or to the journal that a store has in front of LMDB. */
 export type PipelineWrites = "transactions" | "journal";
 
 /**
@@ -18,9 +18,9 @@ export type PipelineTask =
       readonly durability: Durability;
       readonly writes: PipelineWrites;
       readonly router: Port;
-      /** The port to the client, at the leader. */
+      /** The port to the client. Only the leader has one. */
       readonly client: Port | undefined;
-      /** A bell for each peer, and one word more that is set to end all threads. */
+      /** A wake-up signal for each peer, followed by a word that is set to stop all threads. */
       readonly wakeups: SharedArrayBuffer;
     }
   | { readonly role: "router"; readonly ports: readonly Port[]; readonly wakeups: SharedArrayBuffer };
@@ -30,7 +30,7 @@ export interface PipelineRequest {
   readonly packed: Uint8Array;
 }
 
-/** From the leader to the client: how many more entries are on the disks of a majority. */
+/** From the leader to the client: how many more entries are durable on a majority. */
 export type PipelineReply = number | "ready";
 
 /** From one peer to another, through the router. */

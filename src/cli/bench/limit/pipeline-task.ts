@@ -10,13 +10,13 @@ import type { PipelineMessage, PipelineReply, PipelineRequest, PipelineTask } fr
 
 type PeerTask = Extract<PipelineTask, { role: "leader" | "follower" }>;
 
-/** The longest sleep on a bell. A message ends it earlier. */
+/** The longest wait for a wake-up signal. */
 const MAX_SLEEP_MS = 1_000;
 
 /**
  * A thread of the bare pipeline, which moves and writes commands as a cluster does, but without Raft. The leader sends
- * packed messages to the followers, all peers write them to disk, and the leader tells the client how many entries a
- * majority has written. There are no elections and no checks. Nothing is applied, and no log is kept in memory.
+ * packed messages to the followers, all peers write them to disk, and the leader reports to the client how many entries
+ * a majority has written. There are no elections and no checks. Nothing is applied, and no log is kept in memory.
  */
 export default async function pipeline(task: PipelineTask): Promise<void> {
   if (task.role === "router") return route(task);
@@ -33,7 +33,7 @@ export default async function pipeline(task: PipelineTask): Promise<void> {
   }
 }
 
-/** Passes messages between the peers. Resolves when all peers have ended. */
+/** Routes messages between the peers. Resolves when all peers have exited. */
 function route({ ports, wakeups }: Extract<PipelineTask, { role: "router" }>): Promise<void> {
   const words = new Int32Array(wakeups);
   let open = ports.length;
@@ -89,7 +89,7 @@ function lead({ position, peers, router, client, wakeups }: PeerTask, records: R
   const mailbox = new Mailbox(slots);
   reply("ready");
   while (!isOver(words)) {
-    const heard = wakeupCount(words, position);
+    const seen = wakeupCount(words, position);
     mailbox.drain();
     if (unwritten.length > 0) {
       for (let to = 1; to < peers; to++) send({ kind: "entries", to, lastIndex, batches: concatenate(unwritten) });
@@ -102,7 +102,7 @@ function lead({ position, peers, router, client, wakeups }: PeerTask, records: R
     if (majority > committed) {
       reply(majority - committed);
       committed = majority;
-    } else sleep(words, position, heard, MAX_SLEEP_MS);
+    } else sleep(words, position, seen, MAX_SLEEP_MS);
   }
 }
 
@@ -110,21 +110,21 @@ function follow({ position, router, wakeups }: PeerTask, records: Records): void
   const words = new Int32Array(wakeups);
   let unwritten: Batch[] = [];
   let lastIndex = 0;
-  const receive = (mail: unknown) => {
-    const message = mail as PipelineMessage;
+  const receive = (received: unknown) => {
+    const message = received as PipelineMessage;
     if (message.kind !== "entries") return;
     lastIndex = message.lastIndex;
     unwritten.push(...parseBatches(message.batches));
   };
   const mailbox = new Mailbox([{ next: messagesOf(router), receive }]);
   while (!isOver(words)) {
-    const heard = wakeupCount(words, position);
+    const seen = wakeupCount(words, position);
     mailbox.drain();
     if (unwritten.length > 0) {
       write(records, unwritten);
       unwritten = [];
       router.postMessage({ kind: "ack", to: 0, from: position, lastIndex } satisfies PipelineMessage);
-    } else sleep(words, position, heard, MAX_SLEEP_MS);
+    } else sleep(words, position, seen, MAX_SLEEP_MS);
   }
 }
 
@@ -135,9 +135,7 @@ function write(records: Records, batches: readonly Batch[]): void {
   );
 }
 
-/**
- * Copies the batches into one buffer. Each message needs its own copy, since its buffer is moved to the other thread.
- */
+/** Copies the batches into one buffer. Each message needs its own copy, since its buffer is transferred. */
 function concatenate(batches: readonly Batch[]): Uint8Array {
   const bytes = new Uint8Array(batches.reduce((sum, batch) => sum + batch.bytes.byteLength, 0));
   let offset = 0;

@@ -14,7 +14,7 @@ import { startSpan } from "../meter.ts";
 import type { PipelineReply, PipelineRequest, PipelineTask, PipelineWrites } from "./pipeline-protocol.ts";
 
 const TASK = "cli/bench/limit/pipeline-task";
-/** The most bytes of commands that are prepared in advance. */
+/** The maximum total size of the pre-encoded commands. */
 const MAX_PREPARED_BYTES = 1 << 20;
 
 /** Runs a load through the bare pipeline, which has the threads, ports and writes of a cluster, but no Raft. */
@@ -61,22 +61,22 @@ function startThreads(folder: string, { peers, durability }: Load, writes: Pipel
 }
 
 /**
- * Keeps `outstanding` commands under way. It makes no promise for each, since promises would slow the pipeline down.
+ * Keeps `outstanding` commands in flight. It creates no promise per command, since that would slow the pipeline down.
  */
 class Client {
   readonly #port: Port;
   readonly #wake: () => void;
   readonly #outstanding: number;
   readonly #commands: readonly Uint8Array[];
-  /** Groups of commands that are under way, with the time at which they were sent. They are answered in this order. */
+  /** The groups of commands in flight, with their send times. They complete in this order. */
   readonly #sent: { count: number; readonly at: number }[] = [];
   #next = 0;
   #latencies = new Latencies();
   #isOver = false;
 
-  constructor({ bytes, outstanding }: Load, port: Port, ringLeader: () => void) {
+  constructor({ bytes, outstanding }: Load, port: Port, wakeLeader: () => void) {
     this.#port = port;
-    this.#wake = ringLeader;
+    this.#wake = wakeLeader;
     this.#outstanding = outstanding;
     const value = "x".repeat(bytes);
     this.#commands = Array.from({ length: Math.min(KEYS, Math.ceil(MAX_PREPARED_BYTES / bytes)) }, (_, at) =>

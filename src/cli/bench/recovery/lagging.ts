@@ -18,7 +18,7 @@ const LONG_TIMEOUT = { timeoutMs: 120_000 };
 const NOTE =
   "A follower was stopped and starts again, or was partitioned from the others and is connected again, while clients send commands at a fixed rate in an open loop. Seconds and rates count from when the follower takes part again. The latencies are those of these clients, counted from when each command was due: with all peers, without the follower, while its thread starts, while it catches up, and afterwards.";
 
-/** Measures how a follower that was away gets the missing entries from the leader's log. */
+/** Measures how fast a returning follower catches up from the leader's log. */
 export function measureCatchUp(
   context: BenchContext,
   setting: RecoverySetting,
@@ -36,16 +36,14 @@ export function measureCatchUp(
       const { lastApplied } = await follower.status();
       const commitIndex = await untilCaughtUp(context, supervisor, follower);
       const seconds = (performance.now() - from) / 1_000;
-      // The follower may have applied some entries before it reported that it takes part.
+      // The follower may have applied some entries before it reported that it is up.
       const entries = commitIndex - Math.max(lastIndex, lastApplied);
       return { "entries/s": entries / seconds, "MB/s": (entries * bytes) / 1e6 / seconds, seconds };
     },
   });
 }
 
-/**
- * Measures how a follower that was away gets the leader's snapshot, since the leader has deleted the missing entries.
- */
+/** Measures how fast a returning follower installs the leader's snapshot, after the leader has compacted its log. */
 export function measureInstall(
   context: BenchContext,
   setting: RecoverySetting,
@@ -74,11 +72,11 @@ export function measureInstall(
 interface Return {
   readonly title: string;
   readonly parameters: BenchResult["parameters"];
-  /** Writes what the follower will lack. */
+  /** Writes the entries that the follower will miss. */
   write(supervisor: Supervisor, follower: Peer): Promise<void>;
   /**
    * Brings the follower back and waits until it has caught up.
-   * @param bringBack resolves with the time at which the follower takes part again.
+   * @param bringBack resolves with the time at which the follower rejoined.
    * @returns the figures.
    */
   comeBack(
@@ -99,8 +97,8 @@ async function measureReturn(
   const runs = await repeat(context, title, setting.runs, async () => {
     await using cluster = await startCluster(context, clusterOptions(setting));
     const { supervisor } = cluster;
-    // The load is half of what all peers together can do. Two peers alone could do more, and the third would never
-    // catch up.
+    // The load is half of the full cluster's maximum throughput. Two peers alone could sustain more, and the third
+    // would never catch up.
     const clients = await startClients(context, supervisor, setting);
     const [all = NO_FIGURES] = await clients.alone();
     const follower = await anyFollower(supervisor);
@@ -156,7 +154,7 @@ async function endAbsence({ faults }: Supervisor, follower: Peer, away: Away): P
   else await faults.heal();
 }
 
-/** Waits until a peer has installed a snapshot of its leader. @returns the size of the snapshot, and the time. */
+/** Waits until a peer has installed a snapshot from the leader. @returns the size of the snapshot, and the time. */
 async function nextInstall(
   { signal }: BenchContext,
   supervisor: Supervisor,
@@ -171,11 +169,11 @@ async function nextInstall(
   throw new Error(`${peer.id} got no snapshot within ${MAX_WAIT_MS / 1_000} s`);
 }
 
-/** What the other clients get in one phase. Times are in ms. */
+/** What the other clients observe in one phase. Times are in ms. */
 interface ClientFigures {
   readonly p50: number;
   readonly p99: number;
-  /** The 99th percentile of how late the loop itself was. */
+  /** The 99th percentile of the loop's own lag. */
   readonly late: number;
   readonly failures: number;
 }
@@ -183,7 +181,7 @@ interface ClientFigures {
 /** The figures of a phase that did not take place. */
 const NO_FIGURES: ClientFigures = { p50: Number.NaN, p99: Number.NaN, late: Number.NaN, failures: 0 };
 
-/** Prepares the other clients, and finds out at which rate they send commands if no rate was given. */
+/** Prepares the other clients. If no rate was given, derives one from the measured throughput. */
 async function startClients(
   context: BenchContext,
   supervisor: Supervisor,

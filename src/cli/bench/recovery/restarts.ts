@@ -100,7 +100,7 @@ async function restart(context: BenchContext, supervisor: Supervisor, peer: Peer
   }
 }
 
-/** Waits until the peer takes part again. @returns the time of that moment. */
+/** Waits until the peer is up again. @returns the time at which it came up. */
 async function nextUp(events: ClusterEvents, { id }: Peer): Promise<number> {
   for await (const event of events) {
     if (!("peer" in event) || event.peer !== id) continue;

@@ -9,14 +9,14 @@ export interface RecoverySetting extends Times {
   readonly durability: Durability;
   /** The size of a value. */
   readonly bytes: number;
-  /** Commands a second while a follower catches up; 0: half of what the cluster can do. */
+  /** Commands per second while a follower catches up; 0: half of the cluster's maximum throughput. */
   readonly rate: number;
 }
 
-/** The ways in which a follower can be away. */
+/** The ways in which a follower can be unavailable. */
 export const AWAYS = ["stopped", "partitioned"] as const;
 
-/** How a follower is away: its thread was stopped, or no messages pass between it and the others. */
+/** Why a follower is unavailable: its thread was stopped, or it is partitioned from the others. */
 export type Away = (typeof AWAYS)[number];
 
 /** The options for a cluster that takes snapshots only on request, and always restarts a crashed peer at once. */

@@ -4,7 +4,7 @@ import { type Axis, type Chart, drawChart, type Line } from "./svg.ts";
 
 /** A chart as SVG. */
 export interface DrawnChart {
-  /** A name that can be used for a file. */
+  /** Usable as a file name. */
   readonly name: string;
   readonly title: string;
   readonly svg: string;
@@ -76,7 +76,7 @@ function hasCurve({ points }: Line): boolean {
   return points.length > 1;
 }
 
-/** An axis for percentiles, with more room the closer they are to 100 %. Its value is 1 / (1 - part). */
+/** An axis for percentiles that stretches the tail. Its value is 1 / (1 - part). */
 const PERCENTILES: Axis = {
   label: "part of the commands that is not slower",
   scale: "log",
@@ -91,7 +91,7 @@ const PERCENTILES: Axis = {
     { at: 100_000, text: "99.999 %" },
   ],
 };
-/** The most lines in one chart of distributions. */
+/** The maximum number of lines in a chart of distributions. */
 const MAX_LINES = 8;
 
 /** The distributions of latencies that a benchmark measured. */
@@ -106,7 +106,7 @@ function distributions(results: readonly BenchResult[], bench: string, title: st
     return {
       name: what === "" ? result.series : what,
       points: quantiles
-        // Leaves out percentiles that need more values than there are.
+        // Omits percentiles for which there are too few samples.
         .filter(([part]) => part < 1 && (1 - part) * count > 0.999)
         .map(([part, value]) => ({
           x: 1 / (1 - part),
@@ -123,7 +123,7 @@ function distributions(results: readonly BenchResult[], bench: string, title: st
   }));
 }
 
-/** The ways to read, and the reads of rivals. */
+/** flotilla's read modes, and the rivals' reads. */
 function ways(results: readonly BenchResult[]): Chart[] {
   const found = results.filter(({ bench }) => bench === "reads");
   const lines = groupBy(found, ({ parameters }) => String(parameters["way"])).map(([name, own]) => ({

@@ -11,7 +11,7 @@ table{border-collapse:collapse;font-size:13px;margin:12px 0 20px;display:block;o
 th,td{padding:3px 9px;text-align:right;border-bottom:1px solid #eee;white-space:nowrap}th{font-weight:600}
 td:first-child,th:first-child{text-align:left}code{font:13px ui-monospace,monospace}.spread{color:#777}`;
 
-/** Draws the report as one HTML file without other files: charts, and below them all figures with their spread. */
+/** Renders the report as one self-contained HTML file: the charts, then all figures with their spread. */
 export function drawReport(document: BenchDocument): string {
   const { machine, command, at, results, skipped } = document;
   const notes = [...new Set(results.flatMap((result) => result.notes ?? []))];

@@ -3,7 +3,7 @@ export interface Line {
   readonly name: string;
   /** The points, ascending in x. */
   readonly points: readonly Point[];
-  /** Lines are dashed that show something to compare with: a limit, or a rival. */
+  /** Dashed lines show a baseline: a limit, or a rival. */
   readonly isDashed?: boolean;
 }
 
@@ -13,7 +13,7 @@ interface Point {
   /** The spread of `y` over the runs. */
   readonly low?: number;
   readonly high?: number;
-  /** The text that appears under the reader's pointer. */
+  /** The tooltip. */
   readonly title?: string;
 }
 
@@ -42,10 +42,10 @@ const RIGHT = 14;
 const TOP = 14;
 const BOTTOM = 46;
 const LEGEND_ROW = 18;
-/** Colours that colour-blind people can distinguish, too (after Okabe and Ito). */
+/** A palette that is safe for colour blindness (after Okabe and Ito). */
 const COLORS = ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#7a5195", "#555555"];
 
-/** The style sheet. It is part of each drawing, so that the SVG file needs no other file. */
+/** The style sheet. It is embedded in each chart, so that the SVG file is self-contained. */
 const STYLE = "text{font:12px system-ui,sans-serif;fill:#333}.label{font-weight:600}.grid{stroke:#e3e3e3}";
 
 /**
@@ -93,7 +93,7 @@ ${body.join("\n")}
 `;
 }
 
-/** Escapes text for HTML and SVG, also inside quotes. */
+/** Escapes text for HTML and SVG, including attribute values. */
 export function escapeText(text: string): string {
   return text.replace(/[&<>"']/g, (char) => `&#${char.charCodeAt(0)};`);
 }
@@ -110,7 +110,7 @@ function rangeOf({ scale, range }: Axis, values: readonly number[]): readonly [n
   return low === high ? [low / 2, high * 2] : [low / 1.15, high * 1.15];
 }
 
-/** Makes the function that turns values into coordinates from `from` to `to`, and the ticks of the axis. */
+/** Builds an axis: its ticks, and the function that maps values to coordinates between `from` and `to`. */
 function scaleTo(axis: Axis, [low, high]: readonly [number, number], from: number, to: number) {
   const measure = axis.scale === "log" ? Math.log : (value: number) => value;
   const factor = (to - from) / (measure(high) - measure(low) || 1);
@@ -166,8 +166,8 @@ function drawLine(
       : [`<line stroke="${color}" x1="${across(x)}" x2="${across(x)}" y1="${up(low)}" y2="${up(high)}"/>`],
   );
   const dots = points.map(({ x, y, title }) => {
-    const told = title ?? `${name}: ${tickText(x)}, ${tickText(y)}`;
-    return `<circle fill="${color}" cx="${across(x)}" cy="${up(y)}" r="3"><title>${escapeText(told)}</title></circle>`;
+    const tooltip = title ?? `${name}: ${tickText(x)}, ${tickText(y)}`;
+    return `<circle fill="${color}" cx="${across(x)}" cy="${up(y)}" r="3"><title>${escapeText(tooltip)}</title></circle>`;
   });
   return `<polyline fill="none" stroke="${color}" stroke-width="2"${dashes} points="${path}"/>${spreads.join("")}${dots.join("")}`;
 }

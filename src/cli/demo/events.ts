@@ -23,11 +23,11 @@ export function problemIn(event: ClusterEvent): string | undefined {
     case "crash":
       return event.requested
         ? undefined
-        : `${event.peer} died by itself: ${event.error?.message ?? "the reason is unknown"}`;
+        : `${event.peer} died unexpectedly: ${event.error?.message ?? "the reason is unknown"}`;
     case "given-up":
-      return `${event.peer} was given up: ${event.error.message}`;
+      return `${event.peer} was marked as failed: ${event.error.message}`;
     case "wedged":
-      return `${event.peer}'s thread hangs and cannot be ended`;
+      return `${event.peer}'s thread hangs and cannot be terminated`;
     default:
       return undefined;
   }
