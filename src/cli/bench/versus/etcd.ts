@@ -59,7 +59,8 @@ async function run(
     return await measureEtcd(context, contest, clients, processes);
   } finally {
     for (const client of clients) client.close();
-    await Promise.all(processes.map((process) => process.stop()));
+    // After SIGTERM the leader would spend seconds trying to hand over to members that are exiting too.
+    await Promise.all(processes.map((process) => process.stop("SIGKILL")));
     await rm(folder, { recursive: true, force: true });
   }
 }

@@ -17,7 +17,8 @@ export interface RivalProcess {
   output(): string;
   /** Resolves with the exit code, or with null if the process was killed by a signal or failed to start. */
   readonly ended: Promise<number | null>;
-  stop(): Promise<void>;
+  /** Sends a signal, by default SIGTERM, and waits for the process to exit. */
+  stop(signal?: NodeJS.Signals): Promise<void>;
 }
 
 /** How many characters of its output are kept. */
@@ -57,9 +58,9 @@ export function startProcess(
     pid: child.pid ?? 0,
     output: () => output,
     ended,
-    async stop() {
+    async stop(signal = "SIGTERM") {
       if (child.exitCode !== null || child.signalCode !== null) return;
-      child.kill("SIGTERM");
+      child.kill(signal);
       const timer = setTimeout(kill, MAX_STOP_MS);
       await ended;
       clearTimeout(timer);
