@@ -1,12 +1,10 @@
 import { CannotRun } from "../bench.ts";
-import { ETCD_API, type RangeResponse, type StatusResponse } from "./etcd-api.ts";
+import { ETCD_API, type StatusResponse } from "./etcd-api.ts";
 
 /** A connection to one member of an etcd cluster. */
 export interface EtcdClient {
   readonly address: string;
   put(key: string, value: Uint8Array): Promise<void>;
-  /** Linearizable. */
-  get(key: string): Promise<Uint8Array | undefined>;
   status(): Promise<StatusResponse>;
   close(): void;
 }
@@ -45,10 +43,6 @@ export async function etcdClients(): Promise<(address: string) => EtcdClient> {
     return {
       address,
       put: (key, value) => callKv("Put", { key: Buffer.from(key), value }),
-      async get(key) {
-        const { kvs } = await callKv<RangeResponse>("Range", { key: Buffer.from(key) });
-        return kvs[0]?.value;
-      },
       status: () => call(maintenance, "Status", {}),
       close() {
         for (const kv of kvs) kv.close();

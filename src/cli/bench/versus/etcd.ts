@@ -13,6 +13,11 @@ import type { Contest, ContestRun, Rival } from "./rival.ts";
 const MEMBERS = 3;
 /** h2load repeats a single request, so all calls use one key. */
 const KEY = "key";
+/**
+ * Fewer commits of the backend and fewer garbage collections gain etcd about 15 % with 1,000 puts outstanding. Neither
+ * affects durability, which comes from the write-ahead log.
+ */
+const TUNING = { ETCD_BACKEND_BATCH_INTERVAL: "1s", ETCD_BACKEND_BATCH_LIMIT: "100000", GOGC: "400" };
 /** How long the members may take to elect a leader. */
 const MAX_START_MS = 60_000;
 
@@ -25,7 +30,7 @@ export async function findEtcd(): Promise<Rival> {
   const connect = await etcdClients();
   return {
     name: `etcd ${/etcd Version: (\S+)/.exec(stdout)?.[1] ?? ""}`.trim(),
-    differs: `etcd: three processes on loopback, all with their data on this disk. The client is h2load, which shares the cores with them and calls the leader over up to ${MAX_CONNECTIONS} gRPC connections, always with the same key. flotilla has no sockets, neither between client and peers nor between peers.`,
+    differs: `etcd: three processes on loopback, all with their data on this disk, and tuned for throughput (GOGC=400, a backend commit every second). The client is h2load, which shares the cores with them and calls the leader over up to ${MAX_CONNECTIONS} gRPC connections, always with the same key. flotilla has no sockets, neither between client and peers nor between peers.`,
     run: (context, contest) => run(context, contest, program, connect),
   };
 }
@@ -52,7 +57,7 @@ async function run(
       ...["--initial-cluster", cluster, "--initial-cluster-token", folder],
     ];
     // On some processors, such as ARM, etcd starts only if this variable is set.
-    return startProcess(program, args, { cwd: folder, env: { ETCD_UNSUPPORTED_ARCH: process.arch } });
+    return startProcess(program, args, { cwd: folder, env: { ...TUNING, ETCD_UNSUPPORTED_ARCH: process.arch } });
   });
   const clients = members.map(({ client }) => connect(client.replace("http://", "")));
   try {
