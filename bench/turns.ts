@@ -12,11 +12,11 @@ import { closedLoop } from "../src/cli/bench/loops.ts";
 // gets a process with a cluster of three peers, and the processes are under load in turn, for an eighth of a second each. Name a clone
 // twice to see the noise. A folder that ends in `dist` is measured as built, and any other from its source.
 //
-//     npx tsx bench/turns.ts [--load put,session,get] [--outstanding 1,64,1000,4000] [--warm-up 3] [--seconds 4] ../before .
+//     npx tsx bench/turns.ts [--load put,session,get,mixed] [--outstanding 1,64,1000,4000] [--warm-up 3] [--seconds 4] ../before .
 
 const TURN_SECONDS = 1 / 8;
-/** Plain commands, commands in a session, and linearizable reads. */
-const LOADS = ["put", "session", "get"];
+/** Plain commands, commands in a session, linearizable reads, and nine reads for each command. */
+const LOADS = ["put", "session", "get", "mixed"];
 const VALUE = "x".repeat(256);
 
 /** What a cluster has done in all turns that count. */
@@ -116,13 +116,14 @@ async function serve(clone: string, directory: string, outstanding: number): Pro
   const proposer = values.load === "session" ? supervisor.session() : supervisor;
   const put = () => proposer.propose({ op: "put", key: `k${made++ % KEYS}`, value: VALUE });
   const get = () => supervisor.query({ op: "get", key: `k${made++ % KEYS}` });
-  if (values.load === "get") await Promise.all(Array.from({ length: KEYS }, put));
+  const call = { get, mixed: () => (made % 10 === 0 ? put() : get()) }[values.load] ?? put;
+  if (call !== put) await Promise.all(Array.from({ length: KEYS }, put));
   const report = () => {
     const [p50, p99] = [latencies.quantile(0.5), latencies.quantile(0.99)];
     if (process.connected) process.send?.({ rate: latencies.count / seconds, p50, p99, failures } satisfies Totals);
   };
   process.on("message", async (order: Order) => {
-    const run = await closedLoop(values.load === "get" ? get : put, turn);
+    const run = await closedLoop(call, turn);
     if (order === "measure") {
       latencies.add(run.latencies);
       seconds += run.span.seconds;

@@ -366,7 +366,10 @@ export class Supervisor implements Engine {
     switch (notification.kind) {
       case "channel": {
         const position = this.#directory.peers.findIndex(({ id }) => id === notification.peer);
-        this.#proposer.addChannel(notification.peer, new AppEnd(notification.port, notification.memory, () => wake(this.#wakeups, position)));
+        this.#proposer.addChannel(
+          notification.peer,
+          new AppEnd(notification.port, notification.memory, () => wake(this.#wakeups, position)),
+        );
         break;
       }
       case "event":

@@ -223,7 +223,9 @@ describe("a backup", () => {
     const [packed, { bytes }] = await Promise.all([buffer(gzip), backup(stopped, gzip)]);
     expect(bytes).toBeGreaterThan(packed.byteLength);
     writeFileSync(join(folder, "packed"), packed);
-    expect((await raftError(restore(join(folder, "packed"), join(folder, "new")))).message).toContain("decompress it first");
+    expect((await raftError(restore(join(folder, "packed"), join(folder, "new")))).message).toContain(
+      "decompress it first",
+    );
     await restore(createReadStream(join(folder, "packed")).pipe(createGunzip()), join(folder, "new"));
     const supervisor = await startCluster({ directory: join(folder, "new") });
     expect(await supervisor.query({ op: "get", key: "k" })).toBe("0123456789");

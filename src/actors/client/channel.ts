@@ -8,16 +8,16 @@ import type { Call, CallOptions } from "./call.ts";
 import type { Scheduler } from "./scheduler.ts";
 import { withoutStack } from "./without-stack.ts";
 
-/** The limits of one message. A single larger call travels alone. */
+/**
+ * The limits of one message. A full one is sent without waiting for the loop iteration to end, so that the peer works on
+ * it while the app makes more calls. A single call that exceeds `bytes` travels alone.
+ */
 const BATCH_LIMITS = {
   /** A message becomes one batch of the log. A leader would have to split a larger one for a lagging follower. */
-  commands: { calls: Number.POSITIVE_INFINITY, bytes: 256 << 10 },
-  /** The answers travel together, and must fit into memory however large each is. */
-  queries: { calls: 64, bytes: 64 << 10 },
+  commands: { calls: 512, bytes: 256 << 10 },
+  /** Queries share no disk write, so small batches cost little. Their answers travel together, however large each is. */
+  queries: { calls: 32, bytes: 64 << 10 },
 } as const;
-
-/** So many calls are sent without waiting for the loop iteration to end: the peers write them while the app makes more. */
-const FLUSH_AT_CALLS = 512;
 
 /** The client's end of an ordered, reliable connection to one incarnation of a peer. */
 export interface Port {
@@ -63,7 +63,8 @@ export class Channel {
   readonly #port: Port;
   readonly #scheduler: Scheduler;
   readonly #owner: ChannelOwner;
-  #unsent: Call[] = [];
+  /** Concurrent calls have no order, so queries do not split a batch of commands. */
+  readonly #unsent = { commands: [] as Call[], queries: [] as Call[] };
   /** The ids of withdrawn queries. The peer searches all its queries for each cancellation, so these are batched too. */
   #cancelled: number[] = [];
   /** Ordered by id. */
@@ -98,7 +99,8 @@ export class Channel {
   add(call: Call): void {
     call.channel = this;
     call.id = 0;
-    if (this.#unsent.push(call) >= FLUSH_AT_CALLS) this.#flush();
+    const kind = kindOf(call);
+    if (this.#unsent[kind].push(call) >= BATCH_LIMITS[kind].calls) this.#flush(kind);
     else this.#scheduleFlush();
   }
 
@@ -106,7 +108,8 @@ export class Channel {
   withdraw(call: Call): void {
     call.channel = undefined;
     if (this.#isClosed) return;
-    if (call.id === 0) this.#unsent.splice(this.#unsent.indexOf(call), 1);
+    const unsent = this.#unsent[kindOf(call)];
+    if (call.id === 0) unsent.splice(unsent.indexOf(call), 1);
     else if (!call.isCommand) {
       this.#cancelled.push(call.id);
       this.#scheduleFlush();
@@ -126,27 +129,20 @@ export class Channel {
   #scheduleFlush(): void {
     if (this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;
-    this.#scheduler.immediate(this.#flushAsScheduled);
+    this.#scheduler.immediate(this.#flushAll);
   }
 
-  readonly #flushAsScheduled = (): void => {
+  readonly #flushAll = (): void => {
     this.#isFlushScheduled = false;
-    this.#flush();
+    if (this.#isClosed) return;
+    if (this.#cancelled.length > 0) this.#port.send({ kind: "cancel", ids: this.#cancelled.splice(0) });
+    this.#flush("commands");
+    this.#flush("queries");
   };
 
-  #flush(): void {
-    if (this.#isClosed) return;
-    const calls = this.#unsent;
-    this.#unsent = [];
-    if (this.#cancelled.length > 0) this.#port.send({ kind: "cancel", ids: this.#cancelled.splice(0) });
-    // Concurrent calls have no order, so the queries go last instead of splitting the commands' batch.
-    const commands = calls.filter(isCommand);
-    const ordered = commands.length === calls.length ? calls : commands.concat(calls.filter(isQuery));
-    for (let start = 0; start < ordered.length; ) {
-      const end = batchEnd(ordered, start);
-      this.#send(ordered.slice(start, end));
-      start = end;
-    }
+  #flush(kind: Kind): void {
+    const calls = this.#unsent[kind];
+    while (calls.length > 0) this.#send(calls.splice(0, batchLength(calls, BATCH_LIMITS[kind].bytes)));
   }
 
   #send(calls: Call[]): void {
@@ -249,22 +245,20 @@ export class Channel {
   }
 }
 
-const isCommand = (call: Call) => call.isCommand;
-const isQuery = (call: Call) => !call.isCommand;
+type Kind = keyof typeof BATCH_LIMITS;
+
+const kindOf = (call: Call): Kind => (call.isCommand ? "commands" : "queries");
 const dataOf = (call: Call) => call.data;
 
-/** Where the message ends that begins with `calls[start]`. */
-function batchEnd(calls: readonly Call[], start: number): number {
-  const first = calls[start] as Call;
-  const limits = first.isCommand ? BATCH_LIMITS.commands : BATCH_LIMITS.queries;
-  let bytes = BATCH_HEADER_BYTES + ENTRY_HEADER_BYTES + rangeBytes(first.data);
-  let end = start + 1;
-  for (; end < calls.length && end - start < limits.calls; end++) {
-    const { data, options } = calls[end] as Call;
+/** How many of the first calls fit into one message. */
+function batchLength(calls: readonly Call[], maxBytes: number): number {
+  const first = calls[0] as Call;
+  let bytes = BATCH_HEADER_BYTES;
+  const end = calls.findIndex(({ data, options }) => {
     bytes += ENTRY_HEADER_BYTES + rangeBytes(data);
-    if (bytes > limits.bytes || !shareMessage(options, first.options)) break;
-  }
-  return end;
+    return bytes > maxBytes || !shareMessage(options, first.options);
+  });
+  return end === -1 ? calls.length : Math.max(1, end);
 }
 
 function shareMessage(one: CallOptions, other: CallOptions): boolean {

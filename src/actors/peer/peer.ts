@@ -1,3 +1,4 @@
+import { availableParallelism } from "node:os";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { hashSeed, seededRandom } from "../../base/random.ts";
 import { watchProgress } from "../../machine/command-clock.ts";
@@ -19,7 +20,7 @@ import { StatusTable } from "../shared/status-table.ts";
 import { endWhenFailed } from "../threads/end-when-failed.ts";
 import { deliverySources, Mailbox, messagesOf } from "../transport/inbox.ts";
 import { ThreadLinks } from "../transport/outbox.ts";
-import { sleep, wakeupCount } from "../transport/wakeup.ts";
+import { sleep, spin, wakeupCount } from "../transport/wakeup.ts";
 import { Driver } from "./driver.ts";
 import { fencedStore } from "./fenced-store.ts";
 import { timingOf } from "./timing.ts";
@@ -32,6 +33,12 @@ import { timingOf } from "./timing.ts";
  */
 const EVENT_LOOP_EVERY_MS = 250;
 const IDLE_EVENT_LOOP_EVERY_MS = 1_000;
+
+/**
+ * After it has answered only queries, a peer spins for this long before it sleeps, since the next ones tend to follow at
+ * once. That nearly doubles the rate of reads. It slows commands, whose followers need the cores.
+ */
+const SPIN_MS = availableParallelism() > 1 ? 0.1 : 0;
 
 /** The id of the only client, the app's thread. */
 const APP = 1;
@@ -75,6 +82,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   const endpoint = { memory: shared.links, peers, id, incarnation: store.state.incarnation, port: data.rpc };
   const links = new ThreadLinks({ ...endpoint, wakeups, now: monotonicNow });
   const channel = new PeerEnd(data.channel, data.channelMemory);
+  let expectsQueries = false;
   const driver = new Driver({
     raft: {
       ...DEFAULT_LIMITS,
@@ -95,6 +103,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     reply: (_client, replies) => {
       pass();
       channel.send(replies);
+      expectsQueries = replies.every(({ kind }) => kind === "answers");
     },
     calls,
     snapshotEvery,
@@ -143,6 +152,10 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
       const now = monotonicNow();
       if (now >= began + (calls.count === called ? IDLE_EVENT_LOOP_EVERY_MS : EVENT_LOOP_EVERY_MS)) return;
       if (!isEmpty || driver.isBusy) continue;
+      if (expectsQueries && driver.raft.commitIndex === driver.raft.log.lastIndex) {
+        spin(wakeups, position, seenWakeups, SPIN_MS);
+      }
+      expectsQueries = false;
       sleep(wakeups, position, seenWakeups, driver.wakeAt - now);
     }
   }

@@ -1,3 +1,5 @@
+import { monotonicNow } from "../shared/monotonic.ts";
+
 /**
  * Wakes a peer's thread after a message was queued for it.
  *
@@ -20,4 +22,10 @@ export function wakeupCount(wakeups: Int32Array, peer: number): number {
  */
 export function sleep(wakeups: Int32Array, peer: number, count: number, ms: number): void {
   if (ms > 0) Atomics.wait(wakeups, peer, count, ms);
+}
+
+/** Like {@link sleep}, but keeps the core: waking a sleeping thread takes longer than answering a query. */
+export function spin(wakeups: Int32Array, peer: number, seen: number, ms: number): void {
+  const until = monotonicNow() + ms;
+  while (Atomics.load(wakeups, peer) === seen && monotonicNow() < until);
 }

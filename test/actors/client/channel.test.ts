@@ -121,13 +121,14 @@ describe("a channel", () => {
     expect(requests.slice(1)).toEqual([{ kind: "cancel", ids: [4, 1, 3] }]);
   });
 
-  it("sends up to 64 queries of the same consistency in one message", async () => {
+  it("sends up to 32 queries of the same consistency in one message", async () => {
     const { channel, requests } = setUp();
     for (let at = 0; at < 70; at++) channel.add(call("linearizable"));
     for (let at = 0; at < 2; at++) channel.add(call("lease"));
     await turns();
     expect(requests).toMatchObject([
-      { kind: "query", firstId: 1, count: 64, consistency: "linearizable" },
+      { kind: "query", firstId: 1, count: 32, consistency: "linearizable" },
+      { kind: "query", firstId: 33, count: 32, consistency: "linearizable" },
       { kind: "query", firstId: 65, count: 6, consistency: "linearizable" },
       { kind: "query", firstId: 71, count: 2, consistency: "lease" },
     ]);
