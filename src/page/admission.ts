@@ -1,15 +1,16 @@
 import { createHash, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 
-/** The names by which a browser on this machine reaches the page. A port may differ from the server's, behind a tunnel. */
+/**
+ * The host names under which a local browser reaches the page. Through a tunnel, the port may differ from the server's.
+ */
 const LOOPBACK = new Set(["127.0.0.1", "localhost", "[::1]"]);
 
 /**
- * Whether a request may be answered, and what it asks for: the part of its address behind the token. Undefined: it is
- * refused.
+ * Authorizes a request. Returns the path after the token, or undefined if the request is refused.
  *
- * Any site that somebody visits can send requests to this machine. It does not know the token, it sends its own Origin, and
- * if it has given its name the address 127.0.0.1, it still sends that name as the Host.
+ * Any site that the user visits can send requests to this machine. But such a site does not know the token and sends
+ * its own Origin. If it rebinds its name to 127.0.0.1, it still sends that name as the Host.
  */
 export function admitted({ url = "", headers }: IncomingMessage, token: string): string | undefined {
   const { host = "", origin } = headers;
@@ -19,7 +20,7 @@ export function admitted({ url = "", headers }: IncomingMessage, token: string):
   return isEqual(given, token) ? (path ?? "") : undefined;
 }
 
-/** Compares hashes, so that the time it takes tells nothing of the token. */
+/** Compares hashes in constant time, so that timing reveals nothing about the token. */
 function isEqual(one: string, other: string): boolean {
   const hash = (text: string) => createHash("sha256").update(text).digest();
   return timingSafeEqual(hash(one), hash(other));

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { isSource, ownModule } from "../home.ts";
 
-/** The page as the browser gets it. */
+/** The page as it is sent to the browser. */
 export interface PageDocument {
   readonly html: string;
   /** The Content-Security-Policy: the browser runs the page's own script, and loads nothing from elsewhere. */
@@ -11,20 +11,20 @@ export interface PageDocument {
 
 let loaded: Promise<string> | undefined;
 
-/** The HTML of the page. The build has joined it into one file; from the source it is joined now. */
+/** The page's HTML. The build bundles it into one file; when running from source, it is bundled on first use. */
 export function pageHtml(): Promise<string> {
   loaded ??= isSource ? joinFromSource() : readFile(new URL("page.html", ownModule("page/index")), "utf8");
   return loaded;
 }
 
 async function joinFromSource(): Promise<string> {
-  // An address that is put together at run time, since bundlers must not look for the build's script.
+  // The URL is computed at run time, so that bundlers do not try to resolve the build script.
   const script = new URL("../join-page.mjs", ownModule("index")).href;
   const { joinPage } = (await import(script)) as { readonly joinPage: () => Promise<string> };
   return joinPage();
 }
 
-/** Adds the policy to the HTML. It allows exactly the script and the styles that are in it. */
+/** Computes the policy for the HTML, which allows only the inline script and styles that it contains. */
 export function withPolicy(html: string): PageDocument {
   const hashes = (element: string) =>
     [...html.matchAll(new RegExp(`<${element}>(.*?)</${element}>`, "gs"))].map(

@@ -8,17 +8,17 @@ import { Sampler } from "./sampler.ts";
 
 /** The time between two frames, in milliseconds. */
 const FRAME_MS = 200;
-/** How many events are kept for a page that is opened after them. */
+/** How many events are kept for browsers that connect later. */
 const MAX_RECENT = 200;
-/** A browser that reads too slowly misses frames while more than this waits for it, in bytes. */
+/** Backpressure limit, in bytes: a browser misses frames while more than this is buffered for it. */
 const MAX_UNSENT_BYTES = 1 << 20;
 
 /**
- * Sends frames to all browsers that show the page. While there are none, the peers tell nothing of their steps, and only the latest
- * events of the supervisor are kept.
+ * Sends frames to all connected browsers. While there are none, the peers do not trace their steps, and only the
+ * supervisor's latest events are kept.
  */
 export class LiveFeed {
-  /** Resolves when the first browser has come, or the feed has ended. */
+  /** Resolves when the first browser connects, or when the feed ends. */
   readonly watched: Promise<void>;
   /** Resolves when the supervisor has stopped or `end` was called. */
   readonly ended: Promise<void>;
@@ -28,8 +28,8 @@ export class LiveFeed {
   #onWatched = () => {};
   #recent: Moment[] = [];
   /** What happened since the last frame. */
-  readonly #news = new Moments();
-  /** When the last frame took the news. */
+  readonly #pending = new Moments();
+  /** When `#pending` was last drained into a frame. */
   #takenAt = Number.POSITIVE_INFINITY;
   #timer: NodeJS.Timeout | undefined;
 
@@ -41,13 +41,13 @@ export class LiveFeed {
     this.ended = this.#follow();
   }
 
-  /** Adds a browser. It first gets the events that are kept. */
+  /** Adds a browser, and sends it the recent events first. */
   add(viewer: ServerResponse): void {
     if (this.#over.signal.aborted) {
       viewer.end();
       return;
     }
-    // The next frame has what came after the last one.
+    // Later events are part of the next frame.
     const recent = this.#recent.filter(({ at }) => at < this.#takenAt);
     viewer.write(messageOf("recent", recent));
     this.#viewers.add(viewer);
@@ -58,12 +58,12 @@ export class LiveFeed {
     if (this.#timer === undefined) this.#show();
   }
 
-  /** Ends all connections to browsers. */
+  /** Closes all browser connections. */
   end(): void {
     this.#over.abort();
   }
 
-  /** Keeps the events of the supervisor until the end. */
+  /** Collects the supervisor's recent events until the feed ends. */
   async #follow(): Promise<void> {
     for await (const event of this.#supervisor.events({ signal: this.#over.signal })) {
       if (event.type === "trace" || event.type === "applied") continue;
@@ -77,7 +77,7 @@ export class LiveFeed {
     for (const viewer of this.#viewers) viewer.end(messageOf("over", {}));
   }
 
-  /** Sends frames until nobody looks any more. */
+  /** Sends frames until the last browser disconnects. */
   #show(): void {
     const unwatched = new AbortController();
     this.#watch(AbortSignal.any([this.#over.signal, unwatched.signal]));
@@ -90,9 +90,9 @@ export class LiveFeed {
           this.#timer = undefined;
           return;
         }
-        // It fails only when the supervisor stops, and then the feed ends.
+        // Sampling fails only when the supervisor stops, which also ends the feed.
         this.#takenAt = monotonicNow();
-        const frame = await sampler.sample(this.#news.take()).catch(() => undefined);
+        const frame = await sampler.sample(this.#pending.take()).catch(() => undefined);
         if (frame === undefined || this.#over.signal.aborted) return;
         const message = messageOf("frame", frame);
         for (const viewer of this.#viewers) {
@@ -104,15 +104,15 @@ export class LiveFeed {
     next();
   }
 
-  /** Reads all events, with the steps of the peers, until the signal. */
+  /** Collects all events, including the peers' steps, until the signal aborts. */
   async #watch(signal: AbortSignal): Promise<void> {
     this.#takenAt = monotonicNow();
-    this.#news.take();
-    for await (const event of this.#supervisor.events({ signal, trace: true })) this.#news.add(event, monotonicNow());
+    this.#pending.take();
+    for await (const event of this.#supervisor.events({ signal, trace: true })) this.#pending.add(event, monotonicNow());
   }
 }
 
-/** A message of a stream of server-sent events. JSON has no line ends. */
+/** Formats a server-sent event. The JSON contains no line breaks, so one `data` line is enough. */
 function messageOf(name: string, data: unknown): string {
   return `event: ${name}\ndata: ${JSON.stringify(data)}\n\n`;
 }

@@ -21,7 +21,7 @@ const schema = v.variant("kind", [
   v.strictObject({ kind: v.literal("heal") }),
 ]);
 
-/** A fault that is injected by hand, or its end. */
+/** A request from the page to inject or remove a fault. */
 export type ManualFault = v.InferOutput<typeof schema>;
 
 /** Reads a fault from JSON. @throws RaftError `ERR_INVALID_OPTION` */
@@ -37,7 +37,10 @@ export function parseFault(json: string): ManualFault {
   throw new RaftError("ERR_INVALID_OPTION", `no such fault: ${issues[0].message}`);
 }
 
-/** Carries out what `codeOf` shows. Resolves when it is in force. @throws RaftError as the methods of the supervisor do. */
+/**
+ * Injects a fault, as the code from `codeOf` would. Resolves once it is in effect.
+ * @throws RaftError as the supervisor's methods do.
+ */
 export async function inflict(supervisor: Pick<Supervisor, "peer" | "faults">, fault: ManualFault): Promise<void> {
   const { faults } = supervisor;
   switch (fault.kind) {

@@ -3,7 +3,7 @@ import type { AppliedEntry, ClusterEvent, TraceStep } from "../actors/shared/pro
 import type { PeerId } from "../raft/message.ts";
 import type { Moment, PlainEvent } from "./frame.ts";
 
-/** Beyond this many, only what no command causes is kept. A cluster with the option `trace: true` tells all of its steps. */
+/** Beyond this many moments, routine steps are dropped. With the option `trace: true`, a cluster reports every step. */
 const MAX_ROUTINE = 1_000;
 /** How many commands of a step are shown. */
 const MAX_COMMANDS = 3;
@@ -13,10 +13,10 @@ const MAX_TEXT = 160;
 /** The steps that every command causes. */
 const ROUTINE = new Set<TraceStep["kind"]>(["receive", "send", "propose", "append", "apply", "saved", "commit"]);
 
-/** Turns events into moments, and gathers them. */
+/** Converts events to moments, and collects them. */
 export class Moments {
   #moments: Moment[] = [];
-  /** The entries that each peer has applied, until the step comes that says when. */
+  /** The entries that each peer has applied, held until the `apply` step with their time arrives. */
   readonly #applied = new Map<PeerId, readonly AppliedEntry[]>();
 
   /** @param at the time of events that have none. */
@@ -56,7 +56,7 @@ export class Moments {
   }
 }
 
-/** Whether a step only shows that the leader is alive, or answers that. */
+/** Whether a step sends or receives a heartbeat, or the reply to one. */
 function isHeartbeat(step: TraceStep): boolean {
   if (step.kind !== "send" && step.kind !== "receive") return false;
   const { message } = step;
@@ -64,7 +64,7 @@ function isHeartbeat(step: TraceStep): boolean {
   return message.type === "AppendEntriesReply" && message.success && message.matchIndex === message.prevLogIndex;
 }
 
-/** The event with the message of its error. */
+/** Replaces the event's error with its message. */
 function plainEvent(event: Exclude<ClusterEvent, { type: "trace" | "applied" }>): PlainEvent {
   return "error" in event ? { ...event, error: event.error?.message } : event;
 }

@@ -9,29 +9,30 @@ import { codeOf } from "./fault-code.ts";
 import { LiveFeed } from "./live-feed.ts";
 import { inflict, parseFault } from "./manual-fault.ts";
 
-/** The longest fault that is read, in bytes. */
+/** The maximum size of a request body, in bytes. */
 const MAX_BODY_BYTES = 64 << 10;
 
 /** The options of {@link openPage}. */
 export interface PageOptions {
-  /** The port on 127.0.0.1. Default 0: a free one. */
+  /** The port to listen on at 127.0.0.1, from 0 to 65535. Default: 0, which picks a free port. */
   readonly port?: number | undefined;
 }
 
-/** A page that is being served. It ends with its supervisor. */
+/** A live page that is being served. It closes when its supervisor stops. */
 export interface Page extends AsyncDisposable {
-  /** The address to open in a browser on this machine. Who knows it can inject faults: it has a secret in it. */
+  /** The URL to open in a browser on this machine. It contains a secret token: anyone who has it can inject faults. */
   readonly url: string;
-  /** Resolves when a browser shows the page for the first time, or when the page is closed. */
+  /** Resolves when the first browser connects, or when the page is closed. */
   readonly opened: Promise<void>;
-  /** Closes the port and all connections. Faults that were injected stay. Further calls return the same promise. */
+  /** Closes the port and all connections. Injected faults stay in effect. Later calls return the same promise. */
   close(): Promise<void>;
 }
 
 /**
- * Serves a page that shows a running cluster, and on which faults can be injected by hand. It is for development: the page
- * can be reached from this machine only, and costs nothing while nobody looks at it.
- * @throws RaftError `ERR_INVALID_OPTION`, `ERR_STOPPED`; the error of Node when the port cannot be had.
+ * Serves a web page that shows a running cluster and lets you inject faults by hand. It is meant for development: it is
+ * reachable only from this machine, and the peers trace their steps only while a browser is connected.
+ * @throws RaftError `ERR_INVALID_OPTION` for an invalid port, `ERR_STOPPED` if the supervisor has stopped; Node's error
+ * if the port cannot be bound.
  */
 export async function openPage(supervisor: Supervisor, { port = 0 }: PageOptions = {}): Promise<Page> {
   if (!Number.isInteger(port) || port < 0 || port > 65_535) {
@@ -43,7 +44,7 @@ export async function openPage(supervisor: Supervisor, { port = 0 }: PageOptions
   const server = createServer((request, response) => {
     serve({ supervisor, document, feed, token }, request, response).catch((error: unknown) => {
       const isMistake = error instanceof RaftError;
-      answer(response, isMistake ? 400 : 500, { error: error instanceof Error ? error.message : String(error) });
+      respond(response, isMistake ? 400 : 500, { error: error instanceof Error ? error.message : String(error) });
     });
   });
   try {
@@ -82,12 +83,12 @@ async function serve(served: Served, request: IncomingMessage, response: ServerR
   response.setHeader("Cross-Origin-Resource-Policy", "same-origin");
   const path = admitted(request, token);
   if (path === undefined) {
-    answer(response, 403, { error: "open the whole address that openPage() returned, on this machine" });
+    respond(response, 403, { error: "open the full URL that openPage() returned, on this machine" });
     return;
   }
   switch (`${request.method} ${path}`) {
     case "GET ":
-      // The page's own addresses are relative to the slash.
+      // The page's relative URLs need the trailing slash.
       response.writeHead(308, { Location: `/${token}/` }).end();
       return;
     case "GET /":
@@ -104,15 +105,15 @@ async function serve(served: Served, request: IncomingMessage, response: ServerR
     case "POST /faults": {
       const fault = parseFault(await textOf(request));
       await inflict(supervisor, fault);
-      answer(response, 200, { code: codeOf(fault) });
+      respond(response, 200, { code: codeOf(fault) });
       return;
     }
     default:
-      answer(response, 404, { error: "there is nothing here" });
+      respond(response, 404, { error: "not found" });
   }
 }
 
-function answer(response: ServerResponse, status: number, body: unknown): void {
+function respond(response: ServerResponse, status: number, body: unknown): void {
   if (response.headersSent) {
     response.destroy();
     return;

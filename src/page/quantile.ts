@@ -1,9 +1,9 @@
 import type { HistogramValue } from "../actors/metrics.ts";
 
 /**
- * The value that a part of all values does not exceed, of those that came between two readings of a histogram. Within a
- * bucket it assumes that small values are as frequent as large ones, relative to their size. Undefined: no value came.
- * @param part from 0 to 1.
+ * Estimates a quantile of the values recorded between two readings of a histogram, interpolating logarithmically within
+ * a bucket. Returns undefined if no value was recorded.
+ * @param part the quantile, from 0 to 1.
  */
 export function quantile(
   now: HistogramValue | undefined,
@@ -18,7 +18,7 @@ export function quantile(
   const at = counts.findIndex(({ count }) => count >= wanted);
   const [upper, lower] = [counts[at], counts[at - 1]];
   if (upper === undefined) return undefined;
-  // The last bucket has no end, and the first no beginning: each counts as twice as long as its neighbour.
+  // The last bucket has no upper bound and the first no lower bound, so assume that each spans a factor of two.
   const high = Number.isFinite(upper.le) ? upper.le : (lower?.le ?? 1) * 2;
   const low = lower?.le ?? high / 2;
   const inBucket = upper.count - (lower?.count ?? 0);

@@ -6,7 +6,10 @@ import { Moments } from "./moments.ts";
 /** How many of the latest moments are kept. */
 const MAX_MOMENTS = 20_000;
 
-/** Resolves when the cluster has stopped, with what happened to it since the call: in the order of time, in milliseconds. */
+/**
+ * Records a cluster until it stops. Resolves with its moments in chronological order, timed in milliseconds from the
+ * call.
+ */
 export async function recordMoments(cluster: Pick<Supervisor, "events">): Promise<Moment[]> {
   const began = monotonicNow();
   const moments = new Moments();

@@ -2,30 +2,30 @@ import type { PeerId } from "../raft/message.ts";
 import { pageHtml, withPolicy } from "./document.ts";
 import type { Moment } from "./frame.ts";
 
-/** A run that is over. */
+/** A finished run. */
 export interface Recording {
   /** What was run, such as `seed 93`. */
   readonly title: string;
   readonly peers: readonly PeerId[];
-  /** In the order of time, in milliseconds from the beginning. The last one is shown first. */
+  /** In chronological order, timed in milliseconds from the start of the run. The last one is shown first. */
   readonly moments: readonly Moment[];
-  /** What broke, in a sentence. Undefined: nothing did. */
+  /** What failed, in one sentence. Undefined if the run passed. */
   readonly problem: string | undefined;
-  /** The faults that it took, one a line. Empty if that is not known. */
+  /** The faults needed to reproduce the failure, one per line. Empty if unknown. */
   readonly faults: readonly string[];
-  /** The command that repeats the run. */
+  /** The command that reproduces the run. */
   readonly command: string;
 }
 
-/** The id of the element for a drawing of what the clients saw. */
+/** The id of the element that holds the drawing of the clients' history. */
 export const HISTORY_ID = "history";
 
 /**
- * The page of a run that is over, as one HTML file that needs no server and no other file.
- * @param history markup for the element {@link HISTORY_ID}, in which all text is escaped.
+ * Renders a finished run as a self-contained HTML file.
+ * @param history markup for the element {@link HISTORY_ID}. Its text must already be escaped.
  */
 export async function recordingHtml(recording: Recording, history = ""): Promise<string> {
-  // A script element ends at the first `</script`, whatever is around it.
+  // A script element ends at the first `</script`, even inside a string.
   const data = JSON.stringify(recording).replaceAll("<", "\\u003c");
   const element = `<section id="${HISTORY_ID}">${history}</section>`;
   const page = (await pageHtml()).replace("</main>", () => `</main>${history === "" ? "" : element}`);

@@ -19,10 +19,10 @@ const FLOWS: Readonly<Record<MessageType, Flow>> = {
   ReadIndexReply: "reads",
 };
 
-/** Over this time the durations of commands are gathered, in milliseconds. Shorter, and the longest would say nothing. */
+/** The window over which latencies are aggregated, in milliseconds. A shorter one has too few samples for a p99. */
 const LATENCY_MS = 1_000;
 
-/** Makes frames of what a supervisor tells: each one says what has changed since the one before. */
+/** Samples a supervisor into frames. Each frame describes what has changed since the previous one. */
 export class Sampler {
   readonly #supervisor: Supervisor;
   #before: { readonly at: number; readonly commitIndex: number; readonly links: readonly LinkStatus[] };
@@ -35,7 +35,7 @@ export class Sampler {
     this.#before = { at: monotonicNow(), commitIndex: Number.POSITIVE_INFINITY, links: supervisor.links() };
   }
 
-  /** @param moments what happened since the frame before. @throws RaftError `ERR_STOPPED` */
+  /** @param moments what happened since the previous frame. @throws RaftError `ERR_STOPPED` */
   async sample(moments: readonly Moment[]): Promise<Frame> {
     const at = monotonicNow();
     if (this.#durations === undefined || at - this.#durations.at >= LATENCY_MS) await this.#measure(at);

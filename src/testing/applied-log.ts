@@ -4,7 +4,7 @@ import type { PeerId } from "../raft/message.ts";
 import { inspectShort } from "./inspect-short.ts";
 import { LabError } from "./lab-error.ts";
 
-/** An entry that was applied, with the first peer that has reported it. */
+/** An applied entry, with the first peer that reported it. */
 interface Known extends AppliedEntry {
   readonly peer: PeerId;
 }
@@ -15,13 +15,13 @@ interface Reached {
   incarnation: number;
   /** The last entry that this incarnation has applied. */
   lastApplied: number;
-  /** The last entry that any incarnation has applied. It was committed, so a restart does not take it back. */
+  /** The last entry that any incarnation has applied. It was committed, so a restart does not undo it. */
   highest: number;
   /** The last entries of the snapshots that the peer has installed from a leader. */
   readonly installed: Set<number>;
 }
 
-/** A peer has skipped entries. A snapshot must explain that. */
+/** Entries that a peer has skipped. Only a snapshot can justify this. */
 interface Gap {
   readonly peer: PeerId;
   readonly incarnation: number;
@@ -43,7 +43,7 @@ export class AppliedLog {
   readonly #entries = new Map<number, Known>();
   readonly #reached = new Map<PeerId, Reached>();
   #gaps: Gap[] = [];
-  /** The lowest index that was reported. Earlier entries may have been applied before the reports began. */
+  /** The lowest index reported. Earlier entries may have been applied before reporting began. */
   #begin = Number.POSITIVE_INFINITY;
   #commands = 0;
 
@@ -53,8 +53,8 @@ export class AppliedLog {
   }
 
   /**
-   * Takes the entries that a peer has applied in one step.
-   * @throws LabError if one differs from what was applied at its index before, or if the peer applies it again.
+   * Adds the entries that a peer applied in one step.
+   * @throws LabError if an entry differs from one applied earlier at its index, or if the peer applies it twice.
    */
   take(peer: PeerId, incarnation: number, entries: readonly AppliedEntry[]): void {
     for (const entry of entries) {
@@ -66,14 +66,14 @@ export class AppliedLog {
         if (entry.kind === "command") this.#commands++;
       } else if (!isSameEntry(known, entry)) {
         throw new LabError(
-          `State Machine Safety is broken at index ${entry.index}: ${peer} applied ${describe(entry)}, and ` +
+          `State Machine Safety is violated at index ${entry.index}: ${peer} applied ${describe(entry)}, and ` +
             `${known.peer} applied ${describe(known)} there.`,
         );
       }
     }
   }
 
-  /** Notes that a peer has installed a snapshot. The peer counts as having applied all entries up to `index`. */
+  /** Records that a peer has installed a snapshot, which counts as applying all entries up to `index`. */
   installed(peer: PeerId, index: number): void {
     const reached = this.#peer(peer);
     reached.installed.add(index);
@@ -81,8 +81,8 @@ export class AppliedLog {
   }
 
   /**
-   * Describes the first gap that no snapshot explains so far; undefined if there is none. The news that explain a gap
-   * may arrive later than the news of the gap.
+   * Describes the first gap that no snapshot explains yet, or returns undefined. The event that explains a gap may
+   * arrive after the gap is reported.
    */
   unexplained(): string | undefined {
     this.#gaps = this.#gaps.filter((gap) => !this.#explains(gap));
@@ -95,7 +95,7 @@ export class AppliedLog {
     return this.#entries.get(index);
   }
 
-  /** The peers that have applied the entry at `index`, in this life or an earlier one. */
+  /** The peers that have applied the entry at `index`, in any incarnation. */
   peersAt(index: number): readonly PeerId[] {
     if (!this.#entries.has(index)) return [];
     return [...this.#reached].filter(([, { highest }]) => highest >= index).map(([peer]) => peer);
@@ -112,7 +112,9 @@ export class AppliedLog {
     return [...peers];
   }
 
-  /** Checks that an entry is the next one of its peer. Only of a peer's first life the beginning may be unreported. */
+  /**
+   * Checks that an entry is the next one for its peer. Only a peer's first incarnation may have an unreported prefix.
+   */
   #checkOrder(peer: PeerId, incarnation: number, index: number): void {
     const reached = this.#peer(peer);
     // The last reports of a thread that was killed may arrive after the first ones of its successor.
@@ -146,8 +148,8 @@ export class AppliedLog {
 }
 
 /**
- * A copy of a command that can be compared with a reported one. Reports come from threads, so their objects belong to
- * Node's own realm, while test runners may use others.
+ * Copies a command so that it can be compared with a reported one. Reports come from worker threads, so their objects
+ * belong to Node's main realm, whereas a test runner may use another.
  */
 export function asApplied(command: unknown): unknown {
   return structuredClone(command);

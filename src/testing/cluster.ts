@@ -4,20 +4,20 @@ import { Supervisor } from "../actors/supervisor.ts";
 import { type LabHelpers, labHelpers } from "./lab-helpers.ts";
 import { ClusterWatch } from "./watch.ts";
 
-/** A supervisor with the helpers of the 6.5840 lab, which disturb the cluster and check what it does. */
+/** A supervisor with the helpers of MIT's 6.5840 lab, which inject faults and check the cluster's behaviour. */
 export type Cluster = Supervisor & LabHelpers;
 
-/** The options of `Supervisor.start`, but for `directory`: the cluster gets a temporary one. */
+/** The options of `Supervisor.start`, except `directory`: the cluster uses a temporary one. */
 export interface ClusterOptions extends Omit<SupervisorOptions, "directory" | "trace"> {
-  /** What the peers trace. Never false, since the helpers follow what the peers apply. Default "applied". */
+  /** What the peers trace. It cannot be false, because the helpers track what the peers apply. Default: "applied". */
   readonly trace?: Exclude<Trace, false> | undefined;
 }
 
 /**
  * Starts a cluster for a test, and resolves when all its peers are up. A crashed peer stays down until the test starts
- * it, unless the option `restart` says otherwise. `stop()` deletes the cluster's directory.
+ * it, unless the option `restart` is set. `stop()` deletes the cluster's directory.
  *
- * @throws RaftError as `Supervisor.start` does, and if a peer does not start.
+ * @throws RaftError as `Supervisor.start` does, or if a peer fails to start.
  */
 export async function spawnCluster(options: ClusterOptions = {}): Promise<Cluster> {
   const supervisor = await Supervisor.start({ restart: false, ...options, trace: options.trace ?? "applied" });

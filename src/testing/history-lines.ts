@@ -13,40 +13,41 @@ import type { KeyValueInput } from "./linearizability/key-value.ts";
 type Fields = Readonly<Partial<Record<CallField, unknown>>>;
 
 /**
- * Reads a history of a key-value map from JSON. Each call is an object. The objects may be in any order, one after
- * another or in an array:
+ * Parses the history of a key-value map from JSON. Each call is one object. The objects may be in any order, either
+ * concatenated or in an array:
  *
- *     {"client":1,"op":"put","key":"k","value":"v","call":100,"return":250,"outcome":"ok"}
+ * `{"client":1,"op":"put","key":"k","value":"v","call":100,"return":250,"outcome":"ok"}`
  *
  * - `client`: a number or a string.
  * - `call`, `return`: when the call began and ended, in nanoseconds. All clients must use the same clock.
- * - `op`: `put`, `get`, `append`, `delete`, `cas` or `set`. A `set` is a put that names the version that it replaces.
+ * - `op`: `put`, `get`, `append`, `delete`, `cas` or `set`. A `set` is a put that is conditional on the key's version.
  * - `value`: the argument of `put`, `append`, `set` and `cas`.
- * - `expected`: the value that a `cas` expects; null stands for an absent key.
- * - `version`: of a `set`, the version that it replaces, 0 for an absent key; without it the `set` always puts. Of a
- *   `get` that is `ok`, the version that it read, 0 for an absent key, if known.
- * - `applied`: whether a `cas` or `set` has put its value. Required if the outcome is `ok`.
- * - `output`: what a `get` has read; null stands for an absent key. Of a `cas` that was not applied, the value that was
- *   there instead, if known. Of a `set`, the version that the key has then, if known. Ignored for other operations.
+ * - `expected`: the value that a `cas` expects; null means an absent key.
+ * - `version`: for a `set`, the expected version, or 0 for an absent key; if omitted, the `set` is unconditional. For a
+ *   `get` that is `ok`, optionally the version that it read, or 0 for an absent key.
+ * - `applied`: whether a `cas` or `set` wrote its value. Required if the outcome is `ok`.
+ * - `output`: the value that a `get` read; null means an absent key. For a `cas` that was not applied, optionally the
+ *   value that it found. For a `set`, optionally the key's version afterwards. Ignored for other operations.
  * - `outcome`: `ok`, `failed` (the call has no effect, now or later) or `unknown`. Default: `ok` if there is a
- *   `return`, otherwise `unknown`. An unknown call may have a `return`, the time when the client gave up.
+ *   `return`, otherwise `unknown`. An unknown call may have a `return`: the time when the client abandoned it.
  *
- * Other fields are ignored. Whole numbers beyond 2^53 become bigints. If times are that large, the digits that all of
- * them begin with are left out.
+ * Other fields are ignored. Integers beyond 2^53 become bigints. If times are that large, their common leading digits
+ * are dropped.
  *
- * It also reads Jepsen's histories of one register or of independent ones: as EDN, as JSON, or as `jepsen.util` logs
- * them. See "Files that are read" in docs/guides/checking.md.
+ * Also parses Jepsen histories of one register or of independent registers: as EDN, as JSON, or as logged by
+ * `jepsen.util`. See "Files that are read" in docs/guides/checking.md.
  *
- * @param input a text, or the bytes of a file: UTF-8 or UTF-16, compressed by gzip or not.
- * @throws RaftError `ERR_INVALID_HISTORY`, naming the line, if the text cannot be read or is cut off, a field is
- * missing or has a wrong value, an operation is unknown, a call ends before it begins, or a client begins a call before
- * its previous one has ended.
+ * @param input text, or the bytes of a file in UTF-8 or UTF-16, optionally gzipped.
+ * @throws RaftError `ERR_INVALID_HISTORY`, with the line number, if the text is malformed or truncated, a field is
+ * missing or invalid, an operation is unknown, a call ends before it begins, or two calls of one client overlap.
  */
 export function parseHistory(input: string | Uint8Array): KeyValueOperation[] {
   return readHistory(input).operations;
 }
 
-/** Like {@link parseHistory}, and also returns whether the calls have times. Otherwise line numbers stand for times. */
+/**
+ * Like {@link parseHistory}, but also reports whether the calls have timestamps. If not, line numbers serve as times.
+ */
 export function readHistory(input: string | Uint8Array): { operations: KeyValueOperation[]; isTimed: boolean } {
   const calls: LocatedCall<ExactTime>[] = [];
   const events: Event[] = [];
@@ -54,7 +55,7 @@ export function readHistory(input: string | Uint8Array): { operations: KeyValueO
   for (const item of readItems(toText(input))) {
     hasEvents ??= isEvent(item);
     if (hasEvents !== isEvent(item)) {
-      throw invalidAt(item.line, "whole calls, and halves of calls as Jepsen has them, are mixed: expected one kind");
+      throw invalidAt(item.line, "complete calls are mixed with Jepsen's invocation and completion events: expected one kind");
     }
     if (hasEvents) events.push(...readEvent(item));
     else calls.push(readCall(item));
@@ -64,7 +65,11 @@ export function readHistory(input: string | Uint8Array): { operations: KeyValueO
   return { operations: read.calls.map(({ operation }) => operation), isTimed: read.isTimed };
 }
 
-/** Formats a history as JSON lines, which `parseHistory` reads. Values that JSON cannot represent come back changed. */
+/**
+ * Formats a history as JSON lines, which {@link parseHistory} reads. Values that JSON cannot represent do not survive
+ * the round trip.
+ * @throws TypeError if an operation is not one of the key-value map's.
+ */
 export function formatHistory(history: Iterable<KeyValueOperation>): string {
   let text = "";
   for (const operation of history) text += `${toJsonText(toFields(operation))}\n`;
@@ -73,26 +78,26 @@ export function formatHistory(history: Iterable<KeyValueOperation>): string {
 
 function toFields({ client, input, output, call, return: end, outcome }: KeyValueOperation): Fields {
   const { key } = input;
-  const told = outcome === "ok" ? outputFields(input, output) : {};
+  const outputs = outcome === "ok" ? outputFields(input, output) : {};
   const times = { call, return: end, outcome };
   switch (input.op) {
     case "get":
     case "delete":
-      return { client, op: input.op, key, ...told, ...times };
+      return { client, op: input.op, key, ...outputs, ...times };
     case "entry":
-      return { client, op: "get", key, ...told, ...times };
+      return { client, op: "get", key, ...outputs, ...times };
     case "put":
     case "append":
-      return { client, op: input.op, key, value: input.value, ...told, ...times };
+      return { client, op: input.op, key, value: input.value, ...outputs, ...times };
     case "set":
-      return { client, op: "set", key, version: input.version, value: input.value, ...told, ...times };
+      return { client, op: "set", key, version: input.version, value: input.value, ...outputs, ...times };
     case "cas": {
       const { op, expected = null, value } = input;
-      return { client, op, key, expected, value, ...told, ...times };
+      return { client, op, key, expected, value, ...outputs, ...times };
     }
     default:
       input satisfies never;
-      throw new TypeError(`no operation of a history: ${inspectShort(input)}`);
+      throw new TypeError(`not a key-value operation: ${inspectShort(input)}`);
   }
 }
 
@@ -110,8 +115,8 @@ function outputFields({ op }: KeyValueInput, output: unknown): Fields {
     }
     case "cas": {
       const answer = output as { swapped: boolean; value?: unknown };
-      const isTold = !answer.swapped && "value" in answer;
-      return { applied: answer.swapped, ...(isTold ? { output: answer.value ?? null } : {}) };
+      const hasValue = !answer.swapped && "value" in answer;
+      return { applied: answer.swapped, ...(hasValue ? { output: answer.value ?? null } : {}) };
     }
     default:
       return {};
@@ -128,8 +133,8 @@ function checkClients(calls: readonly LocatedCall[]): void {
     if (before !== undefined && end !== undefined && end > begin) {
       throw invalidAt(
         Math.max(before.line, call.line),
-        `client ${inspectShort(client)} has two calls at once: that of line ${call.line} begins at ${begin}, ` +
-          `and that of line ${before.line} returns at ${end}`,
+        `client ${inspectShort(client)} has overlapping calls: the one on line ${call.line} begins at ${begin}, ` +
+          `and the one on line ${before.line} returns at ${end}`,
       );
     }
     previous.set(client, call);

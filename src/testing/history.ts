@@ -6,7 +6,7 @@ import { inspectShort } from "./inspect-short.ts";
 export type ClientId = string | number;
 
 /**
- * What is known of a call:
+ * The outcome of a call:
  * - `ok`: it took effect.
  * - `failed`: it did not take effect, and never will.
  * - `unknown`: it may have taken effect, or may still do so.
@@ -23,13 +23,13 @@ export interface Operation<Input, Output> {
   readonly call: number;
   /**
    * When the call ended, in nanoseconds on the same clock; never before `call`. If the outcome is unknown, this is the
-   * time when the client gave up, or undefined; the operation may still take effect after it.
+   * time when the client abandoned the call, or undefined; the operation may still take effect later.
    */
   readonly return?: number | undefined;
   readonly outcome: OperationOutcome;
 }
 
-/** A call that has begun, to be passed to {@link History.complete}. */
+/** A call in flight, to be passed to {@link History.complete}. */
 export interface Invocation {
   readonly client: ClientId;
 }
@@ -40,19 +40,19 @@ export type Completion<Output> =
   | { readonly outcome: "failed" | "unknown" };
 
 /**
- * Records what clients do to an object and what they see, for `checkLinearizable`. A call that is never completed has
- * an unknown outcome. Times are counted from the creation of the history.
+ * Records clients' calls and their results, for `checkLinearizable`. A call that is never completed has an unknown
+ * outcome. Times are in nanoseconds since the history was created.
  */
 export class History<Input, Output> implements Iterable<Operation<Input, Output>> {
   readonly #clock: () => bigint;
   readonly #origin: bigint;
   readonly #operations: Operation<Input, Output>[] = [];
-  /** The calls that are not completed, with their positions in `#operations`. */
+  /** The calls in flight, with their positions in `#operations`. */
   readonly #open = new Map<Invocation, number>();
   /** The clients of these calls. */
   readonly #busy = new Set<ClientId>();
 
-  /** @param clock returns nanoseconds, and never goes back. Default: the clock of this thread's `performance.now()`. */
+  /** @param clock a monotonic clock, in nanoseconds. Default: based on this thread's `performance.now()`. */
   constructor(clock: () => bigint = () => BigInt(Math.round(performance.now() * 1e6))) {
     this.#clock = clock;
     this.#origin = clock();
@@ -68,12 +68,12 @@ export class History<Input, Output> implements Iterable<Operation<Input, Output>
   }
 
   /**
-   * Notes that a client begins a call. Must be called before anything is sent.
-   * @throws RaftError `ERR_INVALID_HISTORY` if the client's previous call is not completed.
+   * Records the start of a call. Call this before sending anything.
+   * @throws RaftError `ERR_INVALID_HISTORY` if the client's previous call is still in flight.
    */
   invoke(client: ClientId, input: Input): Invocation {
     if (this.#busy.has(client)) {
-      throw invalid(`client ${inspectShort(client)} begins a call before the one before is completed`);
+      throw invalid(`client ${inspectShort(client)} begins a call before its previous one is completed`);
     }
     const invocation = { client };
     this.#busy.add(client);
@@ -83,13 +83,13 @@ export class History<Input, Output> implements Iterable<Operation<Input, Output>
   }
 
   /**
-   * Notes that a call has ended. Must be called as soon as the answer arrives.
+   * Records the end of a call. Call this as soon as the reply arrives.
    * @throws RaftError `ERR_INVALID_HISTORY` if the call was already completed, or belongs to another history.
    */
   complete(invocation: Invocation, completion: Completion<Output>): void {
     const at = this.#open.get(invocation);
     const operation = at === undefined ? undefined : this.#operations[at];
-    if (at === undefined || operation === undefined) throw invalid("a call is completed that was not open");
+    if (at === undefined || operation === undefined) throw invalid("cannot complete a call that is not in flight");
     this.#open.delete(invocation);
     this.#busy.delete(invocation.client);
     const { client, input, call } = operation;
@@ -98,10 +98,10 @@ export class History<Input, Output> implements Iterable<Operation<Input, Output>
   }
 
   /**
-   * Makes a call and records it. If `perform` resolves, the outcome is `ok` and the resolved value is the output. If it
-   * rejects with a RaftError whose outcome is `not-applied`, the call has failed. After any other error the outcome is
-   * unknown: a state machine may have changed its state before it threw.
-   * @throws what `perform` rejects with.
+   * Runs a call and records it. If `perform` resolves, the outcome is `ok` and the resolved value is the output. If it
+   * rejects with a RaftError whose outcome is `not-applied`, the outcome is `failed`. After any other error the outcome
+   * is `unknown`, because a state machine may have changed its state before it threw.
+   * @throws whatever `perform` rejects with.
    */
   async record(client: ClientId, input: Input, perform: () => Promise<Output>): Promise<Output> {
     const invocation = this.invoke(client, input);

@@ -14,16 +14,16 @@ import type { ClusterWatch } from "./watch.ts";
 const MAX_ELECTION_MS = 5_000;
 /** How long connected peers may disagree on the term. */
 const MAX_DISAGREEMENT_MS = 500;
-/** How long a command may take to be applied after a leader has taken it. */
+/** How long a command may take to be applied after a leader has accepted it. */
 const MAX_AGREEMENT_MS = 2_000;
 /** How long `one` may take with all its attempts. */
 const MAX_ONE_MS = 10_000;
 /** How long `one` waits before it looks for a leader again. */
 const NO_LEADER_PAUSE_MS = 50;
-/** How long `wait` may take. The lab's tester looks 30 times, with pauses that grow from 10 ms to a second. */
+/** How long `wait` may take. The lab's tester polls 30 times, backing off from 10 ms to a second. */
 const MAX_WAIT_MS = 30_000;
 
-/** Where a command stands in the log of the leader that took it. */
+/** The position of a command in the log of the leader that accepted it. */
 export interface Began {
   readonly index: number;
   readonly term: number;
@@ -31,43 +31,43 @@ export interface Began {
 
 /** What is known of the entry at an index. */
 export interface Committed {
-  /** How many peers have applied the entry, in this life or an earlier one. */
+  /** How many peers have applied the entry, in any incarnation. */
   readonly count: number;
-  /** The command. Undefined if no peer has applied the entry, or if it is one of the log's own, such as a no-op. */
+  /** The command. Undefined if no peer has applied the entry, or if it is an internal entry such as a no-op. */
   readonly command: unknown;
   /** The term of the entry. Undefined if no peer has applied it. */
   readonly term: number | undefined;
 }
 
-/** What a cluster has done since it began. */
+/** A cluster's totals since it started. */
 export interface Totals {
   /** How many requests peers have sent to each other, delivered or not. */
   readonly rpcs: number;
-  /** The size of these requests and of the replies that were delivered. */
+  /** The size of these requests and of the delivered replies, in bytes. */
   readonly bytes: number;
   /** How many commands were applied, each counted once. */
   readonly commands: number;
 }
 
 /**
- * What the tester of the 6.5840 lab does to a cluster and asks of it, with the lab's time limits. A peer is "connected"
- * unless `disconnect` or `crash` has cut it off. The lab's tester polls; these functions wait for events, and return as
- * soon as something has happened.
+ * The functions of the 6.5840 lab's tester, with the lab's time limits. A peer is "connected" unless `disconnect` or
+ * `crash` has isolated it. The lab's tester polls; these functions wait for events, so they return as soon as their
+ * condition holds.
  *
- * All the time, every entry that a peer applies is compared with what the others have applied. The cluster has failed
- * if two peers differ, if a peer applies entries out of order, if two peers lead in one term, or if a thread dies by
- * itself. From then on all these functions, and `stop()`, reject with the same LabError. With the option `restart`,
- * threads may die by themselves.
+ * Every entry that a peer applies is compared with what the others have applied. The cluster has failed if two peers
+ * diverge, a peer applies entries out of order, two peers lead in one term, or a thread crashes unexpectedly. From then
+ * on all these functions, and `stop()`, reject with the same LabError. With the option `restart`, unexpected crashes
+ * are allowed.
  *
- * The log has entries of its own: entry 1 is the configuration, and each term begins with a no-op. So the indices of
- * commands are consecutive only within a term.
+ * The log also has internal entries: entry 1 is the configuration, and each term begins with a no-op. The indices of
+ * commands are therefore consecutive only within a term.
  */
 export interface LabHelpers {
-  /** The peers that are not cut off. */
+  /** The peers that are not isolated. */
   readonly connected: ReadonlySet<PeerId>;
   /**
-   * Returns the leader among the connected peers. An old leader may not know of the new one yet; then the leader of the
-   * latest term counts.
+   * Returns the leader among the connected peers. If a stale leader has not yet stepped down, returns the leader of the
+   * highest term.
    * @throws LabError if there is no leader for 5 s, or if two peers lead in one term.
    */
   checkOneLeader(): Promise<Peer>;
@@ -89,41 +89,41 @@ export interface LabHelpers {
    */
   wait(index: number, count: number, startTerm?: number): Promise<Committed | undefined>;
   /**
-   * Hands in a command, waits until at least `expectedPeers` peers have applied it, and returns its index. Tries one
-   * connected peer after the other until one takes the command as leader, for up to 10 s.
+   * Proposes a command, waits until at least `expectedPeers` peers have applied it, and returns its index. Tries the
+   * connected peers in turn until one accepts the command as leader, for up to 10 s.
    *
-   * With `retry`, the command is handed in again if it is not applied within 2 s, or if another entry is applied at its
-   * index. It may then be applied twice. Default: false.
-   * @throws LabError if the command is not applied in time: without `retry` within 2 s after a leader has taken it,
-   * with `retry` within 10 s.
+   * With `retry` (default: false), the command is proposed again if it is not applied within 2 s, or if another entry
+   * is applied at its index. It may then be applied twice.
+   * @throws LabError if the command is not applied in time: without `retry`, within 2 s after a leader has accepted it;
+   * with `retry`, within 10 s.
    */
   one(command: unknown, expectedPeers: number, options?: { readonly retry?: boolean }): Promise<number>;
   /**
-   * Hands a command to this peer only, and resolves as soon as the command is in the peer's log, or with undefined if
-   * the peer does not lead or is down. Does not wait until the command is committed. The lab calls this Start.
+   * Proposes a command to this peer only, and resolves as soon as it is in the peer's log, without waiting for the
+   * commit. Resolves with undefined if the peer is not the leader or is down. The lab calls this Start.
    */
   begin(id: PeerId, command: unknown): Promise<Began | undefined>;
-  /** Cuts a peer off from all others. */
+  /** Isolates a peer from all others. */
   disconnect(id: PeerId): Promise<void>;
-  /** Connects a peer with all other connected peers again. */
+  /** Reconnects a peer to all other connected peers. */
   connect(id: PeerId): Promise<void>;
-  /** Cuts a peer off and kills its thread. */
+  /** Isolates a peer and terminates its thread. */
   crash(id: PeerId): Promise<void>;
-  /** Starts a peer again from its store. If it is running, it crashes first. It stays cut off until `connect`. */
+  /** Restarts a peer from its store, crashing it first if it is running. It stays isolated until `connect`. */
   restart(id: PeerId): Promise<void>;
-  /** Returns how many requests were delivered to a peer, or to all peers together, since the cluster began. */
+  /** Returns how many requests were delivered to a peer since the cluster started; without `id`, to all peers. */
   rpcCount(id?: PeerId): Promise<number>;
-  /** Returns what the cluster has done since it began. */
+  /** Returns the cluster's totals since it started. */
   totals(): Promise<Totals>;
   /** Stops the cluster. @throws LabError if the cluster has failed. */
   stop(): Promise<void>;
 }
 
-/** Makes the helpers, except `stop`, for a cluster that `watch` follows. */
+/** Creates all helpers except `stop`, for a cluster that `watch` monitors. */
 export function labHelpers(supervisor: Supervisor, watch: ClusterWatch): Omit<LabHelpers, "stop"> {
   const { log } = watch;
   const connected = new Set(supervisor.peers.map(({ id }) => id));
-  let lastAsked = 0;
+  let lastTried = 0;
 
   const connectedPeers = () => supervisor.peers.filter(({ id }) => connected.has(id));
   const statuses = () => Promise.all(connectedPeers().map((peer) => peer.status()));
@@ -145,11 +145,11 @@ export function labHelpers(supervisor: Supervisor, watch: ClusterWatch): Omit<La
     return began;
   }
 
-  /** Hands a command to one connected peer after the other, until one takes it. */
+  /** Proposes a command to the connected peers in turn, until one accepts it. */
   async function beginAtLeader(command: unknown): Promise<Began | undefined> {
     for (let attempts = 0; attempts < supervisor.peers.length; attempts++) {
-      lastAsked = (lastAsked + 1) % supervisor.peers.length;
-      const id = supervisor.peers[lastAsked]?.id;
+      lastTried = (lastTried + 1) % supervisor.peers.length;
+      const id = supervisor.peers[lastTried]?.id;
       const began = id !== undefined && connected.has(id) ? await begin(id, command) : undefined;
       if (began !== undefined) return began;
     }
@@ -211,7 +211,7 @@ export function labHelpers(supervisor: Supervisor, watch: ClusterWatch): Omit<La
       watch.check();
       for (const { id, role, currentTerm } of await statuses()) {
         if (role === "leader")
-          throw new LabError(`${id} says that it leads in term ${currentTerm}, and nobody should.`);
+          throw new LabError(`${id} claims to be the leader of term ${currentTerm}, but there should be no leader.`);
       }
     },
 
@@ -237,7 +237,7 @@ export function labHelpers(supervisor: Supervisor, watch: ClusterWatch): Omit<La
         const left = deadline - performance.now();
         if (left <= 0) {
           throw new LabError(
-            `Index ${index} was to be applied by ${count} peers within ${MAX_WAIT_MS} ms, and was by ${names(log.peersAt(index))}.`,
+            `Index ${index} should have been applied by ${count} peers within ${MAX_WAIT_MS} ms, but was applied by ${names(log.peersAt(index))}.`,
           );
         }
         await watch.next(left);
@@ -246,7 +246,7 @@ export function labHelpers(supervisor: Supervisor, watch: ClusterWatch): Omit<La
 
     async one(command, expectedPeers, { retry = false } = {}) {
       const deadline = performance.now() + MAX_ONE_MS;
-      const what = () => `The command ${inspectShort(command)} was to be applied by ${expectedPeers} peers`;
+      const what = () => `The command ${inspectShort(command)} should have been applied by ${expectedPeers} peers`;
       while (performance.now() < deadline) {
         const began = await beginAtLeader(command);
         if (began === undefined) {
@@ -258,11 +258,11 @@ export function labHelpers(supervisor: Supervisor, watch: ClusterWatch): Omit<La
         if (seen === "agreed") return index;
         if (retry) continue;
         const at = `index ${index} of term ${term}`;
-        if (seen === "lost") throw new LabError(`${what()} at ${at}, and another entry was applied there.`);
+        if (seen === "lost") throw new LabError(`${what()} at ${at}, but another entry was applied there.`);
         const by = names(log.peersAt(index));
-        throw new LabError(`${what()} at ${at} within ${MAX_AGREEMENT_MS} ms, and was by ${by}.`);
+        throw new LabError(`${what()} at ${at} within ${MAX_AGREEMENT_MS} ms, but was applied by ${by}.`);
       }
-      throw new LabError(`${what()} within ${MAX_ONE_MS} ms. Connected are ${names(connected)}.`);
+      throw new LabError(`${what()} within ${MAX_ONE_MS} ms. Connected peers: ${names(connected)}.`);
     },
 
     disconnect,
@@ -294,7 +294,7 @@ export function labHelpers(supervisor: Supervisor, watch: ClusterWatch): Omit<La
   };
 }
 
-/** Whether the error means that the peer did not take the command, or died before it could say so. */
+/** Whether the error means that the peer did not accept the command, or crashed before it could reply. */
 function isRefusal(error: unknown): boolean {
   return (
     error instanceof RaftError &&
@@ -308,7 +308,7 @@ function latestLeader(statuses: readonly PeerStatus[]): PeerId | undefined {
   for (const { id, role, currentTerm } of statuses) {
     if (role !== "leader") continue;
     const other = leaders.get(currentTerm);
-    if (other !== undefined) throw new LabError(`Both ${other} and ${id} say that they lead in term ${currentTerm}.`);
+    if (other !== undefined) throw new LabError(`Both ${other} and ${id} claim to be the leader of term ${currentTerm}.`);
     leaders.set(currentTerm, id);
   }
   return leaders.get(Math.max(...leaders.keys()));

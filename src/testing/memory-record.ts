@@ -1,7 +1,7 @@
 import type { RaftRecord, RecordedStep, RecordSink, RecordStart } from "../actors/recording/record.ts";
 import { invariant } from "../base/errors.ts";
 
-/** Keeps the record of one life in memory, for users who run the algorithm in their own thread. */
+/** Keeps the record of one incarnation in memory, for users who run the algorithm in their own thread. */
 export class MemoryRecord implements RecordSink {
   #start: RecordStart | undefined;
   #steps: RecordedStep[] = [];
@@ -18,13 +18,13 @@ export class MemoryRecord implements RecordSink {
     // There is nothing to write.
   }
 
-  /** What was recorded so far. @throws InvariantError if the life has not begun. */
+  /** What has been recorded so far. @throws InvariantError if recording has not started. */
   get record(): RaftRecord {
     invariant(this.#start !== undefined, () => "nothing was recorded yet");
     return { start: this.#start, steps: this.#steps, isCut: false };
   }
 
-  /** Removes the last step from the record. */
+  /** Removes and returns the last step. Returns undefined if there is none. */
   takeStep(): RecordedStep | undefined {
     return this.#steps.pop();
   }

@@ -17,7 +17,9 @@ import { delay, performance } from "../timers.ts";
  */
 export type PartitionShape = "halves" | "one" | "minority" | "bridge" | "ring";
 
-/** A fault that is injected into a cluster. All but `crash` stay in force until another fault ends or replaces them. */
+/**
+ * A fault that is injected into a cluster. All except `crash` stay in effect until another fault ends or replaces them.
+ */
 export type NemesisFault =
   | {
       readonly kind: "partition";
@@ -32,7 +34,7 @@ export type NemesisFault =
   | { readonly kind: "client"; readonly client: string; readonly reach: readonly PeerId[] | LinkRule }
   /** Crashes, pauses or resumes all these peers at once. */
   | { readonly kind: "crash" | "pause" | "resume"; readonly peers: readonly PeerId[] }
-  /** Ends all faults of the network, including those of clients. Paused peers stay paused. */
+  /** Removes all network faults, including those of clients. Paused peers stay paused. */
   | { readonly kind: "heal" };
 
 /** A fault and the time at which it is injected, in milliseconds from the start of the schedule. */
@@ -46,7 +48,7 @@ export interface NemesisOptions {
   /** The same seed and options give the same schedule. */
   readonly seed: number;
   readonly peers: readonly PeerId[];
-  /** The clients whose links to the peers are disturbed now and then. Default: none. */
+  /** The clients whose links to the peers also get faults. Default: none. */
   readonly clients?: readonly string[];
   /** The length of the schedule, in milliseconds. */
   readonly forMs: number;
@@ -67,7 +69,10 @@ const WEIGHTS = {
 
 type DrawnKind = keyof typeof WEIGHTS;
 
-/** Draws a schedule of faults of all kinds, sorted by time. They overlap: those of the network last until a `heal`. */
+/**
+ * Generates a random schedule of faults of all kinds, sorted by time. Faults overlap: network faults last until a
+ * `heal`.
+ */
 export function drawNemesis({
   seed,
   peers,
@@ -89,13 +94,12 @@ export function drawNemesis({
 }
 
 /**
- * Injects the faults of a schedule into a cluster. Each comes at its time, or as soon as the fault before it is in
- * force. At the end, also after an error, the network is healed and all peers are resumed.
+ * Injects the faults of a schedule into a cluster. Each is injected at its time, or as soon as the previous one is in
+ * effect. At the end, even after an error, the network is healed and all peers are resumed.
  *
- * Only the cluster's restart policy starts crashed peers again.
- * @param signal ends the schedule early.
- * @param onFault is called with each fault as soon as it is in force.
- * @throws what the supervisor's calls throw. Pausing a peer that is down is no error.
+ * Crashed peers are restarted only by the cluster's restart policy. The option `signal` ends the schedule early, and
+ * `onFault` is called with each fault as soon as it is in effect.
+ * @throws whatever the supervisor's methods throw. Pausing a peer that is down is not an error.
  */
 export async function runNemesis(
   supervisor: Pick<Supervisor, "faults" | "peer" | "peers">,
@@ -208,7 +212,7 @@ function drawFault(
 function drawPartition(random: Random, peers: readonly PeerId[]): NemesisFault | undefined {
   const majoritySize = majority(peers.length);
   const shapes: readonly PartitionShape[] = ["halves", "one", "minority", "bridge", "ring"];
-  // A bridge divides three peers or more, a ring four or more.
+  // A bridge needs at least three peers, and a ring at least four.
   const possible = Math.max(3, Math.min(shapes.length, peers.length + 1));
   const shape = shapes[Math.floor(random() * possible)] ?? "halves";
   const cut = (first: number, second = first): NemesisFault | undefined => {

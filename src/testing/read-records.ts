@@ -4,10 +4,10 @@ import type { RaftRecord } from "../actors/recording/record.ts";
 import { RECORD_SUFFIX, readRecord } from "../actors/recording/record-file.ts";
 
 /**
- * Reads the records that the peers of one cluster have written to a folder, see the option `record`. There is one for
- * each start of a peer, and those of a peer are in the order of its starts. A start that ended before the peer sent
- * anything may have no record.
- * @throws RaftError `ERR_STORAGE_CORRUPT` if a file is no record; the system's error if the folder does not exist.
+ * Reads the records that the peers of one cluster wrote to a folder with the option `record`. There is one record per
+ * incarnation, and each peer's records are in order. An incarnation that ended before it sent anything may have no
+ * record.
+ * @throws RaftError `ERR_STORAGE_CORRUPT` if a file is not a record; the system's error if the folder does not exist.
  */
 export function readRecords(folder: string): readonly RaftRecord[] {
   return readdirSync(folder)

@@ -1,4 +1,4 @@
-/** The replay of a record differs from the record. The message says where, and has both values. */
+/** A replay diverged from its record. The message gives the location and both values. */
 export class ReplayError extends Error {
   override readonly name = "ReplayError";
   /** The number of the step in the record, from 0; -1 for the start. */

@@ -15,8 +15,8 @@ import { ReplayError } from "./replay-error.ts";
 import { ReplayedSurroundings } from "./replayed-surroundings.ts";
 
 /**
- * Gives the algorithm, as it is now, everything that a peer was given according to a record, and compares each step
- * with the record: effects, state, errors, and the random numbers, entries and chunks that the algorithm asks for.
+ * Feeds a peer's recorded inputs to the current version of the algorithm, and compares each step with the record:
+ * effects, state, errors, and the random numbers, entries and chunks that the algorithm requests.
  * @throws ReplayError at the first step that differs from the record.
  */
 export function replay(record: RaftRecord): void {
@@ -40,7 +40,7 @@ export function replay(record: RaftRecord): void {
       thrown = error;
     }
     const replayed = sink.takeStep();
-    if (replayed === undefined) throw new ReplayError(at, name, `it cannot be handed in: ${String(thrown)}`);
+    if (replayed === undefined) throw new ReplayError(at, name, `the call cannot be replayed: ${String(thrown)}`);
     // An error explains more than the effects that are missing because of it, so it is compared first.
     compare(at, name, step.threw, replayed.threw);
     compare(at, name, step, replayed);
@@ -101,8 +101,8 @@ function call(raft: RecordedRaft, recorded: RecordedCall, digests: Digests): voi
 }
 
 /**
- * Restores a message. Entries are copied, since the algorithm writes into them. Of a chunk the record has only the
- * digest, so an empty array that `digests` knows by this digest stands for it.
+ * Rebuilds a message. Entries are copied, because the algorithm mutates them. The record holds only a chunk's digest,
+ * so the chunk is replaced by an empty array that `digests` maps to that digest.
  */
 function messageOf(message: RecordedMessage, digests: Digests): Message {
   switch (message.type) {

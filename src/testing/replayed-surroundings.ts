@@ -5,7 +5,7 @@ import type { StoreReader } from "../raft/initial-state.ts";
 
 const NOTHING: Asked = { drawn: [], read: [], chunks: [] };
 
-/** Gives the algorithm the same random numbers, entries and chunks that it was given when it was recorded. */
+/** Supplies the algorithm with the recorded random numbers, entries and chunks. */
 export class ReplayedSurroundings implements StoreReader {
   readonly #digests: Digests;
   #drawn: number[] = [];
@@ -16,7 +16,7 @@ export class ReplayedSurroundings implements StoreReader {
     this.#digests = digests;
   }
 
-  /** Sets what the next call may ask for. */
+  /** Sets what the next call may request. */
   answer({ drawn, read, chunks }: Asked = NOTHING): void {
     this.#drawn = [...drawn];
     this.#read = [...read];
@@ -42,9 +42,9 @@ export class ReplayedSurroundings implements StoreReader {
   };
 }
 
-/** The algorithm asks for something that it did not ask for when it was recorded. */
+/** The algorithm requested something that it did not request in the recorded run. */
 class NotRecorded extends Error {
   constructor(what: string) {
-    super(`it asks for ${what}, and did not when it was recorded`);
+    super(`it requests ${what}, which the recorded run did not`);
   }
 }

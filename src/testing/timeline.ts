@@ -4,7 +4,9 @@ import type { Supervisor } from "../actors/supervisor.ts";
 import type { PeerId } from "../raft/message.ts";
 import { clearInterval, setInterval } from "../timers.ts";
 
-/** How long a line waits to be written. Peers report their steps once a turn, so earlier steps may arrive later. */
+/**
+ * How long a line is held back. Peers report their steps once per loop iteration, so earlier steps may arrive later.
+ */
 const HOLD_MS = 100;
 const WRITE_EVERY_MS = 20;
 
@@ -18,15 +20,15 @@ interface Line {
 }
 
 /**
- * Writes the events of a cluster as a timeline, until the cluster stops. There is a line for each event, and a column
- * for each peer. The timeline shows roles, terms, votes, the entries that are appended, committed and applied,
- * snapshots, crashes, starts, and which other peers a peer reaches. It leaves out messages; the `trace` events have
- * them.
+ * Writes the events of a cluster as a timeline, with one line per event and one column per peer. Resolves when the
+ * cluster stops. The timeline shows roles, terms, votes, appended, committed and applied entries, snapshots, crashes,
+ * starts, and which peers each peer can reach. It omits messages, which are in the `trace` events.
  *
- * The first lines show the present state of the peers. Seconds are counted from the call. A step of a peer has the time
- * at which it was done.
+ * The first lines show the current state of the peers. Times are in seconds since this call; a step is listed at the
+ * time when the peer performed it.
  *
  * @param cluster a cluster that was started with the option `trace: true`.
+ * @param write called with each line, without a line break.
  */
 export async function timeline(
   cluster: Pick<Supervisor, "peers" | "events">,
@@ -75,7 +77,7 @@ export async function timeline(
 export function describeStep(step: TraceStep): string | undefined {
   switch (step.kind) {
     case "start":
-      return `begins with ${step.lastIndex === 0 ? "nothing" : range(step.firstIndex, step.lastIndex)}`;
+      return `starts with ${step.lastIndex === 0 ? "no log" : range(step.firstIndex, step.lastIndex)}`;
     case "role":
       return step.role === "leader" ? `LEADER, term ${step.currentTerm}` : `${step.role}, term ${step.currentTerm}`;
     case "vote":
@@ -83,9 +85,9 @@ export function describeStep(step: TraceStep): string | undefined {
     case "follow":
       return `follows ${step.leader}`;
     case "peer-died":
-      return `hears ${step.peer} died`;
+      return `learns ${step.peer} is down`;
     case "truncate":
-      return `cuts from ${step.from} on`;
+      return `truncates from ${step.from}`;
     case "append":
       return `appends ${range(step.firstIndex, step.lastIndex)}`;
     case "commit":
@@ -107,17 +109,17 @@ export function describeStep(step: TraceStep): string | undefined {
 function describe(event: ClusterEvent, others: number): string | undefined {
   switch (event.type) {
     case "up":
-      return `** up, life ${event.incarnation}`;
+      return `** up, incarnation ${event.incarnation}`;
     case "verify":
       return `verified ${Math.round(event.fraction * 100)} %`;
     case "crash":
-      return event.requested ? "** crash" : `** dies: ${event.error?.message ?? "nobody knows why"}`;
+      return event.requested ? "** crash" : `** dies: ${event.error?.message ?? "unknown reason"}`;
     case "disk-full":
-      return "** waits for room on its disk";
+      return "** waits for disk space";
     case "restart":
-      return `** starts again in ${event.delayMs} ms`;
+      return `** restarts in ${event.delayMs} ms`;
     case "given-up":
-      return `** given up: ${event.error.message}`;
+      return `** marked as failed: ${event.error.message}`;
     case "wedged":
     case "down":
     case "paused":

@@ -4,17 +4,15 @@ import { clearTimeout, performance, setTimeout } from "../timers.ts";
 import { AppliedLog } from "./applied-log.ts";
 import { LabError } from "./lab-error.ts";
 
-/**
- * How often a waiting function looks again without an event, since a peer's status may change later than events say.
- */
-const LOOK_AGAIN_MS = 25;
+/** How often a waiter polls without an event, since a peer's status may change after the event that announces it. */
+const POLL_MS = 25;
 
-/** How much later the news of a snapshot may arrive than the news of entries that were applied after it. */
-const MAX_NEWS_DELAY_MS = 1_000;
+/** How long a snapshot's event may lag behind the events of entries that were applied after it. */
+const MAX_EVENT_DELAY_MS = 1_000;
 
 /**
- * Follows the events of a cluster, and checks what its peers apply. If something happens that never must, the cluster
- * has failed, and from then on `check` and `until` throw this failure.
+ * Monitors a cluster's events, and checks what its peers apply. After a violation the cluster has failed, and `check`
+ * and `until` throw that failure.
  */
 export class ClusterWatch {
   readonly log = new AppliedLog();
@@ -23,12 +21,12 @@ export class ClusterWatch {
   readonly #waiting = new Set<() => void>();
   #failure: LabError | undefined;
 
-  /** @param mayCrash whether threads may die by themselves. */
+  /** @param mayCrash whether unexpected crashes are allowed. */
   constructor(mayCrash: boolean) {
     this.#mayCrash = mayCrash;
   }
 
-  /** Takes all events, until the cluster stops. */
+  /** Consumes events until the cluster stops. */
   async follow(events: AsyncIterable<ClusterEvent>): Promise<void> {
     for await (const event of events) {
       try {
@@ -41,7 +39,7 @@ export class ClusterWatch {
     this.#wake();
   }
 
-  /** Notes that the cluster has failed. Only the first failure is kept, since it mostly causes the others. */
+  /** Records a failure. Only the first is kept, since it usually causes the others. */
   fail(error: LabError): void {
     this.#failure ??= error;
     this.#wake();
@@ -52,7 +50,9 @@ export class ClusterWatch {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** Notes that `peer` leads in `term`. The cluster has failed if another peer does too (Election Safety, Figure 3). */
+  /**
+   * Records that `peer` leads in `term`. The cluster has failed if another peer does too (Election Safety, Figure 3).
+   */
   leads(peer: PeerId, term: number): void {
     const leader = this.#leaders.get(term) ?? peer;
     this.#leaders.set(term, leader);
@@ -61,7 +61,7 @@ export class ClusterWatch {
 
   /** Waits until it is certain that all peers have applied in order. If that takes too long, the cluster has failed. */
   async settle(): Promise<void> {
-    const deadline = performance.now() + MAX_NEWS_DELAY_MS;
+    const deadline = performance.now() + MAX_EVENT_DELAY_MS;
     while (this.#failure === undefined) {
       const unexplained = this.log.unexplained();
       if (unexplained === undefined) return;
@@ -72,14 +72,14 @@ export class ClusterWatch {
   }
 
   /**
-   * Calls `look` now and after each event, until it returns a value. Resolves with undefined after `limitMs`.
-   * @throws LabError if the cluster has failed; and what `look` throws.
+   * Calls `poll` now and after each event, until it returns a value. Resolves with undefined after `limitMs`.
+   * @throws LabError if the cluster has failed; whatever `poll` throws.
    */
-  async until<Seen>(limitMs: number, look: () => Seen | undefined): Promise<Seen | undefined> {
+  async until<Seen>(limitMs: number, poll: () => Seen | undefined): Promise<Seen | undefined> {
     const deadline = performance.now() + limitMs;
     for (;;) {
       this.check();
-      const seen = look();
+      const seen = poll();
       if (seen !== undefined) return seen;
       const left = deadline - performance.now();
       if (left <= 0) return undefined;
@@ -87,7 +87,7 @@ export class ClusterWatch {
     }
   }
 
-  /** Resolves after the next event, or when it is time to look again, but after `limitMs` at the latest. */
+  /** Resolves at the next event or polling interval, and after `limitMs` at the latest. */
   next(limitMs: number): Promise<void> {
     return new Promise((resolve) => {
       const wake = () => {
@@ -95,7 +95,7 @@ export class ClusterWatch {
         this.#waiting.delete(wake);
         resolve();
       };
-      const timer = setTimeout(wake, Math.min(limitMs, LOOK_AGAIN_MS));
+      const timer = setTimeout(wake, Math.min(limitMs, POLL_MS));
       this.#waiting.add(wake);
     });
   }
@@ -113,7 +113,7 @@ export class ClusterWatch {
         break;
       case "crash":
         if (event.requested || this.#mayCrash) break;
-        throw new LabError(`${event.peer} died by itself: ${event.error?.message ?? "nobody knows why"}`, {
+        throw new LabError(`${event.peer} crashed unexpectedly: ${event.error?.message ?? "unknown reason"}`, {
           cause: event.error,
         });
       case "wedged":

@@ -75,7 +75,7 @@ describe("the history of the page", () => {
     history.addMoments(moments);
     expect(history.explain(vote)).toEqual({
       text: "votes for p3 in term 2",
-      why: "It had not voted in this term, and p3's log is at least as up to date as its own: it ends with entry 5 of term 1, and this one with entry 4.",
+      why: "It had not voted in this term, and p3's log is at least as up to date as its own: it ends with entry 5 of term 1, and this peer's with entry 4.",
       rule: "§5.4.1",
     });
   });

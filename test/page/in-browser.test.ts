@@ -168,9 +168,9 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
     const textOf = (id: string) => tab.evaluate<string>(`document.getElementById("${id}").textContent`);
     expect(await textOf("violation")).toContain(failure.result.violation?.message);
     expect(await textOf("command")).toBe(`flotilla simulate ${failure.replay}`);
-    expect(await textOf("why")).toContain("This must never be");
+    expect(await textOf("why")).toContain("This must never happen");
     await tab.press("ArrowLeft");
-    expect(await textOf("why")).not.toContain("This must never be");
+    expect(await textOf("why")).not.toContain("This must never happen");
     expect(tab.problems).toEqual([]);
   });
 });

@@ -8,7 +8,7 @@ const TOP = 6;
 
 /** A line of a chart. */
 export interface Series {
-  /** What it shows. Also the class of its line and of its name. */
+  /** The label, and also the CSS class of the line and the label. */
   readonly name: string;
   readonly unit?: string;
 }
@@ -19,7 +19,7 @@ export interface Sample {
   readonly values: readonly (number | undefined)[];
 }
 
-/** A chart of the last minute, with the present values in its title. */
+/** A chart of the last minute, with the current values in its title. */
 export class Chart {
   readonly element: HTMLElement;
   readonly #series: readonly Series[];
@@ -43,8 +43,8 @@ export class Chart {
   }
 
   /**
-   * @param marks times to mark by a line through the chart.
-   * @param cursor the time at which the timeline stands.
+   * @param marks times to mark with a vertical line.
+   * @param cursor the time at which the timeline is paused.
    */
   show(samples: readonly Sample[], marks: readonly number[], cursor: number | undefined): void {
     const end = Math.max(samples.at(-1)?.at ?? 0, cursor ?? 0);

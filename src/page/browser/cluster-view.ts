@@ -10,7 +10,7 @@ export function blankPeer(id: string): PeerStatus {
   };
 }
 
-/** The status of a peer after one more moment of its life. */
+/** The status of a peer after a moment. */
 export function after(peer: PeerStatus, moment: Moment): PeerStatus {
   if (moment.peer !== peer.id) return peer;
   return "step" in moment ? afterStep(peer, moment.step) : afterEvent(peer, moment.event);

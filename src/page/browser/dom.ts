@@ -1,8 +1,8 @@
 type Child = Node | string;
 
-// Text becomes text nodes, never markup: names, keys and messages are what users wrote.
+// Strings become text nodes, never markup: names, keys and messages are user input.
 
-/** Makes an HTML element with attributes and children. */
+/** Creates an HTML element with attributes and children. */
 export function html<Name extends keyof HTMLElementTagNameMap>(
   name: Name,
   attributes: Readonly<Record<string, string>> = {},
@@ -14,7 +14,7 @@ export function html<Name extends keyof HTMLElementTagNameMap>(
   return element;
 }
 
-/** Makes an SVG element with attributes and children. */
+/** Creates an SVG element with attributes and children. */
 export function svg<Name extends keyof SVGElementTagNameMap>(
   name: Name,
   attributes: Readonly<Record<string, string | number>> = {},
@@ -46,7 +46,7 @@ export function byId<Type extends Element = HTMLElement>(id: string): Type {
   return element as Element as Type;
 }
 
-/** A number in few characters: 1234567 is 1.2M. */
+/** Abbreviates a number: 1234567 becomes 1.2M. */
 export function short(value: number): string {
   if (value >= 1e6) return `${Number((value / 1e6).toPrecision(2))}M`;
   if (value >= 1e4) return `${Math.round(value / 1e3)}k`;

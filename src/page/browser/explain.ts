@@ -2,41 +2,41 @@ import type { TracedMessage, TraceStep } from "../../actors/shared/protocol.ts";
 import type { PeerStatus } from "../../actors/shared/status-table.ts";
 import type { Moment, PlainEvent } from "../frame.ts";
 
-/** What a moment is in words, and why it came to be. */
+/** A description of a moment, and the reason for it. */
 export interface Explanation {
   readonly text: string;
   /** The reason, as a sentence. */
   readonly why: string;
   /**
-   * Where the rule is: a section or figure of the Raft paper, "thesis" with a section of Ongaro's dissertation, or "flotilla"
-   * for what neither has. Empty for remarks.
+   * The source of the rule: a section or figure of the Raft paper, "thesis" with a section of Ongaro's dissertation, or
+   * "flotilla" for what is in neither. Empty for notes.
    */
   readonly rule: string;
 }
 
-/** What is known when a moment is explained. */
+/** The context needed to explain a moment. */
 export interface Background {
   /** The peer as it was before the moment. */
   readonly peer: PeerStatus;
-  /** The message that the peer had received last. */
+  /** The last message that the peer received. */
   readonly received: { readonly from: string; readonly message: TracedMessage } | undefined;
-  /** How many peers are a majority. */
+  /** The size of a majority. */
   readonly majority: number;
 }
 
-/** Explains a moment to somebody who has the paper beside the page. */
+/** Explains a moment for a reader who has the Raft paper at hand. */
 export function explain(moment: Moment, background: Background): Explanation {
   return "step" in moment ? ofStep(moment.peer, moment.step, background) : ofEvent(moment.event);
 }
 
 function ofStep(id: string, step: TraceStep, background: Background): Explanation {
-  const { peer, received, majority } = background;
+  const { peer, majority } = background;
   switch (step.kind) {
     case "start": {
       const log = step.lastIndex === 0 ? "an empty log" : `a log up to entry ${step.lastIndex}`;
       return {
         text: `starts in term ${step.currentTerm} with ${log}`,
-        why: "Term, vote and log were on its disk, so it remembers what it promised before it died.",
+        why: "Its term, vote and log are persistent, so a restart loses none of them.",
         rule: "Figure 2",
       };
     }
@@ -52,68 +52,68 @@ function ofStep(id: string, step: TraceStep, background: Background): Explanatio
       };
     case "peer-died":
       return {
-        text: `hears that ${step.peer} has died`,
-        why: "All threads are in one process, so the news come at once. If it was the leader, nobody waits for the election timeout.",
+        text: `is notified that ${step.peer} is down`,
+        why: "All peers are threads of one process, so a crash is detected at once. If the leader crashed, the election starts without waiting for the timeout.",
         rule: "flotilla",
       };
     case "propose":
       return {
-        text: `takes ${entries(step.firstIndex, step.lastIndex)} from clients`,
-        why: "Only the leader takes commands. It appends each one to its log, and then sends it to the others.",
+        text: `accepts ${entries(step.firstIndex, step.lastIndex)} from clients`,
+        why: "Only the leader accepts commands. It appends each one to its log and replicates it to the followers.",
         rule: "§5.3",
       };
     case "append":
       return {
         text: `writes ${entries(step.firstIndex, step.lastIndex)} to its disk`,
-        why: "An entry counts only where it is on disk, so a peer writes before it answers.",
+        why: "An entry counts towards a majority only once it is on disk, so a peer writes before it replies.",
         rule: "Figure 2",
       };
     case "truncate":
       return {
-        text: `removes its entries from ${step.from} on`,
-        why: "They conflict with the leader's log. They were never committed, so nobody was told that they would last.",
+        text: `truncates its log from entry ${step.from}`,
+        why: "These entries conflict with the leader's log. They were never committed, so they were never acknowledged to a client.",
         rule: "§5.3",
       };
     case "saved":
       return {
-        text: "has it on disk",
-        why: "Now it may answer: term, vote and entries survive a crash.",
+        text: "finishes writing to disk",
+        why: "Now it may reply: its term, vote and entries survive a crash.",
         rule: "Figure 2",
       };
     case "commit":
       return peer.role === "leader"
         ? {
             text: `commits up to entry ${step.commitIndex}`,
-            why: `${majority} peers, a majority, have the entry on disk, and it is of the leader's own term ${peer.currentTerm}.`,
+            why: `${majority} peers, a majority, have the entry on disk, and it is from the leader's current term ${peer.currentTerm}.`,
             rule: "§5.3, §5.4.2",
           }
         : {
-            text: `learns that all up to entry ${step.commitIndex} is committed`,
-            why: "The leader's messages say how far it has committed, and this peer has the same entries up to there.",
+            text: `advances its commit index to ${step.commitIndex}`,
+            why: "The leader's messages carry its commit index, and this peer's log matches the leader's up to that entry.",
             rule: "§5.3",
           };
     case "apply":
       return {
         text: `applies ${entries(step.firstIndex, step.lastIndex)}`,
-        why: "Committed entries go to the state machine, in order and each once. So all peers reach the same state.",
+        why: "Committed entries are applied to the state machine in order and exactly once, so all peers reach the same state.",
         rule: "§5.3",
       };
     case "snapshot":
       return step.installed
         ? {
-            text: `installs the leader's snapshot of entry ${step.index}`,
+            text: `installs the leader's snapshot at entry ${step.index}`,
             why: "The leader no longer has the entries that this peer lacks, so it sent its state instead.",
             rule: "§7",
           }
         : {
-            text: `takes a snapshot of entry ${step.index}`,
-            why: "The state replaces the log up to there, which may then be removed.",
+            text: `takes a snapshot at entry ${step.index}`,
+            why: "The snapshot replaces the log up to that entry, so the log can be compacted.",
             rule: "§7",
           };
     case "send":
-      return ofMessage(`sends ${step.to}`, step.message, { peer, received, majority }, true);
+      return ofMessage((what) => `sends ${what} to ${step.to}`, step.message, background, true);
     case "receive":
-      return ofMessage(`gets from ${step.from}`, step.message, { peer, received, majority }, false);
+      return ofMessage((what) => `receives ${what} from ${step.from}`, step.message, background, false);
   }
 }
 
@@ -125,40 +125,40 @@ function ofRole(
   switch (role) {
     case "pre-candidate":
       return {
-        text: "asks whether it would be elected",
-        why: "It has heard from no leader for its election timeout. It asks before it begins a new term, so that a peer that was cut off disturbs nobody.",
+        text: "starts a pre-vote",
+        why: "It has lost contact with the leader. It checks that it could win before it starts a new term, so that a partitioned peer cannot disrupt the cluster.",
         rule: "§5.2, thesis 9.6",
       };
     case "candidate":
       return {
         text: `campaigns in term ${currentTerm}`,
-        why: `A majority, ${majority} with itself, would vote for it. So it begins a new term and asks for votes.`,
+        why: `A majority, ${majority} including itself, would vote for it. So it starts a new term and requests votes.`,
         rule: "§5.2",
       };
     case "leader":
       return {
-        text: `leads term ${currentTerm}`,
-        why: `It has the votes of a majority, ${majority} with its own. Each peer votes once in a term, so no other can have a majority too.`,
+        text: `becomes leader in term ${currentTerm}`,
+        why: `It has the votes of a majority, ${majority} including its own. Each peer votes once per term, so no other candidate can also have a majority.`,
         rule: "§5.2",
       };
     case "follower":
       if (currentTerm > peer.currentTerm) {
         const source = received === undefined ? "a message" : `a message from ${received.from}`;
         return {
-          text: `is a follower in term ${currentTerm}`,
-          why: `It saw this term in ${source}. Whoever sees a later term than its own adopts it and follows.`,
+          text: `becomes a follower in term ${currentTerm}`,
+          why: `It saw this term in ${source}. A peer that sees a higher term than its own adopts it and becomes a follower.`,
           rule: "§5.1",
         };
       }
       return peer.role === "leader"
         ? {
             text: "steps down",
-            why: "No majority has answered it for an election timeout, so another leader may be there already.",
+            why: "It has not heard from a majority for an election timeout, so another leader may already exist.",
             rule: "thesis 6.2",
           }
         : {
-            text: `${id === peer.id ? "gives" : "gave"} up its attempt`,
-            why: "Another peer leads this term, or may win it.",
+            text: `${id === peer.id ? "abandons" : "abandoned"} its campaign`,
+            why: "Another peer has won this term, or may still win it.",
             rule: "§5.2",
           };
   }
@@ -172,7 +172,7 @@ function ofVote(id: string, votedFor: string, term: number, { peer, received }: 
   const message = received?.message;
   const logs =
     message?.type === "RequestVote"
-      ? `: it ends with entry ${message.lastLogIndex} of term ${message.lastLogTerm}, and this one with entry ${peer.lastIndex}`
+      ? `: it ends with entry ${message.lastLogIndex} of term ${message.lastLogTerm}, and this peer's with entry ${peer.lastIndex}`
       : "";
   return {
     text,
@@ -181,153 +181,153 @@ function ofVote(id: string, votedFor: string, term: number, { peer, received }: 
   };
 }
 
-/** @param isSent whether the peer sent the message; otherwise it received it. */
-function ofMessage(verb: string, message: TracedMessage, { peer }: Background, isSent: boolean): Explanation {
+/** @param isSent whether the peer sent the message, rather than received it. */
+function ofMessage(phrase: (what: string) => string, message: TracedMessage, { peer }: Background, isSent: boolean): Explanation {
   const { term } = message;
   switch (message.type) {
     case "PreVote":
       return {
-        text: `${verb} the question whether it would get a vote in term ${term}`,
-        why: "Nobody's term or vote changes by this question.",
+        text: phrase(`PreVote for term ${term}`),
+        why: "PreVote asks whether the sender would get a vote. It changes no peer's term or vote.",
         rule: "thesis 9.6",
       };
     case "PreVoteReply":
       return message.voteGranted
-        ? { text: `${verb}: yes, you would get my vote`, why: "It hears no leader either.", rule: "thesis 9.6" }
+        ? { text: phrase("PreVoteReply (granted)"), why: "The voter has no contact with a leader either.", rule: "thesis 9.6" }
         : {
-            text: `${verb}: no, you would not get my vote`,
-            why: "It hears from a leader, has voted, or its own log is more up to date.",
+            text: phrase("PreVoteReply (rejected)"),
+            why: "The voter is in contact with a leader, has already voted, or has a more up-to-date log.",
             rule: "thesis 9.6",
           };
     case "RequestVote":
       return {
-        text: `${verb} a request for its vote in term ${term}`,
+        text: phrase(`RequestVote for term ${term}`),
         why: `The request says where the candidate's log ends: at entry ${message.lastLogIndex} of term ${message.lastLogTerm}.`,
         rule: "§5.2",
       };
     case "RequestVoteReply":
       return message.voteGranted
-        ? { text: `${verb} a vote in term ${term}`, why: "The vote is on disk before it is sent.", rule: "§5.2" }
+        ? { text: phrase(`RequestVoteReply (granted) for term ${term}`), why: "The vote is on disk before it is sent.", rule: "§5.2" }
         : {
-            text: `${verb} a refusal in term ${term}`,
-            why: "It has voted for another, hears from a leader, or its own log is more up to date.",
+            text: phrase(`RequestVoteReply (rejected) for term ${term}`),
+            why: "The voter has voted for another candidate, is in contact with a leader, or has a more up-to-date log.",
             rule: "§5.4.1",
           };
     case "AppendEntries": {
       const { prevLogIndex, prevLogTerm, lastIndex, leaderCommit } = message;
       if (lastIndex === prevLogIndex) {
         return {
-          text: `${verb} a heartbeat: committed up to ${leaderCommit}`,
+          text: phrase(`a heartbeat (commit index ${leaderCommit})`),
           why: "As long as followers hear from their leader, none of them campaigns.",
           rule: "§5.2",
         };
       }
       return {
-        text: `${verb} ${entries(prevLogIndex + 1, lastIndex)}`,
+        text: phrase(`AppendEntries (${entries(prevLogIndex + 1, lastIndex)})`),
         why: isSent
-          ? "The leader sends each entry to all. It does not wait for its own disk."
-          : `They fit if its log has entry ${prevLogIndex} of term ${prevLogTerm}. Then all before is equal too.`,
+          ? "The leader sends each entry to all followers, in parallel with writing it to its own disk."
+          : `The follower accepts them if its log has entry ${prevLogIndex} of term ${prevLogTerm}, which implies that all earlier entries match too.`,
         rule: isSent ? "§5.3, thesis 10.2.1" : "§5.3",
       };
     }
     case "AppendEntriesReply":
       return message.success
         ? {
-            text: `${verb}: I have all up to entry ${message.matchIndex}`,
-            why: "They are on the follower's disk. The leader counts how many have them.",
+            text: phrase(`AppendEntriesReply (log matches up to entry ${message.matchIndex})`),
+            why: "The entries are on the follower's disk. The leader counts how many peers have stored them.",
             rule: "§5.3",
           }
         : {
-            text: `${verb}: entry ${message.prevLogIndex} is not in my log`,
-            why: `The logs differ. The leader tries again with earlier entries, from ${message.conflictIndex} on.`,
+            text: phrase(`AppendEntriesReply (rejected at entry ${message.prevLogIndex})`),
+            why: `The logs differ. The leader retries with earlier entries, starting at ${message.conflictIndex}.`,
             rule: "§5.3",
           };
     case "InstallSnapshot":
       return {
-        text: `${verb} part ${message.chunk + 1} of the snapshot of entry ${message.lastIncludedIndex}`,
-        why: "The leader has removed the entries that this follower lacks.",
+        text: phrase(`InstallSnapshot (chunk ${message.chunk + 1} of the snapshot at entry ${message.lastIncludedIndex})`),
+        why: "The leader has compacted the entries that this follower lacks.",
         rule: "§7",
       };
     case "InstallSnapshotReply":
       return {
-        text: message.installed ? `${verb}: I have the whole snapshot` : `${verb}: the snapshot's next part, please`,
-        why: "A lost part is sent again.",
+        text: phrase(`InstallSnapshotReply (${message.installed ? "installed" : "ready for the next chunk"})`),
+        why: "The leader resends lost chunks.",
         rule: "§7",
       };
     case "ReadIndex":
       return {
-        text: `${verb} the question how far a read must see`,
-        why: `${peer.leader ?? "The leader"} answers when a majority has confirmed that it still leads.`,
+        text: phrase("ReadIndex"),
+        why: `${peer.leader ?? "The leader"} replies with the index that a read must wait for, once a majority has confirmed that it is still the leader.`,
         rule: "§8, thesis 6.4",
       };
     case "ReadIndexReply":
       return {
-        text: message.granted ? `${verb}: read at entry ${message.index}` : `${verb}: I do not lead any more`,
-        why: "Whoever reads applies the log up to there first, and so sees all that was acknowledged before.",
+        text: phrase(`ReadIndexReply (${message.granted ? `read at entry ${message.index}` : "no longer the leader"})`),
+        why: "The peer applies its log up to that index before it reads, so the read sees every write that was acknowledged earlier.",
         rule: "§8, thesis 6.4",
       };
   }
 }
 
 function ofEvent(event: PlainEvent): Explanation {
-  const error = typeof event["error"] === "string" ? event["error"] : "the reason is unknown";
+  const error = typeof event["error"] === "string" ? event["error"] : "unknown reason";
   const rule = "flotilla";
   switch (event.type) {
     case "up":
       return { text: `is up, for the ${ordinal(Number(event["incarnation"]))} time`, why: "Its store is open.", rule };
     case "verify":
       return {
-        text: `has read ${Math.round(Number(event["fraction"]) * 100)} % of its store`,
-        why: "A used store is checked before it is used again.",
+        text: `has verified ${Math.round(Number(event["fraction"]) * 100)} % of its store`,
+        why: "An existing store is verified before it is used.",
         rule,
       };
     case "leader":
       return {
         text: `is the leader of term ${event["term"]}`,
-        why: "The app's thread has heard of it, and sends it all commands from now on.",
+        why: "The app's thread has been notified, and now sends all commands to this peer.",
         rule: "§8",
       };
     case "crash":
       return event["requested"] === true
-        ? { text: "is killed", why: "Somebody called crash(). What it had acknowledged is on its disk.", rule }
-        : { text: `dies: ${error}`, why: "Its thread has ended by itself.", rule };
+        ? { text: "is killed", why: "crash() was called. Everything that the peer had acknowledged is on its disk.", rule }
+        : { text: `crashes: ${error}`, why: "Its thread exited unexpectedly.", rule };
     case "restart":
       return {
-        text: `is started again in ${event["delayMs"]} ms`,
-        why: "The supervisor restarts dead peers, each time a little later.",
+        text: `will restart in ${event["delayMs"]} ms`,
+        why: "The supervisor restarts crashed peers, with backoff.",
         rule,
       };
     case "disk-full":
-      return { text: "has no room on its disk", why: "It starts again when there is some.", rule };
+      return { text: "is out of disk space", why: "It restarts when space is available.", rule };
     case "given-up":
-      return { text: `is given up: ${error}`, why: "It is not started again by itself.", rule };
+      return { text: `is marked as failed: ${error}`, why: "It is no longer restarted automatically.", rule };
     case "wedged":
-      return { text: "hangs in native code", why: "Its thread cannot be ended safely.", rule };
+      return { text: "hangs in native code", why: "Its thread cannot be terminated safely.", rule };
     case "down":
-      return { text: "is stopped", why: "Somebody called stop(). It stays down until start().", rule };
+      return { text: "is stopped", why: "stop() was called. It stays down until start().", rule };
     case "paused":
-      return { text: "is paused", why: "Its thread stands still, and the messages to it wait.", rule };
+      return { text: "is paused", why: "Its thread is suspended, and messages to it are queued.", rule };
     case "resumed":
-      return { text: "goes on", why: "It reads all messages that have waited.", rule };
+      return { text: "resumes", why: "It processes the queued messages.", rule };
     case "reach": {
       const peers = event["peers"] as readonly string[];
-      const reached = peers.length === 0 ? "nobody" : peers.join(", ");
-      return { text: `reaches ${reached}`, why: "The injected faults of the network have changed.", rule };
+      const reached = peers.length === 0 ? "no other peer" : peers.join(", ");
+      return { text: `can reach ${reached}`, why: "The injected network faults have changed.", rule };
     }
     case "snapshot":
       return {
-        text: `has a snapshot of entry ${event["index"]}, ${event["bytes"]} bytes`,
-        why: event["installed"] === true ? "It came from the leader." : "The log up to there may be removed now.",
+        text: `has a snapshot at entry ${event["index"]}, ${event["bytes"]} bytes`,
+        why: event["installed"] === true ? "It came from the leader." : "The log up to that entry can now be compacted.",
         rule: "§7",
       };
     case "snapshot-failed":
-      return { text: `could not take a snapshot: ${error}`, why: "The last one stays, and the log grows.", rule };
+      return { text: `could not take a snapshot: ${error}`, why: "The previous snapshot is kept, and the log keeps growing.", rule };
     case "note":
-      return { text: String(event["text"]), why: "This was done to the cluster.", rule: "" };
+      return { text: String(event["text"]), why: "The test did this to the cluster.", rule: "" };
     case "broken":
       return {
         text: String(event["text"]),
-        why: "This must never be. The steps before show how it came about.",
+        why: "This must never happen. The preceding steps show what led to it.",
         rule: "",
       };
   }

@@ -5,8 +5,8 @@ import { byId, html, set, write } from "./dom.ts";
 
 /** How many lines of code are shown. */
 const MAX_LINES = 12;
-/** Sliders tell many values while they are moved. The rule is sent when they have rested for this long, in milliseconds. */
-const REST_MS = 150;
+/** Debounce time of the sliders, in milliseconds: they emit many values while they are dragged. */
+const DEBOUNCE_MS = 150;
 
 interface Row {
   readonly crash: HTMLButtonElement;
@@ -15,7 +15,7 @@ interface Row {
   readonly side: HTMLInputElement;
 }
 
-/** The buttons and sliders that inject faults, and the code that does the same. */
+/** The buttons and sliders that inject faults, and the equivalent code. */
 export class FaultPanel {
   readonly #rows = new Map<string, Row>();
   readonly #lines: string[] = [];
@@ -33,13 +33,13 @@ export class FaultPanel {
       input.addEventListener("input", () => {
         showSliders();
         clearTimeout(timer);
-        timer = window.setTimeout(() => this.inject({ kind: "all", rule: ruleOfSliders() }), REST_MS);
+        timer = window.setTimeout(() => this.inject({ kind: "all", rule: ruleOfSliders() }), DEBOUNCE_MS);
       });
     }
     showSliders();
   }
 
-  /** Injects a fault, and shows its code when it is in force. */
+  /** Injects a fault, and shows the equivalent code. */
   async inject(fault: ManualFault): Promise<void> {
     write(this.#problem, "");
     this.#addLine(codeOf(fault));
@@ -49,11 +49,11 @@ export class FaultPanel {
       const { error } = (await response.json()) as { readonly error: string };
       write(this.#problem, error);
     } catch {
-      write(this.#problem, "The cluster does not answer any more.");
+      write(this.#problem, "The cluster is no longer responding.");
     }
   }
 
-  /** Adapts the buttons to the present state of the peers. */
+  /** Updates the buttons to match the current state of the peers. */
   show(peers: readonly PeerStatus[]): void {
     if ([...this.#rows.keys()].join() !== peers.map(({ id }) => id).join()) this.#draw(peers.map(({ id }) => id));
     for (const { id, state } of peers) {
@@ -76,15 +76,15 @@ export class FaultPanel {
         element.addEventListener("click", () => this.inject(faultOf()));
         return element;
       };
-      const crash = button("Kill", "Ends its thread at once. It starts again by itself, from its disk.", () => ({
+      const crash = button("Kill", "Terminates its thread at once. It restarts automatically from its disk.", () => ({
         kind: "crash",
         peer: id,
       }));
-      const pause = button("Pause", "Its thread stands still until you resume it. Messages to it wait.", () => ({
+      const pause = button("Pause", "Suspends its thread until you resume it. Messages to it are queued.", () => ({
         kind: pause.textContent === "Resume" ? "resume" : "pause",
         peer: id,
       }));
-      const stop = button("Stop", "It is down until you start it.", () => ({
+      const stop = button("Stop", "It stays down until you start it.", () => ({
         kind: stop.textContent === "Start" ? "start" : "stop",
         peer: id,
       }));
@@ -94,9 +94,9 @@ export class FaultPanel {
       return html("tr", {}, html("th", { scope: "row" }, id), ...cells);
     });
     const sides = [...this.#rows].map(([id, { side }]) => html("label", {}, side, id));
-    const part = html("button", { type: "button", title: "Parts the ticked peers from the others." }, "Part");
-    part.addEventListener("click", () => this.#part());
-    const otherwise = html("details", {}, html("summary", {}, "Part and cut without a mouse"));
+    const part = html("button", { type: "button", title: "Partitions the selected peers from the others." }, "Partition");
+    part.addEventListener("click", () => this.#partition());
+    const otherwise = html("details", {}, html("summary", {}, "Partition and cut without a mouse"));
     otherwise.append(html("p", {}, "One side: ", ...sides, " ", part), this.#linkForm(ids));
     byId("peers").replaceChildren(html("table", {}, ...rows), otherwise);
   }
@@ -113,13 +113,13 @@ export class FaultPanel {
       element.addEventListener("click", () => this.inject({ kind: "link", from: from.value, to: to.value, blocked }));
       return element;
     };
-    return html("p", {}, "From ", from, " to ", to, " ", button("Cut", true), button("Mend", false));
+    return html("p", {}, "From ", from, " to ", to, " ", button("Cut", true), button("Restore", false));
   }
 
-  #part(): void {
+  #partition(): void {
     const ticked = [...this.#rows].filter(([, { side }]) => side.checked).map(([id]) => id);
     const others = [...this.#rows.keys()].filter((id) => !ticked.includes(id));
-    if (ticked.length === 0 || others.length === 0) write(this.#problem, "Tick the peers of one side first.");
+    if (ticked.length === 0 || others.length === 0) write(this.#problem, "Select the peers on one side first.");
     else this.inject({ kind: "partition", groups: [ticked, others] });
   }
 
@@ -142,7 +142,7 @@ export class FaultPanel {
   }
 }
 
-/** Writes what a button does, and for screen readers also to which peer. */
+/** Sets a button's text. The label for screen readers also names the peer. */
 function name(button: HTMLButtonElement, text: string, peer: string): void {
   write(button, text);
   set(button, { "aria-label": `${text} ${peer}` });
@@ -152,13 +152,13 @@ function sliders(): HTMLInputElement[] {
   return [...byId("network").querySelectorAll("input")];
 }
 
-function slid(name: string): number {
+function sliderValue(name: string): number {
   return Number(sliders().find((input) => input.name === name)?.value ?? 0);
 }
 
-/** The rule that the sliders stand for. What is at 0 is left out. */
+/** The rule that the sliders describe. Sliders at 0 are omitted. */
 function ruleOfSliders(): Extract<ManualFault, { kind: "all" }>["rule"] {
-  const [drop, delay, duplicate, reorder] = ["drop", "delay", "duplicate", "reorder"].map(slid);
+  const [drop, delay, duplicate, reorder] = ["drop", "delay", "duplicate", "reorder"].map(sliderValue);
   return {
     ...(drop ? { drop } : {}),
     ...(delay ? { delayMs: [0, delay] as [number, number] } : {}),

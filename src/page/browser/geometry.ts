@@ -10,16 +10,16 @@ export interface Layout {
   readonly height: number;
   /** The size of a peer's card. */
   readonly card: { readonly width: number; readonly height: number };
-  /** Whether a card has room for the peer's term, vote and log. */
+  /** Whether a card is large enough to show the peer's term, vote and log. */
   readonly hasDetails: boolean;
   /** The centres of the cards, clockwise from the top. */
   readonly places: readonly Point[];
 }
 
-/** Peers with more neighbours than this have small cards. */
+/** Clusters with more peers than this get small cards. */
 const MAX_LARGE = 7;
 
-/** Places the peers in a ring. @param isNarrow whether the page is as wide as a phone. */
+/** Places the peers in a ring. @param isNarrow whether the page is phone-sized. */
 export function layoutOf(count: number, isNarrow: boolean): Layout {
   const hasDetails = count <= MAX_LARGE;
   const [width, height] = isNarrow ? [420, count > 3 ? 500 : 400] : [860, 440];
@@ -33,14 +33,14 @@ export function layoutOf(count: number, isNarrow: boolean): Layout {
   return { width, height, card, hasDetails, places };
 }
 
-/** Stretches values so that they reach from `from` to `to`. Equal values are put in the middle. */
+/** Scales values to the range from `from` to `to`. If all are equal, they are centred. */
 function spread(values: readonly number[], from: number, to: number): number[] {
   const [low, high] = [Math.min(...values), Math.max(...values)];
   if (high - low < 1e-9) return values.map(() => (from + to) / 2);
   return values.map((value) => from + ((value - low) / (high - low)) * (to - from));
 }
 
-/** The line of messages from one card to another: beside that of the other direction, and not under the cards. */
+/** The line from one card to another. It is offset from the opposite direction's line, and stops short of the cards. */
 export function lineBetween(from: Point, to: Point, { card }: Pick<Layout, "card">): readonly [Point, Point] {
   const length = Math.hypot(to.x - from.x, to.y - from.y) || 1;
   const [dx, dy] = [(to.x - from.x) / length, (to.y - from.y) / length];
@@ -56,7 +56,7 @@ export function lineBetween(from: Point, to: Point, { card }: Pick<Layout, "card
   return [at(reach), at(length - reach)];
 }
 
-/** On which side of the line through `begin` and `end` a point is. */
+/** Whether a point is to the left of the line from `begin` to `end`. */
 export function isLeftOf(point: Point, begin: Point, end: Point): boolean {
   return (end.x - begin.x) * (point.y - begin.y) - (end.y - begin.y) * (point.x - begin.x) > 0;
 }

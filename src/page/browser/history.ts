@@ -3,10 +3,10 @@ import type { Frame, LinkFrame, Moment } from "../frame.ts";
 import { after, blankPeer } from "./cluster-view.ts";
 import { type Explanation, explain } from "./explain.ts";
 
-/** How many moments and frames are kept at least. Older ones are dropped when there are half as many more. */
+/** The minimum numbers of moments and frames that are kept. Older ones are dropped at 1.5 times these numbers. */
 const KEPT_MOMENTS = 20_000;
 const KEPT_FRAMES = 3_000;
-/** How many moments before one are searched for the message that led to it. */
+/** How many preceding moments are searched for the message that caused a moment. */
 const MAX_LOOK_BACK = 200;
 
 /** The cluster as the ring shows it. */
@@ -22,7 +22,7 @@ export class History {
   #moments: Moment[] = [];
   #frames: Frame[] = [];
   readonly #first: readonly PeerStatus[];
-  /** The peers after moments that were looked at. */
+  /** Caches the peers' statuses after each moment that has been viewed. */
   readonly #known = new WeakMap<Moment, readonly PeerStatus[]>();
 
   /** @param first the peers before the first frame. */
@@ -50,7 +50,7 @@ export class History {
     this.addMoments(frame.moments);
   }
 
-  /** Adds moments. Each peer tells its own in order, and the peers' may overtake each other. */
+  /** Inserts moments by time. Each peer reports its own in order, but reports from different peers may be reordered. */
   addMoments(moments: readonly Moment[]): void {
     for (const moment of moments) {
       let at = this.#moments.length;
@@ -61,7 +61,7 @@ export class History {
     if (this.#moments.length > KEPT_MOMENTS * 1.5) this.#moments = this.#moments.slice(-KEPT_MOMENTS);
   }
 
-  /** The cluster right after a moment: the last frame before it, with all that has happened since. */
+  /** The cluster right after a moment: the preceding frame, updated with everything that happened since. */
   viewAt(moment: Moment): ClusterView {
     const frame = this.#frames.findLast(({ at }) => at <= moment.at);
     const place = this.#moments.lastIndexOf(moment);
@@ -70,7 +70,7 @@ export class History {
     return { peers, links, moment };
   }
 
-  /** The links that are cut after the moment at a place, as the events tell. */
+  /** The links that are cut after the moment at `place`, according to the events. */
   #linksAfter(place: number): LinkFrame[] {
     const ids = this.#first.map(({ id }) => id);
     return ids.flatMap((from) => {
@@ -84,7 +84,7 @@ export class History {
     });
   }
 
-  /** The peers after the moment at a place. It begins with the frame, or with a later moment that was looked at before. */
+  /** The peers after the moment at `place`. Replays from the frame, or from a later moment that is cached. */
   #peersAfter(place: number, frame: Frame | undefined): readonly PeerStatus[] {
     const since = frame?.at ?? Number.NEGATIVE_INFINITY;
     const passed: Moment[] = [];
@@ -105,7 +105,7 @@ export class History {
     return peers;
   }
 
-  /** Says what a moment is, and why it came to be. */
+  /** Describes a moment and the reason for it. */
   explain(moment: Moment): Explanation {
     const place = this.#moments.lastIndexOf(moment);
     const before = this.#moments[place - 1];

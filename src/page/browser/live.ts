@@ -9,14 +9,14 @@ import { Timeline } from "./timeline.ts";
 
 const CHARTS = [
   {
-    title: "Commits a second",
-    hint: "Log entries that a majority had on disk, in each second.",
+    title: "Commits per second",
+    hint: "Log entries that reached a majority's disks, per second.",
     series: [{ name: "commits" }],
     valuesOf: ({ commits }: Frame) => [commits],
   },
   {
     title: "Latency",
-    hint: "From the call of a command to its acknowledgement. Half of them took less than p50, and 99 of 100 less than p99.",
+    hint: "Time from proposing a command to its acknowledgement: the median (p50) and the 99th percentile (p99).",
     series: [
       { name: "p50", unit: " ms" },
       { name: "p99", unit: " ms" },
@@ -25,16 +25,16 @@ const CHARTS = [
   },
   {
     title: "Elections",
-    hint: "How many leaders were elected since the start. Each is also a thin line in the other charts.",
+    hint: "Leaders elected since the start. Each election is also marked by a thin line in the other charts.",
     series: [{ name: "elections" }],
     valuesOf: ({ elections }: Frame) => [elections],
   },
 ];
 
-/** Shows the cluster of the server that the page comes from. */
+/** Shows the live cluster of the server that served this page. */
 export function showLive(): void {
   const history = new History();
-  /** How far the clock of the wall is ahead of that of the frames, in milliseconds. */
+  /** The offset of the wall clock from the frames' clock, in milliseconds. */
   let ahead = 0;
   const timeOf = (at: number) => {
     const date = new Date(at + ahead);
@@ -52,9 +52,9 @@ export function showLive(): void {
   function show(): void {
     const { current } = timeline;
     const view = current === undefined ? history.present : history.viewAt(current);
-    write(byId("status"), `${current === undefined ? "" : `Stopped at ${timeOf(current.at)}. `}${summary(view)}`);
+    write(byId("status"), `${current === undefined ? "" : `Paused at ${timeOf(current.at)}. `}${summary(view)}`);
     ring.show(view);
-    // Faults concern the present, wherever the timeline stands.
+    // Faults always apply to the live cluster, wherever the timeline is.
     panel.show(history.present.peers);
     timeline.show();
     const elections = history.moments.filter((moment) => "event" in moment && moment.event.type === "leader");
@@ -65,10 +65,10 @@ export function showLive(): void {
     }
   }
 
-  /** How long it took to draw the page the last time, in milliseconds. */
+  /** How long the last redraw took, in milliseconds. */
   let cost = 0;
   let timer: number | undefined;
-  /** Draws the present, but draws for half of the time at most: a slow browser leaves frames out, and is never late. */
+  /** Schedules a redraw. Drawing takes at most half of the time, so a slow browser skips frames instead of lagging. */
   function showSoon(): void {
     timer ??= window.setTimeout(() => {
       timer = undefined;
@@ -77,7 +77,7 @@ export function showLive(): void {
       cost = performance.now() - begin;
     }, cost);
   }
-  /** Draws all that has arrived, and says why nothing more comes. */
+  /** Draws everything received so far, and shows why the stream has ended. */
   function showLast(reason: string): void {
     if (timer !== undefined) {
       clearTimeout(timer);
@@ -90,7 +90,7 @@ export function showLive(): void {
   const stream = new EventSource("live");
   const read = <Type>(event: Event) => JSON.parse((event as MessageEvent<string>).data) as Type;
   stream.addEventListener("recent", (event) => {
-    // After a lost connection some of them are known.
+    // After a reconnect, some of these are duplicates.
     const known = history.frames.at(-1)?.at ?? Number.NEGATIVE_INFINITY;
     history.addMoments(read<Moment[]>(event).filter(({ at }) => at > known));
   });
@@ -102,7 +102,7 @@ export function showLive(): void {
   });
   stream.addEventListener("over", () => {
     stream.close();
-    showLast("The cluster has stopped. This is how it was at the end.");
+    showLast("The cluster has stopped. This is its final state.");
   });
-  stream.addEventListener("error", () => showLast("The connection is lost. Has the process ended?"));
+  stream.addEventListener("error", () => showLast("Connection lost. The process may have exited."));
 }

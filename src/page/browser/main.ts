@@ -3,7 +3,7 @@ import { byId } from "./dom.ts";
 import { showLive } from "./live.ts";
 import { showRecorded } from "./recorded.ts";
 
-// The page's script. A page that was saved has its run in itself; any other is connected to a cluster.
+// The page's entry point. A saved page embeds its recording; otherwise the page connects to a cluster.
 
 const recording = JSON.parse(byId("recording").textContent ?? "null") as Recording | null;
 if (recording === null) showLive();

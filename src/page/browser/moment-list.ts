@@ -1,6 +1,6 @@
 import type { Moment } from "../frame.ts";
 
-/** A list with a line for each moment. Lines stay as long as their moments do, since a new line costs the browser much more. */
+/** A list with one line per moment. Lines are reused, because creating them is much more expensive for the browser. */
 export class MomentList {
   readonly #list: HTMLElement;
   readonly #draw: (moment: Moment) => HTMLElement;
@@ -42,7 +42,7 @@ export class MomentList {
     return hasChanged;
   }
 
-  /** Marks a moment, and scrolls the list so that it can be seen. Undefined: scrolls to the end. */
+  /** Highlights a moment and scrolls it into view. With undefined, scrolls to the end. */
   mark(moment: Moment | undefined): void {
     this.#list.querySelector("[aria-current]")?.removeAttribute("aria-current");
     const line = moment === undefined ? undefined : this.#lines.get(moment);

@@ -6,22 +6,22 @@ import { Ring } from "./ring.ts";
 import { summary } from "./summary.ts";
 import { Timeline } from "./timeline.ts";
 
-/** Shows a run that is over: what broke, or its beginning. */
+/** Shows a finished run, positioned at its failure if it has one, and otherwise at its beginning. */
 export function showRecorded({ title, peers, moments, problem, faults, command }: Recording): void {
   document.title = `${title}, flotilla`;
   const history = new History(peers.map(blankPeer));
   history.addMoments(moments);
   for (const id of ["faults", "charts", "stop"]) byId(id).hidden = true;
   byId("run").hidden = false;
-  write(byId("verdict"), problem === undefined ? "Nothing broke" : "What broke");
-  write(byId("violation"), problem ?? "All that was checked was as it should be.");
+  write(byId("verdict"), problem === undefined ? "Passed" : "What failed");
+  write(byId("violation"), problem ?? "All checks passed.");
   byId("taken").hidden = faults.length === 0;
   byId("taken").append(html("ul", {}, ...faults.map((fault) => html("li", {}, fault))));
   write(byId("command"), command);
 
   const ring = new Ring(byId("ring"), undefined);
   const timeOf = (at: number) => `${(at / 1_000).toFixed(4)} s`;
-  // The message names the peers that it is about.
+  // Highlight the peers that the message names.
   const broken = peers.filter((id) => new RegExp(`\\b${id.replaceAll(".", "\\.")}\\b`).test(problem ?? ""));
   const show = () => {
     const { current = moments.at(-1) } = timeline;

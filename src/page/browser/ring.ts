@@ -5,19 +5,21 @@ import { set, short, svg, write } from "./dom.ts";
 import { isLeftOf, type Layout, layoutOf, lineBetween, type Point } from "./geometry.ts";
 import type { ClusterView } from "./history.ts";
 
-/** On a page narrower than this the ring is drawn for a phone, in px. */
+/** Below this width, in px, the ring uses the phone layout. */
 const NARROW = 560;
-/** A pointer that moves less than this clicks, and does not draw. In px. */
+/** A pointer movement shorter than this, in px, is a click rather than a drag. */
 const CLICK = 8;
-/** How long the dots of a link keep the colour of rare messages, which would flash by otherwise. In milliseconds. */
+/** How long a link's dots keep the colour of a rare message, which would otherwise only flash. In milliseconds. */
 const SHOWN_MS = 900;
-/** How long a number stands before it changes, in milliseconds. Somebody must be able to read it. */
+/** The minimum time between updates of a number, in milliseconds, so that it can be read. */
 const LABEL_MS = 1_000;
-/** Fewer messages a second count as none. */
+/** A link with fewer messages per second than this is idle. */
 const IDLE = 0.5;
-/** The part of the newest frame in the average of a link's messages. */
+/** The weight of the newest frame in the moving average of a link's message rate. */
 const WEIGHT = 0.4;
-/** The distances between dots, for each tenfold number of messages. All divide the way that the dots move in a turn. */
+/**
+ * The gap between dots, by order of magnitude of the message rate. Each divides the distance of one animation cycle.
+ */
 const GAPS = [120, 60, 40, 30, 24, 20];
 
 /** The rarest kinds first: they are shown when several kinds are on a link. */
@@ -43,7 +45,7 @@ interface DrawnPeer {
   readonly title: SVGTitleElement;
 }
 
-/** The peers in a ring, and the messages between them. A line that is drawn across the ring parts it. */
+/** Draws the peers in a ring, with the messages between them. Dragging a line across the ring partitions it. */
 export class Ring {
   readonly #root = svg("svg", { class: "ring", role: "group", "aria-label": "The peers in a ring" });
   readonly #inject: ((fault: ManualFault) => void) | undefined;
@@ -55,14 +57,14 @@ export class Ring {
   #shownAt = 0;
   #labelledAt = 0;
 
-  /** @param inject takes the faults that are drawn. Undefined: the ring only shows. */
+  /** @param inject receives the faults that the user draws. If undefined, the ring is read-only. */
   constructor(container: Element, inject: ((fault: ManualFault) => void) | undefined) {
     container.append(this.#root);
     this.#inject = inject;
     if (inject !== undefined) this.#listen();
   }
 
-  /** @param broken the peers that broke a promise. */
+  /** @param broken the peers involved in a violation. */
   show({ peers, links, moment }: ClusterView, broken: readonly string[] = []): void {
     this.#arrange(peers.map(({ id }) => id));
     const first = Math.min(...peers.map(({ snapshotIndex }) => snapshotIndex));
@@ -79,7 +81,7 @@ export class Ring {
     if (isLabelling) this.#labelledAt = now;
     for (const [name, drawn] of this.#links) {
       const link = byName.get(name);
-      // Messages flow in the present. While the time stands still, only that of the step is shown.
+      // While the timeline is paused, only the current step's message is shown.
       if (moment !== undefined) drawn.perSecond = drawn.lostPerSecond = 0;
       this.#showLink(drawn, link, seconds, now);
       if (isLabelling) this.#labelLink(drawn, link?.fault ?? "none");
@@ -87,7 +89,7 @@ export class Ring {
     this.#showStep(moment);
   }
 
-  /** Draws all anew when the peers or the width of the page have changed. */
+  /** Redraws everything if the peers or the page width have changed. */
   #arrange(ids: readonly string[]): void {
     const isNarrow = this.#root.clientWidth > 0 && this.#root.clientWidth < NARROW;
     const layout = layoutOf(ids.length, isNarrow);
@@ -154,7 +156,7 @@ export class Ring {
     }
     write(
       drawn.title,
-      `${id} is ${state}, ${role} in term ${currentTerm}. Its log goes to entry ${lastIndex}: committed ${commitIndex}, applied ${lastApplied}, in the snapshot ${snapshotIndex}.`,
+      `${id} is ${state}, ${role} in term ${currentTerm}. Last index ${lastIndex}, commit index ${commitIndex}, last applied ${lastApplied}, snapshot index ${snapshotIndex}.`,
     );
   }
 
@@ -176,18 +178,18 @@ export class Ring {
   }
 
   #labelLink({ group, rate, title, perSecond, lostPerSecond, isBlocked }: DrawnLink, fault: LinkFrame["fault"]): void {
-    // Of a link that is cut everybody knows that all is lost.
+    // A cut link loses everything, so its loss rate is not worth showing.
     const isLossy = lostPerSecond >= IDLE && !isBlocked;
     const rates = [perSecond < IDLE ? "" : `${short(perSecond)}/s`, isLossy ? `${short(lostPerSecond)}/s lost` : ""];
     write(rate, rates.filter((text) => text !== "").join(", "));
     const { from, to } = group.dataset;
-    const state = { none: "", disturbed: " Faults disturb it.", blocked: " It is cut." }[fault];
-    const hint = this.#inject === undefined ? "" : ` Click to ${isBlocked ? "mend" : "cut"} this direction.`;
-    const messages = `${short(perSecond)} messages a second, and ${short(lostPerSecond)} lost.`;
+    const state = { none: "", disturbed: " It has injected faults.", blocked: " It is cut." }[fault];
+    const hint = this.#inject === undefined ? "" : ` Click to ${isBlocked ? "restore" : "cut"} this direction.`;
+    const messages = `${short(perSecond)} messages per second, ${short(lostPerSecond)} lost.`;
     write(title, `${from} to ${to}: ${messages}${state}${hint}`);
   }
 
-  /** Shows the message of the moment at which the timeline stands. */
+  /** Shows the message of the timeline's current moment. */
   #showStep(moment: ClusterView["moment"]): void {
     this.#step.replaceChildren();
     if (moment === undefined || !("step" in moment) || this.#layout === undefined) return;
@@ -257,7 +259,7 @@ export class Ring {
     this.#root.addEventListener("pointercancel", end);
   }
 
-  /** The peers on both sides of a line. */
+  /** The peers on each side of a line. */
   #sides(begin: Point, end: Point): readonly [string[], string[]] {
     const ids = [...this.#peers.keys()];
     const isLeft = (_: string, at: number) => {
@@ -272,8 +274,8 @@ export class Ring {
 const STATES: Readonly<Record<string, string>> = {
   down: "✕ down",
   paused: "‖ paused",
-  wedged: "✕ hangs",
-  "given-up": "✕ given up",
+  wedged: "✕ wedged",
+  "given-up": "✕ failed",
 };
 
 function drawPeer(id: string, { x, y }: Point, { card, hasDetails }: Layout): DrawnPeer {

@@ -7,7 +7,7 @@ import { MomentList } from "./moment-list.ts";
 /** How many moments are listed before and after the current one. */
 const AROUND = 80;
 
-/** The moments of the past as a list, in which one can stop, go back, and read step by step. */
+/** The list of past moments, which the user can pause, rewind and step through. */
 export class Timeline {
   readonly #history: History;
   readonly #timeOf: (at: number) => string;
@@ -21,8 +21,8 @@ export class Timeline {
   #marked: Moment | undefined;
 
   /**
-   * @param timeOf writes a time.
-   * @param onMove is called when another moment is the current one.
+   * @param timeOf formats a time.
+   * @param onMove called when the current moment changes.
    */
   constructor(history: History, timeOf: (at: number) => string, onMove: () => void) {
     this.#history = history;
@@ -41,18 +41,18 @@ export class Timeline {
     this.#showReason();
   }
 
-  /** The moment at which the page stands. Undefined: it shows the present. */
+  /** The moment at which the timeline is paused. Undefined while it is live. */
   get current(): Moment | undefined {
     return this.#current;
   }
 
-  /** Stands still at a moment; with undefined it shows the present again. */
+  /** Pauses at a moment. With undefined, goes live again. */
   go(moment: Moment | undefined): void {
     this.#current = moment;
     this.#onMove();
   }
 
-  /** Goes some steps on, or back. From the present, back is the latest moment. */
+  /** Moves forward or back by a number of steps. While live, one step back is the latest moment. */
   move(steps: number): void {
     const shown = this.#shown;
     const place = this.#current === undefined ? shown.length : shown.indexOf(this.#current);
@@ -64,7 +64,7 @@ export class Timeline {
     const shown = this.#shown;
     const isLive = this.#current === undefined;
     const place = this.#current === undefined ? shown.length - 1 : shown.indexOf(this.#current);
-    write(byId("stop"), isLive ? "‖ Stop" : "▶ Go live");
+    write(byId("stop"), isLive ? "‖ Pause" : "▶ Go live");
     set(this.#position, { max: Math.max(0, shown.length - 1) });
     this.#position.value = String(place);
     const from = Math.max(0, place - AROUND);
@@ -89,12 +89,12 @@ export class Timeline {
     return line;
   }
 
-  /** Says why the current moment came to be. */
+  /** Shows the reason for the current moment. */
   #showReason(): void {
     const moment = this.#current;
     if (moment === undefined) {
       byId("why").replaceChildren(
-        "Stop the time to read what each peer did, and which rule of the Raft paper made it do so.",
+        "Pause the timeline to see what each peer did, and which rule of the Raft paper required it.",
       );
       return;
     }
@@ -114,7 +114,7 @@ export class Timeline {
   }
 
   #toggle(): void {
-    // A run that is over has no present.
+    // A finished run cannot go live.
     if (byId("stop").hidden) return;
     if (this.#current === undefined) this.move(-1);
     else this.go(undefined);
@@ -143,10 +143,10 @@ export class Timeline {
 const PAPER = "https://raft.github.io/raft.pdf";
 const DISSERTATION = "https://github.com/ongardie/dissertation";
 
-/** Where the rule of an explanation can be read. */
+/** Links to the sources of a rule. */
 function sourcesOf(rule: string): (Node | string)[] {
   if (rule === "") return [];
-  if (rule === "flotilla") return ["This is flotilla's own, not the paper's."];
+  if (rule === "flotilla") return ["This is specific to flotilla, and not in the paper."];
   const [paper, thesis] = rule.split(/,? ?thesis /);
   const link = (href: string, text: string) => html("a", { href, target: "_blank", rel: "noreferrer" }, text);
   return [
