@@ -17,7 +17,7 @@ export interface ClusterView {
   readonly moment: Moment | undefined;
 }
 
-/** What the page knows of the past: frames, and the moments between them, each in the order of time. */
+/** The recorded frames and the moments between them, both in chronological order. */
 export class History {
   #moments: Moment[] = [];
   #frames: Frame[] = [];

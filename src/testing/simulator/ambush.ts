@@ -4,60 +4,57 @@ import type { Draw } from "./draw.ts";
 import type { PlannedFault } from "./faults.ts";
 import type { Taken } from "./stall.ts";
 
-/** The share of seldom reached places where an ambush waits. To reach some of them, a process must survive others. */
+/** The fraction of rare places that are armed. Not all are, because a process must survive some to reach others. */
 const SHARE = 0.4;
 /**
- * The point at which every ambush waits, since it is the hardest to reach: it takes a durable machine, a snapshot of
- * many records, and a process that has not died before.
+ * The point that is always armed, because it is the hardest to reach: it needs a durable machine, a snapshot with many
+ * records, and a process that has not crashed earlier.
  */
 const HARDEST_POINT: CrashPoint = "between commits";
 
 /**
- * Kills processes at places that they seldom reach. A place is a crash point together with a role. Only one process
- * dies at each place, so that later ones get on to others.
+ * Implements the fault `ambush`: crashes processes at places that they rarely reach. A place is a crash point together
+ * with a role. Each place fires only once, so that later processes get past it to other places.
  */
 export class Ambush {
   readonly #draw: Draw;
-  /** Whether a process is still to die at a place; only for places that were reached. */
-  readonly #waiting = new Map<string, boolean>();
+  /** For each place that has been reached, whether it is still armed. */
+  readonly #armed = new Map<string, boolean>();
   #chance = 0;
 
   constructor(draw: Draw) {
     this.#draw = draw;
   }
 
-  /** Whether the ambush is active. */
+  /** Whether the fault is active. */
   get isLaid(): boolean {
     return this.#chance > 0;
   }
 
-  /**
-   * Activates the ambush.
-   * @param chance the probability that a process dies each time it passes a place with an ambush.
-   */
+  /** Activates the fault. @param chance the probability that a process crashes each time it passes an armed place. */
   lay(chance: number): void {
     this.#chance = chance;
   }
 
-  /** Deactivates the ambush. */
+  /** Deactivates the fault. */
   lift(): void {
     this.#chance = 0;
   }
 
-  /** A process passes a point. @returns whether it dies there. */
+  /** Called when a process passes a point. @returns whether it crashes there. */
   springs(point: CrashPoint, role: Role): boolean {
-    if (!isSeldomReached(point, role)) return false;
+    if (!isRarePlace(point, role)) return false;
     const place = `${point} / ${role}`;
-    const isWaiting = this.#waiting.get(place) ?? (point === HARDEST_POINT || this.#draw.chance(SHARE));
+    const isWaiting = this.#armed.get(place) ?? (point === HARDEST_POINT || this.#draw.chance(SHARE));
     const springs = isWaiting && this.#draw.chance(this.#chance);
-    this.#waiting.set(place, isWaiting && !springs);
+    this.#armed.set(place, isWaiting && !springs);
     return springs;
   }
 }
 
 const RARE_POINT_SET: ReadonlySet<CrashPoint> = new Set(RARE_POINTS);
 
-function isSeldomReached(point: CrashPoint, role: Role): boolean {
+function isRarePlace(point: CrashPoint, role: Role): boolean {
   return role === "pre-candidate" || role === "candidate" || RARE_POINT_SET.has(point);
 }
 
@@ -67,13 +64,12 @@ interface AmbushOptions {
   readonly electionMs: readonly [number, number];
 }
 
-/** What brings peers to seldom reached places, and how often each is drawn, relative to the others. */
+/** The faults that drive peers to rare places, with their relative weights. */
 const WEIGHTS = { stall: 2, backlog: 3, "left behind": 5, deposed: 2, "dead leader": 1 } as const;
 
 /**
- * Draws, for half of the runs, an ambush and the faults that bring peers to it: elections while there is much to apply,
- * snapshots for peers that have fallen behind, and stalls in the middle of a turn that are longer than an election
- * timeout.
+ * In half of the runs, draws an `ambush` and the faults that drive peers to rare places: elections during a large apply
+ * backlog, snapshots for lagging peers, and stalls within a loop iteration that outlast an election timeout.
  */
 export function drawAmbush(draw: Draw, { peers, forMs, electionMs }: AmbushOptions): readonly PlannedFault[] {
   if (!draw.chance(0.5)) return [];
@@ -107,7 +103,7 @@ export function drawAmbush(draw: Draw, { peers, forMs, electionMs }: AmbushOptio
       case "left behind": {
         const cut = { shape: "one", order: draw.shuffled(all), forMs: draw.between([1, 8]) * longestMs } as const;
         faults.push({ atMs, kind: "cut", ...cut });
-        // With this snapshot the leader drops the entries that the peer lacks, so that it must send the snapshot.
+        // This snapshot compacts the entries that the peer lacks, which forces the leader to send a snapshot.
         const endMs = atMs + cut.forMs;
         faults.push({ atMs: endMs - draw.between([0, longestMs]), kind: "snapshot", victim: "leader" });
         if (draw.chance(0.75)) faults.push(stall(endMs, "install"));

@@ -6,13 +6,13 @@ export const SAVE_KINDS = ["state", "entries", "truncation", "chunk", "snapshot"
 export type SaveKind = (typeof SAVE_KINDS)[number];
 
 /**
- * The points at which a process may die: wherever the shell calls something else.
- * - `idle`: between two turns.
- * - `mail`: after the process has taken its inbox, before the turn.
- * - `commit`: at a transaction of the disk. A save or a sweep has one. Replacing a durable machine's state may take
- *   several, with `between commits` after the first.
- * - `reply`: when clients are answered.
- * - `freeze`: when the machine is asked for the view that a snapshot is made of.
+ * The points at which a process may crash: wherever the driver calls out.
+ * - `idle`: between two loop iterations.
+ * - `mail`: after the process has drained its inbox, before the iteration.
+ * - `commit`: at a disk transaction. A save or a sweep has one. Replacing a durable machine's state may take several,
+ *   with `between commits` after the first.
+ * - `reply`: when replies are sent to clients.
+ * - `freeze`: when the machine provides the view from which a snapshot is made.
  */
 export const CRASH_POINTS = [
   ...["idle", "mail", "before sending", "while sending", "after sending"],
@@ -38,11 +38,11 @@ const OPENING_POINTS: readonly CrashPoint[] = ["before opening", "after opening"
 
 /**
  * The points that a process passes when it saves entries or a snapshot from a leader. It became a follower when it
- * accepted them in the same turn. Since then it may have become a pre-candidate: if it stood still for an election
- * timeout, or if the next mail in its inbox said that this leader is dead.
+ * accepted them, in the same iteration. It may since have become a pre-candidate, if it stalled for an election timeout
+ * or if the next item in its inbox was a leader-down notification.
  *
- * It cannot be a candidate or a leader yet, since the pre-votes of other peers arrive with the mail of a later turn. A
- * peer that needs no other votes has no leader to accept anything from.
+ * It cannot be a candidate or a leader yet, because other peers' pre-votes arrive in a later iteration. A peer that
+ * needs no other votes has no leader to accept anything from.
  */
 const ACCEPTING_POINTS: readonly CrashPoint[] = [
   ...(["restore", "between commits", "before save: install", "after save: install"] as const),
@@ -53,13 +53,13 @@ const ACCEPTING_POINTS: readonly CrashPoint[] = [
 export function rolesAt(point: CrashPoint): readonly [Role, ...Role[]] {
   if (OPENING_POINTS.includes(point)) return ["follower"];
   if (ACCEPTING_POINTS.includes(point)) return ["follower", "pre-candidate"];
-  // A candidate has no entries to save: see `ACCEPTING_POINTS` for a leader's. If it led before, it saved the commands
-  // that it had taken in the turn in which it stepped down.
+  // A candidate has no entries to save: see `ACCEPTING_POINTS` for entries from a leader. If it was the leader before,
+  // it saved the commands that it had accepted in the iteration in which it stepped down.
   if (point.endsWith("save: entries")) return ["follower", "pre-candidate", "leader"];
   return ["follower", "pre-candidate", "candidate", "leader"];
 }
 
-/** The points that processes seldom pass. */
+/** The points that processes rarely pass. */
 export const RARE_POINTS: readonly [CrashPoint, ...CrashPoint[]] = [
   ...(["restore", "between commits", "freeze", "before sweep", "after sweep"] as const),
   ...(["truncation", "chunk", "snapshot", "compaction", "install"] as const).flatMap(
@@ -76,7 +76,7 @@ export function saveKind({ snapshot, resetTo, compactTo, truncateFrom, chunks, b
   return batches.length > 0 ? "entries" : "state";
 }
 
-/** Ends a simulated process: thrown at the point where it dies. */
+/** Thrown at the point where a simulated process crashes. */
 export class Killed extends Error {
   override readonly name = "Killed";
   readonly point: CrashPoint;

@@ -4,7 +4,7 @@ import { hashSeed, seededRandom } from "../../base/random.ts";
 export class Draw {
   readonly random: () => number;
 
-  /** @param parts what decides the sequence: a seed and names, say. */
+  /** @param parts what determines the sequence, such as a seed and names. */
   constructor(...parts: readonly (string | number)[]) {
     this.random = seededRandom(hashSeed(...parts));
   }
@@ -14,18 +14,20 @@ export class Draw {
     return this.random() < probability;
   }
 
-  /** A number from `[min, max)`, all equally likely. */
+  /** A uniformly distributed number in `[min, max)`. */
   between(range: readonly [min: number, max: number]): number {
     const min = range[0];
     return min + this.random() * (range[1] - min);
   }
 
-  /** A whole number from `min` to `max`, including both. */
+  /** An integer from `min` to `max`, inclusive. */
   integer(min: number, max: number): number {
     return min + Math.floor(this.random() * (max - min + 1));
   }
 
-  /** A number from `[min, max)`, small ones far more likely: for rates and sizes of any magnitude. */
+  /**
+   * A number in `[min, max)`, heavily skewed towards small values: for rates and sizes that span orders of magnitude.
+   */
   skewed(range: readonly [min: number, max: number]): number {
     const min = range[0];
     const drawn = this.random();

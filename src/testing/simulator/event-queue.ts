@@ -2,7 +2,7 @@ import type { Random } from "../../base/random.ts";
 
 interface Event {
   readonly at: number;
-  /** A random number that decides the order of events at the same time. */
+  /** A random tie-breaker for events at the same time. */
   readonly tie: number;
   readonly run: () => void;
 }
@@ -41,10 +41,7 @@ export class EventQueue {
     heap[place] = event;
   }
 
-  /**
-   * Runs the next event that is due by `end`. If there is none, time moves on to `end`.
-   * @returns whether there was one.
-   */
+  /** Runs the next event that is due by `end`, or else advances the time to `end`. @returns whether an event ran. */
   step(end: number): boolean {
     const next = this.#heap[0];
     if (next === undefined || next.at > end) {

@@ -12,13 +12,16 @@ import { checkOptions, type SimulateOptions } from "./simulate.ts";
 import { loadSimulated } from "./worker.ts";
 import type { Watcher } from "./world.ts";
 
-/** How many of the last steps are on the page. A run that was shrunk has fewer. */
+/** The page shows at most this many of the last steps. A shrunk run has fewer. */
 const MAX_STEPS = 20_000;
 
 /**
- * Plays a failure again, and draws it as one HTML file that can be shared: each step with the rule of Raft behind it, up to what broke.
- * @param options those with which `simulate` found the failure.
- * @param command repeats the failure. Default: `flotilla simulate` with the failure's `replay`.
+ * Reruns a failure and renders it as a self-contained HTML file, which shows each step up to the violation together
+ * with the Raft rule that explains it.
+ * @param options the options with which `simulate` found the failure.
+ * @param command the command that the page shows for reproducing the failure. Default: `flotilla simulate` with the
+ * failure's `replay`.
+ * @throws RaftError `ERR_INVALID_OPTION` or `ERR_MACHINE_MODULE`, as `simulate` does.
  */
 export async function drawFailure(
   failure: SimulationFailure,
@@ -41,10 +44,10 @@ export async function drawFailure(
   return recordingHtml(recording, moments.history);
 }
 
-/** Gathers the steps and faults of a run as moments of the page. */
+/** Collects the steps and faults of a run as moments for the page. */
 export class MomentWatcher implements Watcher {
   #moments: Moment[] = [];
-  /** The drawing of what the clients saw, if that is what broke. */
+  /** The drawing of the clients' history, if it is not linearizable. */
   history = "";
 
   get latest(): readonly Moment[] {
@@ -70,13 +73,13 @@ export class MomentWatcher implements Watcher {
   }
 }
 
-/** Whether a step only shows that the leader is alive. */
+/** Whether a step is only a heartbeat. */
 function isHeartbeat(step: TraceStep): boolean {
   if (step.kind !== "send" && step.kind !== "receive") return false;
   return step.message.type === "AppendEntries" && step.message.isQuiet;
 }
 
-/** The event that a remark of the simulation tells of. */
+/** Converts a note of the simulation to an event. */
 function eventOf(text: string): PlainEvent {
   if (text.startsWith("** dies: ")) return { type: "crash", requested: false, error: text.slice("** dies: ".length) };
   if (text.startsWith("!! ")) return { type: "broken", text: text.slice(3) };

@@ -5,29 +5,29 @@ import type { Draw } from "./draw.ts";
 import { type CutShape, SHAPES } from "./shapes.ts";
 import type { Taken } from "./stall.ts";
 
-/** A peer by its number, or the peer that leads when the fault comes. */
+/** A peer by its number, or whichever peer leads when the fault is injected. */
 export type Victim = number | "leader";
 
 export type FaultAction =
-  /** Kills each victim when it next passes `point`, in `role` if one is given. It starts again `downMs` later. */
+  /** Kills each victim when it next passes `point`, in `role` if one is given. It restarts `downMs` later. */
   | {
       readonly kind: "crash";
       readonly victims: readonly Victim[];
       readonly point: CrashPoint;
       readonly role: Role | undefined;
-      /** How many times the victim may pass the point before. */
+      /** How many times the victim passes the point before it crashes. */
       readonly skip: number;
       readonly downMs: number;
-      /** How long the process goes on computing and sending without its disk. It dies earlier if it needs the disk. */
+      /** How long the process keeps computing and sending without its disk. It dies earlier if it needs the disk. */
       readonly lingerMs: number;
-      /** How much later than usual the other peers are told of the death. */
+      /** The extra delay before the other peers are notified of the crash. */
       readonly newsLateMs: number;
     }
-  /** Makes the victims stand still. */
+  /** Suspends the victims. */
   | { readonly kind: "pause"; readonly victims: readonly Victim[]; readonly forMs: number }
-  /** Blocks links between peers; see {@link SHAPES}. `order` has the peers in the order to which the shape applies. */
+  /** Blocks links between peers; see {@link SHAPES}. The shape applies to the peers in the sequence of `order`. */
   | { readonly kind: "cut"; readonly shape: CutShape; readonly order: readonly number[]; readonly forMs: number }
-  /** Adds noise to all links. If `of` is given, it affects only packets that have a message of this type. */
+  /** Adds noise to all links. If `of` is given, it affects only packets that contain a message of this type. */
   | {
       readonly kind: "storm";
       readonly of: MessageType | undefined;
@@ -36,17 +36,17 @@ export type FaultAction =
       readonly forMs: number;
     }
   /**
-   * Lets a peer fall behind the others while its clients still reach it. They query it all the time, and have the
+   * Makes a peer lag behind the others while its clients can still reach it. They query it continuously, and have the
    * leader commit a command before each query.
    */
   | {
       readonly kind: "strand";
       readonly victim: Victim;
-      /** By how much packets to the peer are late. */
+      /** The delay of packets to the peer. */
       readonly lateMs: number;
-      /** After this time, packets from the peer are lost. Undefined: they are not. */
+      /** After this time, packets from the peer are lost. Undefined: never. */
       readonly muteAfterMs: number | undefined;
-      /** How long the peer then stands still. */
+      /** How long the peer is then paused. */
       readonly pauseMs: number;
       /** How often the peer crashes meanwhile. */
       readonly crashes: number;
@@ -55,9 +55,9 @@ export type FaultAction =
       readonly pressMs: number;
     }
   /**
-   * Separates the leader from a rival. After `afterMs`, which is about the rival's election timeout, restarts all other
-   * peers and separates them from the leader too. These heard it until then, and must not forget in the restart that
-   * they stand by it for a while: clients still query the old leader. Until the restarts, clients begin only queries.
+   * Partitions the leader from a rival. After `afterMs`, about the rival's election timeout, restarts all other peers
+   * and partitions them from the leader too. They were in contact with it until then, so leader stickiness must survive
+   * the restart: clients are still querying the old leader. Until the restarts, clients issue only queries.
    */
   | {
       readonly kind: "usurp";
@@ -67,7 +67,7 @@ export type FaultAction =
       readonly forMs: number;
       readonly pressMs: number;
     }
-  /** The clocks that timers use jump forward, for all peers as if their machine had slept. */
+  /** The monotonic clocks jump forward. If all peers are victims, this models a host that was suspended. */
   | { readonly kind: "clock"; readonly victims: readonly Victim[]; readonly jumpMs: number }
   /** A peer's wall clock jumps forward or back. */
   | { readonly kind: "wall"; readonly victim: Victim; readonly jumpMs: number }
@@ -80,11 +80,11 @@ export type FaultAction =
       readonly applyMs: number;
       readonly forMs: number;
     }
-  /** Each victim stands still the next time it has taken `having` out of its inbox, before it saves or answers. */
+  /** Each victim stalls the next time it has drained `having` from its inbox, before it saves or replies. */
   | { readonly kind: "stall"; readonly victims: readonly Victim[]; readonly having: Taken; readonly forMs: number }
-  /** Kills peers at places that they seldom reach; see `Ambush`. */
+  /** Crashes peers at places that they rarely reach; see `RareCrashes`. */
   | { readonly kind: "ambush"; readonly chance: number; readonly forMs: number }
-  /** The next write fails: after it was done if `isDone`, otherwise before it has changed anything. */
+  /** The next write fails: after taking effect if `isDone`, otherwise before it has changed anything. */
   | { readonly kind: "failing disk"; readonly victim: Victim; readonly isDone: boolean; readonly downMs: number }
   /** Flips a bit on the disk. The peer cannot survive that, so a majority is always spared. */
   | {
@@ -104,7 +104,7 @@ export type FaultAction =
   /** Makes the peer take a snapshot. */
   | { readonly kind: "snapshot"; readonly victim: Victim };
 
-/** The tables in which bits are flipped. `log` stands here twice to be drawn more often. */
+/** The tables in which bits are flipped. `log` is listed twice to double its weight. */
 export const FLIPPED_TABLES = ["meta", "log", "log", "terms", "snapshot"] as const;
 export type FlippedTable = (typeof FLIPPED_TABLES)[number];
 
@@ -122,7 +122,7 @@ const MESSAGE_TYPES = [
 type AmbushKind = "slow machine" | "stall" | "ambush";
 type DrawnKind = Exclude<FaultKind, AmbushKind>;
 
-/** How often each kind is drawn, relative to the others. Each plan leaves some kinds out. */
+/** The relative weight of each kind. Each plan omits some kinds. */
 const WEIGHTS: Readonly<Record<DrawnKind, number>> = {
   ...{ crash: 10, pause: 4, cut: 8, storm: 4, strand: 3, usurp: 2, clock: 4, wall: 2, burst: 2, giant: 1, snapshot: 2 },
   ...{ "slow disk": 2, "full disk": 1, "failing disk": 2, "flipped bit": 0.5, "lost disk": 0.3 },
@@ -132,7 +132,7 @@ interface FaultOptions {
   readonly peers: number;
   readonly forMs: number;
   readonly electionMs: readonly [number, number];
-  /** Whether the clocks that timers use may jump. Leases are not safe then. */
+  /** Whether monotonic clocks may jump, which makes leases unsafe. */
   readonly mayJump: boolean;
 }
 
@@ -151,12 +151,12 @@ export function drawFaults(draw: Draw, options: FaultOptions): readonly PlannedF
   return faults;
 }
 
-/** How often each kind is drawn for the last fault, relative to the others. */
+/** The relative weight of each kind for the last fault. */
 const LAST_FAULT_WEIGHTS = { strand: 4, cut: 3, crash: 2, storm: 2, pause: 1, usurp: 1 } as const;
 
 /**
- * Draws, for some runs, one more fault shortly before the others end. Its effects are still there when the peers are
- * healed, and no later fault hides them. So recovery alone has to deal with them.
+ * In some runs, draws one more fault shortly before the faults end. Its effects persist when the peers are healed, and
+ * no later fault masks them, so recovery alone has to deal with them.
  */
 export function drawLastFault(draw: Draw, options: FaultOptions): readonly PlannedFault[] {
   const { forMs, electionMs } = options;
@@ -176,7 +176,7 @@ function drawFault(draw: Draw, kind: DrawnKind, { peers, electionMs }: FaultOpti
       const isRare = draw.chance(0.5);
       const point = draw.pick(isRare ? RARE_POINTS : (CRASH_POINTS as [CrashPoint, ...CrashPoint[]]));
       const role = draw.chance(0.4) ? draw.pick(rolesAt(point)) : undefined;
-      // Peers seldom come to such a point, so mostly all of them are victims.
+      // Peers rarely reach such a point, so usually all of them are victims.
       const isUnlikely = isRare || role === "candidate" || role === "pre-candidate";
       return {
         ...{ kind, victims: isUnlikely && draw.chance(0.6) ? all : victims(), point, role },

@@ -3,12 +3,12 @@ import type { Fault, PlannedFault, Victim } from "./faults.ts";
 import { type Surroundings, strand, usurp } from "./left-behind.ts";
 import type { SimPeer } from "./sim-peer.ts";
 
-/** How long a crash waits for the victim to pass its point. Then it is called off. */
+/** How long a crash waits for the victim to pass its point before it is cancelled. */
 const MAX_WAIT_MS = 8_000;
 /** The points that a peer passes when it takes a snapshot. */
 const SNAPSHOT_POINTS = /freeze|chunk|snapshot|compaction/;
 
-/** Injects a fault into a world. Faults that last for a time end by themselves. */
+/** Injects a fault into a world. Faults with a duration end automatically. */
 export function inflict(surroundings: Surroundings, fault: PlannedFault): void {
   const { network, clients, ambush, find, later } = surroundings;
   if ("victims" in fault) {
@@ -121,7 +121,7 @@ function crash(peer: SimPeer, { point, role, skip, downMs, lingerMs, newsLateMs 
     return;
   }
   peer.arm({ point, role, skip });
-  // The peer must start again to pass such a point.
+  // The peer passes such a point only when it restarts.
   if (point.endsWith("opening")) peer.kill();
   if (SNAPSHOT_POINTS.test(point)) peer.process?.driver.wantSnapshot();
 }

@@ -7,18 +7,18 @@ import { type Reduction, reducePlan, shrink } from "./shrink.ts";
 import { Trace } from "./trace.ts";
 import { loadSimulated, type Task } from "./worker.ts";
 
-/** How many of a trace's last lines to keep. A run that was shrunk well has no more. */
+/** How many of a trace's last lines to keep. A well-shrunk run fits entirely. */
 const TRACE_LINES = 150;
 
-/** A seed with which a check failed. */
+/** A seed for which a check failed. */
 export interface SimulationFailure {
   readonly seed: number;
   readonly result: RunResult;
   /** The part of the plan that still fails. `result`, `faults` and `trace` belong to this part. */
   readonly reduction: Reduction;
-  /** The options with which `flotilla simulate` plays the failure again. */
+  /** The `flotilla simulate` options that reproduce the failure. */
   readonly replay: string;
-  /** The faults of this part, one a line. */
+  /** The faults of this part, one per line. */
   readonly faults: readonly string[];
   /** The last events of the run, with a line for each event and a column for each peer. */
   readonly trace: readonly string[];
@@ -27,11 +27,11 @@ export interface SimulationFailure {
 interface InvestigateOptions {
   readonly shrink: boolean;
   readonly reduction: Partial<Reduction> | undefined;
-  /** The result of the seed when it was played before. */
+  /** The result of the seed's earlier run. */
   readonly earlierResult: RunResult | undefined;
 }
 
-/** Plays a failed seed again, to shrink its plan and to write a trace. */
+/** Reruns a failed seed, to shrink its plan and to write a trace. */
 export async function investigate(
   seed: number,
   { machine, plan: options, conformance }: Pick<Task, "machine" | "plan" | "conformance">,
@@ -51,7 +51,7 @@ export async function investigate(
   const reduced = reducePlan(plan, reduction);
   const trace = new Trace(plan.peers, TRACE_LINES);
   const played = await play(reduced, simulated, { ...judging, watcher: trace });
-  // A machine that is not deterministic may not fail again. Then the earlier result counts.
+  // A non-deterministic machine may not fail again. In that case, report the earlier result.
   const result = played.violation === undefined && how.earlierResult !== undefined ? how.earlierResult : played;
   return {
     ...{ seed, result, reduction, trace: trace.lines },

@@ -7,8 +7,8 @@ import type { SimNetwork } from "./sim-network.ts";
 import type { SimPeer } from "./sim-peer.ts";
 
 /*
- * Faults that combine several others, which seldom come together by chance: the other peers go on without one of them,
- * while clients ask that one for what only the others know.
+ * Compound faults, whose parts rarely coincide by chance: the cluster makes progress without one peer, while clients
+ * query that peer for data that only the others have.
  */
 
 /** The parts of a world that faults act on. */
@@ -20,7 +20,10 @@ export interface Surroundings {
   readonly queue: EventQueue;
   readonly draw: Draw;
   readonly find: (victim: Victim) => SimPeer | undefined;
-  /** Calls `then` after a while, unless the faults of the world, or of `peer` if it is given, have become permanent. */
+  /**
+   * Calls `then` after `ms`, unless the faults of the world, or of `peer` if it is given, have become permanent by
+   * then.
+   */
   readonly later: (ms: number, then: () => void, peer?: SimPeer) => void;
 }
 
@@ -72,12 +75,12 @@ export function usurp(surroundings: Surroundings, { rival, afterMs, downMs, forM
   });
 }
 
-/** Again and again, clients send a command to the leader, and then probe this peer. */
+/** Clients repeatedly send a command to the leader and then probe this peer. */
 function keepProbing(surroundings: Surroundings, position: number, forMs: number, everyMs: number): void {
   const { clients, find, later } = surroundings;
   const leader = find("leader")?.position;
   if (leader !== undefined) clients.proposeTo(leader);
-  // If this peer still considers itself leader, its log so diverges from that of the new one.
+  // If this peer still considers itself leader, this makes its log diverge from the new leader's.
   if (leader !== position) clients.proposeTo(position);
   clients.probe(position);
   if (forMs > everyMs) later(everyMs, () => keepProbing(surroundings, position, forMs - everyMs, everyMs));

@@ -5,7 +5,7 @@ import { type AnyObjectWorkload, isObjectWorkload } from "./object-workload.ts";
 import type { Workload } from "./workload.ts";
 
 /**
- * The workload that a machine's module exports as `simulation`; undefined for the key-value map that ships.
+ * Loads the workload that a machine's module exports as `simulation`. Returns undefined for the built-in key-value map.
  * @throws RaftError `ERR_MACHINE_MODULE` if the module exports none.
  */
 export async function loadWorkload({ module: href }: MachineSpec): Promise<Workload | AnyObjectWorkload | undefined> {

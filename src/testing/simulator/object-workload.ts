@@ -3,17 +3,23 @@ import type { MethodName } from "../../object/types.ts";
 import type { Model } from "../linearizability/model.ts";
 
 /**
- * What callers do in a simulation of a replicated object. The module of its class exports it as `simulation`. All
- * randomness must come from `random`, so that a seed always leads to the same run.
+ * The calls that a simulation makes on a replicated object. The module of the object's class exports it as
+ * `simulation`. All randomness must come from `random`, so that a seed always produces the same run.
  */
 export interface ObjectWorkload<Instance> {
-  /** By method, the arguments of the next call. `count` is another number at each call. All methods are called equally often. */
+  /**
+   * For each method, a function that returns the arguments of the next call. `count` is different on every call. All
+   * methods are called equally often.
+   */
   readonly calls: {
     readonly [Name in MethodName<Instance>]?: Instance[Name] extends (...given: infer Given) => unknown
       ? (random: Random, count: number) => Readonly<Given>
       : never;
   };
-  /** What the methods do when they run one at a time. If it is given, the history of all calls must be linearizable. */
+  /**
+   * The sequential specification of the methods. If given, the history of all calls except local reads must be
+   * linearizable. Default: none.
+   */
   readonly model?: Model<unknown, ObjectCall<Instance>, ObjectOutput>;
 }
 

@@ -3,15 +3,15 @@ import { isDurable } from "../../machine/load.ts";
 import { type EncodedMachine, type GradualMachine, restoresGradually, takesEncoded } from "../../machine/offers.ts";
 import type { AnyStateMachine, Restoration, StateMachine } from "../../machine/state-machine.ts";
 
-/** The most bytes that are put in front of a snapshot. They are fewer than the smallest chunk has. */
+/** The maximum length of the prefix, in bytes. It is less than the smallest chunk size. */
 const MAX_PREFIX_BYTES = 100;
 
 /**
- * Wraps a machine so that its snapshots begin with a prefix whose length is different on each peer. The snapshots of
- * two peers then differ in their bytes though the state is the same, as a user's may, and their chunks cannot be mixed.
- * A durable machine stays as it is, since the store makes its snapshots.
+ * Wraps a machine so that its snapshots begin with a prefix whose length differs between peers. Two peers' snapshots of
+ * the same state then differ byte for byte, as those of a user's machine may, so their chunks cannot be mixed. A
+ * durable machine is returned unchanged, because the store creates its snapshots.
  *
- * @param share the length of the prefix, from 0 to 1, relative to {@link MAX_PREFIX_BYTES}.
+ * @param share the length of the prefix, as a fraction of {@link MAX_PREFIX_BYTES}.
  */
 export function withOwnBytes(machine: AnyStateMachine, share: number): AnyStateMachine {
   return isDurable(machine) ? machine : new PrefixedMachine(machine, Math.floor(share * MAX_PREFIX_BYTES));

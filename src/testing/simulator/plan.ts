@@ -3,7 +3,7 @@ import { drawAmbush } from "./ambush.ts";
 import { Draw } from "./draw.ts";
 import { drawFaults, drawLastFault, type PlannedFault } from "./faults.ts";
 
-/** What happens to packets between peers. Probabilities are for each packet. */
+/** What happens to packets between peers. Probabilities are per packet. */
 export interface LinkNoise {
   readonly delayMs: readonly [min: number, max: number];
   /** The probability that a packet is lost. */
@@ -20,19 +20,19 @@ export interface LinkNoise {
   readonly ghost: number;
 }
 
-/** Everything that a seed decides before a run begins. During the run, all randomness depends on the seed too. */
+/** Everything that a seed determines before a run begins. All randomness during the run also derives from the seed. */
 export interface Plan {
   readonly seed: number;
   readonly peers: number;
-  /** How long faults are injected. The checks of recovery come after this time. */
+  /** How long faults are injected. Recovery is checked afterwards. */
   readonly forMs: number;
   readonly heartbeatMs: number;
   readonly electionMs: readonly [number, number];
-  /** The most by which a peer's clock runs faster or slower: 0.1 stands for 10 %. Leases allow for it. */
+  /** The maximum drift of a peer's clock rate: 0.1 means 10 %. Leases allow for it. */
   readonly maxClockDrift: number;
   /** The speed of each peer's clock, relative to virtual time. */
   readonly clockRates: readonly number[];
-  /** Whether leaders may answer queries by their lease. */
+  /** Whether leaders may serve queries from their lease. */
   readonly leases: boolean;
   /** Whether leaders send entries to a majority first. */
   readonly majorityFirst: boolean;
@@ -54,24 +54,24 @@ export interface Plan {
   readonly noise: LinkNoise;
   /** Whether the network drops packets from and to processes that have died. */
   readonly fenced: boolean;
-  /** Whether senders are told of lost packets, as in the lab's network. */
+  /** Whether senders are notified of lost packets, as in the lab's network. */
   readonly tellsLoss: boolean;
-  /** Whether peers are told when another peer dies. */
+  /** Whether peers are notified when another peer dies. */
   readonly news: boolean;
   /** The shortest and the longest time that a save takes. */
   readonly saveMs: readonly [number, number];
-  /** The shortest and the longest time from the arrival of mail to the peer's turn. */
+  /** The shortest and the longest time from the arrival of a message to the peer's next loop iteration. */
   readonly wakeMs: readonly [number, number];
-  /** How much time passes for a peer each time it reads its clock during a turn. */
+  /** How much time passes for a peer each time it reads its clock during an iteration. */
   readonly stepMs: number;
   readonly clients: number;
   readonly commandsPerSecond: number;
   readonly keys: number;
   /** The share of queries among the operations, from 0 to 1. */
   readonly queries: number;
-  /** How long a client waits for an answer before it sends the operation again. */
+  /** How long a client waits for a reply before it resends the operation. */
   readonly retryMs: number;
-  /** After how long a client gives an operation up. */
+  /** How long a client waits before it abandons an operation. */
   readonly giveUpMs: number;
   readonly faults: readonly PlannedFault[];
 }
@@ -82,7 +82,7 @@ export interface PlanOptions {
   readonly forMs: number;
 }
 
-/** Draws a plan. Each kind of fault occurs or not, at a rate of its own (swarm testing, Groce et al., 2012). */
+/** Draws a plan. Each kind of fault is enabled or not, and has its own rate (swarm testing, Groce et al., 2012). */
 export function drawPlan(seed: number, { peers: wanted, forMs }: PlanOptions): Plan {
   const draw = new Draw(seed, "plan");
   const peers = wanted ?? draw.pick([1, 2, 3, 3, 3, 3, 4, 5, 5, 5, 6, 7]);

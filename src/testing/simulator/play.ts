@@ -13,7 +13,9 @@ export interface PlayOptions {
   readonly watcher?: Watcher;
 }
 
-/** Plays a plan with all checks. If none fails, the records are checked against the reference, if that is wanted. */
+/**
+ * Runs a plan with all checks. If they pass and `conformance` is set, also checks the records against the reference.
+ */
 export async function play(
   plan: Plan,
   simulated: Simulated,
@@ -29,11 +31,11 @@ export async function play(
   return { ...result, violation: { check: "conformance", message, atMs: result.seconds * 1_000 } };
 }
 
-/** Creates the algorithm for each life of a peer, and adds a record of the life to `records`. */
+/** Creates the algorithm for each incarnation of a peer, and adds its record to `records`. */
 function recordInto(records: MemoryRecord[]): RaftFactory {
   return (options, stored, reader, clock, tell) => {
     const sink = new MemoryRecord();
-    // Time passes for a peer when its clock is read. So the recorder gets a clock that stands still.
+    // Reading a peer's clock advances it, so the recorder gets a frozen clock.
     const now = clock.now();
     const raft = new RecordedRaft(options, stored, reader, { now: () => now }, { sink, tell });
     records.push(sink);

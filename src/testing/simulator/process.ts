@@ -19,15 +19,15 @@ import { withOwnBytes } from "./own-bytes.ts";
 import type { Plan } from "./plan.ts";
 import type { SimClock } from "./sim-clock.ts";
 
-/** A crash that waits for a process to pass its point. */
+/** A crash that fires when a process passes its point. */
 export interface ArmedCrash {
   readonly point: CrashPoint;
   readonly role: Role | undefined;
-  /** How many times the process may pass the point before. */
+  /** How many more times the process passes the point before it crashes. */
   skip: number;
 }
 
-/** What surrounds a process. */
+/** The environment of a process. */
 export interface ProcessOptions {
   readonly id: string;
   readonly plan: Plan;
@@ -38,15 +38,15 @@ export interface ProcessOptions {
   readonly clock: SimClock;
   readonly image: DiskImage;
   readonly checker: Checker;
-  /** Left out in tests where timers do not fire by themselves. */
+  /** Omitted in tests that fire timers manually. */
   readonly contact?: Contact;
-  /** Left out as `contact` is. */
+  /** Omitted when `contact` is. */
   readonly preVotes?: PreVotes;
   readonly createRaft: RaftFactory | undefined;
   readonly ambush?: Ambush | undefined;
   /** Called before each command is applied. */
   readonly onApply?: () => void;
-  /** Called before the mail of a turn is handed to the shell. @returns a function to call afterwards. */
+  /** Called before the inbox is drained into the driver. @returns a function to call afterwards. */
   readonly onMail?: (raft: Driver["raft"]) => (() => void) | undefined;
   readonly send: (packet: Packet) => void;
   readonly reply: (client: number, replies: readonly ChannelReply[]) => void;
@@ -55,7 +55,7 @@ export interface ProcessOptions {
 /** A message in the inbox, from a peer or from a client. */
 type Mail = { readonly delivery: Delivery } | { readonly client: number; readonly request: ChannelRequest };
 
-/** One life of a peer: its shell, its inbox, and the points at which it may die. */
+/** One incarnation of a peer: its driver, its inbox, and the points at which it may crash. */
 export class Process implements Subject {
   readonly id: string;
   readonly incarnation: number;
@@ -66,18 +66,18 @@ export class Process implements Subject {
   /** When the oldest delivery in the inbox arrived, by the peer's clock. */
   #mailSince = Number.POSITIVE_INFINITY;
   #armed: ArmedCrash | undefined;
-  /** The call to the state machine that was made last. */
+  /** The most recent call to the state machine. */
   #call = "";
   isDead = false;
   current = { since: 0 };
-  /** Whether the process has lost its disk, which another may have by now. It dies when it needs the disk. */
+  /** Whether the process has lost its disk, possibly to a successor. It dies when it next needs the disk. */
   isLingering = false;
-  /** When the next turn is due, in virtual time. */
+  /** When the next loop iteration is due, in virtual time. */
   nextTurn = Number.POSITIVE_INFINITY;
-  /** When the last turn ends, in virtual time. */
+  /** When the last loop iteration ends, in virtual time. */
   busyUntil = 0;
 
-  /** @throws what the shell's constructor throws. The process has ended then. */
+  /** @throws whatever the driver's constructor throws. The process is then dead. */
   constructor(options: ProcessOptions, arm: ArmedCrash | undefined) {
     this.#options = options;
     this.#armed = arm;
@@ -161,7 +161,7 @@ export class Process implements Subject {
     this.#inbox.push({ client, request });
   }
 
-  /** Hands all mail to the shell, and lets it take a turn. @throws whatever ends the process. */
+  /** Drains the inbox into the driver, and runs one loop iteration. @throws whatever kills the process. */
   turn(): void {
     const { checker, clock, contact, preVotes } = this.#options;
     const began = clock.now();
@@ -212,14 +212,12 @@ export class Process implements Subject {
     throw new Killed(point);
   }
 
-  /** The present role. A process is a follower while its shell is being created. */
+  /** The current role. A process is a follower while its driver is being created. */
   get role(): Role {
     return this.driver?.raft.role ?? "follower";
   }
 
-  /**
-   * Shows the commit to the checker first, so that the full replay has a result to compare that of the machine with.
-   */
+  /** Shows the commit to the checker first, so that the full replay has a result to compare with the machine's. */
   #beforeApply(): void {
     this.#options.checker.observe(this);
     this.#options.onApply?.();

@@ -6,41 +6,41 @@ import { machineScenario, type Scenario, type ScenarioOptions, type SimulatedMac
 import type { SimPeer } from "./sim-peer.ts";
 
 /**
- * How many of the longest election timeouts healthy peers may take to elect a leader and commit, whatever the others
- * do. Restarts and promises to an earlier leader take a few, split votes some more. Peers that must send much through a
- * small window may take several such periods, if they make progress in each.
+ * How long healthy peers may take to elect a leader and commit, whatever the others do, in multiples of the longest
+ * election timeout. Restarts and leader stickiness take a few, and split votes some more. Peers that must send a lot
+ * through a small window may take several such periods, provided that they make progress in each.
  */
 const RECOVERY_TIMEOUTS = 40;
-/** The most such periods. Peers that elect leaders for ever, or always start anew, make progress too. */
+/** The maximum number of such periods. Endless elections or restarted transfers would also count as progress. */
 const MAX_RECOVERY_PERIODS = 30;
 /** The end of messages about recovery. */
 const AFTER = `after ${RECOVERY_TIMEOUTS} election timeouts`;
 
-/** The result of playing a seed. */
+/** The result of running a seed. */
 export interface RunResult {
   readonly seed: number;
-  /** A hash of everything that happened. Two runs with the same hash did the same. */
+  /** A hash of everything that happened. Two runs with the same hash behaved identically. */
   readonly hash: string;
-  /** The length of the run in virtual time. */
+  /** The length of the run, in seconds of virtual time. */
   readonly seconds: number;
-  /** How many turns all peers took. */
+  /** The total number of loop iterations of all peers. */
   readonly turns: number;
   /** How many packets peers sent, delivered or not. */
   readonly packets: number;
-  /** How many operations of clients were completed. */
+  /** How many client operations completed. */
   readonly completed: number;
   /** The index of the last committed entry. */
   readonly committed: number;
-  /** How often processes died, by crash point and role. */
+  /** How often processes crashed, by crash point and role: for example `before sweep / leader`. */
   readonly deaths: Readonly<Record<string, number>>;
-  /** The first check that failed; undefined if all held. */
+  /** The first check that failed, with the virtual time in milliseconds; undefined if all passed. */
   readonly violation: { readonly check: CheckName; readonly message: string; readonly atMs: number } | undefined;
 }
 
 /** What a run simulates: a state machine, or the class of a replicated object. */
 export type Simulated = SimulatedMachine | { readonly object: SimulatedObject };
 
-/** Plays a plan with all checks. */
+/** Runs a plan with all checks. */
 export async function runPlan(plan: Plan, simulated: Simulated, more: ScenarioOptions = {}): Promise<RunResult> {
   const scenario =
     "object" in simulated ? objectScenario(plan, simulated.object, more) : machineScenario(plan, simulated, more);
@@ -82,7 +82,7 @@ async function recover(scenario: Scenario): Promise<void> {
   const before = checker.commits.lastIndex;
   const hasCommitted = () => checker.commits.lastIndex > before;
   await runUntil(scenario, timeoutMs, inside, hasCommitted, () => {
-    return new Violation("liveness", `${names} are well, and have committed nothing more ${AFTER}`);
+    return new Violation("liveness", `${names} are healthy, but have committed nothing more ${AFTER}`);
   });
 
   world.clients.stop();
@@ -98,7 +98,7 @@ async function recover(scenario: Scenario): Promise<void> {
       ({ id, process }) =>
         `${id} ${process === undefined ? "is down" : `${process.lastApplied} of ${process.raft.log.lastIndex}`}`,
     );
-    const message = `all are well, ${checker.commits.lastIndex} are committed; applied: ${applied.join(", ")}, ${AFTER}`;
+    const message = `all peers are healthy, and ${checker.commits.lastIndex} entries are committed; applied: ${applied.join(", ")}, ${AFTER}`;
     return new Violation("catching up", message);
   });
   for (const { process } of sound) if (process !== undefined) checker.compareAtEnd(process.machine);
@@ -108,15 +108,12 @@ async function recover(scenario: Scenario): Promise<void> {
     timeoutMs,
     sound,
     hasAnswered,
-    () => new Violation("liveness", `a call is not answered, ${AFTER}`),
+    () => new Violation("liveness", `a call is still unanswered ${AFTER}`),
   );
   checker.checkRefused();
 }
 
-/**
- * Lets time pass until `isDone`, as long as the logs of these peers make progress.
- * @throws the violation if they do not.
- */
+/** Advances time until `isDone`, as long as these peers' logs make progress. @throws the violation if they stall. */
 async function runUntil(
   { world, run }: Scenario,
   timeoutMs: number,

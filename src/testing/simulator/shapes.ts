@@ -6,9 +6,9 @@
  * - `bridge`: two halves, with one peer in both.
  * - `ring`: each peer reaches its neighbours on a ring.
  * - `chain`: each peer reaches its neighbours on a line with two ends.
- * - `one-way`: the second half hears nothing from the first.
- * - `deaf`: the first peer hears nothing.
- * - `mute`: the other peers hear nothing from the first.
+ * - `one-way`: the second half receives nothing from the first.
+ * - `deaf`: the first peer receives nothing.
+ * - `mute`: the other peers receive nothing from the first.
  * - `star`: the first peer reaches all others, and these reach only the first.
  */
 export const SHAPES = [

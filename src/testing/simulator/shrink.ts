@@ -1,17 +1,20 @@
 import type { Plan } from "./plan.ts";
 import type { RunResult } from "./run.ts";
 
-/** The part of a plan to play. */
+/** The part of a seed's plan to run. */
 export interface Reduction {
   /** The faults to keep, by their positions in the plan. */
   readonly keep: readonly number[];
   /** Whether to leave out the noise on the links: lost, duplicated, held and repeated packets. */
   readonly quiet: boolean;
-  /** When the faults end. This does not change which faults the seed draws, as `forMs` does. */
+  /**
+   * When the faults end, in milliseconds of virtual time. Unlike `forMs`, this does not change which faults the seed
+   * draws.
+   */
   readonly untilMs: number;
 }
 
-/** The most runs that {@link shrink} plays. */
+/** The maximum number of runs that {@link shrink} tries. */
 const MAX_RUNS = 120;
 /** Links without noise. Their delays stay as they are. */
 const QUIET = { loss: 0, duplicate: 0, hold: 0, ghost: 0 } as const;
@@ -27,10 +30,10 @@ export function reducePlan(plan: Plan, { keep, quiet, untilMs }: Reduction): Pla
 }
 
 /**
- * Looks for a shorter run with fewer faults that fails the same check (delta debugging, Zeller & Hildebrandt, 2002).
+ * Searches for a shorter run with fewer faults that fails the same check (delta debugging, Zeller & Hildebrandt, 2002).
  * @param failed the result of `plan`.
- * @param play plays another plan.
- * @returns the smallest part of the plan that was found.
+ * @param play runs another plan.
+ * @returns the smallest failing part of the plan that was found.
  */
 export async function shrink(
   plan: Plan,
@@ -50,8 +53,8 @@ export async function shrink(
   };
   const endAfterFailure = () => attempt({ ...best, untilMs: Math.min(best.untilMs, Math.ceil(atMs) + 1) });
 
-  // If the check failed while there were faults, these end right after it. If it failed later, shorter and shorter
-  // times are tried.
+  // If the check failed during the faults, end them right after the failure. If it failed later, try ever shorter
+  // durations.
   if (atMs < plan.forMs) await endAfterFailure();
   else while (best.untilMs > 500 && (await attempt({ ...best, untilMs: Math.ceil(best.untilMs / 2) }))) {}
   await attempt({ ...best, keep: best.keep.filter((at) => (plan.faults[at]?.atMs ?? 0) < best.untilMs) });

@@ -3,9 +3,7 @@ import type { Clock } from "../../actors/peer/driver.ts";
 /** The wall-clock time at which every run begins: 2026-01-01. */
 export const BEGIN_MS = 1_767_225_600_000;
 
-/**
- * The clock of a peer. It has a speed of its own, and faults can make it jump. It goes on when the peer's process dies.
- */
+/** The clock of a peer. It runs at its own rate, faults can make it jump, and it survives the peer's crashes. */
 export class SimClock implements Clock {
   readonly #worldNow: () => number;
   readonly #rate: number;

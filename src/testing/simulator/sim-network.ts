@@ -12,7 +12,7 @@ const GHOST_MS = [20, 30_000] as const;
 
 /** Noise on all links, besides that of the plan. */
 export interface Storm {
-  /** The type of message that a packet must have to be affected. Undefined: the storm affects everything. */
+  /** The storm affects only packets that contain a message of this type. Undefined: it affects all packets. */
   readonly of: MessageType | undefined;
   readonly loss: number;
   readonly delayMs: number;
@@ -36,7 +36,7 @@ export class SimNetwork {
   /** Whether each peer is healed. Links between healed peers have no faults any more. */
   readonly #healed: boolean[];
   #storms: Storm[] = [];
-  /** By how much deliveries to each peer are late. */
+  /** The extra delay of deliveries to each peer. */
   readonly #late: Float64Array;
   /** Packets that were sent, delivered or not. */
   sent = 0;
@@ -70,7 +70,7 @@ export class SimNetwork {
     return () => add(-1);
   }
 
-  /** Delays everything that is sent to a peer. @returns a function that ends this; packets under way stay late. */
+  /** Delays everything sent to a peer. @returns a function that ends the delay; packets in flight stay delayed. */
   delayTo(to: number, ms: number): () => void {
     this.#late[to] = (this.#late[to] ?? 0) + ms;
     return () => {
@@ -86,7 +86,7 @@ export class SimNetwork {
     };
   }
 
-  /** Ends all faults of the links between these peers, for good. */
+  /** Permanently removes all faults from the links between these peers. */
   heal(peers: readonly number[]): void {
     for (const peer of peers) this.#healed[peer] = true;
   }
@@ -95,7 +95,7 @@ export class SimNetwork {
     return !this.#isHealed(from, to) && (this.#cuts[from * this.#options.peers + to] ?? 0) > 0;
   }
 
-  /** @param at when the packet leaves the sender. This may be later than now, since a turn takes time. */
+  /** @param at when the packet leaves the sender. This may be later than now, since a loop iteration takes time. */
   send(from: number, to: number, packet: Packet, at: number): void {
     const { hash } = this.#options;
     this.sent++;
@@ -104,7 +104,7 @@ export class SimNetwork {
     this.#carry(from, to, at, packet);
   }
 
-  /** Tells a peer that another has died. The news takes the link from the dead peer, as its packets do. */
+  /** Notifies a peer that another has died. The notification uses the link from the dead peer, as its packets do. */
   tell(from: number, to: number, delivery: Delivery & { kind: "down" }, at: number): void {
     this.#carry(from, to, at, delivery);
   }
@@ -117,7 +117,7 @@ export class SimNetwork {
     const { draw, noise } = this.#options;
     const isHealed = this.#isHealed(from, to);
     if (this.isBlocked(from, to)) {
-      this.#tellLoss(from, to, at);
+      this.#reportLoss(from, to, at);
       return;
     }
     if (isHealed) {
@@ -127,7 +127,7 @@ export class SimNetwork {
     if (draw.chance(noise.ghost > 0 && isRare(delivery) ? Math.sqrt(noise.ghost) : noise.ghost))
       this.#arrive(from, to, at + draw.skewed(GHOST_MS), copyOf(delivery));
     if (draw.chance(noise.loss)) {
-      this.#tellLoss(from, to, at);
+      this.#reportLoss(from, to, at);
       return;
     }
     const copies = draw.chance(noise.duplicate) ? 2 : 1;
@@ -140,13 +140,13 @@ export class SimNetwork {
         delay += draw.between([0, storm.delayMs]);
         isLost ||= draw.chance(storm.loss);
       }
-      // A receiver may write into a packet, so each copy has bytes of its own.
+      // A receiver may write into a packet, so each copy needs its own bytes.
       if (!isLost) this.#arrive(from, to, at + delay, copies > 1 ? copyOf(delivery) : delivery);
     }
   }
 
-  /** Tells the sender that a packet was lost, if the plan says so. */
-  #tellLoss(from: number, to: number, at: number): void {
+  /** Notifies the sender that a packet was lost, if the plan says so. */
+  #reportLoss(from: number, to: number, at: number): void {
     const { queue, draw, noise, deliver, tellsLoss } = this.#options;
     if (!tellsLoss) return;
     queue.add(at + draw.between(noise.delayMs), () => deliver(from, { kind: "unreachable", peer: `p${to + 1}` }));
@@ -164,7 +164,7 @@ function isAffected({ of }: Storm, delivery: Delivery): boolean {
   return of === undefined || (delivery.kind === "packet" && hasMessage(delivery, (type) => type === of));
 }
 
-/** Whether a packet has a message of such a type. True for deliveries that are no packets. */
+/** Whether a packet contains a message of a wanted type. True for deliveries other than packets. */
 function hasMessage(delivery: Delivery, isWanted: (type: MessageType) => boolean): boolean {
   if (delivery.kind !== "packet") return true;
   let isFound = false;
@@ -174,12 +174,15 @@ function hasMessage(delivery: Delivery, isWanted: (type: MessageType) => boolean
   return isFound;
 }
 
-/** Whether a delivery has anything but replication. Such packets are rarer, and old copies of them find more bugs. */
+/**
+ * Whether a delivery contains anything but replication. Such packets are rarer, and stale copies of them find more
+ * bugs.
+ */
 function isRare(delivery: Delivery): boolean {
   return hasMessage(delivery, (type) => type !== "AppendEntries" && type !== "AppendEntriesReply");
 }
 
-/** A copy with bytes of its own, for another receiver. */
+/** A copy with its own bytes, for another receiver. */
 export function copyOf(delivery: Delivery): Delivery {
   return delivery.kind === "packet" ? packetWith(delivery, delivery.bytes.slice()) : delivery;
 }

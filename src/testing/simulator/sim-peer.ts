@@ -20,7 +20,7 @@ import { SimClock } from "./sim-clock.ts";
 import { SimStore } from "./sim-store.ts";
 import { type Taken, watchLog } from "./stall.ts";
 
-/** How long a turn takes at least. */
+/** The minimum duration of a loop iteration. */
 const TURN_MS = 0.01;
 
 /** The end of a process, or of an attempt to start one. */
@@ -59,14 +59,14 @@ export class SimPeer {
   readonly clock: SimClock;
   readonly image: DiskImage;
   disk = new MemoryDisk();
-  /** The process that has the disk. */
+  /** The process that owns the disk. */
   process: Process | undefined;
   /** An earlier process that has lost the disk and does not know it yet. */
   lingering: Process | undefined;
   isPaused = false;
   /** Whether the store is lost or damaged, noticed or not. */
   isDamaged = false;
-  /** Whether the damage was noticed. The peer never starts again then, since it must not vote again. */
+  /** Whether the damage was detected. The peer then never restarts, since it must not vote again. */
   isGivenUp = false;
   /** Whether the disk is full. */
   isFull = false;
@@ -74,23 +74,23 @@ export class SimPeer {
   slowMs = 0;
   /** How long it takes to apply a command. */
   applyMs = 0;
-  /** How long the peer stands still the next time it has taken such mail out of its inbox. */
+  /** How long the peer stalls the next time it drains each kind of input from its inbox. */
   readonly stalls = new Map<Taken, number>();
-  /** If set, the next write fails, before or after it is done. */
+  /** If set, the next write fails, before or after it takes effect. */
   failing: { readonly isDone: boolean; readonly downMs: number } | undefined;
   /** How long the peer stays down after the next death; 0 for a random time. */
   downMs = 0;
-  /** How much later than usual the other peers are told of the next death. */
+  /** The extra delay before the other peers are notified of the next death. */
   newsLateMs = 0;
   lives = 0;
   /** Whether, at some time since the last start, no process of any peer was running. */
   isCold = true;
   /** Whether the store was ever opened. It was not if the disk failed at the first attempt. */
   #wasOpened = false;
-  /** A crash that waits for the next process. */
+  /** A crash that is armed for the next process. */
   #armed: ArmedCrash | undefined;
   readonly #options: PeerOptions;
-  /** How long the present turn has taken so far. */
+  /** How long the current loop iteration has taken so far. */
   #elapsed = 0;
   #isBusy = false;
 
@@ -112,7 +112,7 @@ export class SimPeer {
     return this.process !== undefined;
   }
 
-  /** Starts a process, unless one is running. An error on the way counts as a death. */
+  /** Starts a process, unless one is running. An error during startup counts as a death. */
   start(): void {
     const { plan, ids, checker, createMachine, createRaft, ambush, queue } = this.#options;
     if (this.process !== undefined) return;
@@ -147,7 +147,7 @@ export class SimPeer {
       this.#wasOpened = true;
       this.image.checkFound(store.state);
       at("after opening");
-      const machine = checker.watch(createMachine(), `${this.id} (life ${store.state.incarnation})`);
+      const machine = checker.watch(createMachine(), `${this.id} (incarnation ${store.state.incarnation})`);
       const simulated = new SimStore(store, {
         at,
         touch: () => {
@@ -188,7 +188,7 @@ export class SimPeer {
       );
       this.process = process;
       // The checker must see now which entries are committed from the start. The process may become leader in its first
-      // turn, and would then seem to have committed them in its own term.
+      // iteration, and would then seem to have committed them in its own term.
       checker.observe(process);
       process.driver.addClient(0);
       process.busyUntil = queue.now + this.#elapsed;
@@ -199,20 +199,20 @@ export class SimPeer {
     }
   }
 
-  /** Plans a turn of a process at the time `at`, or when its last turn ends. */
+  /** Schedules a loop iteration at the time `at`, or when the process's last iteration ends. */
   wake(process: Process, at: number): void {
     const due = Math.max(at, process.busyUntil);
     if (due >= process.nextTurn) return;
     process.nextTurn = due;
     this.#options.queue.add(due, () => {
-      // An earlier turn was planned after this one, and has replaced it.
+      // An earlier iteration was scheduled after this one, and has replaced it.
       if (process.nextTurn !== due || process.isDead) return;
       process.nextTurn = Number.POSITIVE_INFINITY;
       if (!this.isPaused) this.#turn(process);
     });
   }
 
-  /** Plans a turn of a process soon, since it has new mail. */
+  /** Schedules a loop iteration soon, because the process has new input. */
   notify(process: Process): void {
     const { plan, draw, queue } = this.#options;
     this.wake(process, queue.now + draw.between(plan.wakeMs));
@@ -235,7 +235,7 @@ export class SimPeer {
     this.process?.disarm();
   }
 
-  /** Ends the process between two turns. @param lingerMs how long it goes on without its disk. */
+  /** Kills the process between two iterations. @param lingerMs how long it keeps running without its disk. */
   kill(lingerMs = 0): void {
     const { process } = this;
     if (process === undefined) return;
@@ -264,7 +264,7 @@ export class SimPeer {
     return true;
   }
 
-  /** Ends the process and deletes the disk. The next process finds an empty one. */
+  /** Kills the process and deletes the disk. The next process finds an empty one. */
   loseDisk(downMs: number): void {
     this.isDamaged = true;
     this.downMs = downMs;
@@ -272,7 +272,7 @@ export class SimPeer {
     this.disk = new MemoryDisk();
   }
 
-  /** Ends the peer for good. */
+  /** Marks the peer as permanently failed. */
   giveUp(): void {
     this.isGivenUp = true;
     this.kill();
@@ -296,7 +296,7 @@ export class SimPeer {
     this.wake(process, driver.isBusy ? process.busyUntil : this.clock.worldTime(driver.wakeAt));
   }
 
-  /** Returns a function to call after mail was taken. It lets the peer stand still if a stall waits for such mail. */
+  /** Returns a function to call after the inbox is drained. It stalls the peer if a stall is armed for that input. */
   #watchForStall(raft: Process["raft"]): (() => void) | undefined {
     const { stalls } = this;
     if (stalls.size === 0) return undefined;
@@ -325,7 +325,7 @@ export class SimPeer {
     throw new RaftError("ERR_STORAGE_FAILED", "the simulated disk fails");
   }
 
-  /** Handles what a process threw: it has ended, or could not start. Reports errors that no fault explains. */
+  /** Handles an error that killed a process or prevented its start. Reports errors that no fault explains. */
   #onError(process: Process | undefined, error: unknown): void {
     this.#elapsed = 0;
     this.#isBusy = false;

@@ -4,9 +4,7 @@ import type { GradualTable, MachineChange, PeerStore, StoredState } from "../../
 import type { CrashPoint } from "./crash-points.ts";
 import { saveKind } from "./crash-points.ts";
 
-/**
- * What a {@link SimStore} tells its peer. Any of these functions may throw, to end the process or to let a write fail.
- */
+/** The callbacks from a {@link SimStore} to its peer. Any of them may throw, to kill the process or to fail a write. */
 export interface DiskHost {
   /** The process passes a crash point. */
   at(point: CrashPoint): void;

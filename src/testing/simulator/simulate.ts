@@ -13,11 +13,11 @@ import work from "./worker.ts";
 
 /** Options of {@link simulate}. */
 export interface SimulateOptions {
-  /** The first and the last seed to play. Default [1, 100]. */
+  /** The first and the last seed to run, inclusive. Default: [1, 100]. */
   readonly seeds?: readonly [first: number, last: number];
   /**
    * The module of the state machine, as for `Supervisor.start`. It must also export a {@link Workload} named
-   * `simulation`. Default: the key-value map. The history of its clients is then checked for linearizability.
+   * `simulation`. Default: the key-value map, whose client history is then checked for linearizability.
    */
   readonly machine?: string | URL | { readonly module: string | URL; readonly options?: unknown } | undefined;
   /** How long each seed injects faults, in milliseconds of virtual time, from 1 to a day. Default: one minute. */
@@ -25,31 +25,34 @@ export interface SimulateOptions {
   /** How many peers the cluster has, from 1 to 7. Default: each seed draws a number. */
   readonly peers?: number | undefined;
   /**
-   * Whether to record all peers and to check the records as `checkConformance` does, against a reference that shares no
-   * code with the algorithm. This takes two to three times as long, and more memory. Default false.
+   * Whether to record all peers and check the records, as `checkConformance` does, against a reference that shares no
+   * code with the algorithm. This takes two to three times as long, and more memory. Default: false.
    */
   readonly conformance?: boolean;
-  /** How many threads to start. With 0 the calling thread plays all seeds. Default: one for each core. */
+  /** How many threads to start. With 0, the calling thread runs all seeds. Default: one per core. */
   readonly threads?: number | undefined;
-  /** After how many failed seeds the simulation ends. Default 1. */
+  /** The simulation stops after this many failed seeds. Default: 1. */
   readonly maxFailures?: number;
-  /** Whether to play the first failed seed again with fewer and fewer faults, to find a short failure. Default true. */
+  /** Whether to rerun the first failed seed with ever fewer faults, to find a short failure. Default: true. */
   readonly shrink?: boolean;
-  /** The part of a seed's plan to play, as in the `reduction` of a {@link SimulationFailure}. Needs a single seed. */
+  /**
+   * The part of a seed's plan to run, as in the `reduction` of a {@link SimulationFailure}. Requires a single seed.
+   * Default: the whole plan.
+   */
   readonly reduction?: Partial<Reduction> | undefined;
-  /** Ends the simulation. The promise then rejects with the signal's reason. */
+  /** Aborts the simulation. The promise then rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
-  /** Called with the result of each seed, and with the number of seeds played so far. Seeds end in any order. */
+  /** Called with the result of each seed, and the number of seeds run so far. Seeds may finish in any order. */
   readonly onResult?: (result: RunResult, played: number) => void;
 }
 
 /** The result of {@link simulate}. */
 export interface SimulationReport {
-  /** How many seeds were played. */
+  /** How many seeds were run. */
   readonly seeds: number;
-  /** The virtual time of all runs together. */
+  /** The total virtual time of all runs, in seconds. */
   readonly seconds: number;
-  /** How often processes died, by crash point and role: for example `before sweep / leader`. */
+  /** How often processes crashed, by crash point and role: for example `before sweep / leader`. */
   readonly deaths: Readonly<Record<string, number>>;
   /** The seeds that failed, in ascending order. */
   readonly failures: readonly SimulationFailure[];
@@ -59,20 +62,23 @@ const MAX_SEED = 2 ** 32 - 1;
 /** A day. */
 const MAX_MS = 86_400_000;
 /**
- * The young generation of each thread's heap. Nearly all objects of a simulation are short-lived. The default is 48.
+ * The young generation size of each thread's heap; the default is 48. Nearly all objects of a simulation are
+ * short-lived.
  */
 const YOUNG_GENERATION_MB = 192;
-/** How many seeds are played twice if the machine is a user's own, to see whether it is deterministic. */
-const PLAYED_TWICE = 5;
+/** How many seeds are run twice to check that a user's machine is deterministic. */
+const SEEDS_RUN_TWICE = 5;
 
 /**
- * Plays whole clusters in virtual time, each in one thread, with their disks, network and clients. They run the same
- * algorithm, shell and state machines as the threads of a real cluster. Every step is checked.
+ * Runs whole clusters in virtual time, each in one thread, with their disks, network and clients. They use the same
+ * algorithm, driver and state machines as the threads of a real cluster. Every step is checked. A failed check does not
+ * reject the promise: it is listed in the report's `failures`.
  *
- * The seed decides everything: the size of the cluster, options, workload, latencies, faults, and the order of events
- * that are due at the same time. So a failure can be played again.
+ * The seed determines everything: the cluster's size, options, workload, latencies, faults, and the order of
+ * simultaneous events. Every failure can therefore be reproduced.
  *
- * @throws RaftError `ERR_INVALID_OPTION` for a bad option; `ERR_MACHINE_MODULE` if the machine's module cannot be used.
+ * @throws RaftError `ERR_INVALID_OPTION` for an invalid option; `ERR_MACHINE_MODULE` if the machine's module cannot be
+ * used.
  */
 export async function simulate(options: SimulateOptions = {}): Promise<SimulationReport> {
   const { seeds, task, threads, maxFailures } = checkOptions(options);
@@ -81,13 +87,13 @@ export async function simulate(options: SimulateOptions = {}): Promise<Simulatio
   const failed: RunResult[] = [];
   if (options.reduction === undefined) {
     const isCustom = task.machine.module !== undefined;
-    const portions = portionsOf(seeds, isCustom ? PLAYED_TWICE : 0);
+    const portions = portionsOf(seeds, isCustom ? SEEDS_RUN_TWICE : 0);
     const take = (result: RunResult) => {
       results.push(result);
       if (result.violation !== undefined) failed.push(result);
       onResult?.(result, results.length);
     };
-    await playAll(portions, {
+    await runAll(portions, {
       ...task,
       threads,
       signal,
@@ -115,16 +121,15 @@ export async function simulate(options: SimulateOptions = {}): Promise<Simulatio
   return { seeds: results.length, seconds: results.reduce((sum, { seconds }) => sum + seconds, 0), deaths, failures };
 }
 
-/** Seeds that one thread plays, one after the other. */
+/** Seeds that one thread runs in sequence. */
 interface Portion {
   readonly seeds: readonly number[];
   readonly twice: boolean;
 }
 
 /**
- * Divides the seeds into portions. They are so small that all threads have work until the end, and that progress is
- * visible.
- * @param twice how many seeds, from the first on, are to be played twice.
+ * Divides the seeds into portions that are small enough to keep all threads busy until the end, and to show progress.
+ * @param twice how many of the first seeds are run twice.
  */
 function portionsOf([first, last]: readonly [number, number], twice: number): Portion[] {
   const portions: Portion[] = [];
@@ -138,31 +143,31 @@ function portionsOf([first, last]: readonly [number, number], twice: number): Po
   return portions;
 }
 
-interface PlayAllOptions extends Pick<Task, "machine" | "plan" | "conformance"> {
+interface RunAllOptions extends Pick<Task, "machine" | "plan" | "conformance"> {
   readonly threads: number;
   readonly signal: AbortSignal | undefined;
   /** Called with the result of each seed. */
   readonly take: (result: RunResult) => void;
-  /** Whether to leave out the remaining portions. */
+  /** Whether to skip the remaining portions. */
   readonly isEnough: () => boolean;
 }
 
-async function playAll(portions: readonly Portion[], options: PlayAllOptions): Promise<void> {
+async function runAll(portions: readonly Portion[], options: RunAllOptions): Promise<void> {
   const { common, preloads } = appFlags();
-  const isPlayed = await playWith(common, options.threads === 0 ? [] : preloads, portions, options);
-  if (!isPlayed) await playWith([...common, ...preloads], [], portions, options);
+  const isPlayed = await runWith(common, options.threads === 0 ? [] : preloads, portions, options);
+  if (!isPlayed) await runWith([...common, ...preloads], [], portions, options);
 }
 
 /**
- * @param flags of Node, for the threads.
+ * @param flags Node's flags for the threads.
  * @param leftOut see `Task`.
- * @returns false when the machine needs preloads of the app that the threads lack.
+ * @returns false if the machine needs preloads of the app that the threads lack.
  */
-async function playWith(
+async function runWith(
   flags: readonly string[],
   leftOut: readonly string[],
   portions: readonly Portion[],
-  { machine, plan, conformance, threads, signal, take, isEnough }: PlayAllOptions,
+  { machine, plan, conformance, threads, signal, take, isEnough }: RunAllOptions,
 ): Promise<boolean> {
   const size = Math.min(threads, portions.length);
   const pool =
@@ -192,7 +197,7 @@ async function playWith(
   }
 }
 
-/** An error that comes from a thread has lost its class and its code. This function restores both. */
+/** Restores the class and the code of an error, which are lost when it crosses threads. */
 function restored(error: unknown): unknown {
   if (error instanceof RaftError || !(error instanceof Error) || error.name !== "RaftError") return error;
   return new RaftError("ERR_MACHINE_MODULE", error.message, { cause: error });
@@ -211,7 +216,7 @@ export function checkOptions(options: SimulateOptions) {
   const [first, last] = seeds;
   integer("seeds", first, 0, MAX_SEED);
   integer("seeds", last, 0, MAX_SEED);
-  if (last < first) throw invalid("seeds", "a range with something in it, the first no greater than the last", seeds);
+  if (last < first) throw invalid("seeds", "a non-empty range, with the first seed no greater than the last", seeds);
   if (options.reduction !== undefined && first !== last) throw invalid("reduction", "a single seed with it", seeds);
   if (typeof forMs !== "number" || !(forMs >= 1 && forMs <= MAX_MS)) {
     throw invalid("forMs", `a number of milliseconds from 1 to ${MAX_MS}`, forMs);

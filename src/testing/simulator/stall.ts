@@ -1,14 +1,13 @@
 import type { Raft } from "../../raft/raft.ts";
 
 /**
- * What a process has just taken out of its inbox:
+ * What a process has just drained from its inbox:
  * - `mail`: anything.
- * - `entries`, `truncation`, `install`: new entries, conflicting entries or a snapshot from a leader, not yet on the
- *   disk.
+ * - `entries`, `truncation`, `install`: new entries, conflicting entries or a snapshot from a leader, not yet on disk.
  */
 export type Taken = "mail" | "entries" | "truncation" | "install";
 
-/** Remembers the present log. @returns a function that says what has been taken since: the rarest kind of it. */
+/** Remembers the current log. @returns a function that reports the rarest kind of input received since. */
 export function watchLog(raft: Pick<Raft, "role" | "log" | "snapshot">): () => Taken {
   const { snapshot } = raft;
   const { lastIndex, lastTerm } = raft.log;

@@ -2,7 +2,7 @@ const number = new Float64Array(1);
 const words = new Uint32Array(number.buffer);
 
 /**
- * A hash of everything that happens in a run: two runs with the same hash did the same. It has two halves of 32 bits.
+ * A hash of everything that happens in a run, in two 32-bit halves. Two runs with the same hash behaved identically.
  */
 export class TraceHash {
   #one = 0x9e3779b9;

@@ -12,7 +12,7 @@ export class Trace implements Watcher {
   #lines: string[] = [];
   #dropped = 0;
 
-  /** @param keptLines how many lines are kept at least. Older ones are dropped when there are twice as many. */
+  /** @param keptLines the minimum number of lines to keep. Older ones are dropped when there are twice as many. */
   constructor(peers: number, keptLines: number) {
     this.#peers = peers;
     this.#keptLines = keptLines;
@@ -31,7 +31,7 @@ export class Trace implements Watcher {
   get lines(): readonly string[] {
     const names = Array.from({ length: this.#peers }, (_, at) => `p${at + 1}`.padEnd(COLUMN_WIDTH));
     const head = `${"seconds".padEnd(TIME_WIDTH)}${names.join("").trimEnd()}`;
-    const cut = this.#dropped > 0 ? [`(${this.#dropped} lines before)`] : [];
+    const cut = this.#dropped > 0 ? [`(${this.#dropped} earlier lines omitted)`] : [];
     return [head, ...cut, ...this.#lines];
   }
 
@@ -52,7 +52,7 @@ function describe(step: TraceStep): string | undefined {
     case "send":
       return isEmptyHeartbeat(step.message) ? undefined : `>${step.to} ${describeMessage(step.message)}`;
     case "propose":
-      return `takes ${step.firstIndex === step.lastIndex ? step.firstIndex : `${step.firstIndex}..${step.lastIndex}`}`;
+      return `accepts ${step.firstIndex === step.lastIndex ? step.firstIndex : `${step.firstIndex}..${step.lastIndex}`}`;
     case "snapshot":
       return step.installed ? `installs snapshot ${step.index}` : `snapshot ${step.index}`;
     default:
@@ -60,7 +60,7 @@ function describe(step: TraceStep): string | undefined {
   }
 }
 
-/** Whether a message is a heartbeat without any news. Traces leave these out. */
+/** Whether a message is a heartbeat that carries nothing new. Traces omit these. */
 function isEmptyHeartbeat(message: TracedMessage): boolean {
   return message.type === "AppendEntries" && message.isQuiet;
 }

@@ -6,12 +6,12 @@ import { drawPlan, type PlanOptions } from "./plan.ts";
 import { play } from "./play.ts";
 import type { RunResult, Simulated } from "./run.ts";
 
-/** Seeds that a thread of the pool plays. */
+/** Seeds for a thread of the pool to run. */
 export interface Task {
   readonly seeds: readonly number[];
   readonly machine: MachineSpec;
   readonly plan: PlanOptions;
-  /** Whether to play each seed twice, and to compare the results. */
+  /** Whether to run each seed twice and compare the results. */
   readonly twice: boolean;
   /** Whether to check records of all peers against the reference. */
   readonly conformance: boolean;
@@ -28,8 +28,9 @@ export async function loadSimulated(machine: MachineSpec, leftOut?: readonly str
 }
 
 /**
- * Plays seeds in a thread of the pool. @returns their results, in the same order; undefined when the state machine cannot be loaded
- * here, but perhaps in a thread that runs the app's preloads.
+ * Runs seeds in a thread of the pool.
+ * @returns their results, in order; undefined if the state machine cannot be loaded here, but might be in a thread that
+ * runs the app's preloads.
  */
 export default async function work(task: Task): Promise<RunResult[] | undefined> {
   const { seeds, machine, plan: options, twice, conformance, leftOut } = task;
@@ -49,9 +50,9 @@ export default async function work(task: Task): Promise<RunResult[] | undefined>
   return results;
 }
 
-/** The result of a seed that was played twice. It has a violation if the two runs differ. */
+/** The result of a seed that was run twice. It has a violation if the two runs differ. */
 function compare(one: RunResult, other: RunResult): RunResult {
   if (one.violation !== undefined || other.hash === one.hash) return one;
-  const message = `seed ${one.seed} was played twice, and came to ${one.hash} and ${other.hash}: is the machine deterministic?`;
+  const message = `seed ${one.seed} was run twice, with the different hashes ${one.hash} and ${other.hash}: is the machine deterministic?`;
   return { ...one, violation: { check: "determinism", message, atMs: one.seconds * 1_000 } };
 }

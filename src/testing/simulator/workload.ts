@@ -5,15 +5,15 @@ import type { Draw } from "./draw.ts";
 import type { Plan } from "./plan.ts";
 
 /**
- * What clients do to a state machine in a simulation. The machine's module exports it as `simulation`. All randomness
- * must come from `random`, so that a seed always leads to the same run.
+ * The commands and queries that clients send to a state machine in a simulation. The machine's module exports it as
+ * `simulation`. All randomness must come from `random`, so that a seed always produces the same run.
  */
 export interface Workload {
-  /** The next command. `count` is another number at each call. */
+  /** Returns the next command. `count` is different on every call. */
   command(random: Random, count: number): unknown;
-  /** The next query. Default: clients send commands only. */
+  /** Returns the next query. Default: clients send only commands. */
   query?(random: Random): unknown;
-  /** Checks a replica when the run is over. @returns what is wrong with it, or undefined. */
+  /** Checks a replica at the end of the run. @returns a description of what is wrong, or undefined if nothing is. */
   check?(machine: { query(query: unknown): unknown }): string | undefined;
 }
 
@@ -25,15 +25,13 @@ export interface Step {
   readonly input?: KeyValueInput;
 }
 
-/**
- * The kind of step that is wanted. `bytes` asks for a command outside the history, of at least this size if possible.
- */
+/** The kind of step to draw. `bytes` requests a command outside the history, of at least this size if possible. */
 export type Wanted = "command" | "query" | { readonly bytes: number };
 
-/** Draws the next operation of a client. `count` is another number at each call. */
+/** Draws the next operation of a client. `count` is different on every call. */
 export type NextStep = (draw: Draw, wanted: Wanted, count: number) => Step;
 
-/** Operations of a user's own workload. Their answers are not checked, except that all replicas must give the same. */
+/** Operations from a user's workload. Their results are not checked, except that all replicas must agree on them. */
 export function customSteps(workload: Workload): NextStep {
   return (draw, wanted, count) =>
     wanted === "query" && workload.query !== undefined
@@ -41,12 +39,12 @@ export function customSteps(workload: Workload): NextStep {
       : { command: workload.command(draw.random, count) };
 }
 
-/** How often each kind of command is drawn, relative to the others. */
+/** The relative weight of each kind of command. */
 const COMMAND_WEIGHTS = { put: 5, append: 5, cas: 3, delete: 1, get: 1 } as const;
 
-/** Operations on the key-value map: all kinds of commands, on a few keys, each with a value of its own. */
+/** Operations on the key-value map: all kinds of commands on a few keys, each with a unique value. */
 export function keyValueSteps({ keys }: Pick<Plan, "keys">): NextStep {
-  /** The last value that a command was to write to each key. `cas` expects it, and so succeeds now and then. */
+  /** The last value that a command tried to write to each key. `cas` expects it, and so sometimes succeeds. */
   const recent = new Map<string, string>();
   return (draw, wanted, count) => {
     const key = `k${draw.integer(1, keys)}`;

@@ -19,7 +19,7 @@ export class Acknowledged {
     if (isNews) this.#acknowledged.set(subject.id, { term, index });
   }
 
-  /** A save is durable. Must be called before the disk image has it. */
+  /** Called when a save is durable, before it is applied to the disk image. */
   saved(subject: Subject, { hardState, truncateFrom, resetTo }: Save): void {
     const known = this.#acknowledged.get(subject.id);
     const term = hardState?.currentTerm ?? subject.image.currentTerm;
@@ -27,7 +27,7 @@ export class Acknowledged {
     const keeps = (truncateFrom ?? Number.POSITIVE_INFINITY) - 1;
     const last = resetTo === undefined ? keeps : Math.min(keeps, resetTo.index);
     expectThat(last >= known.index, "acknowledged stays", () => {
-      return `${nameOf(subject)} drops entries behind ${last}, and has acknowledged ${known.index} in this very term ${term}`;
+      return `${nameOf(subject)} drops entries after ${last}, but has acknowledged ${known.index} in the same term ${term}`;
     });
   }
 }

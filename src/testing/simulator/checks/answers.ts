@@ -3,15 +3,15 @@ import { nameOf, type Subject } from "./subject.ts";
 import { expectThat } from "./violation.ts";
 
 /**
- * Checks that a peer answers only what is on its disk. Figure 2, persistent state: "Updated on stable storage before
- * responding to RPCs". `Votes` checks the same of votes.
+ * Checks that a peer acknowledges only what is on its disk. Figure 2, persistent state: "Updated on stable storage
+ * before responding to RPCs". `Votes` checks the same for votes.
  */
 export function checkAnswer(subject: Subject, message: Message): void {
   const { image } = subject;
   switch (message.type) {
     case "AppendEntriesReply":
       if (!message.success) break;
-      // In the same turn, a leader of a later term may have replaced the entries before they were written.
+      // In the same iteration, a leader of a later term may have replaced the entries before they were written.
       expectThat(
         message.matchIndex <= image.lastIndex || message.term < image.currentTerm,
         "persist before you answer",
@@ -31,6 +31,6 @@ export function checkAnswer(subject: Subject, message: Message): void {
       return;
   }
   expectThat(message.term <= image.currentTerm, "persist before you answer", () => {
-    return `${nameOf(subject)} speaks in term ${message.term}; on its disk is term ${image.currentTerm}`;
+    return `${nameOf(subject)} sends a message in term ${message.term}; its disk has term ${image.currentTerm}`;
   });
 }

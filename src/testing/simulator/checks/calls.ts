@@ -4,7 +4,7 @@ import type { Commits } from "./commits.ts";
 import { nameOf, type Subject } from "./subject.ts";
 import { expectThat } from "./violation.ts";
 
-/** A command or a query that a process took and has not answered. */
+/** A command or a query that a process has accepted and not yet answered. */
 interface Call {
   readonly process: Subject;
   /** The batch that the command came in; undefined for a query. A leader stamps index and term into these bytes. */
@@ -13,15 +13,15 @@ interface Call {
   readonly at: number;
 }
 
-/** Where a command stands in a log. */
+/** The position of a command in a log. */
 interface Place {
   readonly index: number;
   readonly term: number;
 }
 
 /**
- * Checks what clients are told. A result belongs to the client's own command, which is committed where the reply says.
- * A command that was refused as not applied is never committed. A process that lives answers every call.
+ * Checks the replies to clients. A result belongs to the client's own command, which is committed where the reply says.
+ * A command that was rejected as not applied is never committed. A live process answers every call.
  */
 export class Calls {
   readonly #commits: Pick<Commits, "termOf">;
@@ -33,7 +33,7 @@ export class Calls {
     this.#commits = commits;
   }
 
-  /** A process takes a request of a client. A client never uses the number of a call again. */
+  /** Called when a process accepts a client's request. A client never reuses a call number. */
   takes(process: Subject, client: number, request: ChannelRequest): void {
     if (request.kind === "cancel") return;
     const packed = request.kind === "propose" ? request.packed : undefined;
@@ -73,11 +73,11 @@ export class Calls {
     if (call === undefined) return;
     const place = placeOf(call);
     expectThat(place?.index === index && place.term === term, "replies are true", () => {
-      return `${nameOf(call.process)} tells of a result at entry ${index} of term ${term}; the command is ${describe(place)}`;
+      return `${nameOf(call.process)} reports a result at entry ${index} of term ${term}; the command is ${describe(place)}`;
     });
     const committed = this.#commits.termOf(index);
     expectThat(committed === term, "replies are true", () => {
-      return `${nameOf(call.process)} tells of a result at entry ${index} of term ${term}; committed is one of ${committed}`;
+      return `${nameOf(call.process)} reports a result at entry ${index} of term ${term}; the committed entry has term ${committed}`;
     });
   }
 
@@ -92,14 +92,14 @@ export class Calls {
   checkRefused(): void {
     for (const { index, term, by } of this.#refused) {
       expectThat(this.#commits.termOf(index) !== term, "replies are true", () => {
-        return `${by} says that a command is not applied, and entry ${index} of term ${term} is committed, which is that`;
+        return `${by} reports a command as not applied, but it is committed as entry ${index} of term ${term}`;
       });
     }
   }
 
   /**
-   * Whether these processes have answered every call that they took. Commands that may still be committed are left out:
-   * those after the last applied entry, unless their term is older.
+   * Whether these processes have answered every call that they accepted. Commands that may still be committed are
+   * exempt: those after the last applied entry, unless their term is older.
    */
   areAnswered(living: ReadonlySet<Subject>): boolean {
     for (const [key, call] of this.#open) {

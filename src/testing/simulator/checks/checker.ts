@@ -23,7 +23,7 @@ import { nameOf, type Subject } from "./subject.ts";
 import { Violation } from "./violation.ts";
 
 const NO_CALLS = { enter: () => {}, leave: () => {} };
-/** The empty table below a durable state that is never saved. */
+/** An empty backing table for a durable state that is never saved. */
 const NO_TABLE: GradualTable = {
   get: () => undefined,
   page: () => [],
@@ -64,7 +64,7 @@ export class Checker {
     this.images = new Map(peers.map((id) => [id, new DiskImage(id, record)]));
     this.#states = new States(report);
     const name = "the full replay";
-    // The full replay decodes all commands. Machines that take some of them as bytes must come to the same results.
+    // The full replay decodes all commands. Machines that accept some of them as bytes must produce the same results.
     this.#reference = this.#states.watch(reference, name, { decodes: true });
     const replay: AnyStateMachine = this.#reference;
     const machine = isDurable(replay) ? new DurableState(replay, NO_TABLE) : replay;
@@ -86,7 +86,7 @@ export class Checker {
       monotone = new Monotone();
       this.#monotone.set(subject, monotone);
     }
-    // This runs at every step of every process, and mostly nothing has changed.
+    // This runs at every step of every process, and usually nothing has changed.
     if (monotone.hasChanged(subject)) this.#try(() => this.#observe(subject, monotone));
   }
 
@@ -142,7 +142,7 @@ export class Checker {
     this.#states.compare(machine, end);
   }
 
-  /** A process takes a request of a client. */
+  /** A process accepts a client's request. */
   takes(subject: Subject, client: number, request: ChannelRequest): void {
     this.#calls.takes(subject, client, request);
   }
@@ -162,12 +162,12 @@ export class Checker {
     this.#try(() => this.#calls.checkRefused());
   }
 
-  /** A process has died, or has lost its disk and goes on for a while. */
+  /** A process has died, or has lost its disk and is lingering. */
   died(process: Pick<Subject, "id" | "incarnation">): void {
     this.#promises.died(process);
   }
 
-  /** A process has ended for certain. */
+  /** A process has definitely terminated. */
   ended(subject: Subject): void {
     this.#monotone.delete(subject);
     this.commits.ended(subject);

@@ -36,12 +36,12 @@ export class Commits {
   /** Checks the commit index of a process. */
   check(subject: Subject): void {
     const { commitIndex, log, snapshot } = subject.raft;
-    // A process with a damaged disk may be unable to read its entries. It notices that by itself.
+    // A process with a damaged disk may be unable to read its entries. It detects that itself.
     if (commitIndex > this.lastIndex && !this.#add(subject, commitIndex)) return;
     // State Machine Safety (Figure 3, §5.4.3). By Log Matching, if the last entry is the same, so are all before it.
     const term = snapshot?.index === commitIndex ? snapshot.term : log.termAt(commitIndex);
     expectThat(term === undefined || term === this.#terms[commitIndex], "state-machine safety", () => {
-      return `${nameOf(subject)} commits entry ${commitIndex} of term ${term}; committed was one of term ${this.#terms[commitIndex]}`;
+      return `${nameOf(subject)} commits entry ${commitIndex} of term ${term}; the committed entry has term ${this.#terms[commitIndex]}`;
     });
   }
 
@@ -61,9 +61,9 @@ export class Commits {
     for (const { raft, id } of this.#leaders) {
       if (raft.currentTerm !== term || raft.role !== "leader" || index < raft.log.firstIndex) continue;
       const [theirs, own] = [raft.log.termAt(index), subject.image.termAt(index)];
-      // In the same turn, a later leader may have replaced the entry. Its term is then later than that of the reply.
+      // In the same iteration, a later leader may have replaced the entry. Its term is then higher than the reply's.
       expectThat(theirs === own || own === undefined || own > term, "log matching", () => {
-        return `${nameOf(subject)} acknowledges entry ${index} of term ${own} to ${id}, who has ${theirs ?? "none"} there`;
+        return `${nameOf(subject)} acknowledges entry ${index} of term ${own} to ${id}, whose entry there has term ${theirs ?? "none"}`;
       });
     }
   }
@@ -75,7 +75,7 @@ export class Commits {
   /** Checks that a snapshot covers only committed entries (§7). */
   checkSnapshot(subject: Subject, index: number, term: number): void {
     expectThat(this.#terms[index] === term, "state-machine safety", () => {
-      return `${nameOf(subject)} has a snapshot of entry ${index} of term ${term}; committed was ${this.#terms[index] ?? "none"}`;
+      return `${nameOf(subject)} has a snapshot of entry ${index} of term ${term}; the committed term is ${this.#terms[index] ?? "none"}`;
     });
   }
 
@@ -95,7 +95,7 @@ export class Commits {
         this.#reference.apply(new EntryReader(batch, batch.firstIndex), batch.lastIndex, () => {});
       }
     }
-    // §5.4.2, Figure 8: a leader commits by counting copies only if the entry is of its own term.
+    // §5.4.2, Figure 8: a leader commits by counting replicas only if the entry is from its own term.
     expectThat(
       subject.raft.role !== "leader" || this.#terms[commitIndex] === currentTerm,
       "leader completeness",

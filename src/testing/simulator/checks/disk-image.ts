@@ -30,8 +30,8 @@ export class EntryRecord {
       known.checksum === checksum && known.termBefore === termBefore,
       "log matching",
       () =>
-        `${owner} writes an entry ${index} of term ${term} behind one of term ${termBefore}; another one of that index ` +
-        `and term ${known.checksum === checksum ? `stands behind one of term ${known.termBefore}` : "is a different one"}`,
+        `${owner} writes an entry ${index} of term ${term} after one of term ${termBefore}; another one of that index ` +
+        `and term ${known.checksum === checksum ? `follows one of term ${known.termBefore}` : "is a different one"}`,
     );
   }
 }
@@ -46,7 +46,7 @@ export class DiskImage {
   snapshotIndex = 0;
   snapshotTerm = 0;
   lastIndex = 1;
-  /** The incarnation of the latest process that had the disk. */
+  /** The incarnation of the latest process that owned the disk. */
   #incarnation = 0;
   /** The terms of entries, by index: valid from `snapshotIndex` to `lastIndex`. Entry 1 is the configuration. */
   readonly #terms: number[] = [0, 0];
@@ -80,7 +80,7 @@ export class DiskImage {
     if (truncateFrom !== undefined) this.lastIndex = Math.min(this.lastIndex, truncateFrom - 1);
     for (const batch of batches) {
       expectThat(batch.firstIndex === this.lastIndex + 1, "log matching", () => {
-        return `${this.#owner} writes entries from ${batch.firstIndex} on behind entry ${this.lastIndex}`;
+        return `${this.#owner} writes entries from ${batch.firstIndex} on after entry ${this.lastIndex}`;
       });
       forEachEntry(batch, batch.firstIndex, (index, kind, data) => {
         const print = { checksum: crc32(data, kind), termBefore: this.#terms[index - 1] ?? -1 };
@@ -107,9 +107,9 @@ export class DiskImage {
 
   /** Checks that a new process finds exactly what was saved. */
   checkFound({ hardState, snapshot, lastIndex, incarnation }: StoredState): void {
-    // A process saves its incarnation before it sends anything, so that messages of earlier lives can be recognised.
+    // A process saves its incarnation before it sends anything, so that messages from earlier ones can be recognised.
     expectThat(incarnation > this.#incarnation, "what was saved is there", () => {
-      return `a life of ${this.#owner} has the number ${incarnation}, after one with ${this.#incarnation}`;
+      return `${this.#owner} starts with incarnation ${incarnation}, after incarnation ${this.#incarnation}`;
     });
     this.#incarnation = incarnation;
     const found = [hardState.currentTerm, hardState.votedFor, snapshot?.index ?? 0, lastIndex];
@@ -118,8 +118,8 @@ export class DiskImage {
       found.every((value, at) => value === expected[at]),
       "what was saved is there",
       () =>
-        `${this.#owner} (life ${incarnation}) finds term, vote, snapshot and last entry ${found.join(", ")}; ` +
-        `saved were ${expected.join(", ")}`,
+        `${this.#owner} (incarnation ${incarnation}) finds term, vote, snapshot and last entry ${found.join(", ")}; ` +
+        `it had saved ${expected.join(", ")}`,
     );
   }
 }

@@ -3,12 +3,12 @@ import { majority } from "../../../raft/quorum.ts";
 import { nameOf, type Subject } from "./subject.ts";
 import { expectThat } from "./violation.ts";
 
-/** Checks Election Safety (Figure 3, §5.2): a term has at most one leader, in one life, and peers follow no other. */
+/** Checks Election Safety (Figure 3, §5.2): a term has at most one leader incarnation, and peers follow no other. */
 export class ElectionSafety {
   readonly #leaders = new Map<number, string>();
   readonly #ids = new Map<number, PeerId>();
 
-  /** A process leads in its term. @returns false if that was known. */
+  /** A process leads in its term. @returns false if that was already known. */
   leads(subject: Subject): boolean {
     const { currentTerm } = subject.raft;
     const name = nameOf(subject);
@@ -28,7 +28,7 @@ export class ElectionSafety {
     const { currentTerm, leader } = subject.raft;
     const elected = this.#ids.get(currentTerm);
     expectThat(leader === undefined || leader === elected, "election safety", () => {
-      return `${nameOf(subject)} takes ${leader} for the leader of term ${currentTerm}; elected was ${elected ?? "nobody"}`;
+      return `${nameOf(subject)} follows ${leader} in term ${currentTerm}; the elected leader is ${elected ?? "nobody"}`;
     });
   }
 }
@@ -39,14 +39,14 @@ interface Campaign extends Pick<RequestVote, "lastLogIndex" | "lastLogTerm"> {
 }
 
 /**
- * Checks that a peer begins a new term only after a majority has granted it pre-votes (dissertation 9.6). So a peer
- * that was cut off, or does not hear its leader, does not disturb the others.
+ * Checks that a peer begins a new term only after a majority has granted it pre-votes (dissertation 9.6), so that a
+ * peer that is partitioned, or has lost contact with its leader, does not disrupt the others.
  */
 export class GrantedPreVotes {
   readonly #granted = new Map<string, Set<PeerId>>();
   readonly #peers: number;
 
-  /** @param peers how many there are. */
+  /** @param peers the size of the cluster. */
   constructor(peers: number) {
     this.#peers = peers;
   }
@@ -61,7 +61,7 @@ export class GrantedPreVotes {
     const { term } = message;
     const count = 1 + (this.#granted.get(`${term} ${subject.id}`)?.size ?? 0);
     expectThat(count >= majority(this.#peers), "asks before it campaigns", () => {
-      return `${nameOf(subject)} campaigns in term ${term}; of ${this.#peers}, ${count} have said that they would vote for it`;
+      return `${nameOf(subject)} campaigns in term ${term} with only ${count} of ${this.#peers} pre-votes`;
     });
   }
 }
@@ -79,7 +79,7 @@ export class Votes {
   readonly #campaigns = new Map<string, Campaign>();
   readonly #peers: number;
 
-  /** @param peers how many there are. */
+  /** @param peers the size of the cluster. */
   constructor(peers: number) {
     this.#peers = peers;
   }
@@ -109,26 +109,26 @@ export class Votes {
     const key = `${term} ${voter.id}`;
     const known = this.#votes.get(key);
     expectThat(known === undefined || known === candidate, "one vote a term", () => {
-      return `${nameOf(voter)} votes for ${candidate} in term ${term}, and has voted for ${known} in it`;
+      return `${nameOf(voter)} votes for ${candidate} in term ${term}, but has already voted for ${known}`;
     });
     this.#votes.set(key, candidate);
     const { currentTerm, votedFor } = voter.image;
     // With a later term on its disk, the peer will not vote in this one again.
     const isSafe = currentTerm > term || (currentTerm === term && votedFor === candidate);
     expectThat(isSafe, "persist before you answer", () => {
-      return `${nameOf(voter)} votes for ${candidate} in term ${term}; on its disk is a vote for ${votedFor} in ${currentTerm}`;
+      return `${nameOf(voter)} votes for ${candidate} in term ${term}; its disk has a vote for ${votedFor} in ${currentTerm}`;
     });
   }
 
   #count(voter: Subject, term: number, candidate: PeerId): void {
     const campaign = this.#campaigns.get(`${term} ${candidate}`);
     expectThat(campaign !== undefined, "election safety", () => {
-      return `${nameOf(voter)} votes for ${candidate} in term ${term}, who does not campaign in it`;
+      return `${nameOf(voter)} votes for ${candidate} in term ${term}, which is not a candidate in that term`;
     });
     const { lastIndex, lastTerm } = voter.image;
     const { lastLogIndex, lastLogTerm } = campaign;
     const isUpToDate = lastLogTerm > lastTerm || (lastLogTerm === lastTerm && lastLogIndex >= lastIndex);
-    // Entries of the vote's own term came after the vote, perhaps in the same turn, from the leader that was elected.
+    // Entries of the vote's own term arrived from the elected leader after the vote, perhaps in the same iteration.
     expectThat(isUpToDate || lastTerm >= term, "leader completeness", () => {
       const logs = `${lastLogIndex} of term ${lastLogTerm}, its own with ${lastIndex} of term ${lastTerm}`;
       return `${nameOf(voter)} votes in term ${term} for ${candidate}, whose log ends with ${logs}`;

@@ -1,7 +1,7 @@
 import { crc32 } from "node:zlib";
 import { packBriefly } from "../../../machine/codec.ts";
 
-/** The longest string that is hashed here. For longer ones a call of native code pays off. */
+/** The longest string that is hashed in JavaScript. For longer ones, a native call is faster. */
 const MAX_TEXT_LENGTH = 128;
 
 const number = new Float64Array(1);

@@ -5,7 +5,7 @@ import { explain } from "../../linearizability/explain.ts";
 import type { Model } from "../../linearizability/model.ts";
 import { Violation } from "./violation.ts";
 
-/** The most steps to decide a history. No run needs as many, so a history that is undecided by then counts as wrong. */
+/** The step limit for deciding a history. No correct run needs as many, so an undecided history counts as a failure. */
 const MAX_STEPS = 20_000_000;
 
 /** @throws Violation unless the history is linearizable. `onIllegal` is called first. */
@@ -16,7 +16,7 @@ export async function checkHistory<State, Input, Output>(
 ): Promise<void> {
   const result = await checkLinearizable(operations, model, { threads: 0, maxSteps: MAX_STEPS }).catch(
     (error: unknown) => {
-      // The model throws at a result that this kind of operation never has: it belongs to another call.
+      // The model throws on a result that this kind of operation never has, which must belong to another call.
       if (!(error instanceof RaftError) || error.code !== "ERR_INVALID_HISTORY") throw error;
       throw new Violation("linearizability", error.message);
     },

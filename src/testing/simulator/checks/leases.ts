@@ -6,19 +6,19 @@ import { expectThat } from "./violation.ts";
  * with an older state than a client has seen before (dissertation 6.4.1). The check does not wait for such a query.
  */
 export class Leases {
-  /** Commits, with the times from which others may know of them: the ends of the turns that committed them. */
+  /** Commits, with the times from which others may know of them: the ends of the iterations that committed them. */
   readonly #coming: { readonly at: number; readonly index: number }[] = [];
   #committed = 0;
   #known = 0;
 
-  /** Notes the last entry that any process has committed. @param at when the turn that committed it ends. */
+  /** Records the last entry that any process has committed. @param at when the iteration that committed it ends. */
   committed(lastIndex: number, at: number): void {
     if (lastIndex <= this.#committed) return;
     this.#committed = lastIndex;
     this.#coming.push({ at, index: lastIndex });
   }
 
-  /** @param index the entry that the process's reads by lease reflect at least; undefined if it has no lease. */
+  /** @param index the lowest entry that the process's lease reads must reflect; undefined if it has no lease. */
   check(subject: Subject, index: number | undefined, now: number): void {
     if (index === undefined) return;
     for (let at = 0; at < this.#coming.length; ) {
@@ -31,7 +31,7 @@ export class Leases {
     }
     expectThat(index >= this.#known, "lease", () => {
       const { currentTerm } = subject.raft;
-      return `${nameOf(subject)} has a lease in term ${currentTerm} for reads of entry ${index}; committed is ${this.#known}`;
+      return `${nameOf(subject)} has a lease in term ${currentTerm} for reads of entry ${index}; the commit index is ${this.#known}`;
     });
   }
 }

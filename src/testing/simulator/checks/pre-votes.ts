@@ -4,18 +4,18 @@ import { majority } from "../../../raft/quorum.ts";
 import { nameOf, type Subject } from "./subject.ts";
 import { expectThat } from "./violation.ts";
 
-/** An allowance for the time that passes during a turn, in milliseconds. */
+/** An allowance for the time that passes during a loop iteration, in milliseconds. */
 const SLACK_MS = 50;
 
 /**
- * Checks that a process campaigns only with pre-votes of a majority that arrived during one attempt (dissertation 9.6).
- * An attempt lasts no longer than the longest election timeout, since a peer that granted its pre-vote earlier may hear
- * a leader by now. Each process has a check of its own.
+ * Checks that a process campaigns only with a majority of pre-votes that arrived during one attempt (dissertation 9.6).
+ * An attempt lasts no longer than the longest election timeout, since a peer that granted its pre-vote earlier may have
+ * heard from a leader by now. There is one instance per process.
  */
 export class PreVotes {
   readonly #peers: number;
   readonly #maxAttemptMs: number;
-  /** The peers whose pre-votes for the next term have arrived, with the times when the process took them. */
+  /** The peers whose pre-votes for the next term have arrived, with the times when the process received them. */
   readonly #heard = new Map<PeerId, number>();
   #term: number | undefined;
 
@@ -24,13 +24,13 @@ export class PreVotes {
     this.#maxAttemptMs = electionMs[1] + SLACK_MS;
   }
 
-  /** A turn begins. Must be called before its mail is handed in. */
+  /** A loop iteration begins. Must be called before the inbox is drained. */
   begins({ raft }: Subject): void {
     if (raft.currentTerm !== this.#term) this.#heard.clear();
     this.#term = raft.currentTerm;
   }
 
-  /** The process takes a packet. */
+  /** The process receives a packet. */
   hears({ from, bytes }: Packet, at: number): void {
     forEachFrame(bytes, (type, start, end) => {
       if (type !== "PreVoteReply") return;
@@ -40,7 +40,7 @@ export class PreVotes {
     });
   }
 
-  /** The turn that began at the time `began` has ended. */
+  /** The iteration that began at the time `began` has ended. */
   ends(subject: Subject, began: number): void {
     const { currentTerm, votedFor } = subject.raft;
     if (currentTerm === (this.#term ?? 0) + 1 && votedFor === subject.id) {

@@ -2,27 +2,28 @@ import type { Message, PeerId } from "../../../raft/message.ts";
 import { nameOf, type Subject } from "./subject.ts";
 import { expectThat } from "./violation.ts";
 
-/** A peer's promise to stand by a leader. */
+/** A peer's promise not to help replace a leader. */
 interface LeaderPromise {
   readonly leader: PeerId;
   readonly term: number;
   /** The incarnation of the process that made the promise. */
   readonly incarnation: number;
-  /** The turn in which it was made. */
+  /** The loop iteration in which it was made. */
   readonly turn: Subject["current"];
   readonly until: number;
 }
 
 /**
- * Checks that a peer stands by the leader to which it has acknowledged entries: for the shortest election timeout it
- * neither campaigns nor grants pre-votes (dissertation 4.2.3, 6.4.1). The peer's own clock counts, and a restart does
- * not end the promise. The death of the leader does. So does a later term: it cannot begin before a majority is free.
+ * Checks leader stickiness: after acknowledging a leader's entries, a peer neither campaigns nor grants pre-votes for
+ * the shortest election timeout (dissertation 4.2.3, 6.4.1). The time is measured on the peer's own clock, and a
+ * restart does not release the promise. The leader's death does. So does a later term, which cannot begin before a
+ * majority has been released.
  */
 export class Promises {
   readonly #forMs: number;
-  /** The terms of leaders whose processes live. */
+  /** The terms of leaders whose processes are alive. */
   readonly #leaders = new Map<PeerId, number>();
-  /** The latest incarnation of each peer whose death others may know of. It may still go on without its disk. */
+  /** The latest incarnation of each peer whose death others may know of. It may still be lingering without its disk. */
   readonly #ended = new Map<PeerId, number>();
   readonly #promises = new Map<PeerId, LeaderPromise>();
 
@@ -55,10 +56,10 @@ export class Promises {
 
   #check(subject: Subject, term: number, what: string): void {
     const promise = this.#promises.get(subject.id);
-    // Messages of one turn to different peers leave in any order.
+    // The messages of one iteration to different peers leave in any order.
     if (promise?.term !== term || promise.turn === subject.current || this.#leaders.get(promise.leader) !== term)
       return;
-    // A process that has lost its disk to a later one is not bound by promises of that one.
+    // A process that has lost its disk to a successor is not bound by the successor's promises.
     if (subject.incarnation < promise.incarnation) return;
     const { leader, until } = promise;
     const now = subject.now();

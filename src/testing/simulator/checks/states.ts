@@ -18,7 +18,7 @@ import { expectThat, type Violation } from "./violation.ts";
 /** How far apart, in entries, the states of replicas are compared. */
 const COMPARE_EVERY = 32;
 
-const WHY = "the machine is not deterministic, or its snapshots do not hold all that counts";
+const WHY = "the machine is not deterministic, or its snapshots omit part of its state";
 
 function describe(command: unknown): string {
   return inspect(command, { breakLength: Number.POSITIVE_INFINITY, maxStringLength: 100, maxArrayLength: 10 });
@@ -53,8 +53,8 @@ export class States {
   readonly #report: (violation: unknown) => void;
 
   /**
-   * @param report is called with a violation before it is thrown, since the replica takes what a machine throws for a
-   * result.
+   * @param report called with a violation before it is thrown, because the replica treats whatever a machine throws as
+   * a result.
    */
   constructor(report: (violation: unknown) => void) {
     this.#report = report;
@@ -63,7 +63,7 @@ export class States {
   /**
    * Wraps a machine, to compare it with all others.
    * @param who the name of the machine in messages.
-   * @param decodes whether the machine gets all commands decoded, also if it could take them as bytes.
+   * @param decodes whether the machine gets all commands decoded, even if it accepts them as bytes.
    */
   watch(machine: AnyStateMachine, who: string, { decodes = false } = {}): WatchedMachine {
     if (isDurable(machine)) return new WatchedDurable(machine, who, this);
@@ -84,10 +84,10 @@ export class States {
         return `${by} applies entry ${index} after ${lastIndex}; ${known.by} has applied ${known.previous} between`;
       });
       expectThat(known.command === command, "state-machine safety", () => {
-        return `${by} applies another command at entry ${index} than ${known.by}`;
+        return `${by} applies a different command at entry ${index} than ${known.by}`;
       });
       expectThat(known.result === result, "equal results", () => {
-        return `${machine.origin} and ${known.by} come to different results at entry ${index}: ${WHY}. The command is ${describe(given)}`;
+        return `${machine.origin} and ${known.by} produce different results at entry ${index}: ${WHY}. The command is ${describe(given)}`;
       });
     });
     if (known === undefined) this.#applied.set(index, { command, result, previous: lastIndex, by });
@@ -116,8 +116,7 @@ export class States {
 }
 
 /**
- * The state machine of a replica. It passes all calls on, and compares commands, results and states with other
- * replicas.
+ * The state machine of a replica. It forwards all calls, and compares commands, results and states with other replicas.
  */
 export abstract class Watched {
   readonly who: string;
@@ -158,7 +157,7 @@ export abstract class Watched {
     return this.#note(command, index, apply);
   }
 
-  /** @param command decodes the command. It is called only if the machine takes the command as bytes. */
+  /** @param command decodes the command. It is called only if the machine accepts the command as bytes. */
   protected watchEncoded(command: () => unknown, { index }: ApplyContext, apply: () => unknown): unknown {
     this.#compare(index);
     let result: unknown;
@@ -174,14 +173,14 @@ export abstract class Watched {
 
   #compare(index: number): void {
     const isDue = Math.floor(this.lastIndex / COMPARE_EVERY) < Math.floor(index / COMPARE_EVERY);
-    // A command that the machine does not take as bytes comes a second time, decoded.
+    // A command that the machine does not accept as bytes is passed a second time, decoded.
     if (!isDue || this.#comparedAt === index) return;
     this.#comparedAt = index;
     this.#states.compare(this, index);
   }
 
   #note(command: unknown, index: number, apply: () => unknown): unknown {
-    // Before it is applied: the machine may change it.
+    // Hash the command first, since the machine may mutate it.
     const print = fingerprint(command);
     let outcome: { readonly result: unknown } | { readonly error: unknown };
     try {

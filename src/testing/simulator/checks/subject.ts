@@ -8,7 +8,7 @@ export interface Subject {
   readonly incarnation: number;
   readonly raft: Pick<Raft, "role" | "currentTerm" | "votedFor" | "leader" | "commitIndex" | "log" | "snapshot">;
   readonly lastApplied: number;
-  /** The present or the last turn. `since` is when the first of its mail arrived, by the process's clock. */
+  /** The current or last loop iteration. `since` is when its first input arrived, by the process's clock. */
   readonly current: { readonly since: number };
   /** The time on the process's clock. */
   now(): number;
@@ -18,5 +18,5 @@ export interface Subject {
 
 /** The name of a process in messages. */
 export function nameOf({ id, incarnation }: Pick<Subject, "id" | "incarnation">): string {
-  return `${id} (life ${incarnation})`;
+  return `${id} (incarnation ${incarnation})`;
 }

@@ -1,4 +1,4 @@
-/** The names of all checks. The file of a check says which rule of Raft it comes from. */
+/** The names of the simulator's checks. docs/guides/simulating.md describes what is checked. */
 export type CheckName =
   | "election safety"
   | "one vote a term"

@@ -35,7 +35,7 @@ export interface Shared {
   readonly ledger: Ledger;
   readonly checks: CallChecks;
   readonly history: CallHistory;
-  /** Is called with the methods of each batch. */
+  /** Called with the methods of each batch. */
   readonly onRun: (methods: readonly string[]) => void;
 }
 
@@ -44,7 +44,7 @@ export interface AppOptions {
   readonly id: string;
   readonly class: ObjectClass;
   readonly channel: SimChannel;
-  /** Is called whenever the app proposes a command. */
+  /** Called whenever the app proposes a command. */
   readonly onCommand: () => void;
 }
 
@@ -108,7 +108,7 @@ export class App {
     for (const call of this.#open) this.#end(call, { outcome: "unknown" });
   }
 
-  /** Makes a call, and checks how it ends. @returns whether it has got the result or the error of its method. */
+  /** Makes a call and checks its outcome. @returns whether it received its method's result or error. */
   async call({ method, args }: AnyCall, options: ObjectReadOptions): Promise<boolean> {
     const { object, scheduler, checks, history } = this.#shared;
     const [theirs, ours] = [object.class.classes, this.#options.class.classes];
@@ -189,7 +189,7 @@ export class App {
   }
 }
 
-/** The output that an execution has had, whether or not its caller has received it. */
+/** The output of an execution, whether or not its caller received it. */
 function outputOf({ outcome }: Execution, classes: Classes): ObjectOutput {
   if (!isObject(outcome)) return { result: outcome };
   return "thrown" in outcome ? outcome : { result: deserialize(outcome.serialized, classes) };

@@ -8,19 +8,19 @@ import { SimChannel } from "./channel.ts";
 
 /** How long it takes until a killed app is replaced. */
 const DOWN_MS = [1, 500] as const;
-/** The timeouts of impatient calls. */
+/** The range of short call timeouts. */
 const IMPATIENT_MS = [0, 300] as const;
 
 /** The apps that share an object, and their callers. Apps are killed and replaced until the world's clients stop. */
 export class Apps {
   readonly #shared: Shared;
-  /** The latest app in each place. */
+  /** The latest app in each slot. */
   readonly #apps: App[] = [];
-  /** A sequence of its own, so that the workload's use of it changes nothing else. */
+  /** A separate random sequence, so that the workload's use of it affects nothing else. */
   readonly #arguments: Draw;
   #started = 0;
   #count = 0;
-  /** How many calls have got the result or the error of their method. */
+  /** How many calls have received their method's result or error. */
   completed = 0;
 
   constructor(shared: Shared) {
@@ -44,13 +44,13 @@ export class Apps {
       expectThat(
         isIdle,
         "liveness",
-        () => `all peers are well, and ${id} ${isOpen ? "has unsettled calls" : "does not open"}`,
+        () => `all peers are healthy, but ${id} ${isOpen ? "has unsettled calls" : "does not open"}`,
       );
     }
     for (const app of this.#apps) {
-      // A clock that has jumped may have expired the app's session, which the first call finds out.
+      // A clock jump may have expired the app's session, which the first call discovers.
       const isAnswered = (await this.#answers(app, timeoutMs)) || (app.isIdle && (await this.#answers(app, timeoutMs)));
-      expectThat(isAnswered, "liveness", () => `all peers are well, and ${app.id} does not answer a call`);
+      expectThat(isAnswered, "liveness", () => `all peers are healthy, but ${app.id} does not answer a call`);
       app.compare();
     }
     for (const app of this.#apps) app.kill();
@@ -72,8 +72,8 @@ export class Apps {
     const replace = () => {
       world.note(`app ${app.id} is killed`);
       app.kill();
-      // A sole owner dies together with its peers, so none of its commands can overtake those of the next owner. Here
-      // the peers live on, and the same session gives that order.
+      // A sole owner dies together with its peers, so none of its commands can overtake the next owner's. Here the
+      // peers survive, so reusing the session provides that ordering.
       const next = plan.isAlone ? channel : new SimChannel(scheduler, plan.late);
       scheduler.after(draw.skewed(DOWN_MS), () => this.#start(place, loaded, next));
     };
@@ -93,7 +93,7 @@ export class Apps {
     });
   }
 
-  /** One caller: it makes a call after a while, and the next one when that has ended. */
+  /** One caller: it waits, makes a call, and repeats when the call has settled. */
   #callLater(app: App): void {
     const { scheduler, plan } = this.#shared;
     scheduler.after(scheduler.draw.skewed([0, 4 * plan.gapMs]), () => {

@@ -4,7 +4,7 @@ import type { OperationOutcome } from "../../history.ts";
 import { expectThat } from "../checks/violation.ts";
 import type { Ledger } from "./ledger.ts";
 
-/** One execution of a method. After a conflict a call has another. */
+/** One execution of a method. After a conflict, a call is executed again. */
 export interface Execution {
   /** The version that the executor had when the batch began. */
   readonly base: Version;
@@ -38,7 +38,10 @@ export class CallChecks {
     this.#ledger = ledger;
   }
 
-  /** The floor of a call that begins now: the latest version. A local read may be stale, but never goes back in its app. */
+  /**
+   * The floor of a call that begins now: the latest version. A local read may be stale, but is monotonic within its
+   * app.
+   */
   floorOf(app: string, isLocal: boolean): number {
     return isLocal ? (this.#seenBy.get(app) ?? 0) : (this.#ledger.positionOf(this.#ledger.latest) ?? 0);
   }
@@ -48,7 +51,7 @@ export class CallChecks {
     if (!call.isRead) this.#writes.push({ call, outcome });
     if (outcome !== "ok") return;
     const execution = call.executions.at(-1);
-    expectThat(execution !== undefined, "replies are true", () => `${nameOf(call)} is answered, and has never run`);
+    expectThat(execution !== undefined, "replies are true", () => `${nameOf(call)} is answered, but has never run`);
     const base = this.#ledger.positionOf(execution.base);
     const { isWrite, commit } = execution;
     const seen = isWrite ? (commit === undefined ? undefined : this.#ledger.positionOf(commit)) : base;
@@ -56,10 +59,10 @@ export class CallChecks {
       return `${nameOf(call)} is answered with a state that is not committed`;
     });
     expectThat(!isWrite || seen === base + 1, "linearizability", () => {
-      return `${nameOf(call)} has run on version ${base} of the object, and is committed as version ${seen}`;
+      return `${nameOf(call)} has run on version ${base} of the object, but is committed as version ${seen}`;
     });
     expectThat(base >= call.floor, "real-time order", () => {
-      return `${nameOf(call)} has run on version ${base} of the object, and began after version ${call.floor} was committed`;
+      return `${nameOf(call)} has run on version ${base} of the object, but began after version ${call.floor} was committed`;
     });
     this.#seenBy.set(call.app, Math.max(this.floorOf(call.app, true), seen));
   }
@@ -70,7 +73,7 @@ export class CallChecks {
       const { length } = call.executions.filter(({ commit }) => commit && this.#ledger.positionOf(commit));
       expectThat(length <= 1, "each call once", () => `${nameOf(call)} is committed ${length} times`);
       expectThat(length === 0 || outcome !== "failed", "replies are true", () => {
-        return `${nameOf(call)} has failed as not applied, and is committed`;
+        return `${nameOf(call)} has failed as not applied, but is committed`;
       });
     }
   }

@@ -29,7 +29,7 @@ export class InstanceCheck {
     this.#methods.add(method);
   }
 
-  /** Compares now and then. The instance must have no uncommitted changes. @throws Violation */
+  /** Compares occasionally. The instance must have no uncommitted changes. @throws Violation */
   sample(instance: unknown, version: Version): void {
     this.#debt = Math.max(0, this.#debt - LENGTH_PER_BATCH);
     if (this.#debt === 0) this.compare(instance, version);

@@ -13,7 +13,7 @@ export interface SimulatedObject {
   readonly methods: readonly [string, ...string[]];
   /** The class as the workload and the checks know it. */
   readonly class: ObjectClass;
-  /** The class for each app. Each comes from its own copy of the module, since real apps share no module state. */
+  /** The class for each app. Each comes from a separate copy of the module, since real apps share no module state. */
   readonly copies: readonly ObjectClass[];
   readonly argument: unknown;
   /** The size of the commit that creates the object. */
@@ -40,7 +40,7 @@ export async function loadSimulatedObject(
   return { workload, methods: [first, ...others], class: loaded, copies, argument, initialBytes };
 }
 
-/** A runner that only loads instances. @param onInstance gets each new instance, before it has the stored state. */
+/** A runner that only loads instances. @param onInstance receives each new instance, before its state is loaded. */
 export function plainRunner(loaded: ObjectClass, argument: unknown, onInstance?: (instance: unknown) => void) {
   const enter = <Result>(_place: number, code: () => Result): Result => {
     const result = construct(code);

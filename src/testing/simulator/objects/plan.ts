@@ -2,7 +2,9 @@ import { Draw } from "../draw.ts";
 
 /** The most apps that run at the same time. */
 export const MAX_APPS = 4;
-/** The commit that creates the object has about this many parts at most, so that a large object opens in time. */
+/**
+ * The approximate maximum number of parts in the commit that creates the object, so that a large object opens in time.
+ */
 const MAX_INITIAL_PARTS = 16;
 
 /** What a seed decides about the apps that share an object. */
@@ -22,7 +24,7 @@ export interface ObjectPlan {
   readonly local: number;
   /** The probability that a method takes so long that its batch ends early. */
   readonly slow: number;
-  /** The probability that a command or a reply is held up on its way between an app and a peer. */
+  /** The probability that a command or a reply is delayed between an app and a peer. */
   readonly late: number;
   /** The mean lifetime of an app; undefined if apps are not killed at random times. */
   readonly lifeMs: number | undefined;

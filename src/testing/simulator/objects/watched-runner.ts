@@ -15,7 +15,7 @@ import type { Scheduler } from "./scheduler.ts";
 /** A method that takes this long ends its batch. */
 const SLOW_MS = 1_000;
 
-/** The surroundings of a {@link WatchedRunner}. */
+/** Options of a {@link WatchedRunner}. */
 export interface WatchedRunnerOptions {
   readonly class: ObjectClass;
   readonly argument: unknown;
@@ -27,12 +27,12 @@ export interface WatchedRunnerOptions {
   readonly version: () => Version;
   /** The calls, by their options. */
   readonly calls: WeakMap<object, TracedCall>;
-  /** Is called with the methods of each batch. */
+  /** Called with the methods of each batch. */
   readonly onRun: (methods: readonly string[]) => void;
 }
 
 interface Hook {
-  /** Is called with each value that the user's code returns. */
+  /** Called with each value that the user's code returns. */
   onReturn: ((result: unknown) => void) | undefined;
 }
 
