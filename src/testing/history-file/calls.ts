@@ -53,7 +53,7 @@ class CallReader {
     const call = this.#time("call");
     const end = this.#optional("return") === undefined ? undefined : this.#time("return");
     const outcome = this.#outcome(end);
-    if (end !== undefined && end < call) throw this.#wrong("return", `a time of ${call}, its call, or later`);
+    if (end !== undefined && end < call) throw this.#wrong("return", `a time no earlier than its call at ${call}`);
     const times = { call, return: end, outcome };
     if (outcome !== "ok") return this.#located({ client, input, output: undefined, ...times });
     const isEntry = input.op === "get" && this.#optional("version") !== undefined;
@@ -119,7 +119,7 @@ class CallReader {
     const value = this.#field("output");
     const version = this.#version("version");
     if ((version === 0) !== (value === null)) {
-      throw this.#wrong("version", value === null ? "0 for an absent key" : "1 or more for a key that is there");
+      throw this.#wrong("version", value === null ? "0 for an absent key" : "1 or more for a key that exists");
     }
     return value === null ? null : { value, version };
   }

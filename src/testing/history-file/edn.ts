@@ -70,7 +70,7 @@ export function readEntries(scanner: Scanner, depth = 0): [key: unknown, value: 
   const { line } = scanner;
   const forms = readForms(scanner, "}", depth);
   if (forms.length % 2 === 1)
-    throw invalidAt(line, `no EDN: a map has a key without a value: ${inspectShort(ednOf(forms.at(-1)))}`);
+    throw invalidAt(line, `invalid EDN: a map has a key without a value: ${inspectShort(ednOf(forms.at(-1)))}`);
   return Array.from({ length: forms.length / 2 }, (_, at) => [forms[2 * at], forms[2 * at + 1]]);
 }
 
@@ -128,7 +128,7 @@ function readUnreadable(scanner: Scanner): string {
 function readQuoted(scanner: Scanner): string {
   const { line } = scanner;
   const quoted = scanner.quoted();
-  if (quoted === undefined) throw invalidAt(line, "cut off, or no EDN: a text without its end quote");
+  if (quoted === undefined) throw invalidAt(line, "truncated or invalid EDN: unterminated string");
   scanner.line += quoted.split("\n").length - 1;
   return quoted;
 }
@@ -168,6 +168,6 @@ function whole(digits: string): number | bigint {
 }
 
 function unexpected(scanner: Scanner, expected: string): RaftError {
-  if (scanner.isAtEnd) return invalidAt(scanner.line, `cut off, or no EDN: expected ${expected}, got the end`);
-  return invalidAt(scanner.line, `no EDN: expected ${expected}, got ${inspectShort(scanner.rest)}`);
+  if (scanner.isAtEnd) return invalidAt(scanner.line, `truncated or invalid EDN: expected ${expected}, got the end`);
+  return invalidAt(scanner.line, `invalid EDN: expected ${expected}, got ${inspectShort(scanner.rest)}`);
 }

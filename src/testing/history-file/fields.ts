@@ -46,7 +46,7 @@ function isFieldName(name: string): name is FieldName {
 
 /**
  * Reads a word with a fixed meaning, such as an outcome, from a string or an EDN keyword. Returns it in lower case,
- * without a colon and spaces; undefined if the value is neither.
+ * without colon or spaces; undefined if the value is neither.
  */
 export function toWord(value: unknown): string | undefined {
   const text = isEdnText(value) ? value.edn : value;
@@ -65,7 +65,7 @@ export function toClient(value: unknown): ClientId | undefined {
   return typeof value === "string" || typeof value === "number" ? value : undefined;
 }
 
-/** Reads a whole number. It may be a string, as in the JSON of Protocol Buffers, which writes 64-bit numbers so. */
+/** Reads an integer. It may be a string, which is how the JSON of Protocol Buffers writes 64-bit numbers. */
 export function toWhole(value: unknown): number | bigint | undefined {
   if (typeof value === "string" && /^-?\d+$/.test(value)) {
     const number = Number(value);

@@ -38,7 +38,7 @@ const OUTCOMES: Readonly<Record<EventType, OperationOutcome>> = {
 const OPS = ["get", "put", "cas", "delete"];
 /** The operations of Jepsen's other workloads, with the names of the workloads. */
 const OTHER_WORKLOADS: Readonly<Record<string, string>> = {
-  txn: "a workload of transactions, as list-append and rw-register are",
+  txn: "a transactional workload, such as list-append or rw-register",
   transfer: "the workload bank",
   add: "a workload of sets or counters",
   enqueue: "a workload of queues",
@@ -76,14 +76,14 @@ export function isEvent({ fields }: HistoryItem): boolean {
 }
 
 /**
- * Pairs Jepsen's events to calls. Jepsen writes an event when a process invokes an operation, and another when the
- * operation ends: `ok`, `fail` (it certainly did not happen) or `info` (unknown).
+ * Pairs Jepsen's events into calls. Jepsen writes an event when a process invokes an operation, and another when the
+ * operation completes: `ok`, `fail` (it definitely did not happen) or `info` (indeterminate).
  *
  * The events are ordered by their times. Without times, they are ordered by their indexes, or else by their lines, and
- * the lines stand for times.
- * @returns the calls in the order in which they were invoked, and whether the events have times.
- * @throws RaftError `ERR_INVALID_HISTORY`, naming the line, if a process has two operations at once, or ends one that
- * it has not invoked.
+ * line numbers serve as times.
+ * @returns the calls in the order of their invocations, and whether the events have times.
+ * @throws RaftError `ERR_INVALID_HISTORY`, naming the line, if a process has overlapping operations, or completes one
+ * that it has not invoked.
  */
 export function pairEvents(given: readonly Event[]): {
   readonly calls: readonly LocatedCall[];
@@ -102,7 +102,7 @@ export function pairEvents(given: readonly Event[]): {
       if (call !== undefined) {
         throw invalidAt(
           line,
-          `process ${process} invokes something, and what it invoked in line ${call.invoked.line} has not ended`,
+          `process ${process} invokes an operation before the one on line ${call.invoked.line} has completed`,
         );
       }
       const invoked = { invoked: event, call: time, ended: undefined, return: undefined };
@@ -110,7 +110,7 @@ export function pairEvents(given: readonly Event[]): {
       open.set(process, invoked);
     } else {
       if (call === undefined)
-        throw invalidAt(line, `process ${process} ends something, and has invoked nothing before`);
+        throw invalidAt(line, `process ${process} completes an operation that it has not invoked`);
       call.ended = event;
       call.return = time;
       open.delete(process);
@@ -122,8 +122,8 @@ export function pairEvents(given: readonly Event[]): {
 
 /**
  * Reads one of Jepsen's events.
- * @returns an empty array for an event that is not a client's operation, such as one of the nemesis.
- * @throws RaftError `ERR_INVALID_HISTORY`, naming the line, if the event is of a workload that is no key-value map.
+ * @returns an empty array for an event that is not a client's operation, such as a nemesis event.
+ * @throws RaftError `ERR_INVALID_HISTORY`, naming the line, if the event's workload is not a key-value map.
  */
 export function readEvent({ line, fields }: HistoryItem): Event[] {
   const type = toWord(fields.type);
@@ -149,7 +149,7 @@ function otherWorkload(line: number, f: unknown) {
   const word = toWord(f) ?? "";
   const what = OTHER_WORKLOADS[word];
   if (what === undefined) return wrongField(line, "f", "read, write, cas or delete", f);
-  return invalidAt(line, `${word}: ${what}, which is no key-value map. What is judged: read, write, cas and delete`);
+  return invalidAt(line, `${word}: ${what}, which is not a key-value map. Supported operations: read, write, cas and delete`);
 }
 
 function inOrder(events: readonly Event[], isTimed: boolean): readonly Event[] {
@@ -203,8 +203,8 @@ function toLocated({ invoked, call, ended, return: end }: Call, layout: Layout):
   const { line, process: client } = invoked;
   const outcome = OUTCOMES[ended?.type ?? "info"];
   // As in Jepsen, the value of the result replaces the invoked value: some values are known only then.
-  const isTold = ended !== undefined && outcome === "ok" && (ended.value ?? null) !== null;
-  const { key, version, value } = split(isTold ? ended : invoked, layout);
+  const hasResult = ended !== undefined && outcome === "ok" && (ended.value ?? null) !== null;
+  const { key, version, value } = split(hasResult ? ended : invoked, layout);
   const input = toInput(invoked, key, version, value);
   const output = outcome === "ok" ? toOutput(input, version, value) : undefined;
   return { line, operation: { client, input, output, call, return: end, outcome } };
@@ -214,10 +214,10 @@ function split({ line, key, value }: Event, { hasKeys, hasVersions }: Layout) {
   const plain = { version: undefined, value: value ?? null };
   if (key !== undefined) return { key: toKey(key, line), ...plain };
   if (!hasKeys) return { key: REGISTER, ...plain };
-  if (!isPair(value)) throw wrongField(line, "value", "a pair of key and value, as others have it", value);
+  if (!isPair(value)) throw wrongField(line, "value", "a pair of key and value, as in the other events", value);
   const inner = value[1];
   if (!hasVersions) return { key: toKey(value[0], line), version: undefined, value: inner };
-  if (!isPair(inner)) throw wrongField(line, "value", "a pair of version and value, as others have it", inner);
+  if (!isPair(inner)) throw wrongField(line, "value", "a pair of version and value, as in the other events", inner);
   return { key: toKey(value[0], line), version: toVersion(inner[0], line), value: inner[1] };
 }
 

@@ -36,13 +36,13 @@ function* readLines(text: string, isLog: boolean): Generator<HistoryItem> {
       );
     }
     const fields = { process: toProcess(process), type, f };
-    // The values of other events are not used, and may be no EDN.
+    // The values of other events are not used, and may not be valid EDN.
     const isValueNeeded = type === "invoke" || type === "ok";
-    yield { line, fields: isValueNeeded ? { ...fields, value: valueBehind(found, content, line) } : fields };
+    yield { line, fields: isValueNeeded ? { ...fields, value: valueAfter(found, content, line) } : fields };
   }
 }
 
-function valueBehind(found: string, content: string, line: number): unknown {
+function valueAfter(found: string, content: string, line: number): unknown {
   const scanner = new Scanner(content, line);
   scanner.at = found.length;
   return readEdn(scanner);

@@ -38,7 +38,7 @@ export function readMembers(scanner: Scanner, depth = 0): [name: string, value: 
     if (scanner.next !== '"') throw unexpected(scanner, "a name in quotes");
     const name = readString(scanner);
     scanner.skipSpace(false);
-    if (!scanner.take(":")) throw unexpected(scanner, `a colon behind ${inspectShort(name)}`);
+    if (!scanner.take(":")) throw unexpected(scanner, `a colon after ${inspectShort(name)}`);
     members.push([name, readJson(scanner, depth + 1)]);
   });
   return members;
@@ -59,13 +59,13 @@ function readBracketed(scanner: Scanner, end: string, readNext: () => void): voi
 function readString(scanner: Scanner): string {
   const { line } = scanner;
   const quoted = scanner.quoted();
-  if (quoted === undefined) throw invalidAt(line, "cut off, or no JSON: a text without its end quote");
-  if (quoted.includes("\n")) throw invalidAt(line, "no JSON: a text whose end quote is not in its line");
+  if (quoted === undefined) throw invalidAt(line, "truncated or invalid JSON: unterminated string");
+  if (quoted.includes("\n")) throw invalidAt(line, "invalid JSON: a string that does not end on its line");
   if (!quoted.includes("\\")) return quoted.slice(1, -1);
   try {
     return JSON.parse(quoted);
   } catch {
-    throw invalidAt(line, `no JSON: a text with an escape that there is not: ${inspectShort(quoted)}`);
+    throw invalidAt(line, `invalid JSON: a string with an unknown escape: ${inspectShort(quoted)}`);
   }
 }
 
@@ -108,6 +108,6 @@ function checkDepth(scanner: Scanner, depth: number): void {
 }
 
 function unexpected(scanner: Scanner, expected: string): RaftError {
-  if (scanner.isAtEnd) return invalidAt(scanner.line, `cut off, or no JSON: expected ${expected}, got the end`);
-  return invalidAt(scanner.line, `no JSON: expected ${expected}, got ${inspectShort(scanner.rest)}`);
+  if (scanner.isAtEnd) return invalidAt(scanner.line, `truncated or invalid JSON: expected ${expected}, got the end`);
+  return invalidAt(scanner.line, `invalid JSON: expected ${expected}, got ${inspectShort(scanner.rest)}`);
 }

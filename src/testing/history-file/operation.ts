@@ -4,7 +4,7 @@ import type { KeyValueInput } from "../linearizability/key-value.ts";
 /** A call of a client of the key-value map, for `checkLinearizable` with the `keyValueModel`. */
 export type KeyValueOperation = Operation<KeyValueInput, unknown>;
 
-/** A time in nanoseconds as a history file has it. It is a bigint beyond 2^53. */
+/** A time in nanoseconds, as written in a history file. Beyond 2^53 it is a bigint. */
 export type ExactTime = number | bigint;
 
 /** A call with the line in which it begins. */

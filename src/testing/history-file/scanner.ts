@@ -68,8 +68,8 @@ export class Scanner {
   }
 
   /**
-   * Moves past the string in quotes that begins here.
-   * @returns the string as it is written, with its quotes; undefined if it has no end.
+   * Moves past the quoted string that begins here. @returns it verbatim, with its quotes; undefined if it is
+   * unterminated.
    */
   quoted(): string | undefined {
     const { text, at } = this;

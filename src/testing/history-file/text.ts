@@ -9,19 +9,19 @@ const MAX_AFFORDABLE_BYTES = Math.floor(getHeapStatistics().heap_size_limit / 4)
 /** The largest text that is read, in bytes. A string cannot be longer, and the memory may allow less. */
 export const MAX_TEXT_BYTES = Math.min(constants.MAX_STRING_LENGTH, MAX_AFFORDABLE_BYTES);
 
-/** The first bytes of files that are no text, with the advice for each. */
+/** The magic bytes of binary formats, with advice for each. */
 const BINARIES: readonly (readonly [first: string, message: string])[] = [
-  ["JEPSEN", "Jepsen's binary file: check history.edn, which lies beside it"],
-  ["PK\x03\x04", "a zip archive, as those of spreadsheets are: unpack it, or save the history as JSON"],
+  ["JEPSEN", "Jepsen's binary file: check history.edn, which is in the same folder"],
+  ["PK\x03\x04", "a zip archive, such as a spreadsheet: unpack it, or save the history as JSON"],
   ["\x28\xb5\x2f\xfd", "compressed by zstd: unpack it, or use gzip"],
   ["BZh", "compressed by bzip2: unpack it, or use gzip"],
   ["\xfd7zXZ", "compressed by xz: unpack it, or use gzip"],
 ];
 
 /**
- * Decodes the text of a history file: UTF-8 or UTF-16, with or without a byte order mark, compressed by gzip or not.
- * Every line of the result ends with a newline, which may have a return before it.
- * @throws RaftError `ERR_INVALID_HISTORY` if the file is no text, or too long.
+ * Decodes a history file: UTF-8 or UTF-16, with or without a byte order mark, optionally gzipped. Every line of the
+ * result ends with LF or CRLF.
+ * @throws RaftError `ERR_INVALID_HISTORY` if the file is not text, or is too long.
  */
 export function toText(input: string | Uint8Array): string {
   const text = typeof input === "string" ? input.replace(/^\ufeff/, "") : decode(unzip(input));
@@ -33,7 +33,7 @@ export function tooLong(): RaftError {
   const limit = `larger than ${Math.floor(MAX_TEXT_BYTES / 2 ** 20)} MiB`;
   const isShort = MAX_TEXT_BYTES === MAX_AFFORDABLE_BYTES;
   const more = isShort ? ", or give Node.js more memory, as NODE_OPTIONS=--max-old-space-size=4096 does" : "";
-  return invalid(`${limit}: check a part of its keys at a time${more}`);
+  return invalid(`${limit}: check a subset of its keys at a time${more}`);
 }
 
 function invalid(message: string): RaftError {
@@ -46,7 +46,7 @@ function unzip(bytes: Uint8Array): Uint8Array {
     return gunzipSync(bytes, { maxOutputLength: MAX_TEXT_BYTES });
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code === "ERR_BUFFER_TOO_LARGE") throw tooLong();
-    throw invalid(`compressed by gzip, and broken: ${cause instanceof Error ? cause.message : String(cause)}`);
+    throw invalid(`corrupt gzip data: ${cause instanceof Error ? cause.message : String(cause)}`);
   }
 }
 
@@ -59,7 +59,7 @@ function decode(bytes: Uint8Array): string {
   try {
     return new TextDecoder(encoding, { fatal: true }).decode(bytes);
   } catch {
-    if (encoding !== "utf-8") throw invalid(`no text in ${encoding.toUpperCase()}, though it begins so`);
+    if (encoding !== "utf-8") throw invalid(`invalid ${encoding.toUpperCase()}, although it begins like it`);
     throw notUtf8(bytes);
   }
 }
@@ -74,7 +74,7 @@ function encodingOf(first: string): "utf-8" | "utf-16le" | "utf-16be" {
   return /^(?:\xfe\xff|\0[^\0])/.test(first) ? "utf-16be" : "utf-8";
 }
 
-/** The error for a text that is no UTF-8. It names the first such line. */
+/** The error for invalid UTF-8. It names the first invalid line. */
 function notUtf8(bytes: Uint8Array): RaftError {
   let line = 1;
   for (let at = 0; at < bytes.length; line++) {
@@ -84,7 +84,7 @@ function notUtf8(bytes: Uint8Array): RaftError {
     if (!isUtf8(content)) {
       const strange = content.findIndex((byte) => byte >= 0x80);
       const shown = Buffer.from(content.subarray(Math.max(0, strange - 20), strange + 20)).toString("latin1");
-      return invalidAt(line, `no UTF-8 (an older code page of Windows?): ${JSON.stringify(shown)}. Save it as UTF-8`);
+      return invalidAt(line, `invalid UTF-8 (a legacy Windows code page?): ${JSON.stringify(shown)}. Save it as UTF-8`);
     }
     at = end + 1;
   }

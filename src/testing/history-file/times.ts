@@ -5,9 +5,9 @@ import { invalidAt } from "./scanner.ts";
 const DIGITS = 15n;
 
 /**
- * Returns a function that turns the times of a file into numbers without loss. If all of them fit into numbers, they
- * stay as they are. Otherwise, as with nanoseconds since 1970, the digits that all times begin with are left out, so
- * that the rest can still be found in the file.
+ * Returns a function that converts a file's times to numbers without loss. If all of them fit into numbers, they are
+ * unchanged. Otherwise, as with nanoseconds since 1970, their common leading digits are dropped, so that the rest can
+ * still be found in the file.
  */
 export function timesToNumbers(times: Iterable<ExactTime>): (time: ExactTime, line: number) => number {
   let first: ExactTime | undefined;
@@ -23,7 +23,7 @@ export function timesToNumbers(times: Iterable<ExactTime>): (time: ExactTime, li
   return (time, line) => {
     const number = Number(BigInt(time) - base);
     if (Number.isSafeInteger(number)) return number;
-    throw invalidAt(line, `the time ${time} lies 2^53 ns or more, 104 days, behind ${first}, the first of all`);
+    throw invalidAt(line, `the time ${time} is at least 2^53 ns (104 days) after the earliest time, ${first}`);
   };
 }
 

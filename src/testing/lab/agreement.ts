@@ -1,7 +1,7 @@
 import { ELECTION_MS, expect, type Lab } from "./lab.ts";
 import type { Scenario } from "./scenario.ts";
 
-/** Part 3B, first half: agreement on commands, while peers are cut off and come back. */
+/** Part 3B, first half: agreement on commands while peers disconnect and reconnect. */
 export const agreement: readonly Scenario[] = [
   {
     name: "BasicAgree3B",
@@ -17,10 +17,10 @@ export const agreement: readonly Scenario[] = [
         await lab.expectNowhere(command);
         const index = await lab.agree(command, lab.ids.length);
         const { term } = await lab.cluster.committed(index);
-        // Only a no-op of another term may stand between two commands.
+        // Only a no-op of another term may come between two commands.
         expect(
           before === undefined || before.term !== term || index === before.index + 1,
-          () => `${command} was to follow index ${before?.index}, and stands at ${index} in the same term.`,
+          () => `${command} should follow index ${before?.index}, but is at ${index} in the same term.`,
         );
         before = { index, term };
       }
@@ -44,7 +44,7 @@ export const agreement: readonly Scenario[] = [
       }
       const bytes = (await lab.cluster.totals()).bytes - before;
       const allowed = lab.ids.length * 10 * length + 50_000;
-      expect(bytes <= allowed, () => `${bytes} bytes were sent for 10 commands of ${length}, and ${allowed} allowed.`);
+      expect(bytes <= allowed, () => `${bytes} bytes were sent for 10 commands of ${length}, but only ${allowed} are allowed.`);
     },
   },
   {
@@ -56,13 +56,13 @@ export const agreement: readonly Scenario[] = [
     mit: undefined,
     async run(lab) {
       await lab.agree(101, 3);
-      lab.step("cut off a follower: the others go on");
+      lab.step("cut off a follower: the others continue");
       const leader1 = await lab.leader();
       await lab.disconnect(lab.after(leader1, 1));
       await lab.agree(102, 2);
       await lab.sleep(ELECTION_MS);
       await lab.agree(103, 2);
-      lab.step("cut off both followers: the leader takes a command that cannot be committed");
+      lab.step("cut off both followers: the leader accepts a command that cannot be committed");
       const leader2 = await lab.leader();
       await lab.disconnect(lab.after(leader2, 1), lab.after(leader2, 2));
       await begin(lab, leader2, 104);
@@ -79,7 +79,7 @@ export const agreement: readonly Scenario[] = [
     mit: undefined,
     async run(lab) {
       await lab.agree(101, 3);
-      lab.step("cut off the leader: the others go on");
+      lab.step("cut off the leader: the others continue");
       await lab.disconnect(await lab.leader());
       await lab.agree(102, 2);
       await lab.sleep(ELECTION_MS);
@@ -100,7 +100,7 @@ export const agreement: readonly Scenario[] = [
     mit: { seconds: 3.6, rpcs: 78, bytes: 22_131, commands: 7 },
     async run(lab) {
       await lab.agree(101, 3);
-      lab.step("cut off a follower: the others go on");
+      lab.step("cut off a follower: the others continue");
       const cut = lab.after(await lab.leader(), 1);
       await lab.disconnect(cut);
       await lab.agree(102, 2);
@@ -129,10 +129,10 @@ export const agreement: readonly Scenario[] = [
       const cut = [lab.after(leader1, 1), lab.after(leader1, 2), lab.after(leader1, 3)];
       await lab.disconnect(...cut);
       const lost = await begin(lab, leader1, 20);
-      expect(lost.index > agreed, () => `20 stands at index ${lost.index}, and 10 before it at ${agreed}.`);
+      expect(lost.index > agreed, () => `20 is at index ${lost.index}, and 10 before it at ${agreed}.`);
       await lab.sleep(2 * ELECTION_MS);
       await lab.expectNowhere(20);
-      lab.step("they come back: whether or not the next leader has the command, its own follows the agreed one");
+      lab.step("they come back: whether or not the next leader has that command, a new one follows the agreed one");
       await lab.connect(...cut);
       const leader2 = await lab.leader();
       const next = await begin(lab, leader2, 30);
@@ -140,7 +140,7 @@ export const agreement: readonly Scenario[] = [
       expect(
         agreed < next.index && next.index <= last,
         () =>
-          `30 should stand between ${agreed} and ${last}, each term in between having a no-op, and does at ${next.index}.`,
+          `30 should be between ${agreed} and ${last}, allowing one no-op per term, but is at ${next.index}.`,
       );
       await lab.cluster.one(1_000, 5, { retry: true });
     },
@@ -154,17 +154,17 @@ export const agreement: readonly Scenario[] = [
     mit: { seconds: 5.1, rpcs: 152, bytes: 37_021, commands: 4 },
     async run(lab) {
       await lab.cluster.one(101, 3, { retry: true });
-      lab.step("cut off the leader, which takes commands that cannot be committed");
+      lab.step("cut off the leader, which accepts commands that cannot be committed");
       const leader1 = await lab.leader();
       await lab.disconnect(leader1);
       for (const command of [102, 103, 104]) await lab.cluster.begin(leader1, command);
       await lab.cluster.one(103, 2, { retry: true });
-      lab.step("exchange it for the second leader: its tail is replaced");
+      lab.step("swap it with the second leader: its tail is replaced");
       const leader2 = await lab.leader();
       await lab.disconnect(leader2);
       await lab.connect(leader1);
       await lab.cluster.one(104, 2, { retry: true });
-      lab.step("all together");
+      lab.step("reconnect all");
       await lab.connect(leader2);
       await lab.cluster.one(105, 3, { retry: true });
       // The majority without the first leader has committed another entry in its place.
@@ -173,9 +173,9 @@ export const agreement: readonly Scenario[] = [
   },
 ];
 
-/** Hands a command to a peer that must lead, and so take it. */
+/** Proposes a command to a peer that must be the leader, and so must accept it. */
 async function begin(lab: Lab, id: string, command: unknown) {
   const began = await lab.cluster.begin(id, command);
-  expect(began !== undefined, () => `${id} was to take the command ${String(command)} as the leader, and did not.`);
+  expect(began !== undefined, () => `${id} should have accepted the command ${String(command)} as the leader, but did not.`);
   return began;
 }

@@ -2,7 +2,7 @@ import type { LabHelpers } from "../lab-helpers.ts";
 import { ELECTION_MS, expect, type Lab } from "./lab.ts";
 import type { Scenario } from "./scenario.ts";
 
-/** Part 3C, second half: clients that go on while the network and the peers fail. */
+/** Part 3C, second half: clients that keep running while the network and the peers fail. */
 export const churn: readonly Scenario[] = [
   {
     name: "UnreliableAgree3C",
@@ -50,7 +50,7 @@ export const churn: readonly Scenario[] = [
   },
 ];
 
-/** Clients hand in commands and note what they see committed, while peers are cut off, crash and come back. */
+/** Clients propose commands and record what they see committed, while peers are cut off, crash and restart. */
 async function churning(lab: Lab): Promise<void> {
   let stopped = false;
   const clients = [0, 1, 2].map((me) => client(lab, me, () => stopped));
@@ -59,7 +59,7 @@ async function churning(lab: Lab): Promise<void> {
   values.catch(() => {});
   try {
     for (let round = 1; round <= 20; round++) {
-      lab.step(`round ${round} of 20: cut off, start and crash peers by chance`);
+      lab.step(`round ${round} of 20: cut off, start and crash peers at random`);
       await Promise.all([lab.sleep(0.7 * ELECTION_MS), disturb(lab)]);
     }
     lab.step("bring all back");
@@ -72,9 +72,9 @@ async function churning(lab: Lab): Promise<void> {
   const seen = (await values).flat();
   await lab.sleep(ELECTION_MS);
   const last = await lab.cluster.one(lab.number(), 5, { retry: true });
-  lab.step("look for what the clients saw committed");
+  lab.step("check that the log has what the clients saw committed");
   const log = new Set(await readLog(lab.cluster, last));
-  for (const value of seen) expect(log.has(value), () => `${value} was committed, and is not in the log.`);
+  for (const value of seen) expect(log.has(value), () => `${value} was committed, but is not in the log.`);
 }
 
 async function disturb(lab: Lab): Promise<void> {
@@ -83,7 +83,7 @@ async function disturb(lab: Lab): Promise<void> {
   if (lab.happens(0.2)) await lab.cluster.crash(lab.randomPeer());
 }
 
-/** Hands in commands until it is stopped. @returns the commands that it has seen committed. */
+/** Proposes commands until it is stopped. @returns the commands that it has seen committed. */
 async function client(lab: Lab, me: number, isStopped: () => boolean): Promise<readonly number[]> {
   const values: number[] = [];
   while (!isStopped()) {

@@ -5,7 +5,9 @@ import type { StateMachine } from "../../machine/state-machine.ts";
 /** A command of a {@link CounterMachine}. */
 export type CounterCommand = "increment" | "decrement";
 
-/** A counter, as in the lab's tests of the layer between Raft and a service. It shows if a command is applied twice. */
+/**
+ * A counter, as in the lab's tests of the layer between Raft and a service. It reveals a command that is applied twice.
+ */
 export default class CounterMachine implements StateMachine<CounterCommand, number, undefined, number> {
   #value = 0;
 

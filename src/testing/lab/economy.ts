@@ -32,11 +32,11 @@ export const economy: readonly Scenario[] = [
       await lab.disconnect(...majority);
       await beginMany(lab, leader1);
       await lab.sleep(ELECTION_MS / 2);
-      lab.step("exchange the sides: 50 commands that are committed");
+      lab.step("swap the sides: 50 commands that are committed");
       await lab.disconnect(...minority);
       await lab.connect(...majority);
       await commitMany(lab);
-      lab.step("cut off one of these three, and its leader takes 50 more that cannot be committed");
+      lab.step("cut off one of these three, and their leader accepts 50 more that cannot be committed");
       const leader2 = await lab.leader();
       const other = leader2 === first ? second : first;
       await lab.disconnect(other);
@@ -46,7 +46,7 @@ export const economy: readonly Scenario[] = [
       await lab.disconnect(...lab.ids);
       await lab.connect(...minority, other);
       await commitMany(lab);
-      lab.step("all together");
+      lab.step("reconnect all");
       await lab.connect(...lab.ids);
       await lab.cluster.one(lab.number(), 5, { retry: true });
     },
@@ -62,14 +62,14 @@ export const economy: readonly Scenario[] = [
       lab.step("elect a leader");
       await lab.leader();
       const elected = await lab.cluster.rpcCount();
-      expect(1 <= elected && elected <= 30, () => `${elected} requests for an election, where 1 to 30 are right.`);
+      expect(1 <= elected && elected <= 30, () => `${elected} requests for an election, but 1 to 30 are expected.`);
       await inOneTerm(lab, countedStarts);
-      lab.step("nothing to do");
+      lab.step("stay idle");
       const before = await lab.cluster.rpcCount();
       await lab.sleep(ELECTION_MS);
       const idle = (await lab.cluster.rpcCount()) - before;
       const allowed = 3 * 20;
-      expect(idle <= allowed, () => `${idle} requests in an idle second, where ${allowed} are allowed.`);
+      expect(idle <= allowed, () => `${idle} requests in an idle second, but only ${allowed} are allowed.`);
     },
   },
 ];
@@ -102,14 +102,14 @@ async function concurrentStarts(lab: Lab): Promise<boolean> {
   if (!(await isStillIn(lab, first.term))) return false;
   const committed: unknown[] = [];
   for (const at of began) {
-    // A leader that hears from no majority steps down without a later term (dissertation 6.2).
+    // A leader that loses contact with a majority steps down without a later term (dissertation 6.2).
     if (at?.term !== first.term) return false;
     const entry = await lab.cluster.wait(at.index, 3, first.term);
     if (entry === undefined) return false;
     committed.push(entry.command);
   }
   for (const command of commands) {
-    expect(committed.includes(command), () => `${command} is missing among what was committed: ${committed}.`);
+    expect(committed.includes(command), () => `${command} is missing from the committed commands: ${committed}.`);
   }
   return true;
 }
@@ -126,27 +126,27 @@ async function countedStarts(lab: Lab): Promise<boolean> {
     const expected = first.index + 1 + i;
     expect(
       at?.index === expected,
-      () => `A command was to stand at ${expected} in one term, and does at ${at?.index}.`,
+      () => `A command should be at index ${expected} within one term, but is at ${at?.index}.`,
     );
   }
   for (const [i, command] of commands.slice(0, iterations + 1).entries()) {
     const entry = await lab.cluster.wait(first.index + i, 3, first.term);
     if (entry === undefined) return false;
-    expect(entry.command === command, () => `${command} was agreed on, and ${String(entry.command)} stands there.`);
+    expect(entry.command === command, () => `${command} was agreed on, but the log has ${String(entry.command)} there.`);
   }
   if (!(await isStillIn(lab, first.term))) return false;
   const used = (await lab.cluster.rpcCount()) - before;
   const allowed = (iterations + 1 + 3) * 3;
-  expect(used <= allowed, () => `${used} requests for ${iterations} commands, where ${allowed} are allowed.`);
+  expect(used <= allowed, () => `${used} requests for ${iterations} commands, but only ${allowed} are allowed.`);
   return true;
 }
 
-/** Hands 50 commands to a leader at once, without waiting for what becomes of them. */
+/** Proposes 50 commands to a leader at once, without waiting for their outcomes. */
 async function beginMany(lab: Lab, leader: string): Promise<void> {
   await Promise.all(Array.from({ length: 50 }, () => lab.cluster.begin(leader, lab.number())));
 }
 
-/** Hands in 50 commands, one after the other. Three peers must apply each of them. */
+/** Proposes 50 commands in sequence. Three peers must apply each of them. */
 async function commitMany(lab: Lab): Promise<void> {
   for (let i = 0; i < 50; i++) await lab.cluster.one(lab.number(), 3, { retry: true });
 }

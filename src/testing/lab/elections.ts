@@ -15,8 +15,8 @@ export const elections: readonly Scenario[] = [
       await lab.leader();
       await lab.sleep(50);
       const term = await lab.cluster.checkTerms();
-      expect(term >= 1, () => `The term is ${term} although somebody was elected.`);
-      lab.step("stay with it while nothing fails");
+      expect(term >= 1, () => `The term is ${term} although a leader was elected.`);
+      lab.step("keep the leader while nothing fails");
       await lab.sleep(2 * ELECTION_MS);
       // As in the lab, the term may have changed: a slow machine may have held up the leader.
       await lab.cluster.checkTerms();
@@ -35,7 +35,7 @@ export const elections: readonly Scenario[] = [
       lab.step("cut the leader off: the others elect one");
       await lab.disconnect(leader1);
       await lab.leader();
-      lab.step("let the old leader come back: it disturbs nobody");
+      lab.step("let the old leader come back: it does not disrupt the others");
       await lab.connect(leader1);
       const leader2 = await lab.leader();
       lab.step("cut off the leader and another: nobody leads without a majority");

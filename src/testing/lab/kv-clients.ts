@@ -14,7 +14,7 @@ const MAX_CALL_MS = 60_000;
 /** How long the check may take. The lab accepts a history that is undecided after a second. Here the scenario fails. */
 const MAX_CHECK_MS = 60_000;
 
-/** Makes clients, and records their calls in a history that is checked at the end. */
+/** Creates clients, and records their calls in a history that is checked at the end. */
 export class KvClients {
   readonly #lab: Lab;
   readonly #isUnreliable: boolean;
@@ -26,7 +26,7 @@ export class KvClients {
     this.#isUnreliable = isUnreliable;
   }
 
-  /** Makes a client that reaches the peers of `reach`, or all. If the scenario is unreliable, its network is too. */
+  /** Creates a client that can reach the peers in `reach`, or all. If the scenario is unreliable, so is its network. */
   async make(reach?: readonly PeerId[]): Promise<KvCaller> {
     const name = `client ${++this.#made}`;
     const { faults } = this.#lab.cluster;

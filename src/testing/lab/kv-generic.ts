@@ -16,7 +16,7 @@ export interface KvTest {
 
 const ITERATIONS = 3;
 const ROUND_MS = 5_000;
-/** The most that a log may have: eight times the lab's maxraftstate of 1,000 bytes. */
+/** The maximum size of a log: eight times the lab's maxraftstate of 1,000 bytes. */
 export const MAX_LOG_BYTES = 8_000;
 
 /** The lab's GenericTest: clients append and read while the network and the peers fail under them. */
@@ -38,7 +38,7 @@ export async function genericTest(lab: Lab, test: KvTest): Promise<void> {
       await lab.sleep(ELECTION_MS);
     }
     if (test.crash) {
-      lab.step(`round ${round} of ${ITERATIONS}: crash all, start all again`);
+      lab.step(`round ${round} of ${ITERATIONS}: crash and restart all`);
       for (const id of lab.ids) await lab.cluster.crash(id);
       await lab.sleep(ELECTION_MS);
       await lab.restart(...lab.ids);
@@ -47,7 +47,7 @@ export async function genericTest(lab: Lab, test: KvTest): Promise<void> {
     if (!test.randomKeys) {
       for (const [me, caller] of callers.entries()) {
         const value = await caller.get(keyOf(round, me));
-        expect(value === written[me], () => `${caller.name} has written "${written[me]}", and reads "${value}".`);
+        expect(value === written[me], () => `${caller.name} has written "${written[me]}", but reads "${value}".`);
       }
     }
     if (test.snapshots) await lab.expectShortLogs(MAX_LOG_BYTES);
@@ -80,13 +80,13 @@ async function work(
       await caller.put(key, text);
     } else {
       const value = await caller.get(key);
-      expect(randomKeys || value === written, () => `${caller.name} has written "${written}", and reads "${value}".`);
+      expect(randomKeys || value === written, () => `${caller.name} has written "${written}", but reads "${value}".`);
     }
   }
   return written;
 }
 
-/** After a second without faults, divides the peers at random, again and again. */
+/** After a second without faults, repeatedly partitions the peers at random. */
 async function partition(lab: Lab, ms: number): Promise<void> {
   const end = performance.now() + ELECTION_MS + ms;
   await lab.sleep(ELECTION_MS);

@@ -5,12 +5,12 @@ import { versionedPuts } from "./kv-versions.ts";
 import { ELECTION_MS, expect, type Lab } from "./lab.ts";
 import type { LabColumns, Scenario } from "./scenario.ts";
 
-/** How many entries are applied between two snapshots. Logs then have some thousand bytes. */
+/** How many entries are applied between two snapshots. Logs then hold a few thousand bytes. */
 const SNAPSHOT_EVERY = 20;
 
-/** The most time that a command may take. The lab demands three commands within 100 ms. */
+/** The maximum time per command. The lab demands three commands within 100 ms. */
 const MAX_MS_PER_COMMAND = 100 / 3;
-/** The most that a snapshot of a few keys may have. */
+/** The maximum size of a snapshot of a few keys. */
 const MAX_SNAPSHOT_BYTES = 500;
 
 const PLAIN: KvTest = {
@@ -178,7 +178,7 @@ function speed(name: string, part: "4A" | "4B", figures: Figures): Scenario {
         written += `x 0 ${at} y`;
       }
       const ms = (performance.now() - began) / 1_000;
-      expect(ms <= MAX_MS_PER_COMMAND, () => `An append took ${ms.toFixed(1)} ms, and may take ${MAX_MS_PER_COMMAND}.`);
+      expect(ms <= MAX_MS_PER_COMMAND, () => `An append took ${ms.toFixed(1)} ms, but the limit is ${MAX_MS_PER_COMMAND}.`);
       expect((await caller.get("x")) === written, () => "The value is not what was appended.");
       await clients.check();
     },
@@ -199,7 +199,7 @@ async function appendToOneKey(lab: Lab): Promise<void> {
   const value = await first.get("k");
   for (let me = 0; me < 5; me++) {
     const found = [...value.matchAll(new RegExp(`x ${me} (\\d+) y`, "g"))].map(([, at]) => Number(at));
-    expect(found.join() === "0,1,2,3,4,5,6,7,8,9", () => `Of client ${me} there are the appends ${found.join()}.`);
+    expect(found.join() === "0,1,2,3,4,5,6,7,8,9", () => `The value has these appends of client ${me}: ${found.join()}.`);
   }
   await clients.check();
 }
@@ -213,7 +213,7 @@ async function onePartition(lab: Lab): Promise<void> {
   const minority = [leader, lab.after(leader, 1)];
   const majority = lab.ids.filter((id) => !minority.includes(id));
   await lab.cluster.faults.partition(majority, minority);
-  lab.step("a majority goes on");
+  lab.step("a majority makes progress");
   const inMajority = await clients.make(majority);
   await inMajority.put("1", "14");
   expect((await inMajority.get("1")) === "14", () => "The majority does not read what it wrote.");
@@ -225,7 +225,7 @@ async function onePartition(lab: Lab): Promise<void> {
   // Awaited below.
   for (const call of [put, get]) call.catch(() => {});
   await lab.sleep(ELECTION_MS);
-  expect(settled.length === 0, () => `In a minority a ${settled.join(" and a ")} was carried out.`);
+  expect(settled.length === 0, () => `In a minority a ${settled.join(" and a ")} completed.`);
   expect((await inMajority.get("1")) === "14", () => "The majority sees what was put in the minority.");
   lab.step("the partition heals");
   await lab.cluster.faults.partition();
@@ -235,7 +235,7 @@ async function onePartition(lab: Lab): Promise<void> {
     .then(() => Promise.reject(new Error("The put did not complete after 4 s.")));
   await Promise.race([Promise.all([put, get]), late]);
   late.catch(() => {});
-  expect((await first.get("1")) === "15", () => "What was put in the minority is not there in the end.");
+  expect((await first.get("1")) === "15", () => "The minority's put is missing after the partition has healed.");
   await clients.check();
 }
 
@@ -246,7 +246,7 @@ async function snapshotRpc(lab: Lab): Promise<void> {
   await all.put("a", "A");
   const [one, two, three] = lab.ids;
   if (one === undefined || two === undefined || three === undefined) throw new RangeError("three peers are needed");
-  lab.step("two of three write much");
+  lab.step("two of three peers write many entries");
   await lab.cluster.faults.partition([one, two], [three]);
   const firstTwo = await clients.make([one, two]);
   for (let at = 0; at < 50; at++) await firstTwo.put(String(at), String(at));
@@ -260,13 +260,13 @@ async function snapshotRpc(lab: Lab): Promise<void> {
   await others.put("d", "D");
   for (const [key, value] of Object.entries({ a: "A", b: "B", 1: "1", 49: "49" })) {
     const found = await others.get(key);
-    expect(found === value, () => `"${key}" was to be "${value}", and is "${found}".`);
+    expect(found === value, () => `"${key}" should be "${value}", but is "${found}".`);
   }
   await lab.cluster.faults.partition();
   await all.put("e", "E");
   for (const [key, value] of Object.entries({ c: "C", e: "E", 1: "1" })) {
     const found = await all.get(key);
-    expect(found === value, () => `"${key}" was to be "${value}", and is "${found}".`);
+    expect(found === value, () => `"${key}" should be "${value}", but is "${found}".`);
   }
   await clients.check();
 }
@@ -284,9 +284,9 @@ async function snapshotSize(lab: Lab): Promise<void> {
   lab.step("write and read one key over and over");
   for (let at = 0; at < 200; at++) {
     await caller.put("x", "0");
-    expect((await caller.get("x")) === "0", () => "It is not what was written.");
+    expect((await caller.get("x")) === "0", () => "The value read is not the value written.");
     await caller.put("x", "1");
-    expect((await caller.get("x")) === "1", () => "It is not what was written.");
+    expect((await caller.get("x")) === "1", () => "The value read is not the value written.");
   }
   await lab.expectShortLogs(MAX_LOG_BYTES);
   ended.abort();
@@ -295,7 +295,7 @@ async function snapshotSize(lab: Lab): Promise<void> {
   expect(sizes.length > 0, () => "No snapshot was taken.");
   expect(
     largest <= MAX_SNAPSHOT_BYTES,
-    () => `A snapshot may have ${MAX_SNAPSHOT_BYTES} bytes, and one has ${largest}.`,
+    () => `A snapshot may have ${MAX_SNAPSHOT_BYTES} bytes, but one has ${largest}.`,
   );
   await clients.check();
 }

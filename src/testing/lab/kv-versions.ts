@@ -16,9 +16,7 @@ interface Puts {
   maybe: number;
 }
 
-/**
- * Clients put values, and name the version that each put replaces. A key's version must then be the number of its puts.
- */
+/** Clients make puts that are conditional on the key's version. A key's version must then equal its number of puts. */
 export async function versionedPuts(lab: Lab, { clients: count, unreliable, crash }: KvTest): Promise<void> {
   const clients = new KvClients(lab, unreliable);
   const callers = await Promise.all(Array.from({ length: count }, () => clients.make()));
@@ -51,7 +49,7 @@ async function expectVersions(caller: KvCaller, puts: readonly Puts[], from: num
     const { version } = await caller.entry(`k${key}`);
     expect(
       version >= ok && version <= ok + maybe,
-      () => `k${key} has version ${version} after ${ok} puts and ${maybe} that are not known of.`,
+      () => `k${key} has version ${version} after ${ok} puts and ${maybe} of unknown outcome.`,
     );
   }
 }

@@ -11,18 +11,18 @@ export const ELECTION_MS = 1_000;
 /** How often a scenario tries a part that needs the same term throughout. */
 export const MAX_TRIES = 5;
 
-/** How long a peer may take for a snapshot. */
+/** How long a peer may take to create a snapshot. */
 const MAX_SNAPSHOT_MS = 2_000;
 
-/** What a scenario works with: the cluster, and functions to draw, to wait, and to disturb and check the peers. */
+/** A scenario's toolkit: the cluster, and functions for randomness, waiting, fault injection and checks. */
 export class Lab {
   readonly cluster: Cluster;
   readonly ids: readonly PeerId[];
   readonly #random: Random;
   readonly #signal: AbortSignal;
-  #step = "it began";
+  #step = "start";
 
-  /** @param signal ends every sleep, when the scenario is over. */
+  /** @param signal aborts every sleep when the scenario is over. */
   constructor(cluster: Cluster, random: Random, signal: AbortSignal) {
     this.cluster = cluster;
     this.ids = cluster.peers.map(({ id }) => id);
@@ -40,12 +40,12 @@ export class Lab {
     this.#step = text;
   }
 
-  /** The peer that comes `places` after another, if the peers stand on a ring. */
+  /** The peer that comes `places` after another, with the peers arranged in a ring. */
   after(id: PeerId, places: number): PeerId {
     return this.#at((this.ids.indexOf(id) + places) % this.ids.length);
   }
 
-  /** A whole number from 0 up to but not including `limit`. */
+  /** An integer from 0 up to but not including `limit`. */
   below(limit: number): number {
     return Math.floor(this.#random() * limit);
   }
@@ -68,16 +68,16 @@ export class Lab {
     await delay(ms, undefined, { signal: this.#signal });
   }
 
-  /** Waits as long as the lab's tester does before it looks, and returns the only leader. */
+  /** Waits as long as the lab's tester does before it checks, and returns the only leader. */
   async leader(): Promise<PeerId> {
     await this.sleep(450 + this.below(100));
     return (await this.cluster.checkOneLeader()).id;
   }
 
   /**
-   * Hands in a command and waits until `peers` peers have applied it. Returns its index. If that fails and the term has
-   * changed, the command is handed in again: other programs may hold up the leader's thread for longer than an election
-   * timeout, and a command may be lost when its leader is replaced.
+   * Proposes a command, waits until `peers` peers have applied it, and returns its index. If that fails and the term
+   * has changed, the command is proposed again: other programs may delay the leader's thread for longer than an
+   * election timeout, and a command may be lost when its leader is replaced.
    */
   async agree(command: unknown, peers: number): Promise<number> {
     for (let tries = 1; ; tries++) {
@@ -113,8 +113,8 @@ export class Lab {
   }
 
   /**
-   * Hands a command to each peer that is up, connected or not, all at once. A former leader that was cut off takes its
-   * command too. Returns the peers that took theirs, in the order of `ids`.
+   * Proposes a command to every peer that is up, connected or not, all at once. A stale leader that was cut off accepts
+   * its command too. Returns the peers that accepted theirs, in the order of `ids`.
    */
   async beginEverywhere(command: () => unknown): Promise<readonly (Began & { readonly id: PeerId })[]> {
     const began = await Promise.all(
@@ -130,13 +130,13 @@ export class Lab {
   /** @throws LabError if any peer has applied `command`. */
   async expectNowhere(command: unknown): Promise<void> {
     const peers = await this.cluster.appliedBy(command);
-    expect(peers.length === 0, () => `The command ${String(command)} should be applied nowhere, and is at ${peers}.`);
+    expect(peers.length === 0, () => `The command ${String(command)} should not have been applied, but was applied by ${peers}.`);
   }
 
   /**
-   * Checks the logs of all peers, also of those that are cut off or dead. Waits for a while, since a peer takes a
+   * Checks the logs of all peers, including those that are cut off or dead. Retries for a while, since a peer takes a
    * snapshot in the background after the entry that makes it due.
-   * @throws LabError if a log has more than `maxBytes` beside its snapshot.
+   * @throws LabError if a log has more than `maxBytes`, not counting its snapshot.
    */
   async expectShortLogs(maxBytes: number): Promise<void> {
     const limit = performance.now() + MAX_SNAPSHOT_MS;
@@ -145,7 +145,7 @@ export class Lab {
       const long = statuses.filter(({ logBytes }) => logBytes > maxBytes);
       if (long.length === 0) return;
       const sizes = long.map(({ id, logBytes }) => `${id}'s has ${logBytes}`).join(", ");
-      expect(performance.now() < limit, () => `A log may have ${maxBytes} bytes, and ${sizes}.`);
+      expect(performance.now() < limit, () => `A log may have ${maxBytes} bytes, but ${sizes}.`);
       await this.sleep(10);
     }
   }

@@ -7,7 +7,7 @@ import type { ApplyContext, StateMachine } from "../../machine/state-machine.ts"
 export type Applied = readonly [index: number, command: unknown];
 
 /**
- * Its state is the list of all commands that were applied. So it shows if a snapshot loses, repeats or mixes up any.
+ * A machine whose state is the list of all applied commands. It reveals a snapshot that loses, repeats or reorders any.
  */
 export default class LogMachine implements StateMachine<unknown, undefined, undefined, readonly Applied[]> {
   #applied: Applied[] = [];
@@ -43,11 +43,11 @@ export default class LogMachine implements StateMachine<unknown, undefined, unde
     for (const [at, [index]] of applied.entries()) {
       const before = applied[at - 1]?.[0] ?? 0;
       if (!(index > before))
-        throw new Error(`a snapshot with the command at ${inspect(index)} behind that at ${before}`);
+        throw new Error(`a snapshot with the command at ${inspect(index)} after the one at ${before}`);
     }
     for (const [at, one] of this.#applied.entries()) {
       if (isDeepStrictEqual(applied[at], one)) continue;
-      throw new Error(`a snapshot with ${inspect(applied[at])} in the place of ${inspect(one)}`);
+      throw new Error(`a snapshot with ${inspect(applied[at])} instead of ${inspect(one)}`);
     }
     this.#applied = applied;
   }

@@ -1,7 +1,7 @@
 import { ELECTION_MS, type Lab } from "./lab.ts";
 import type { Scenario } from "./scenario.ts";
 
-/** Part 3C, first half: the state that outlives a peer's thread, while threads die and start again. */
+/** Part 3C, first half: persistent state, while threads crash and restart. */
 export const persistence: readonly Scenario[] = [
   {
     name: "Persist13C",
@@ -12,19 +12,19 @@ export const persistence: readonly Scenario[] = [
     mit: { seconds: 5.0, rpcs: 86, bytes: 22_849, commands: 6 },
     async run(lab) {
       await lab.cluster.one(11, 3, { retry: true });
-      lab.step("crash all, start all again");
+      lab.step("crash and restart all");
       await lab.restart(...lab.ids);
       await lab.cluster.one(12, 3, { retry: true });
-      lab.step("crash the leader, start it again");
+      lab.step("crash and restart the leader");
       await lab.restart(await lab.leader());
       await lab.cluster.one(13, 3, { retry: true });
-      lab.step("cut off the leader, and start it again later");
+      lab.step("cut off the leader, and restart it later");
       const leader2 = await lab.leader();
       await lab.disconnect(leader2);
       const index = await lab.cluster.one(14, 2, { retry: true });
       await lab.restart(leader2);
       await lab.cluster.wait(index, 3);
-      lab.step("cut off a follower, and start it again later");
+      lab.step("cut off a follower, and restart it later");
       const follower = lab.after(await lab.leader(), 1);
       await lab.disconnect(follower);
       await lab.cluster.one(15, 2, { retry: true });
@@ -50,14 +50,14 @@ export const persistence: readonly Scenario[] = [
         await lab.disconnect(first, second);
         await lab.cluster.one(++command, 3, { retry: true });
         await lab.disconnect(leader, third, fourth);
-        lab.step(`round ${round}: start the two again, and one that has what they lack`);
+        lab.step(`round ${round}: restart the two, and one that has what they lack`);
         await lab.restart(first, second);
         await lab.sleep(ELECTION_MS);
         await lab.restart(third);
         await lab.cluster.one(++command, 3, { retry: true });
         await lab.connect(fourth, leader);
       }
-      lab.step("all together");
+      lab.step("reconnect all");
       await lab.cluster.one(1_000, 5, { retry: true });
     },
   },
@@ -75,13 +75,13 @@ export const persistence: readonly Scenario[] = [
       const [follower, behind] = [lab.after(leader, 1), lab.after(leader, 2)];
       await lab.disconnect(behind);
       await lab.cluster.one(102, 2, { retry: true });
-      lab.step("crash these two, and start one again beside the one that is behind");
+      lab.step("crash these two, and restart one of them to join the lagging follower");
       await lab.cluster.crash(leader);
       await lab.cluster.crash(follower);
       await lab.connect(behind);
       await lab.restart(leader);
       await lab.cluster.one(103, 2, { retry: true });
-      lab.step("all together");
+      lab.step("reconnect all");
       await lab.restart(follower);
       await lab.cluster.one(104, 3, { retry: true });
     },
@@ -97,7 +97,7 @@ export const persistence: readonly Scenario[] = [
       await lab.cluster.one(lab.number(), 1, { retry: true });
       const down = new Set<string>();
       const starts: Promise<void>[] = [];
-      // In the lab, a start takes no time. Here a thread needs some, and the rounds go on meanwhile.
+      // In the lab, a restart is instant. Here a thread takes time to start, and the rounds continue meanwhile.
       const start = (id: string) => {
         down.delete(id);
         const started = lab.restart(id);
@@ -105,7 +105,7 @@ export const persistence: readonly Scenario[] = [
         starts.push(started);
       };
       for (let round = 1; round <= 1_000; round++) {
-        lab.step(`round ${round} of 1000: crash whoever has taken a command, often before it is committed`);
+        lab.step(`round ${round} of 1000: crash the peer that accepted a command, often before it is committed`);
         const leader = (await lab.beginEverywhere(() => lab.number())).at(-1)?.id;
         await shortSleep(lab);
         if (leader !== undefined) {
@@ -115,7 +115,7 @@ export const persistence: readonly Scenario[] = [
         const drawn = lab.randomPeer();
         if (lab.ids.length - down.size < 3 && down.has(drawn)) start(drawn);
       }
-      lab.step("start all again");
+      lab.step("restart all");
       for (const id of down) start(id);
       await Promise.all(starts);
       await lab.cluster.one(lab.number(), 5, { retry: true });
@@ -133,7 +133,7 @@ export const persistence: readonly Scenario[] = [
       await lab.cluster.one(command(), 1, { retry: true });
       let connected = lab.ids.length;
       for (let round = 1; round <= 1_000; round++) {
-        lab.step(`round ${round} of 1000: cut off whoever has taken a command, every other time`);
+        lab.step(`round ${round} of 1000: cut off the peer that accepted a command, every other time`);
         if (round === 201) await lab.network({ unreliable: true, longReordering: true });
         const took = await lab.beginEverywhere(command);
         const leader = took.findLast(({ id }) => lab.cluster.connected.has(id))?.id;
@@ -155,7 +155,7 @@ export const persistence: readonly Scenario[] = [
   },
 ];
 
-/** Sleeps: mostly too briefly for a commit on a slow network, now and then long enough for an election. */
+/** Sleeps: usually too briefly for a commit on a slow network, occasionally long enough for an election. */
 async function shortSleep(lab: Lab): Promise<void> {
   await lab.sleep(lab.happens(0.1) ? lab.below(ELECTION_MS / 2) : lab.below(13));
 }

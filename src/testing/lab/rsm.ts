@@ -14,14 +14,14 @@ const MAX_INCREMENT_MS = 10_000;
 /** How long one attempt may take. */
 const MAX_ATTEMPT_MS = 2_000;
 const NO_LEADER_PAUSE_MS = 50;
-/** How long calls may take to settle after the last peer has ended. */
+/** How long calls may take to settle after the last peer has terminated. */
 const MAX_SHUTDOWN_MS = 11_000;
-/** How long the peers may take to reach a value. The lab looks 30 times, after longer and longer pauses. */
+/** How long the peers may take to reach a value. The lab polls 30 times, with backoff. */
 const MAX_VALUE_MS = 30_000;
 
 /** How many entries are applied between two snapshots. */
 const SNAPSHOT_EVERY = 10;
-/** The most that a log may have: twice the size at which the lab takes a snapshot. */
+/** The maximum size of a log: twice the size at which the lab takes a snapshot. */
 const MAX_LOG_BYTES = 2 * 1_000;
 
 function scenario(name: string, title: string, run: Scenario["run"]): Scenario {
@@ -46,12 +46,12 @@ export const rsm: readonly Scenario[] = [
   scenario("RsmLeaderFailure4A", "the leader fails", async (lab) => {
     const counter = new Counter(lab);
     await counter.countTo(1);
-    lab.step("cut off the leader: the others count on");
+    lab.step("cut off the leader: the others keep counting");
     const leader = await lab.leader();
     await lab.disconnect(leader);
     await counter.increment();
     await counter.expectAt(2);
-    lab.step("it comes back, and has the same");
+    lab.step("it reconnects and catches up");
     await lab.connect(leader);
     await counter.expectAt(3);
   }),
@@ -80,25 +80,25 @@ export const rsm: readonly Scenario[] = [
 ];
 
 /**
- * Commands that are submitted to a minority wait. When the partition heals, entries of the majority replace them, and
- * the client is told that they were not applied.
+ * Commands submitted to a minority wait. When the partition heals, the majority's entries replace them, and the client
+ * learns that they were not applied.
  */
 async function leaderPartition(lab: Lab): Promise<void> {
   const counter = new Counter(lab);
   await counter.countTo(1);
   const submitted = await submitToIsolatedLeader(lab, counter);
-  lab.step("the majority goes on, the minority does not");
+  lab.step("the majority makes progress, the minority does not");
   const [early] = await Promise.all([expectNoneSettled(lab, submitted), counter.increment()]);
   expect(
     early === 0,
-    () => `In a minority ${early} of ${SUBMITTED_COUNT} commands came to something within ${ELECTION_MS} ms.`,
+    () => `In a minority ${early} of ${SUBMITTED_COUNT} commands settled within ${ELECTION_MS} ms.`,
   );
   await counter.expectAt(2);
   lab.step("the partition heals");
   await lab.connect(...lab.ids);
   const ends = await expectAllSettled(submitted, ELECTION_MS);
   const wrong = ends.find((end) => end !== "not applied");
-  expect(wrong === undefined, () => `A command that gave way to others was said to be ${wrong}.`);
+  expect(wrong === undefined, () => `A command that was overwritten was reported as ${wrong}.`);
   await counter.expectAt(3);
   await lab.expectNowhere("decrement" satisfies CounterCommand);
 }
@@ -113,8 +113,8 @@ async function restartSubmit(lab: Lab): Promise<void> {
   await crashAll(lab);
   const ends = await expectAllSettled(submitted, MAX_SHUTDOWN_MS);
   const wrong = ends.find((end) => end !== "unknown");
-  expect(wrong === undefined, () => `A command whose leader died was said to be ${wrong}.`);
-  lab.step("start all again: their commands may be in a log, and count once at most");
+  expect(wrong === undefined, () => `A command whose leader died was reported as ${wrong}.`);
+  lab.step("restart all: the commands may be in a log, and count once at most");
   counter.mayFall(ends.length);
   await lab.restart(...lab.ids);
   await counter.increment();
@@ -127,7 +127,7 @@ async function snapshot(lab: Lab): Promise<void> {
   await counter.expectAt(3);
   const statuses = await Promise.all(lab.cluster.peers.map((peer) => peer.status()));
   for (const { id, logBytes } of statuses) {
-    expect(logBytes <= MAX_LOG_BYTES, () => `A log may have ${MAX_LOG_BYTES} bytes, and ${id}'s has ${logBytes}.`);
+    expect(logBytes <= MAX_LOG_BYTES, () => `A log may have ${MAX_LOG_BYTES} bytes, but ${id}'s has ${logBytes}.`);
   }
   await restartAll(lab);
   await counter.increment();
@@ -142,24 +142,24 @@ async function crashAll(lab: Lab): Promise<void> {
 async function restartAll(lab: Lab): Promise<void> {
   await crashAll(lab);
   await lab.sleep(ELECTION_MS);
-  lab.step("start all again");
+  lab.step("restart all");
   await lab.restart(...lab.ids);
 }
 
-/** What the client is told of a command. */
+/** The outcome of a command, as the client sees it. */
 type End = "applied" | "not applied" | "unknown";
 
 /** Commands that were submitted at once. */
 interface Submitted {
-  /** The ends of those that have settled. */
+  /** The outcomes of those that have settled. */
   readonly ends: readonly End[];
   /** Resolves when all have settled. */
   readonly all: Promise<unknown>;
 }
 
 /**
- * Submits many decrements to a leader that is cut off. If the leader has lost its role just before, it takes none of
- * them. Then the next leader is tried.
+ * Submits many decrements to a leader that is cut off. If it has just stepped down, it accepts none of them, and the
+ * next leader is tried.
  */
 async function submitToIsolatedLeader(lab: Lab, counter: Counter): Promise<Submitted> {
   for (let tries = 1; tries <= MAX_TRIES; tries++) {
@@ -177,13 +177,13 @@ async function submitToIsolatedLeader(lab: Lab, counter: Counter): Promise<Submi
     all.catch(() => {});
     while (inLog < SUBMITTED_COUNT && ends.length < SUBMITTED_COUNT) await lab.sleep(10);
     if (inLog === SUBMITTED_COUNT) return { ends, all };
-    expect(inLog === 0, () => `${leader} took ${inLog} of ${SUBMITTED_COUNT} commands that came together.`);
+    expect(inLog === 0, () => `${leader} accepted ${inLog} of ${SUBMITTED_COUNT} commands of one batch.`);
     await lab.connect(leader);
   }
-  throw new LabError(`In each of ${MAX_TRIES} tries the leader was another by the time that it was cut off.`);
+  throw new LabError(`In each of ${MAX_TRIES} tries the leader had changed by the time it was cut off.`);
 }
 
-/** Waits for the time of an election. @returns how many commands have settled by then. */
+/** Waits for the duration of an election. @returns how many commands have settled by then. */
 async function expectNoneSettled(lab: Lab, { ends }: Submitted): Promise<number> {
   await lab.sleep(ELECTION_MS);
   return ends.length;
@@ -198,7 +198,7 @@ async function expectAllSettled({ ends, all }: Submitted, limitMs: number): Prom
   clearTimeout(timer);
   expect(
     ends.length === SUBMITTED_COUNT,
-    () => `After ${limitMs} ms ${SUBMITTED_COUNT - ends.length} of ${SUBMITTED_COUNT} commands have come to no end.`,
+    () => `After ${limitMs} ms ${SUBMITTED_COUNT - ends.length} of ${SUBMITTED_COUNT} commands have not settled.`,
   );
   return ends;
 }
@@ -216,7 +216,7 @@ class Counter {
     this.#lab = lab;
   }
 
-  /** Notes that the outcome of `count` decrements is unknown. */
+  /** Records that the outcome of `count` decrements is unknown. */
   mayFall(count: number): void {
     this.#mayFall += count;
   }
@@ -242,7 +242,7 @@ class Counter {
     const isFit = (value: number, at: number) => low <= value && value <= high && value !== results[at - 1];
     expect(
       results.every(isFit),
-      () => `${count} increments, from ${this.#value} on, have come to ${results}; each from ${low} to ${high}, once.`,
+      () => `${count} increments from ${this.#value} returned ${results}; expected distinct values from ${low} to ${high}.`,
     );
     this.#value = results.at(-1) ?? this.#value;
   }
@@ -256,7 +256,7 @@ class Counter {
       if (values.filter((value) => value === this.#value).length >= count) return;
       expect(
         performance.now() < limit,
-        () => `${count} peers were to count ${this.#value}, and they count ${values.join(", ")}.`,
+        () => `${count} peers should have the value ${this.#value}, but the values are ${values.join(", ")}.`,
       );
       await this.#lab.sleep(pause);
     }
@@ -279,7 +279,7 @@ class Counter {
     }
   }
 
-  /** Submits an increment to one connected peer after the other, until one applies it. */
+  /** Submits an increment to the connected peers in turn, until one applies it. */
   async #incrementSomewhere(): Promise<number> {
     const { cluster } = this.#lab;
     const limit = performance.now() + MAX_INCREMENT_MS;

@@ -6,7 +6,7 @@ import { LabError } from "../lab-error.ts";
 import { Lab } from "./lab.ts";
 import type { LabColumns, Scenario } from "./scenario.ts";
 
-/** The most time that a scenario may take, as in the lab, in seconds. */
+/** The time limit of a scenario, as in the lab, in seconds. */
 const MAX_SECONDS = 120;
 
 const EXTENSION = import.meta.url.endsWith(".ts") ? "ts" : "js";
@@ -19,23 +19,23 @@ const MACHINES = {
 
 /** Options of {@link runScenario}. */
 export interface RunOptions {
-  /** Decides what the scenario and its cluster draw. It does not decide the order in which threads run. */
+  /** Determines the random choices of the scenario and its cluster, but not the order in which threads run. */
   readonly seed: number;
   /**
    * Called with the cluster before the scenario begins. The cluster then traces all steps. The returned promise is
    * awaited when the cluster has stopped.
    */
   readonly observe?: ((cluster: Cluster) => Promise<void>) | undefined;
-  /** Ends the scenario early. */
+  /** Aborts the scenario. */
   readonly signal?: AbortSignal | undefined;
 }
 
 /**
- * Runs a scenario on a cluster of its own. Timeouts are as the lab advises. Every vote and entry is on disk before it
- * counts.
+ * Runs a scenario on a fresh cluster, with the timeouts that the lab recommends. Every vote and entry is on disk before
+ * it counts.
  * @throws LabError if the scenario fails. The message has the step and the seed.
  * @throws RaftError if the cluster does not start.
- * @throws the signal's reason if the scenario was ended early.
+ * @throws the signal's reason if the scenario was aborted.
  */
 export async function runScenario(scenario: Scenario, { seed, observe, signal }: RunOptions): Promise<LabColumns> {
   const cluster = await spawnCluster({
@@ -90,7 +90,7 @@ async function withinLimit(run: Promise<void>, signal: AbortSignal | undefined):
   let timer: NodeJS.Timeout | undefined;
   let abort = () => {};
   const limit = new Promise<never>((_resolve, reject) => {
-    timer = setTimeout(() => reject(new LabError(`It did not end within ${MAX_SECONDS} s.`)), MAX_SECONDS * 1_000);
+    timer = setTimeout(() => reject(new LabError(`The scenario did not finish within ${MAX_SECONDS} s.`)), MAX_SECONDS * 1_000);
     abort = () => reject(signal?.reason);
     if (signal?.aborted) abort();
   });
@@ -103,15 +103,15 @@ async function withinLimit(run: Promise<void>, signal: AbortSignal | undefined):
   }
 }
 
-/** The state of each peer, one a line, to help to explain a failure. */
+/** The state of each peer, one per line, to help explain a failure. */
 async function describe(cluster: Cluster): Promise<string> {
   const lines = cluster.peers.map(async (peer) => {
     const status = await peer.status();
     const { id, state, role, currentTerm, leader, commitIndex, lastApplied, incarnation } = status;
     const { firstIndex, lastIndex, snapshotIndex } = status;
     const reach = cluster.connected.has(id) ? "connected" : "cut off";
-    const log = `log ${firstIndex}..${lastIndex} behind the snapshot of ${snapshotIndex}, commit ${commitIndex}, applied ${lastApplied}`;
-    return `  ${id}: ${state}, ${reach}, ${role} in term ${currentTerm} under ${leader ?? "nobody"}, ${log}, life ${incarnation}`;
+    const log = `log ${firstIndex}..${lastIndex} after the snapshot at ${snapshotIndex}, commit ${commitIndex}, applied ${lastApplied}`;
+    return `  ${id}: ${state}, ${reach}, ${role} in term ${currentTerm}, leader ${leader ?? "unknown"}, ${log}, incarnation ${incarnation}`;
   });
   return (await Promise.all(lines)).join("\n");
 }

@@ -1,7 +1,7 @@
 import type { Totals } from "../lab-helpers.ts";
 import type { Lab } from "./lab.ts";
 
-/** What a scenario has used, in the columns that the lab's tester prints. */
+/** A scenario's resource usage, in the columns that the lab's tester prints. */
 export interface LabColumns extends Totals {
   readonly seconds: number;
 }
@@ -21,8 +21,8 @@ export interface Scenario {
   /** How many entries a peer applies between two snapshots. Default 0: it takes none. */
   readonly snapshotEvery?: number;
   /**
-   * What the course's own solution has used, as printed in the handout of 2023; for part 4 in that of 2022, which has
-   * no bytes. Undefined if the handout has no figures.
+   * The figures of the course's own solution, from the 2023 handout; for part 4 from the 2022 handout, which has no
+   * bytes. Undefined if the handout has no figures.
    */
   readonly mit: Partial<LabColumns> | undefined;
   /** @throws LabError if the scenario fails. */

@@ -7,7 +7,7 @@ import type { Scenario } from "./scenario.ts";
 /** How many entries are applied between two snapshots: the lab's SnapShotInterval. */
 const SNAPSHOT_EVERY = 10;
 
-/** The most that a log may have. It has to be smaller than the lab's MAXLOGSIZE of 2,000 bytes. */
+/** The maximum size of a log. It must be below the lab's MAXLOGSIZE of 2,000 bytes. */
 const MAX_LOG_BYTES = 1_999;
 
 const ITERATIONS = 30;
@@ -80,10 +80,10 @@ export const snapshots: readonly Scenario[] = [
         lab.step(`round ${round} of 5: a few commands`);
         await commit(lab, aFew(lab));
         const before = await lab.cluster.one(lab.number(), 3, retry);
-        lab.step(`round ${round} of 5: crash all, start all again`);
+        lab.step(`round ${round} of 5: crash and restart all`);
         await crashAndRestartAll(lab);
         const after = await lab.cluster.one(lab.number(), 3, retry);
-        expect(after > before, () => `A command came to stand at ${after}, and one before the crash at ${before}.`);
+        expect(after > before, () => `A command got index ${after}, but one before the crash had ${before}.`);
       }
       await expectSameState(lab);
     },
@@ -100,7 +100,7 @@ export const snapshots: readonly Scenario[] = [
       lab.step("enough commands for a snapshot");
       await commit(lab, 1 + SNAPSHOT_EVERY + 1);
       for (const time of ["once", "twice"]) {
-        lab.step(`crash all, start all again, ${time}, with one command that is written beside the snapshot`);
+        lab.step(`crash and restart all, ${time}, with one command that is written beside the snapshot`);
         await crashAndRestartAll(lab);
         await lab.cluster.one(lab.number(), 3, retry);
       }
@@ -110,7 +110,7 @@ export const snapshots: readonly Scenario[] = [
 ];
 
 /**
- * Again and again, a victim misses entries that the others then compact. It is a follower, or now and then the leader.
+ * A victim repeatedly misses entries that the others then compact. It is usually a follower, and sometimes the leader.
  */
 async function manySnapshots(lab: Lab, trouble: "cut off" | "crash" | undefined): Promise<void> {
   await lab.cluster.one(lab.number(), 3, retry);
@@ -118,7 +118,7 @@ async function manySnapshots(lab: Lab, trouble: "cut off" | "crash" | undefined)
   for (let round = 0; round < ITERATIONS; round++) {
     const follower = lab.after(leader, 1);
     const [victim, sender] = round % 3 === 1 ? [leader, follower] : [follower, leader];
-    lab.step(`round ${round + 1} of ${ITERATIONS}: ${trouble ?? "spare"} ${victim}, and hand commands to ${sender}`);
+    lab.step(`round ${round + 1} of ${ITERATIONS}: ${trouble ?? "spare"} ${victim}, and propose commands to ${sender}`);
     if (trouble === "cut off") await lab.disconnect(victim);
     if (trouble === "crash") await lab.cluster.crash(victim);
     if (trouble !== undefined) await lab.cluster.one(lab.number(), 2, retry);
@@ -140,7 +140,7 @@ function aFew(lab: Lab): number {
   return SNAPSHOT_EVERY / 2 + lab.below(SNAPSHOT_EVERY);
 }
 
-/** Hands in commands, one after the other. All peers must apply each of them. */
+/** Proposes commands in sequence. All peers must apply each of them. */
 async function commit(lab: Lab, count: number): Promise<void> {
   for (let i = 0; i < count; i++) await lab.cluster.one(lab.number(), 3, retry);
 }
@@ -158,7 +158,7 @@ async function expectSameState(lab: Lab): Promise<void> {
   lab.step("compare the states of all peers with the log");
   for (const peer of lab.cluster.peers) {
     const state = await peer.query<readonly Applied[]>(undefined, { consistency: "local" });
-    // The news that an entry was applied arrive shortly after the state shows it.
+    // The `applied` event arrives shortly after the state shows the entry.
     for (const [index] of state) await lab.cluster.wait(index, 1);
     const log: Applied[] = [];
     for (let index = 1; index <= (state.at(-1)?.[0] ?? 0); index++) {
@@ -169,8 +169,8 @@ async function expectSameState(lab: Lab): Promise<void> {
     expect(
       differing === -1 && state.length === log.length,
       () =>
-        `${peer.id} was to have ${log.length} commands and has ${state.length}; the first that differs was to be ` +
-        `${inspectShort(log[differing])}, and is ${inspectShort(state[differing])}.`,
+        `${peer.id} should have ${log.length} commands and has ${state.length}; the first that differs should be ` +
+        `${inspectShort(log[differing])}, but is ${inspectShort(state[differing])}.`,
     );
   }
 }

@@ -10,35 +10,35 @@ import type { Task } from "./worker.ts";
 
 /** Options of {@link checkLinearizable}. */
 export interface CheckOptions {
-  /** The check ends after this many milliseconds, and leaves the rest undecided. Default: no limit. */
+  /** The time limit, in milliseconds. Partitions that are not decided by then are undecided. Default: no limit. */
   readonly timeoutMs?: number;
   /**
-   * The most steps of the model to try for one partition. Unlike `timeoutMs`, it leads to the same verdict on every
+   * The maximum number of model steps to try per partition. Unlike `timeoutMs`, it gives the same verdict on every
    * machine. Default: no limit.
    */
   readonly maxSteps?: number;
   /**
-   * How many threads to start for the check. With 0 the calling thread does all the work. Default: the calling thread
-   * works alone for a second, which decides most histories; then one thread for each core decides the rest. A model of
-   * your own always runs in the calling thread, which lets other work run every 10 ms.
+   * How many threads to start for the check. With 0, the calling thread does all the work. Default: the calling thread
+   * works alone for a second, which decides most histories; then one thread per core decides the rest. A custom model
+   * always runs in the calling thread, and yields to the event loop every 10 ms.
    */
   readonly threads?: number;
-  /** Ends the check. The promise then rejects with the signal's reason. */
+  /** Aborts the check. The promise then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
 }
 
-/** A partition whose history is illegal: no order of its operations explains all answers. */
+/** A partition whose history is not linearizable: no order of its operations explains all results. */
 export interface Violation<Input = unknown, Output = unknown> {
   /** The name of the partition. Undefined if the model has no partitions. */
   readonly partition: string | undefined;
   /**
-   * The operations of the shortest prefix of the partition's history that is already illegal. The prefix ends when
-   * `culprit` returns, and has all operations that were called by then.
+   * The shortest prefix of the partition's history that is already illegal. It ends when `culprit` returns, and
+   * contains all operations called by then.
    */
   readonly prefix: readonly Operation<Input, Output>[];
-  /** How many operations of the prefix were answered by its end. The others may have taken effect or not. */
+  /** How many operations of the prefix had returned by its end. The others may or may not have taken effect. */
   readonly completed: number;
-  /** The operation of the prefix that returns last. Without its answer the prefix is legal. */
+  /** The operation of the prefix that returns last. Without its result, the prefix is legal. */
   readonly culprit: Operation<Input, Output>;
   /** The longest legal order of operations that the search found in the prefix. */
   readonly order: readonly Operation<Input, Output>[];
@@ -74,24 +74,24 @@ interface Partition<Input, Output> {
   readonly operations: Operation<Input, Output>[];
 }
 
-/** How long the calling thread works before it starts others. Starting them is not worth it for less. */
+/** How long the calling thread works alone. Shorter checks do not repay the cost of starting threads. */
 const ALONE_MS = 1_000;
-/** Into how many tasks the work of a thread is divided. Threads that are done early take over those of slower ones. */
+/** The number of tasks per thread, so that threads that finish early can take over work from slower ones. */
 const TASKS_PER_THREAD = 8;
-/** How long the check keeps the calling thread busy before it lets other work run. */
-const TURN_MS = 10;
+/** How long the check blocks the calling thread before it yields to the event loop. */
+const SLICE_MS = 10;
 
 /**
- * Decides whether a history is linearizable (Herlihy & Wing, 1990): whether each operation can have taken effect at one
- * moment between its call and its return, so that `model` gives the same answers in this order. An operation of unknown
- * outcome may have taken effect at any moment after its call, or never. A failed operation never did.
+ * Decides whether a history is linearizable (Herlihy & Wing, 1990): whether each operation can be assigned one instant
+ * between its call and its return, such that `model` gives the same results in that order. An operation of unknown
+ * outcome may have taken effect at any time after its call, or never. A failed operation never took effect.
  *
  * The search is that of Wing & Gong with Lowe's memoisation, one partition at a time. It can take exponential time, so
- * set a limit if anything waits for the verdict. "Undecided" in docs/guides/checking.md says what makes a history easier to
- * decide.
+ * set a limit if anything waits for the verdict. "Undecided" in docs/guides/checking.md says what makes a history
+ * easier to decide.
  *
- * @throws RaftError `ERR_INVALID_HISTORY` if an operation makes no sense, `ERR_INVALID_OPTION` for a bad option; and
- * what the model throws.
+ * @throws RaftError `ERR_INVALID_HISTORY` for a malformed operation, `ERR_INVALID_OPTION` for an invalid option; and
+ * whatever the model throws.
  */
 export async function checkLinearizable<State, Input, Output>(
   history: Iterable<Operation<Input, Output>>,
@@ -178,7 +178,7 @@ async function checkHere<Input, Output>(
     let turn = checking.next();
     while (turn.done !== true) {
       if (now() >= until) return results;
-      if (now() - turnBegan > TURN_MS) {
+      if (now() - turnBegan > SLICE_MS) {
         await nextTurn();
         signal?.throwIfAborted();
         turnBegan = now();

@@ -63,7 +63,7 @@ export function compile<Input, Output>(
   const definite = steps.filter(({ at }) => isDefinite(at));
   const optional = steps.filter(({ at }) => !isDefinite(at));
   const states = new States((state) => narrow.stateKey?.(state) ?? valueKey(state));
-  // The results of `next`: the search often asks for the same one again.
+  // Caches `next`: the search often repeats a transition.
   const transitions = new Map<number, number>();
   return {
     definite,
@@ -87,7 +87,7 @@ function keyOf(at: number, input: unknown, output: unknown): string {
   try {
     return `${valueKey(input)} ${output === UNKNOWN ? "?" : valueKey(output)}`;
   } catch {
-    // Other values than plain data cannot be compared, so this operation gets a kind of its own.
+    // Only plain data can be compared, so this operation gets a unique kind.
     return `#${at}`;
   }
 }

@@ -4,7 +4,8 @@ import type { Violation } from "./check.ts";
 import { type Model, UNKNOWN } from "./model.ts";
 
 /**
- * The most operations of a list in an explanation. Of an order it has the last ones, since earlier ones seldom help.
+ * The maximum number of operations listed in an explanation. An order shows its last ones, since earlier ones rarely
+ * help.
  */
 const MAX_LISTED = 8;
 
@@ -19,7 +20,7 @@ export function describeOperation<Input, Output>(
   return isAnswered ? `${inspectShort(input)} → ${inspectShort(output)}` : inspectShort(input);
 }
 
-/** Explains in a few lines why a partition's history is illegal. */
+/** Explains in a few lines of text why a partition's history is not linearizable. */
 export function explain<State, Input, Output>(
   violation: Violation<Input, Output>,
   model: Model<State, Input, Output>,
@@ -33,15 +34,15 @@ export function explain<State, Input, Output>(
   const end = culprit.return ?? culprit.call;
   return [
     `${partition === undefined ? "" : `${partition}: `}no order explains the first ${completed} answers` +
-      `${isShortest ? "" : " (fewer may do)"}. Without the last of them all is well:`,
+      `${isShortest ? "" : " (fewer may suffice)"}. The history is legal without the last of them:`,
     describeLine(culprit),
     listed.length === 0
-      ? `No operation is possible at first, in the state ${state}.`
+      ? `No operation is possible in the initial state ${state}.`
       : `The longest order that was found ends with${listed.length < order.length ? ` (${order.length - listed.length} before)` : ""}`,
     ...listed.map(describeLine),
     ...(listed.length === 0
       ? []
-      : [`and leaves the state ${state}.${open.length === 0 ? "" : " Nothing was found that fits in"}`]),
+      : [`and leaves the state ${state}.${open.length === 0 ? "" : " No place was found for"}`]),
     ...open.slice(0, MAX_LISTED).map(describeLine),
     ...(open.length > MAX_LISTED ? [`  and ${open.length - MAX_LISTED} more`] : []),
     "",

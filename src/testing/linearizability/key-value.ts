@@ -11,8 +11,8 @@ export type KeyValueInput = KeyValueWrite | { readonly op: "entry"; readonly key
  * The output of an operation on a key:
  * - `get`: the value; null or undefined if the key is absent.
  * - `entry`: an object with `value` and `version`; null or undefined if the key is absent.
- * - `cas`: an object that says whether it `swapped`. If it did not, it may have the `value` that was there instead.
- * - `set`: an object that says whether it was `ok`. It may have the `version` that the key has then.
+ * - `cas`: an object with the boolean `swapped`. If that is false, it may also have the `value` that was found instead.
+ * - `set`: an object with the boolean `ok`, and optionally the key's `version` afterwards.
  * - `put`, `append`, `delete`: the model ignores the output.
  */
 export type KeyValueOutput = unknown;
@@ -30,11 +30,11 @@ interface Cell {
 const ABSENT: Cell = { version: 0, value: null };
 
 /**
- * The key-value map that ships with flotilla. Each key is a partition. Null stands for an absent key, as in JSON, so no
+ * The model of flotilla's built-in key-value map. Each key is a partition. Null means an absent key, as in JSON, so no
  * value is null.
  *
- * As in the map, an `append` to an absent key creates it, and an `append` to anything but a string fails. A `set` with
- * another version than that of the key changes nothing. A key that was deleted begins again at version 1.
+ * As in the map, an `append` to an absent key creates it, and an `append` to anything but a string fails. A `set` whose
+ * version differs from the key's changes nothing. A deleted key restarts at version 1.
  */
 export const keyValueModel: Model<Cell, KeyValueInput, KeyValueOutput> = {
   name: "key-value",
@@ -103,7 +103,7 @@ function written(value: unknown): unknown {
 
 /**
  * The state of a key after an operation; undefined if the operation cannot have had this output.
- * @param cap the highest version that is told apart: it stands for all higher ones too.
+ * @param cap the highest version that is distinguished: it also stands for all higher ones.
  */
 function stepCell(cell: Cell, input: KeyValueInput, output: OrUnknown<KeyValueOutput>, cap: number): Cell | undefined {
   const { value, version } = cell;
@@ -141,7 +141,7 @@ function stepCell(cell: Cell, input: KeyValueInput, output: OrUnknown<KeyValueOu
       return swaps || instead === undefined || isSame(value, instead) ? next : undefined;
     }
     default:
-      throw new RaftError("ERR_INVALID_HISTORY", `the model key-value knows no operation ${inspectShort(input)}`);
+      throw new RaftError("ERR_INVALID_HISTORY", `the model key-value has no operation ${inspectShort(input)}`);
   }
 }
 
@@ -157,15 +157,15 @@ class Unseen {
 }
 
 /**
- * Merges states that the operations of a partition cannot tell apart, so that the search has fewer to try.
+ * Merges states that the operations of a partition cannot distinguish, so that the search has fewer to try.
  *
- * A string only grows at its end, or is replaced. So if no string that the history reads or expects begins with a key's
- * value, it does not matter which value that is: the same operations will succeed and fail. All such values are one
- * state. Of the many orders in which appends of unknown outcome may have run, the search then tries only those that
+ * A string only grows at its end, or is replaced. So if a key's value is not a prefix of any string that the history
+ * reads or expects, the exact value does not matter: the same operations will succeed and fail. All such values form
+ * one state. Of the many orders in which appends of unknown outcome may have run, the search then tries only those that
  * can explain what was read.
  *
  * A version only grows until the key is deleted. So all versions above the highest that the history reads or expects
- * are one. If the history mentions no version, all versions are one.
+ * are equivalent. If the history mentions no version, all versions are.
  */
 function narrowKeyValue(operations: readonly Operation[]): NarrowModel<KeyValueInput, KeyValueOutput> {
   const { texts, others, highestVersion, needsUnseen } = survey(operations);
@@ -312,7 +312,7 @@ function describeKeyValue(input: KeyValueInput, output: OrUnknown<KeyValueOutput
       if (output === UNKNOWN) return text;
       if (isSwapped(output)) return `${text} → done`;
       const instead = seenInstead(output as object);
-      return `${text} → not done${instead === undefined ? "" : `, there is ${show(instead)}`}`;
+      return `${text} → not done${instead === undefined ? "" : `, found ${show(instead)}`}`;
     }
     default:
       return `${op} ${key}`;

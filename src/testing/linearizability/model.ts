@@ -11,8 +11,8 @@ export interface ModelOperation<Input, Output> {
 }
 
 /**
- * What an object does when its operations run one after the other. `checkLinearizable` compares a history with it.
- * States are immutable, and never `undefined`.
+ * The sequential specification of an object, against which `checkLinearizable` checks a history. States are immutable,
+ * and never `undefined`.
  */
 export interface Model<State, Input, Output> {
   readonly name: string;
@@ -23,17 +23,21 @@ export interface Model<State, Input, Output> {
    * {@link UNKNOWN} any output is possible. Must be a pure function: the search calls it many times, in any order.
    */
   step(state: State, input: Input, output: OrUnknown<Output>): State | undefined;
-  /** The part of the object that an operation touches. Parts never affect each other. Default: there is only one. */
+  /**
+   * The partition of the object that an operation touches. Partitions must be independent. Default: a single partition.
+   */
   partition?(input: Input): string;
-  /** A text that equal states share, and no others. The default supports plain data; other states need their own. */
+  /**
+   * A string that is equal exactly for equal states. The default supports plain data; other states need this method.
+   */
   stateKey?(state: State): string;
   /**
    * An operation in a few words, for explanations and pictures. Default: its input and output as Node.js prints them.
    */
   describe?(input: Input, output: OrUnknown<Output>): string;
   /**
-   * A model for these operations of one partition, none of which failed. To save work it may merge states that none of
-   * them can tell apart. The verdict must be the same.
+   * Returns a model specialized to these operations of one partition, none of which failed. To save work, it may merge
+   * states that none of them can distinguish. The verdict must be the same. Default: the model itself.
    */
   narrow?(operations: readonly ModelOperation<Input, Output>[]): NarrowModel<Input, Output>;
 }
@@ -41,8 +45,8 @@ export interface Model<State, Input, Output> {
 /** A model that holds for certain operations only; see {@link Model.narrow}. */
 export interface NarrowModel<Input, Output> extends Model<unknown, Input, Output> {
   /**
-   * For operations of unknown outcome: a text that inputs share which change every state in the same way. Undefined if
-   * no other operation can notice the change; the search then leaves the operation out.
+   * For operations of unknown outcome: a string that is equal for inputs that change every state in the same way.
+   * Undefined if no other operation can observe the change; the search then omits the operation.
    */
   effectKey?(input: Input): string | undefined;
 }

@@ -9,11 +9,11 @@ import { type Link, Search } from "./search.ts";
 export interface Limits {
   /** A time on the clock of {@link now}. */
   readonly deadline: number;
-  /** The most steps of the model to try for one partition. */
+  /** The maximum number of model steps to try per partition. */
   readonly maxSteps: number;
 }
 
-/** Why a partition is undecided: its time, its steps or the memory for visited places were used up. */
+/** Why a partition is undecided: the search ran out of time, steps or memory. */
 export type Exhausted = "time" | "steps" | "memory";
 
 /** The shortest prefix of a partition's history that is already illegal. Operations are given by their positions. */
@@ -45,12 +45,12 @@ export function now(): number {
 }
 
 /** How many steps a search tries before it checks the limits and yields. */
-const STEPS_PER_TURN = 1_000;
-/** The most places that a search may remember. Each takes 100 to 200 bytes. */
+const STEPS_PER_SLICE = 1_000;
+/** The maximum number of places that a search may remember. Each takes 100 to 200 bytes. */
 const MAX_PLACES = 2_000_000;
 
 /**
- * Decides one partition. Yields every {@link STEPS_PER_TURN} steps, so that the caller can do other work or give up.
+ * Decides one partition. Yields every {@link STEPS_PER_SLICE} steps, so that the caller can do other work or cancel.
  * @param operations the operations of the partition, without failed ones.
  */
 export function* checkPartition<Input, Output>(
@@ -68,7 +68,7 @@ export function* checkPartition<Input, Output>(
     const search = new Search(problem);
     for (;;) {
       const before = search.tried;
-      const isLegal = search.advance(STEPS_PER_TURN);
+      const isLegal = search.advance(STEPS_PER_SLICE);
       steps += search.tried - before;
       if (isLegal !== undefined) {
         return { isLegal, order: isLegal ? [] : orderOf(search.longest).map((at) => among[at] ?? -1) };

@@ -18,10 +18,10 @@ const DRAWING_STYLE = `text{font:11px ui-monospace,monospace}svg{display:block;m
 .culprit{fill:#f9c9c4;stroke:#b3261e;stroke-width:2}.lane{stroke:#ddd}.end{stroke:#b3261e;stroke-dasharray:2 3}`;
 
 /**
- * Draws illegal partitions as one HTML page that needs no other files. Each client has a row, and each operation a bar.
- * Only operations around the culprit are drawn. The culprit, whose answer cannot be explained, is red; operations of
- * unknown outcome are yellow; those that had not returned yet are grey. The numbers are the longest legal order that
- * was found.
+ * Draws illegal partitions as a self-contained HTML page, with a row per client and a bar per operation. Only
+ * operations around the culprit are drawn. The culprit, whose result cannot be explained, is red; operations of unknown
+ * outcome are yellow; those that had not returned yet are grey. The numbers show the longest legal order that was
+ * found.
  */
 export function drawHistory<State, Input, Output>(
   violations: readonly Violation<Input, Output>[],
@@ -36,7 +36,7 @@ ${drawViolations(violations, model)}
 `;
 }
 
-/** The same drawing as a part of another page, in an element with this id, to which its styles are limited. */
+/** The same drawing for embedding in another page. Its styles are scoped to the element with this id. */
 export function drawHistoryIn<State, Input, Output>(
   id: string,
   violations: readonly Violation<Input, Output>[],
@@ -69,7 +69,7 @@ function section<Input, Output>(violation: Violation<Input, Output>, model: Mode
 
   const lanes = clients.map((client, at) => {
     const y = at * ROW_HEIGHT + ROW_HEIGHT;
-    return `<line class="channel" x1="${MARGIN}" x2="${WIDTH}" y1="${y}" y2="${y}"/><text x="4" y="${y - 10}">client ${escaped(client)}</text>`;
+    return `<line class="row" x1="${MARGIN}" x2="${WIDTH}" y1="${y}" y2="${y}"/><text x="4" y="${y - 10}">client ${escaped(client)}</text>`;
   });
   const bars = shown.map((operation) => {
     const from = x(operation.call);

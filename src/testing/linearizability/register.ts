@@ -9,10 +9,10 @@ export type RegisterInput =
   /** Writes `value` if the register holds `expected`. */
   | { readonly op: "cas"; readonly expected: unknown; readonly value: unknown };
 
-/** The output of an operation on a register: of a `read` the value, of a `cas` `{ swapped: boolean }`. */
+/** The output of an operation on a register: the value for a `read`, and `{ swapped: boolean }` for a `cas`. */
 export type RegisterOutput = unknown;
 
-/** A register that is null at first. Values are plain data. Null cannot be written. */
+/** The model of a register that is initially null. Values are plain data. Null cannot be written. */
 export const registerModel: Model<unknown, RegisterInput, RegisterOutput> = {
   ...asRegister(keyValueModel),
   narrow: (operations) => {
@@ -25,7 +25,7 @@ export const registerModel: Model<unknown, RegisterInput, RegisterOutput> = {
   },
 };
 
-/** Makes the model of a register from that of the key-value map: the register is one key. */
+/** Derives the register model from the key-value model, by treating the register as one key. */
 function asRegister(
   model: Model<unknown, KeyValueInput, unknown>,
 ): Pick<Model<unknown, RegisterInput, RegisterOutput>, "name" | "init" | "step" | "stateKey" | "describe"> {

@@ -37,7 +37,7 @@ interface Frame {
 }
 
 /**
- * Looks for an order of the steps that the model allows. This is the depth-first search of Wing & Gong ("Testing and
+ * Searches for an order of the steps that the model allows. This is the depth-first search of Wing & Gong ("Testing and
  * Verifying Concurrent Objects", 1993) with the memoisation of Lowe ("Testing for linearizability", 2017).
  *
  * The search takes optional steps only where no definite step is possible without them, and as few as possible. After

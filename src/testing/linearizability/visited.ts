@@ -25,19 +25,19 @@ function contains(set: StepSet, part: StepSet): boolean {
  * The places that a search has visited (Lowe's memoisation). A place is the set of definite steps that are done, with
  * the state after them. Its price is the set of optional steps that were used to get there.
  *
- * A search that comes to a place again, having used the same optional steps or more, need not go on from there: the
- * earlier visit could still use any step that this one can.
+ * A search that revisits a place with the same optional steps, or a superset, can be pruned: the earlier visit could
+ * still use any step that this one can.
  */
 export class Visited {
   readonly #prices = new Map<string, StepSet[]>();
   #size = 0;
 
-  /** How many visits are remembered. A place counts once for each price that no other price is part of. */
+  /** How many visits are remembered. A place counts once for each of its minimal prices. */
   get size(): number {
     return this.#size;
   }
 
-  /** Remembers a visit. @returns false if the place was visited before at the same price or at a part of it. */
+  /** Remembers a visit. @returns false if the place was visited before at the same price or a subset of it. */
   add(place: string, price: StepSet): boolean {
     const known = this.#prices.get(place);
     if (known === undefined) {

@@ -11,10 +11,13 @@ import { type Place, Wire } from "./wire.ts";
 export interface Rejection {
   readonly peer: string;
   readonly incarnation: number;
-  /** The number of the step in this life, from 0. Undefined if the life as a whole, or its start, breaks the rule. */
+  /**
+   * The number of the step in this incarnation, from 0. Undefined if its start, or the incarnation as a whole, breaks
+   * the rule.
+   */
   readonly step: number | undefined;
   readonly rule: Rule;
-  /** The rule in a sentence, with its place in the paper, in raft.tla or in the dissertation. */
+  /** The rule in one sentence, with its source in the paper, raft.tla or the dissertation. */
   readonly section: string;
   /** What the peer did. */
   readonly reason: string;
@@ -27,15 +30,15 @@ export type Conformance =
 
 /**
  * Checks the records of a cluster against a reference implementation of Raft. The reference was written from Figure 2,
- * §5 to §8 and raft.tla, and shares no code with the algorithm that it checks. It demands:
- * - The specification, or a named refinement of it, permits every step of every peer.
- * - Every message that was received was sent.
- * - Each life of a peer begins with what the previous one has left on the disk.
- * - The properties of Figure 3 hold for the cluster as a whole.
+ * §5 to §8 and raft.tla, and shares no code with the algorithm that it checks. It requires that:
+ * - the specification, or a named refinement of it, permits every step of every peer;
+ * - every message that was received was sent;
+ * - each incarnation of a peer starts with what the previous one left on disk;
+ * - the properties of Figure 3 hold for the cluster as a whole.
  *
- * @param lives the records of all lives of all peers, in any order. Some may be left out; then the messages that others
- * received from them are believed. The cluster must have stopped: otherwise one record may have messages that another,
- * which was read earlier, does not have yet.
+ * @param records the records of all incarnations of all peers, in any order. Some may be omitted; the messages that
+ * others received from them are then trusted. The cluster must have stopped: otherwise one record may contain messages
+ * that are still missing from another, which was read earlier.
  */
 export function checkConformance(lives: readonly Life[]): Conformance {
   const checker = new ClusterChecker();
@@ -59,10 +62,10 @@ function incarnationOf({ options }: Start): number {
   return options.incarnation ?? 0;
 }
 
-/** The previous life of a peer. */
+/** The previous incarnation of a peer. */
 interface PreviousLife {
   readonly incarnation: number;
-  /** What it may have left on the disk: its last save may have been written or not. */
+  /** What it may have left on disk: its last save may or may not have been written. */
   readonly disks: readonly Durable[];
 }
 
@@ -73,7 +76,7 @@ class ClusterChecker {
   readonly #wire = new Wire();
   /** The places where the leader of each term was elected. */
   readonly #elections = new Map<number, Place>();
-  /** The messages that leave when the save under way is durable. Votes count from then on. */
+  /** The messages that are sent when the save in flight is durable. Votes count from then on. */
   #held: readonly Outgoing[] = [];
 
   check(lives: readonly Life[]): void {
@@ -91,8 +94,8 @@ class ClusterChecker {
   }
 
   /**
-   * @param before the previous life; undefined if it is not known.
-   * @returns this life, for the next one; undefined if the end of its record is missing.
+   * @param before the previous incarnation; undefined if it is not known.
+   * @returns this incarnation, for the next one; undefined if its record is truncated.
    */
   #checkLife({ start, steps, isCut }: Life, before: PreviousLife | undefined): PreviousLife | undefined {
     const peer = start.options.id;
@@ -117,7 +120,7 @@ class ClusterChecker {
     return isCut ? undefined : { incarnation, disks: leftBy(server) };
   }
 
-  /** Notes the messages and the votes of a step. */
+  /** Records the messages and the votes of a step. */
   #exchange(call: Call, threw: boolean): void {
     const { peer, incarnation } = this.place;
     if (call.kind === "step") this.#wire.receive(call.from, call.incarnation, call.message, this.place);
@@ -143,7 +146,7 @@ class ClusterChecker {
   }
 }
 
-/** What may be on the disk at the end of a life: the save under way may have been written or not. */
+/** What may be on disk at the end of an incarnation: the save in flight may or may not have been written. */
 function leftBy({ durable, saving }: Server): readonly Durable[] {
   if (saving === undefined) return [durable];
   const written = { ...durable, log: durable.log.copy() };
@@ -152,8 +155,9 @@ function leftBy({ durable, saving }: Server): readonly Durable[] {
 }
 
 /**
- * Restart(i): a life begins with the term, vote, log and snapshot that the previous one has left.
- * @returns the log that the previous life has left; undefined if there was none, or if records in between are missing.
+ * Restart(i): an incarnation starts with the term, vote, log and snapshot that the previous one left.
+ * @returns the log that the previous incarnation left; undefined if there was none, or if records in between are
+ * missing.
  */
 function inherit(start: Start, before: PreviousLife | undefined): PlainLog | undefined {
   const { stored } = start;
@@ -164,7 +168,7 @@ function inherit(start: Start, before: PreviousLife | undefined): PlainLog | und
     demand(
       used || isEmpty,
       "restart",
-      () => `its first life begins in term ${currentTerm} with a log up to ${lastIndex}`,
+      () => `its first incarnation starts in term ${currentTerm} with a log up to ${lastIndex}`,
     );
     return undefined;
   }
@@ -187,7 +191,7 @@ function inherit(start: Start, before: PreviousLife | undefined): PlainLog | und
     "restart",
     () =>
       `it begins with term ${currentTerm}, a vote for ${votedFor ?? "nobody"} and a log of ${firstIndex}..${lastIndex}; ` +
-      `its life before has left ${was.join(", or ")}`,
+      `its previous incarnation left ${was.join(", or ")}`,
   );
   return fits.log;
 }

@@ -3,7 +3,7 @@ import { demand } from "./rules.ts";
 import type { Durable, Server } from "./server.ts";
 import type { Save } from "./trace.ts";
 
-/** A save is handed out. Checks the parts that do not depend on its being durable. */
+/** A save is issued. Checks the parts that do not depend on its being durable. */
 export function beginSave(server: Server, save: Save): void {
   server.saving = save;
   for (const { number, data } of save.chunks) {
@@ -11,7 +11,7 @@ export function beginSave(server: Server, save: Save): void {
     demand(
       number === server.aside.length,
       "installSnapshot",
-      () => `chunk ${number} is set aside behind ${server.aside.length} others`,
+      () => `chunk ${number} is staged after ${server.aside.length} others`,
     );
     server.aside.push(data);
   }
@@ -19,13 +19,13 @@ export function beginSave(server: Server, save: Save): void {
   demand(
     save.resetTo === undefined || save.resetTo.index === save.snapshot?.index,
     "installSnapshot",
-    () => `the log is to begin behind ${save.resetTo?.index}, with the snapshot of ${save.snapshot?.index} in force`,
+    () => `the log is reset to start after ${save.resetTo?.index}, but the snapshot is at ${save.snapshot?.index}`,
   );
   const covered = (save.snapshot ?? server.durable.snapshot)?.index ?? 0;
   demand(
     save.compactTo === undefined || save.compactTo <= covered,
     "compaction",
-    () => `entries up to ${save.compactTo} are discarded, and the snapshot covers ${covered}`,
+    () => `entries up to ${save.compactTo} are discarded, but the snapshot covers ${covered}`,
   );
 }
 
@@ -36,13 +36,13 @@ function takeSnapshot(server: Server, { snapshot }: Save): void {
   demand(
     snapshot !== undefined && completed?.info.index === snapshot.index,
     "ownSnapshot",
-    () => `the snapshot of ${snapshot?.index} is saved, and that of ${completed?.info.index} is complete`,
+    () => `the snapshot of ${snapshot?.index} is saved, but the complete one is that of ${completed?.info.index}`,
   );
   demand(
     aside.length === snapshot.chunks && bytes === snapshot.bytes,
     "installSnapshot",
     () =>
-      `${snapshot.chunks} chunks of ${snapshot.bytes} bytes are in force, ${aside.length} of ${bytes} were set aside`,
+      `the snapshot has ${snapshot.chunks} chunks of ${snapshot.bytes} bytes, but ${aside.length} of ${bytes} were staged`,
   );
   aside.forEach(({ crc }, number) => {
     const received = completed.chunks?.get(number)?.crc ?? crc;
@@ -52,17 +52,17 @@ function takeSnapshot(server: Server, { snapshot }: Save): void {
   server.completed = undefined;
 }
 
-/** The save is durable. It must have had everything that had changed. */
+/** The save is durable. It must have contained every change. */
 export function endSave(server: Server): void {
   const { saving, log, durable } = server;
-  demand(saving !== undefined, "persistFirst", () => "a save is reported that was not handed out");
+  demand(saving !== undefined, "persistFirst", () => "a save is reported as durable, but none was issued");
   const from = Math.min(server.dirtyFrom, saving.truncateFrom ?? Number.POSITIVE_INFINITY);
   write(durable, saving);
   demandSaved(server, from);
   demand(
     durable.log.lastIndex === log.lastIndex,
     "wholeSave",
-    () => `the log on disk ends at ${durable.log.lastIndex}, and the log at ${log.lastIndex}`,
+    () => `the log on disk ends at ${durable.log.lastIndex}, but the log in memory at ${log.lastIndex}`,
   );
   server.dirtyFrom = Number.POSITIVE_INFINITY;
   server.saving = undefined;
@@ -74,7 +74,7 @@ export function demandSaved({ durable, currentTerm, votedFor, log, dirtyFrom }: 
     durable.currentTerm === currentTerm && durable.votedFor === votedFor,
     "wholeSave",
     () =>
-      `term ${durable.currentTerm} with a vote for ${durable.votedFor ?? "nobody"} is on disk, and it is in term ` +
+      `term ${durable.currentTerm} with a vote for ${durable.votedFor ?? "nobody"} is on disk, but it is in term ` +
       `${currentTerm} with a vote for ${votedFor ?? "nobody"}`,
   );
   for (let index = Math.max(from, log.baseIndex + 1); index <= log.lastIndex; index++) {
@@ -95,7 +95,7 @@ export function write(durable: Durable, { hardState, snapshot, resetTo, truncate
   if (resetTo !== undefined) log.resetTo(resetTo);
   if (truncateFrom !== undefined) log.truncateFrom(truncateFrom);
   eachEntry(batches, (index, entry) => {
-    demand(index === log.lastIndex + 1, "wholeSave", () => `entry ${index} is written behind ${log.lastIndex}`);
+    demand(index === log.lastIndex + 1, "wholeSave", () => `entry ${index} is written after ${log.lastIndex}`);
     log.append(entry);
   });
 }

@@ -31,7 +31,7 @@ export function takeEffects(server: Server, effects: Effects | undefined): void 
   server.turn++;
 }
 
-/** Checks that everything is on disk: a server may answer without a save only if it has nothing to save. */
+/** Checks that everything is on disk: a server may reply without a save only if it has nothing to save. */
 function demandPersisted(server: Server): void {
   const { durable, currentTerm, votedFor, dirtyFrom, log } = server;
   const isSaved = durable.currentTerm === currentTerm && durable.votedFor === votedFor && dirtyFrom > log.lastIndex;
@@ -39,13 +39,13 @@ function demandPersisted(server: Server): void {
     isSaved && durable.log.lastIndex === log.lastIndex,
     "persistFirst",
     () =>
-      `it answers in term ${currentTerm} with a log up to ${log.lastIndex}, and term ${durable.currentTerm} and entries ` +
+      `it replies in term ${currentTerm} with a log up to ${log.lastIndex}, but only term ${durable.currentTerm} and entries ` +
       `up to ${Math.min(durable.log.lastIndex, dirtyFrom - 1)} are on its disk`,
   );
   demandSaved(server);
 }
 
-/** Checks a message that leaves before the save is durable. */
+/** Checks a message that is sent before the save is durable. */
 function sendBefore(server: Server, { to, message }: Outgoing): void {
   if (message.type === "InstallSnapshotReply") {
     answerBefore(server, to, message);
@@ -54,21 +54,21 @@ function sendBefore(server: Server, { to, message }: Outgoing): void {
   demand(
     message.type === "AppendEntries" || message.type === "InstallSnapshot",
     "persistFirst",
-    () => `${message.type} leaves before the save`,
+    () => `${message.type} is sent before the save`,
   );
   const { durable, id } = server;
   demand(
     durable.currentTerm === message.term && durable.votedFor === id,
     "leaderWrites",
     () =>
-      `${message.type} of term ${message.term} leaves before the save, and on disk are term ${durable.currentTerm} and a ` +
+      `${message.type} of term ${message.term} is sent before the save, but the disk has term ${durable.currentTerm} and a ` +
       `vote for ${durable.votedFor ?? "nobody"}`,
   );
   sendAsLeader(server, message);
 }
 
 /**
- * Checks the reply to a chunk that leaves before the save. This is safe, since the chunks of an incomplete snapshot are
+ * Checks the reply to a chunk that is sent before the save. This is safe, since the chunks of an incomplete snapshot are
  * lost with the process anyway, saved or not. But the reply must not say that the snapshot is installed, and its term
  * must be durable.
  */
@@ -78,7 +78,7 @@ function answerBefore(server: Server, to: string, reply: InstallSnapshotReply): 
     !reply.installed && durable.currentTerm === reply.term,
     "persistFirst",
     () =>
-      `before the save a chunk is answered in term ${reply.term}, ${reply.installed ? "as the last that lacked" : "not the last"}, ` +
+      `before the save a chunk is answered in term ${reply.term}, ${reply.installed ? "as installed" : "as not installed"}, ` +
       `and term ${durable.currentTerm} is on disk`,
   );
   const at = owed.findIndex((other) => other.to === to && other.about === aboutChunk(reply));
@@ -106,19 +106,19 @@ function sendEntries({ log, commitIndex }: Leadership, message: AppendEntries): 
     log.termAt(prevLogIndex) === prevLogTerm,
     "appendEntries",
     () =>
-      `it says that its entry ${prevLogIndex} is of term ${prevLogTerm}, and has one of ${log.termAt(prevLogIndex)}`,
+      `it says that its entry ${prevLogIndex} is of term ${prevLogTerm}, but it is of term ${log.termAt(prevLogIndex)}`,
   );
   demand(
     leaderCommit <= commitIndex,
     "appendEntries",
-    () => `it says that ${leaderCommit} is committed, and only ${commitIndex} is`,
+    () => `it says that ${leaderCommit} is committed, but only ${commitIndex} is`,
   );
   let expected = prevLogIndex + 1;
   eachEntry(message.batches, (index, entry) => {
     demand(
       index === expected && log.at(index) !== undefined && log.has(index, entry),
       "appendEntries",
-      () => `it sends an entry ${index} of term ${entry.term} behind ${expected - 1}, which is not in its log`,
+      () => `it sends an entry ${index} of term ${entry.term} after ${expected - 1}, which is not in its log`,
     );
     expected++;
   });
@@ -135,7 +135,7 @@ function sendChunk({ log, commitIndex }: Leadership, message: InstallSnapshot): 
   demand(
     chunk > 0 || (info?.index === index && info.term === term),
     "sendSnapshot",
-    () => `the first chunk of the snapshot of ${index} does not say what is to come`,
+    () => `the first chunk of the snapshot of ${index} does not describe the snapshot`,
   );
 }
 
@@ -163,7 +163,7 @@ function sendAfter(server: Server, { to, message }: Outgoing): void {
   }
 }
 
-/** RequestVote(i, j), and PreVote: only a candidate asks, with its term and its last entry. */
+/** RequestVote(i, j), and PreVote: only a candidate requests votes, with its term and its last entry. */
 function demandAsked({ asked }: Server, { type, term, lastLogIndex, lastLogTerm }: VoteRequest): void {
   const fits = asked.some(
     (own) =>
@@ -174,7 +174,7 @@ function demandAsked({ asked }: Server, { type, term, lastLogIndex, lastLogTerm 
     fits,
     "voteRequest",
     () =>
-      `${type} of term ${term} with a log up to ${lastLogIndex}, ${lastLogTerm}; it might ask: ${permitted.join("; ") || "nothing"}`,
+      `${type} of term ${term} with a log up to ${lastLogIndex}, ${lastLogTerm}; permitted: ${permitted.join("; ") || "nothing"}`,
   );
 }
 
@@ -186,6 +186,6 @@ function demandOwed(server: Server, to: string, reply: Message): void {
 }
 
 function demandReply(owed: Owed | undefined, to: string, reply: Message): void {
-  demand(owed !== undefined, "replies", () => `${reply.type} to ${to}, who has asked for none`);
+  demand(owed !== undefined, "replies", () => `${reply.type} to ${to}, which sent no such request`);
   owed.check(reply);
 }

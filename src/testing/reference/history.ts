@@ -4,8 +4,8 @@ import { demand } from "./rules.ts";
 import type { Server } from "./server.ts";
 
 /**
- * Checks the elections and commits of the cluster as a whole (Figure 3). The records are read one life after the other,
- * and not in the order of time. So these checks do not depend on the order.
+ * Checks the elections and commits of the cluster as a whole (Figure 3). The records are read one incarnation after
+ * another, not chronologically, so these checks must not depend on the order.
  */
 export class History {
   readonly #leaders = new Map<number, { readonly id: string; readonly log: PlainLog }>();
@@ -15,7 +15,7 @@ export class History {
   /** The commit index that the leader of each term has reached. */
   readonly #leaderCommits = new Map<number, number>();
 
-  /** A vote was sent. In all its lives, a peer votes for only one candidate in a term. */
+  /** A vote was sent. Across all its incarnations, a peer votes for only one candidate in a term. */
   voted(voter: string, term: number, candidate: string): void {
     const key = `${voter} ${term}`;
     const before = this.#votes.get(key) ?? candidate;
@@ -39,7 +39,7 @@ export class History {
       demand(
         known === undefined || (known.term === entry.term && sameValue(known, entry.value)),
         "stateMachineSafety",
-        () => `entry ${index} of term ${entry.term} is committed, and another, of term ${known?.term}, elsewhere`,
+        () => `entry ${index} of term ${entry.term} is committed, but another peer has committed one of term ${known?.term} there`,
       );
       if (known === undefined) this.#committed.set(index, entry);
     }

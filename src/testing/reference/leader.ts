@@ -21,7 +21,7 @@ export function demandMajority(server: Server, index: number): void {
   demand(
     server.isMajority(holders.length),
     "leaderCommit",
-    () => `${index} is committed, and on the disks of ${holders.join(", ") || "nobody"} alone`,
+    () => `${index} is committed, but is only on the disks of ${holders.join(", ") || "nobody"}`,
   );
   demand(
     own?.term === currentTerm,

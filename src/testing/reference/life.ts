@@ -11,12 +11,12 @@ import { completeSnapshot } from "./snapshots.ts";
 import type { Call, Shown, Start, Step } from "./trace.ts";
 import { adopt, type Permits } from "./transitions.ts";
 
-/** Follows one life of a server, step by step, and throws `Forbidden` at the first step that is not permitted. */
+/** Follows one incarnation of a server step by step, and throws `Forbidden` at the first step that is not permitted. */
 export class ReferenceLife {
   readonly server: Server;
   #shown: Shown;
 
-  /** @param log the log that the previous life has left, if it is known. */
+  /** @param log the log that the previous incarnation left, if it is known. */
   constructor(start: Start, log?: PlainLog) {
     this.server = new Server(start, log);
     this.#shown = start.state;
@@ -54,13 +54,13 @@ export class ReferenceLife {
     demand(
       shown.lastIndex === server.log.lastIndex,
       isElected ? "noop" : server.role === "leader" ? "appendOnly" : "conflict",
-      () => `its log ends at ${shown.lastIndex}, and should end at ${server.log.lastIndex}`,
+      () => `its log ends at ${shown.lastIndex}, but should end at ${server.log.lastIndex}`,
     );
     noteAsked(server);
   }
 }
 
-/** What a call permits to change of role, vote, leader and commit index. All else that it changes is changed here. */
+/** The changes of role, vote, leader and commit index that a call permits. All its other changes are applied here. */
 function permitsOf(server: Server, call: Call, shown: Shown): Permits {
   switch (call.kind) {
     case "step":
@@ -112,12 +112,12 @@ function appendRequest(
   demand(
     role === "leader" && term === currentTerm && firstIndex === log.lastIndex + 1,
     "clientRequest",
-    () => `a ${role} of term ${currentTerm} appends at ${firstIndex} in term ${term} behind ${log.lastIndex}`,
+    () => `a ${role} of term ${currentTerm} appends at ${firstIndex} in term ${term} after ${log.lastIndex}`,
   );
   eachEntry([{ firstIndex, lastIndex, term, digests }], (_index, entry) => server.append(entry));
 }
 
-/** Notes the vote request that the server may send in its present role. */
+/** Records the vote request that the server may send in its current role. */
 function noteAsked({ role, currentTerm, log, asked }: Server): void {
   if (role !== "pre-candidate" && role !== "candidate") return;
   const last = { lastLogIndex: log.lastIndex, lastLogTerm: log.lastTerm };

@@ -18,7 +18,7 @@ export class PlainLog {
     this.#base = base;
   }
 
-  /** The log with which a life began. The record has only the terms of its entries. */
+  /** The log with which an incarnation started. The record has only the terms of its entries. */
   static stored({ firstIndex, lastIndex, terms }: Start["stored"]): PlainLog {
     const termOf = (index: number) => terms.findLast((run) => run.firstIndex <= index)?.term ?? 0;
     const log = new PlainLog({ index: firstIndex - 1, term: firstIndex === 1 ? 0 : termOf(firstIndex - 1) });
@@ -74,7 +74,7 @@ export class PlainLog {
   }
 }
 
-/** Whether an entry has this content. If its content was not known, the entry takes it over (Log Matching). */
+/** Whether an entry has this content. If its content was not known, the entry adopts it (Log Matching). */
 export function sameValue(entry: Entry, value: number | undefined): boolean {
   entry.value ??= value;
   return value === undefined || entry.value === value;

@@ -3,7 +3,7 @@ import type { Leadership, PendingRead, Server } from "./server.ts";
 import type { ReadIndex, ReadIndexReply } from "./trace.ts";
 import type { Permits } from "./transitions.ts";
 
-/** A read comes in at a leader, which notes its commit index and its latest round (dissertation 6.4). */
+/** A read arrives at a leader, which records its commit index and its latest round (dissertation 6.4). */
 export function addRead(server: Server, from: string, id: number): void {
   const { leadership, commitIndex, currentTerm } = server;
   if (leadership === undefined) return;
@@ -11,13 +11,13 @@ export function addRead(server: Server, from: string, id: number): void {
   server.pendingReads.push({ from, id, round, minIndex: commitIndex, term: currentTerm });
 }
 
-/** A follower asks the leader at which index it may serve a read. */
+/** A follower requests the index at which it may serve a read. */
 export function receiveReadIndex(server: Server, from: string, message: ReadIndex): Permits {
   if (message.term === server.currentTerm) addRead(server, from, message.token);
   return {};
 }
 
-/** The leader has answered such a question. */
+/** The leader has replied to a ReadIndex request. */
 export function receiveReadIndexReply(
   server: Server,
   from: string,
@@ -35,13 +35,13 @@ export function demandReadable(server: Server, from: string, id: number, index: 
   demand(
     read !== undefined && leadership !== undefined,
     "readIndex",
-    () => `the read ${id} of ${from} is released, and no leader was asked for it`,
+    () => `the read ${id} of ${from} is released, but no leader received it`,
   );
   const { commitIndex, log, term } = leadership;
   demand(
     log.termAt(commitIndex) === term,
     "readIndex",
-    () => `the read ${id} is released, and nothing of term ${term} is committed`,
+    () => `the read ${id} is released, but nothing of term ${term} is committed`,
   );
   demand(
     index >= read.minIndex && index <= commitIndex,
@@ -74,23 +74,23 @@ export function demandReleased(server: Server, id: number, index: number): void 
     return;
   }
   const asked = server.forwardedReads.get(id);
-  demand(asked !== undefined, "followerReads", () => `the read ${id} is released, and nobody asked for it`);
+  demand(asked !== undefined, "followerReads", () => `the read ${id} is released, but was never requested`);
   const named = [...server.forwarded.values()].some((question) => question.turn >= asked && question.index === index);
   demand(named, "followerReads", () => `the read ${id} is released at ${index}, which the leader has not named since`);
   server.forwardedReads.delete(id);
 }
 
 /**
- * Checks that a leader may answer by its lease (dissertation 6.4.1). It has a lease for a while after it has sent a
- * round that a majority acknowledged, since these peers vote for no other candidate in this time.
+ * Checks that a leader may serve a read from its lease (dissertation 6.4.1). The lease runs for a while from the
+ * sending of a round that a majority acknowledged, since those peers vote for no other candidate during that time.
  */
 export function demandLease(server: Server, index: number, now: number): void {
   const { leadership, leaseMs, commitIndex } = server;
-  demand(leadership !== undefined, "lease", () => `a ${server.role} answers by its lease`);
+  demand(leadership !== undefined, "lease", () => `a ${server.role} serves a lease read`);
   demand(
     index === commitIndex && leadership.log.termAt(commitIndex) === leadership.term,
     "lease",
-    () => `it answers at ${index} by its lease, and ${commitIndex} is committed`,
+    () => `it serves a lease read at ${index}, but ${commitIndex} is committed`,
   );
   const starts = [...leadership.ackedRound.values()].map(
     (acked) => leadership.sentRounds.findLast(({ round }) => round <= acked)?.at ?? Number.NEGATIVE_INFINITY,
@@ -99,6 +99,6 @@ export function demandLease(server: Server, index: number, now: number): void {
   demand(
     leaseMs > 0 && server.isMajority(fresh + 1),
     "lease",
-    () => `it answers by its lease of ${leaseMs} ms, and ${fresh} others have acknowledged a round of as late`,
+    () => `it serves a read from its lease of ${leaseMs} ms, but only ${fresh} others have acknowledged a round that recent`,
   );
 }

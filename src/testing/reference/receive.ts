@@ -57,19 +57,19 @@ export function receive(server: Server, { from, incarnation, message, now }: Rec
 }
 
 /**
- * Whether the receiver of a message takes over its term. PreVotes and their grants name a term that has not begun
+ * Whether the receiver of a message adopts its term. PreVotes and their grants name a term that has not begun
  * (dissertation 9.6).
  */
 function raisesTerm(message: Message): boolean {
   return message.type !== "PreVote" && !(message.type === "PreVoteReply" && message.voteGranted);
 }
 
-/** A server that stands by a leader ignores a RequestVote, and so its term too (dissertation 4.2.3). */
+/** Leader stickiness: a server with a current leader ignores a RequestVote, including its term (dissertation 4.2.3). */
 function disregard(server: Server, { term }: VoteRequest, now: number): Permits {
   demand(
     server.role === "leader" || server.standsByLeader(now),
     "updateTerm",
-    () => `it stays in term ${server.currentTerm} at a RequestVote of term ${term}, and stands by no leader`,
+    () => `it stays in term ${server.currentTerm} after a RequestVote of term ${term}, but has no current leader`,
   );
   return {};
 }
@@ -92,16 +92,16 @@ function receivePreVote(server: Server, from: string, message: VoteRequest, now:
         (reply.term === currentTerm || isWithdrawn) && reply.proposedTerm === message.term,
         "replies",
         () =>
-          `${from} asked about term ${message.term}, and is answered in term ${reply.term} about ${reply.proposedTerm}`,
+          `${from} sent PreVote for term ${message.term}, but the reply has term ${reply.term} and proposed term ${reply.proposedTerm}`,
       );
       if (!reply.voteGranted) return;
       demand(
         mayVote,
         "preVote",
-        () => `it would vote in term ${message.term}, being in ${currentTerm} for ${votedFor}`,
+        () => `it grants a pre-vote for term ${message.term}, but is in term ${currentTerm} with a vote for ${votedFor}`,
       );
       demand(isUpToDate, "upToDate", () => complaint);
-      demand(!isBound, "stickiness", () => `it would vote for ${from}, and stands by a leader`);
+      demand(!isBound, "stickiness", () => `it grants a pre-vote to ${from}, but has a current leader`);
     },
   });
   return {};
@@ -136,23 +136,23 @@ function receiveRequestVote(server: Server, from: string, message: VoteRequest, 
       demand(
         isFree && shown.votedFor === from,
         "oneVote",
-        () => `${from} is told that it has the vote in term ${currentTerm}, and ${shown.votedFor ?? "nobody"} has it`,
+        () => `${from} is granted the vote in term ${currentTerm}, but it voted for ${shown.votedFor ?? "nobody"}`,
       );
       demand(isUpToDate, "upToDate", () => complaint);
-      demand(!isBound, "stickiness", () => `it votes for ${from}, and stands by a leader`);
+      demand(!isBound, "stickiness", () => `it votes for ${from}, but has a current leader`);
     },
   });
   if (isStale) return {};
   const grants = shown.votedFor === from;
   if (grants && server.votedFor === undefined) demand(isUpToDate, "upToDate", () => complaint);
-  // A pre-candidate that votes for another gives up its own campaign.
+  // A pre-candidate that votes for another abandons its own campaign.
   return grants && server.role === "pre-candidate" ? { voteFor: from, stepDown: "it votes" } : { voteFor: from };
 }
 
-/** Says that the candidate's log is behind. */
+/** Describes how the candidate's log is behind. */
 function describeLogs({ lastLogIndex, lastLogTerm }: VoteRequest, { log }: Server): string {
   const theirs = `${lastLogIndex} of term ${lastLogTerm}`;
-  return `it votes for a log that ends with ${theirs}, and its own ends with ${log.lastIndex} of term ${log.lastTerm}`;
+  return `it votes for a log that ends with ${theirs}, but its own ends with ${log.lastIndex} of term ${log.lastTerm}`;
 }
 
 /** HandleRequestVoteResponse. */
@@ -178,24 +178,24 @@ function receiveAppendEntries(server: Server, from: string, message: AppendEntri
     demand(
       sent.term === currentTerm && sent.round === (isCurrent ? round : 0) && sent.prevLogIndex === prevLogIndex,
       "replies",
-      () => `round ${round} behind ${prevLogIndex}, received in term ${currentTerm}, is answered as another`,
+      () => `round ${round} after ${prevLogIndex}, received in term ${currentTerm}, gets a reply that does not match`,
     );
     demand(
       sent.success === success,
       "consistency",
-      () => `it says ${sent.success ? "success" : "no"} to entries behind ${prevLogIndex} of term ${prevLogTerm}`,
+      () => `it ${sent.success ? "accepts" : "rejects"} entries after ${prevLogIndex} of term ${prevLogTerm}`,
     );
     demand(
       sent.matchIndex === (success ? matchIndex : 0),
       "matchIndex",
       () =>
-        `it says that its log matches up to ${sent.matchIndex}, and was shown that up to ${success ? matchIndex : 0}`,
+        `it says that its log matches up to ${sent.matchIndex}, but the request proves that only up to ${success ? matchIndex : 0}`,
     );
     // The end of §5.3: the reply names the index at which the leader tries next. It must not be after the failed one.
     demand(
       success || sent.conflictIndex <= Math.max(1, prevLogIndex),
       "consistency",
-      () => `it lacks an entry ${prevLogIndex}, and names ${sent.conflictIndex}`,
+      () => `it lacks an entry ${prevLogIndex}, but names ${sent.conflictIndex}`,
     );
   };
   if (!message.isQuiet || !success) server.owed.push({ to: from, type: "AppendEntriesReply", check: reply });
@@ -225,7 +225,7 @@ function appendEntries(server: Server, { prevLogIndex, prevLogTerm, batches }: A
   if (prevLogIndex >= log.baseIndex && log.termAt(prevLogIndex) !== prevLogTerm) return false;
   let expected = prevLogIndex + 1;
   eachEntry(batches, (index, entry) => {
-    demand(index === expected, "appendEntries", () => `entry ${index} comes behind ${expected - 1}`);
+    demand(index === expected, "appendEntries", () => `entry ${index} comes after ${expected - 1}`);
     expected++;
     if (index <= log.baseIndex) return;
     const own = log.at(index);
@@ -233,7 +233,7 @@ function appendEntries(server: Server, { prevLogIndex, prevLogTerm, batches }: A
       demand(
         sameValue(own, entry.value),
         "logMatching",
-        () => `entry ${index} of term ${entry.term} has another content than the one that is here`,
+        () => `entry ${index} of term ${entry.term} differs in content from the one in its log`,
       );
       return;
     }
@@ -241,7 +241,7 @@ function appendEntries(server: Server, { prevLogIndex, prevLogTerm, batches }: A
       demand(
         index > server.commitIndex,
         "leaderCompleteness",
-        () => `entry ${index} of term ${own.term} is committed, and one of term ${entry.term} is to take its place`,
+        () => `entry ${index} of term ${own.term} is committed, but one of term ${entry.term} would replace it`,
       );
       server.truncateFrom(index);
     }

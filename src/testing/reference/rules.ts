@@ -5,17 +5,17 @@
  */
 export const RULES = {
   restart:
-    "Figure 2, persistent state; Restart: a life begins as a follower, with what the previous one had on its disk",
+    "Figure 2, persistent state; Restart: an incarnation starts as a follower, with what the previous one had on its disk",
   monotonicTerm: "Figure 2, currentTerm increases monotonically",
   updateTerm:
-    "§5.1, Figure 2, all servers; UpdateTerm: who receives a later term takes it over, and becomes a follower",
+    "§5.1, Figure 2, all servers; UpdateTerm: a peer that receives a later term adopts it and becomes a follower",
   staleTerm: "§5.1; DropStaleResponse: a message of an earlier term changes nothing",
   timeout: "§5.2, Figure 2, candidates; Timeout: a peer begins a term, and votes for itself, only when its timer fires",
   preVote: "dissertation 9.6, a refinement: a peer begins a term only if a majority would vote for it",
   oneVote: "§5.2, Figure 2, RequestVote 2; HandleRequestVoteRequest: a peer votes once in a term",
   upToDate: "§5.4.1, Figure 2, RequestVote 2; HandleRequestVoteRequest: no vote for a log that is behind",
-  stickiness: "dissertation 4.2.3, a refinement: no vote while a leader is heard, or may have been before a restart",
-  voteRequest: "§5.2; RequestVote(i, j): only candidates ask for votes, and name the last entry of their log",
+  stickiness: "dissertation 4.2.3, a refinement: no vote soon after contact with a leader, or after a restart",
+  voteRequest: "§5.2; RequestVote(i, j): only candidates request votes, and name the last entry of their log",
   majorityOfVotes:
     "§5.2, Figure 2, candidates; BecomeLeader: votes of this term from a majority, its own only once it is durable",
   roles: "Figure 4: there is no such change of role",
@@ -27,13 +27,13 @@ export const RULES = {
   appendEntries: "§5.3; AppendEntries(i, j): a leader sends what is in its log",
   consistency:
     "§5.3, Figure 2, AppendEntries 1 and 2; HandleAppendEntriesRequest: success if, and only if, the log has the entry before",
-  conflict: "§5.3, Figure 2, AppendEntries 3 and 4; HandleAppendEntriesRequest: only a conflicting entry cuts the log",
+  conflict: "§5.3, Figure 2, AppendEntries 3 and 4; HandleAppendEntriesRequest: only a conflicting entry truncates the log",
   logMatching: "§5.3, Figure 3, Log Matching: entries with the same index and term are equal",
   matchIndex: "§5.3; HandleAppendEntriesRequest: mmatchIndex is the last entry that the request has shown to match",
   monotonicCommit: "Figure 2, commitIndex increases monotonically",
   leaderCommit:
     "§5.3, §5.4, Figure 2, leaders; AdvanceCommitIndex: an entry is committed when a majority has it on disk",
-  figure8: "§5.4.2, Figure 8; AdvanceCommitIndex: a leader counts the copies only of entries of its own term",
+  figure8: "§5.4.2, Figure 8; AdvanceCommitIndex: a leader counts replicas only for entries of its own term",
   followerCommit:
     "§5.3, Figure 2, AppendEntries 5: a follower commits up to leaderCommit, and no entry that was not shown to match",
   stateMachineSafety: "§5.4.3, Figure 3, State Machine Safety: only one entry is ever committed at an index",
@@ -43,14 +43,14 @@ export const RULES = {
     "dissertation 10.2.1, a refinement: only a leader whose term and vote are durable sends before it writes",
   wholeSave: "Figure 2, persistent state: a save has everything that has changed",
   replies: "Figure 2: each reply answers a request, and states its result",
-  sent: "Receive(m): every message that is received was sent, and not before the state it tells of was durable",
+  sent: "Receive(m): every message that is received was sent, and not before the state it reports was durable",
   ownSnapshot: "§7: a snapshot covers committed entries only, and more than the one before",
   compaction: "§7: only entries that the snapshot covers are discarded",
-  installSnapshot: "§7, Figure 13: a snapshot is installed whole, when all its chunks have come from one leader",
+  installSnapshot: "§7, Figure 13: a snapshot is installed whole, when all its chunks have arrived from one leader",
   sendSnapshot: "§7, Figure 13: a leader sends a snapshot of its own log",
-  readIndex: "§8, dissertation 6.4: reads wait for a commit of the term, and for a round that began after they came",
+  readIndex: "§8, dissertation 6.4: reads wait for a commit of the term, and for a round that began after they arrived",
   lease:
-    "dissertation 6.4.1, a refinement: a lease counts from the time when a round left that a majority acknowledged",
+    "dissertation 6.4.1, a refinement: a lease runs from the sending of a round that a majority acknowledged",
   followerReads: "dissertation 6.4: a follower serves reads at the index that its leader named",
   invariant: "an invariant that the peer itself checks",
 } as const;

@@ -1,7 +1,7 @@
 import { type Entry, PlainLog } from "./plain-log.ts";
 import type { Bytes, Message, Role, Save, Snapshot, Start, VoteRequest } from "./trace.ts";
 
-/** What is on disk, and so what a life leaves to the next (Figure 2, persistent state). */
+/** What is on disk, and so what an incarnation leaves to the next (Figure 2, persistent state). */
 export interface Durable {
   currentTerm: number;
   votedFor: string | undefined;
@@ -18,7 +18,7 @@ export interface Leadership {
   readonly matchIndex: Map<string, number>;
   /** The latest round that each follower has acknowledged. */
   readonly ackedRound: Map<string, number>;
-  /** The latest time at which each round can have been sent first. */
+  /** For each round, the latest time at which it can first have been sent. */
   readonly sentRounds: { readonly round: number; readonly at: number }[];
 }
 
@@ -26,7 +26,7 @@ export interface Leadership {
 export interface PendingRead {
   /** The server whose client reads: the leader itself, or a follower. */
   readonly from: string;
-  /** The number of the read; of a follower's read its token. */
+  /** The number of the read, or its token if it is a follower's. */
   readonly id: number;
   /** The leader may release the read only after a majority has acknowledged a later round than this one. */
   readonly round: number;
@@ -59,7 +59,7 @@ export class Server {
   durable: Durable;
   /** The first index from which the log may differ from that on disk. */
   dirtyFrom = Number.POSITIVE_INFINITY;
-  /** The save under way: handed out, and not yet reported as durable. */
+  /** The save in flight: issued, and not yet reported as durable. */
   saving: Save | undefined;
 
   // Figure 2, volatile state.
@@ -81,9 +81,9 @@ export class Server {
   /** The latest time in the record so far. */
   clock: number;
   lastLeaderContact = Number.NEGATIVE_INFINITY;
-  /** The incarnation of the leader that was heard then. The death of an earlier one changes nothing. */
+  /** The incarnation of the leader at that contact. The death of an earlier one changes nothing. */
   leaderIncarnation = 0;
-  /** Until this time the server must not vote, since it may stand by a leader that it heard before a restart. */
+  /** The server must not vote before this time, since it may have been in contact with a leader before a restart. */
   readonly noVoteBefore: number;
   /** The vote requests that the server may send: those of its roles since effects were last taken. */
   asked: VoteRequest[] = [];
@@ -92,9 +92,9 @@ export class Server {
   pendingReads: PendingRead[] = [];
   /** How often effects were taken. */
   turn = 0;
-  /** On followers: the reads of their own clients, with the turns in which they came in. */
+  /** On followers: the reads of their own clients, with the iterations in which they arrived. */
   readonly forwardedReads = new Map<number, number>();
-  /** On followers: the questions to the leader by token, with the turns in which they were sent, and its answers. */
+  /** On followers: the ReadIndex requests by token, with the iterations in which they were sent, and the replies. */
   readonly forwarded = new Map<number, { readonly turn: number; index: number | undefined }>();
 
   // Snapshots that are being received or saved.
@@ -108,7 +108,9 @@ export class Server {
    */
   completed: { readonly info: Snapshot; readonly chunks: ReadonlyMap<number, Bytes> | undefined } | undefined;
 
-  /** @param log the log that the previous life has left. Without it, only the terms of the stored entries are known. */
+  /**
+   * @param log the log that the previous incarnation left. Without it, only the terms of the stored entries are known.
+   */
   constructor({ options, stored, now }: Start, log = PlainLog.stored(stored)) {
     this.id = options.id;
     this.voters = stored.configuration.voters;
@@ -160,8 +162,8 @@ export class Server {
   }
 
   /**
-   * Whether the server must not vote, since it has heard a leader lately, or may have before a restart (dissertation
-   * 4.2.3).
+   * Leader stickiness: whether the server must not vote, because it has heard from a leader recently, or may have
+   * before a restart (dissertation 4.2.3).
    */
   standsByLeader(now: number): boolean {
     return now < this.noVoteBefore || now - this.lastLeaderContact < this.electionMs[0];

@@ -4,7 +4,7 @@ import type { Server } from "./server.ts";
 import type { InstallSnapshot, InstallSnapshotReply, Message, Shown, Snapshot } from "./trace.ts";
 import type { Permits } from "./transitions.ts";
 
-/** §7, Figure 13: chunks may come in any order. The snapshot may be installed only when all have come. */
+/** §7, Figure 13: chunks may arrive in any order. The snapshot may be installed only when all have arrived. */
 export function receiveInstallSnapshot(
   server: Server,
   from: string,
@@ -34,12 +34,12 @@ export function receiveInstallSnapshot(
         reply.term === currentTerm && reply.round === (isCurrent ? round : 0) && reply.lastIncludedIndex === index,
         "replies",
         () =>
-          `a chunk of the snapshot of ${index}, round ${round}, received in term ${currentTerm}, is answered as another`,
+          `a chunk of the snapshot of ${index}, round ${round}, received in term ${currentTerm}, gets a reply that does not match`,
       );
       demand(
         !reply.installed || (isCurrent && (covered || holds || isInstalled)),
         "installSnapshot",
-        () => `it says that it has all up to ${index}, and its commitIndex was ${server.commitIndex}`,
+        () => `it says that it has all entries up to ${index}, but its commitIndex was ${server.commitIndex}`,
       );
     },
   });
@@ -85,10 +85,10 @@ function install(
   demand(
     info !== undefined && info.index === index && info.term === term,
     "installSnapshot",
-    () => `the snapshot of ${index} is installed, and ${from} has not said what it consists of`,
+    () => `the snapshot of ${index} is installed, but ${from} has not described it`,
   );
   for (let chunk = 0; chunk < info.chunks; chunk++) {
-    demand(chunks.has(chunk), "installSnapshot", () => `chunk ${chunk} of the snapshot of ${index} has not come`);
+    demand(chunks.has(chunk), "installSnapshot", () => `chunk ${chunk} of the snapshot of ${index} has not arrived`);
   }
   server.log.resetTo({ index, term });
   server.dirtyFrom = index;
@@ -102,7 +102,7 @@ export function receiveInstallSnapshotReply(server: Server, from: string, messag
   return { commit: (index) => demandMajority(server, index) };
 }
 
-/** §7: a peer has taken a snapshot of its own. It must cover committed entries only. */
+/** §7: a peer has taken its own snapshot. It must cover only committed entries. */
 export function completeSnapshot(server: Server, info: Snapshot): void {
   const { commitIndex, log, snapshot } = server;
   demand(

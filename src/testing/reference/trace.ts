@@ -1,6 +1,6 @@
 /*
- * The records that the reference reads: what a peer was given and what it did, in order. The reference has types of its
- * own, since it shares nothing with the code that it checks. The records of `actors/recording/record.ts` fit them.
+ * The records that the reference reads: a peer's inputs and outputs, in order. The reference declares its own types,
+ * since it shares nothing with the code that it checks. The records of `actors/recording/record.ts` satisfy them.
  */
 
 export type Role = "follower" | "pre-candidate" | "candidate" | "leader";
@@ -177,18 +177,18 @@ export interface Step {
   readonly call: Call;
   /** The parts of the visible state that have changed. */
   readonly changed?: Partial<Shown> | undefined;
-  /** The error that the call threw, which ended the life. */
+  /** The error that the call threw, which ended the incarnation. */
   readonly threw?: string | undefined;
 }
 
-/** The state with which a life began. */
+/** The state with which an incarnation started. */
 export interface Start {
   readonly options: {
     readonly id: string;
     readonly incarnation?: number | undefined;
     readonly electionMs: readonly [number, number];
     readonly leaseMs?: number | undefined;
-    /** Whether, at some time since the peer's previous life, no peer was running. */
+    /** Whether, at some time since the peer's previous incarnation, no peer was running. */
     readonly coldStart?: boolean | undefined;
   };
   readonly stored: {
@@ -197,7 +197,7 @@ export interface Start {
     readonly snapshot: Snapshot | undefined;
     /** The last entry that a durable state machine has applied. It was committed. */
     readonly applied?: { readonly index: number } | undefined;
-    /** Whether there was an earlier life. */
+    /** Whether there was an earlier incarnation. */
     readonly used: boolean;
     readonly firstIndex: number;
     readonly lastIndex: number;
@@ -207,10 +207,10 @@ export interface Start {
   readonly state: Shown;
 }
 
-/** One life of a peer. */
+/** The record of one incarnation of a peer. */
 export interface Life {
   readonly start: Start;
   readonly steps: readonly Step[];
-  /** Whether the record ends before the life did. */
+  /** Whether the record ends before the incarnation did. */
   readonly isCut: boolean;
 }

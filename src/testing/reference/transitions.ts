@@ -4,7 +4,7 @@ import type { Role, Shown } from "./trace.ts";
 
 /** What a call permits a server to change. Anything that is left out must not change. */
 export interface Permits {
-  /** `anew`: the election timer may have fired, so the server may begin a campaign. `further`: it may continue one. */
+  /** `new`: the election timer may have fired, so the server may begin a campaign. `ongoing`: it may continue one. */
   readonly campaign?: "anew" | "further";
   /** Whether the server may become leader. */
   readonly election?: boolean;
@@ -19,7 +19,7 @@ export interface Permits {
 }
 
 /**
- * UpdateTerm: before anything else, a server takes over a later term. It becomes a follower, and has not voted in this
+ * UpdateTerm: before anything else, a server adopts a later term. It becomes a follower that has not voted in this
  * term.
  * @returns whether the term was later.
  */
@@ -34,7 +34,7 @@ export function updateTerm(server: Server, term: number): boolean {
 }
 
 /**
- * Checks that the call permits the changes of a server's visible state, and makes them.
+ * Checks that the call permits the changes to a server's visible state, and applies them.
  * @param before the visible state before the call.
  * @param shown the visible state after it.
  */
@@ -43,7 +43,7 @@ export function adopt(server: Server, before: Shown, shown: Shown, permits: Perm
   demand(
     shown.currentTerm >= currentTerm,
     shown.currentTerm < before.currentTerm ? "monotonicTerm" : "updateTerm",
-    () => `its term is ${shown.currentTerm}, where ${currentTerm} is known`,
+    () => `its term is ${shown.currentTerm}, but should be ${currentTerm}`,
   );
   if (shown.currentTerm > currentTerm) {
     demand(
@@ -63,7 +63,7 @@ export function adopt(server: Server, before: Shown, shown: Shown, permits: Perm
       shown.votedFor !== undefined && shown.votedFor === permits.voteFor,
       "oneVote",
       () =>
-        `${id} votes for ${shown.votedFor} in term ${server.currentTerm}, who may have the vote: ${permits.voteFor}`,
+        `${id} votes for ${shown.votedFor} in term ${server.currentTerm}; the permitted candidate is ${permits.voteFor}`,
     );
     server.votedFor = shown.votedFor;
   }
@@ -94,7 +94,7 @@ function campaign(server: Server, permits: Permits): void {
   demand(
     permits.campaign === "anew" && server.role !== "leader",
     "timeout",
-    () => `a ${server.role} campaigns, and no timer of its own may have fired`,
+    () => `a ${server.role} campaigns, but none of its timers can have fired`,
   );
   server.role = "pre-candidate";
   server.leader = undefined;
@@ -163,7 +163,7 @@ function followLeader(server: Server, leader: string | undefined, { leaders = []
     leaders.includes(leader),
     "leaderKnown",
     () =>
-      `it takes ${leader ?? "nobody"} for the leader of term ${server.currentTerm}, where ${server.leader ?? "nobody"} was`,
+      `its leader in term ${server.currentTerm} changes from ${server.leader ?? "nobody"} to ${leader ?? "nobody"}`,
   );
   server.leader = leader;
 }
@@ -174,9 +174,9 @@ function commit(server: Server, index: number, permits: Permits): void {
   demand(
     permits.commit !== undefined,
     server.role === "leader" ? "leaderCommit" : "followerCommit",
-    () => `a ${server.role} says that ${index} is committed, and was told nothing that shows it`,
+    () => `a ${server.role} says that ${index} is committed, but has received nothing that proves it`,
   );
   permits.commit(index);
-  demand(index <= log.lastIndex, "followerCommit", () => `${index} is committed, and its log ends at ${log.lastIndex}`);
+  demand(index <= log.lastIndex, "followerCommit", () => `${index} is committed, but its log ends at ${log.lastIndex}`);
   server.commitIndex = index;
 }

@@ -1,11 +1,11 @@
 import { Forbidden } from "./rules.ts";
 import type { Message, Outgoing } from "./trace.ts";
 
-/** The messages that a life has sent. */
+/** The messages that an incarnation has sent. */
 interface Sent {
   /** The keys of all messages that have left. */
   readonly keys: Set<string>;
-  /** The keys of messages that leave when the save under way is durable. */
+  /** The keys of messages that are sent when the save in flight is durable. */
   pending: string[];
   /** Whether the end of the record is missing, and so perhaps some messages. */
   isCut: boolean;
@@ -13,7 +13,7 @@ interface Sent {
 
 /** A message that was received. */
 interface Received {
-  /** The life that has sent it. */
+  /** The incarnation that sent it. */
   readonly life: string;
   readonly key: string;
   /** Describes the message. */
@@ -26,25 +26,23 @@ interface Received {
 export interface Place {
   readonly peer: string;
   readonly incarnation: number;
-  /** The number of the step in this life, from 0. Undefined for the life as a whole. */
+  /** The number of the step in this incarnation, from 0. Undefined for the incarnation as a whole. */
   readonly step: number | undefined;
 }
 
-/**
- * All messages between all lives. As in the specification, a message that was sent may be received at any later time.
- */
+/** All messages between all incarnations. As in the specification, a sent message may be received at any later time. */
 export class Wire {
   readonly #sent = new Map<string, Sent>();
   readonly #received: Received[] = [];
 
-  /** A life begins. The same incarnation may begin again, if a user of the algorithm does not count incarnations. */
+  /** An incarnation starts. The same number may start again, if a user of the algorithm does not count incarnations. */
   begin(peer: string, incarnation: number, isCut: boolean): void {
     const key = lifeKey(peer, incarnation);
     const known = this.#sent.get(key);
     this.#sent.set(key, { keys: known?.keys ?? new Set(), pending: [], isCut: isCut || known?.isCut === true });
   }
 
-  /** A life sends messages. @param waits whether they wait for the save under way. */
+  /** An incarnation sends messages. @param waits whether they wait for the save in flight. */
   send(peer: string, incarnation: number, outgoing: readonly Outgoing[], waits: boolean): void {
     const sent = this.#sent.get(lifeKey(peer, incarnation));
     if (sent === undefined) return;
@@ -55,7 +53,7 @@ export class Wire {
     }
   }
 
-  /** The save under way is durable, so the messages that waited for it leave. */
+  /** The save in flight is durable, so the messages that waited for it are sent. */
   saved(peer: string, incarnation: number): void {
     const sent = this.#sent.get(lifeKey(peer, incarnation));
     for (const key of sent?.pending.splice(0) ?? []) sent?.keys.add(key);
@@ -67,15 +65,15 @@ export class Wire {
   }
 
   /**
-   * Checks that every message that was received was sent. Those from lives without a complete record are believed.
-   * @param blame is called with the place of a message that was not sent.
+   * Checks that every received message was sent. Those from incarnations without a complete record are trusted.
+   * @param blame called with the place of a message that was not sent.
    */
   check(blame: (place: Place) => void): void {
     for (const { life, key, what, place } of this.#received) {
       const sent = this.#sent.get(life);
       if (sent === undefined || sent.isCut || sent.keys.has(key)) continue;
       blame(place);
-      const early = sent.pending.includes(key) ? ", and what it waited for was never durable" : ", which never sent it";
+      const early = sent.pending.includes(key) ? ", but the save that it waited for was never durable" : ", which never sent it";
       throw new Forbidden("sent", `${what}, incarnation ${life.slice(life.lastIndexOf(" ") + 1)}${early}`);
     }
   }
@@ -85,7 +83,7 @@ function lifeKey(peer: string, incarnation: number): string {
   return `${peer} ${incarnation}`;
 }
 
-/** A text that identifies a message: equal messages to the same peer have the same key, and others do not. */
+/** A string that identifies a message: exactly the equal messages to the same peer have the same key. */
 function messageKey(to: string, message: Message): string {
   if (message.type !== "AppendEntries") return `${to} ${JSON.stringify(sorted({ ...message }))}`;
   const { batches, ...rest } = message;
