@@ -5,7 +5,7 @@ import type { Rule } from "../../src/testing/reference/rules.ts";
 import { Disk } from "../raft/disk.ts";
 import { batch } from "../raft/entries.ts";
 import { appendEntries, ELECTION_MS, elect, Peer, success } from "../raft/harness.ts";
-import { callOf, effectsOf, received, sending, showing, yielding } from "./lies.ts";
+import { callOf, effectsOf, received, sending, showing, yielding } from "./tampering.ts";
 import { recording } from "./recording.ts";
 
 const VOTERS = ["a", "b", "c"];

@@ -9,9 +9,9 @@ import {
 } from "../../src/testing/reference/check.ts";
 import { RULES, type Rule } from "../../src/testing/reference/rules.ts";
 import { handMade, lateNews, twoVotes, withdrawnPreVote } from "./hand-made.ts";
-import { effectsOf, plantings } from "./lies.ts";
+import { effectsOf, plantings } from "./tampering.ts";
 import { recordSchedule } from "./recording.ts";
-import { ANYWHERE, LIES } from "./told.ts";
+import { ANYWHERE, LIES } from "./forbidden-steps.ts";
 
 const folder = new URL("../../src/testing/reference/", import.meta.url);
 const SCHEDULES = Array.from({ length: 8 }, (_, seed) => recordSchedule(3, seed));

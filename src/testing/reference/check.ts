@@ -1,6 +1,6 @@
 import { write } from "./disk.ts";
 import { History } from "./history.ts";
-import { ReferenceLife } from "./life.ts";
+import { ReferenceLife } from "./incarnation.ts";
 import type { PlainLog } from "./plain-log.ts";
 import { demand, Forbidden, RULES, type Rule } from "./rules.ts";
 import type { Durable, Server } from "./server.ts";

@@ -6,7 +6,7 @@ import { type KeyValueInput, keyValueModel } from "../linearizability/key-value.
 import { drawHistoryIn } from "../linearizability/picture.ts";
 import type { SimulationFailure } from "./investigate.ts";
 import { drawPlan } from "./plan.ts";
-import { play } from "./play.ts";
+import { play } from "./run-checked.ts";
 import { reducePlan } from "./shrink.ts";
 import { checkOptions, type SimulateOptions } from "./simulate.ts";
 import { loadSimulated } from "./worker.ts";

@@ -1,6 +1,6 @@
 import { majority } from "../../raft/quorum.ts";
 import type { Fault, PlannedFault, Victim } from "./faults.ts";
-import { type Surroundings, strand, usurp } from "./left-behind.ts";
+import { type Surroundings, strand, usurp } from "./compound-faults.ts";
 import type { SimPeer } from "./sim-peer.ts";
 
 /** How long a crash waits for the victim to pass its point before it is cancelled. */

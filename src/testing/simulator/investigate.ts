@@ -1,7 +1,7 @@
 import type { CheckName } from "./checks/violation.ts";
 import { describeFault } from "./faults.ts";
 import { drawPlan, type Plan } from "./plan.ts";
-import { play } from "./play.ts";
+import { play } from "./run-checked.ts";
 import type { RunResult, Simulated } from "./run.ts";
 import { type Reduction, reducePlan, shrink } from "./shrink.ts";
 import { Trace } from "./trace.ts";

@@ -1,5 +1,5 @@
 import { DEFAULT_LIMITS } from "../../raft/options.ts";
-import { drawAmbush } from "./ambush.ts";
+import { drawAmbush } from "./rare-crashes.ts";
 import { Draw } from "./draw.ts";
 import { drawFaults, drawLastFault, type PlannedFault } from "./faults.ts";
 

@@ -6,7 +6,7 @@ import { arrived, type Delivery, type Packet, packetOf } from "../../actors/tran
 import { hashSeed, seededRandom } from "../../base/random.ts";
 import type { Role } from "../../raft/state.ts";
 import type { PeerStore } from "../../storage/store.ts";
-import type { Ambush } from "./ambush.ts";
+import type { Ambush } from "./rare-crashes.ts";
 import type { Checker } from "./checks/checker.ts";
 import type { Contact } from "./checks/contact.ts";
 import type { DiskImage } from "./checks/disk-image.ts";
@@ -15,7 +15,7 @@ import type { WatchedMachine } from "./checks/states.ts";
 import type { Subject } from "./checks/subject.ts";
 import { type CrashPoint, Killed } from "./crash-points.ts";
 import { Draw } from "./draw.ts";
-import { withOwnBytes } from "./own-bytes.ts";
+import { withOwnBytes } from "./snapshot-prefix.ts";
 import type { Plan } from "./plan.ts";
 import type { SimClock } from "./sim-clock.ts";
 

@@ -5,7 +5,7 @@ import { InvariantError, RaftError } from "../../base/errors.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import type { Role } from "../../raft/state.ts";
 import { MemoryDisk, MemoryStore } from "../../storage/memory.ts";
-import type { Ambush } from "./ambush.ts";
+import type { Ambush } from "./rare-crashes.ts";
 import type { Checker } from "./checks/checker.ts";
 import { Contact } from "./checks/contact.ts";
 import type { DiskImage } from "./checks/disk-image.ts";

@@ -3,7 +3,7 @@ import { loadWorkload } from "./load-workload.ts";
 import { isObjectWorkload } from "./object-workload.ts";
 import { loadSimulatedObject } from "./objects/load.ts";
 import { drawPlan, type PlanOptions } from "./plan.ts";
-import { play } from "./play.ts";
+import { play } from "./run-checked.ts";
 import type { RunResult, Simulated } from "./run.ts";
 
 /** Seeds for a thread of the pool to run. */

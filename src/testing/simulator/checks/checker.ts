@@ -17,7 +17,7 @@ import { Commits } from "./commits.ts";
 import { DiskImage, EntryRecord } from "./disk-image.ts";
 import { ElectionSafety, GrantedPreVotes, Votes } from "./elections.ts";
 import { Monotone, TermsOnDisk } from "./monotone.ts";
-import { Promises } from "./promises.ts";
+import { Promises } from "./stickiness.ts";
 import { States, type WatchedMachine } from "./states.ts";
 import { nameOf, type Subject } from "./subject.ts";
 import { Violation } from "./violation.ts";

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { EntryKind, packEntries, stampBatch } from "../../../../src/raft/entry.ts";
 import { Calls } from "../../../../src/testing/simulator/checks/calls.ts";
 import type { Subject } from "../../../../src/testing/simulator/checks/subject.ts";
-import { life } from "./life.ts";
+import { life } from "./subject.ts";
 
 /** A process that has appended a command, and has applied the entries up to 3, the last of which is of term 2. */
 function whoAppended(command: { readonly firstIndex: number; readonly term: number } | undefined): [Calls, Subject] {

@@ -3,9 +3,9 @@ import { Replica } from "../../../../src/actors/peer/replica.ts";
 import { KeyValueMap } from "../../../../src/kv/map/key-value.ts";
 import type { AppendEntriesReply, PreVote } from "../../../../src/raft/message.ts";
 import { Commits } from "../../../../src/testing/simulator/checks/commits.ts";
-import { Promises } from "../../../../src/testing/simulator/checks/promises.ts";
+import { Promises } from "../../../../src/testing/simulator/checks/stickiness.ts";
 import { Killed } from "../../../../src/testing/simulator/crash-points.ts";
-import { life } from "./life.ts";
+import { life } from "./subject.ts";
 
 const acknowledgement: AppendEntriesReply = {
   ...{ type: "AppendEntriesReply", term: 1, round: 1, success: true },

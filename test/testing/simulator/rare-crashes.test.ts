@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { KeyValueMap } from "../../../src/kv/map/key-value.ts";
 import type { Role } from "../../../src/raft/state.ts";
-import { Ambush } from "../../../src/testing/simulator/ambush.ts";
+import { Ambush } from "../../../src/testing/simulator/rare-crashes.ts";
 import { CRASH_POINTS, type CrashPoint, rolesAt } from "../../../src/testing/simulator/crash-points.ts";
 import { Draw } from "../../../src/testing/simulator/draw.ts";
 import { drawPlan } from "../../../src/testing/simulator/plan.ts";

@@ -1,5 +1,5 @@
 import type { Rule } from "../../src/testing/reference/rules.ts";
-import { callOf, effectsOf, type Lie, type Moment, received, receiving, sending, showing, yielding } from "./lies.ts";
+import { callOf, effectsOf, type Lie, type Moment, received, receiving, sending, showing, yielding } from "./tampering.ts";
 
 /** The violation may be found at another step, for example where another peer receives the message. */
 export const ANYWHERE = "anywhere";

@@ -1,4 +1,4 @@
-import type { Ambush } from "./ambush.ts";
+import type { Ambush } from "./rare-crashes.ts";
 import type { Draw } from "./draw.ts";
 import type { EventQueue } from "./event-queue.ts";
 import type { Fault, Victim } from "./faults.ts";
