@@ -108,7 +108,8 @@ export class LiveFeed {
   async #watch(signal: AbortSignal): Promise<void> {
     this.#takenAt = monotonicNow();
     this.#pending.take();
-    for await (const event of this.#supervisor.events({ signal, trace: true })) this.#pending.add(event, monotonicNow());
+    for await (const event of this.#supervisor.events({ signal, trace: true }))
+      this.#pending.add(event, monotonicNow());
   }
 }
 

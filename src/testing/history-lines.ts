@@ -55,7 +55,10 @@ export function readHistory(input: string | Uint8Array): { operations: KeyValueO
   for (const item of readItems(toText(input))) {
     hasEvents ??= isEvent(item);
     if (hasEvents !== isEvent(item)) {
-      throw invalidAt(item.line, "complete calls are mixed with Jepsen's invocation and completion events: expected one kind");
+      throw invalidAt(
+        item.line,
+        "complete calls are mixed with Jepsen's invocation and completion events: expected one kind",
+      );
     }
     if (hasEvents) events.push(...readEvent(item));
     else calls.push(readCall(item));

@@ -308,7 +308,8 @@ function latestLeader(statuses: readonly PeerStatus[]): PeerId | undefined {
   for (const { id, role, currentTerm } of statuses) {
     if (role !== "leader") continue;
     const other = leaders.get(currentTerm);
-    if (other !== undefined) throw new LabError(`Both ${other} and ${id} claim to be the leader of term ${currentTerm}.`);
+    if (other !== undefined)
+      throw new LabError(`Both ${other} and ${id} claim to be the leader of term ${currentTerm}.`);
     leaders.set(currentTerm, id);
   }
   return leaders.get(Math.max(...leaders.keys()));

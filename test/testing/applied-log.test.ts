@@ -46,7 +46,7 @@ describe("A log assembled from the entries that peers apply", () => {
     const log = new AppliedLog();
     log.take("a", 1, [configuration, noop(2, 1), command(3, 1, "x")]);
     log.take("b", 1, [configuration, noop(2, 1)]);
-    expect(() => log.take("b", 1, [other])).toThrow(/State Machine Safety is broken at index 3: b .* a /);
+    expect(() => log.take("b", 1, [other])).toThrow(/State Machine Safety is violated at index 3: b .* a /);
   });
 
   test("refuses another command from the same peer after a restart", () => {
@@ -132,7 +132,7 @@ describe("A log assembled from the entries that peers apply", () => {
     const log = new AppliedLog();
     log.take("a", 1, [configuration, noop(2, 1), command(3, 1, "x"), command(4, 1, "y")]);
     log.installed("b", 3);
-    expect(() => log.take("b", 1, [command(4, 1, "z")])).toThrow(/State Machine Safety is broken at index 4/);
+    expect(() => log.take("b", 1, [command(4, 1, "z")])).toThrow(/State Machine Safety is violated at index 4/);
   });
 
   test("still counts the entries that an earlier incarnation applied", () => {

@@ -68,7 +68,7 @@ describe("A cluster for tests", () => {
   test("reports a leader when there should be none", async () => {
     const cluster = await spawn();
     const leader = await cluster.checkOneLeader();
-    await expect(cluster.checkNoLeader()).rejects.toThrow(`${leader.id} says that it leads in term`);
+    await expect(cluster.checkNoLeader()).rejects.toThrow(`${leader.id} claims to be the leader of term`);
     await cluster.disconnect(leader.id);
     await cluster.disconnect((await cluster.checkOneLeader()).id);
     await expect(cluster.checkNoLeader()).resolves.toBeUndefined();
@@ -102,7 +102,7 @@ describe("A cluster for tests", () => {
     const cluster = await spawn();
     const leader = await cluster.checkOneLeader();
     for (const { id } of cluster.peers) if (id !== leader.id) await cluster.disconnect(id);
-    await expect(cluster.one("x", 3)).rejects.toThrow(/The command 'x' was to be applied by 3 peers .* by nobody/);
+    await expect(cluster.one("x", 3)).rejects.toThrow(/The command 'x' should have been applied by 3 peers .* by nobody/);
   });
 
   test("counts requests, bytes and commands", async () => {
@@ -119,8 +119,8 @@ describe("A cluster for tests", () => {
   test("fails when a thread dies by itself, and reports that in stop() too", async () => {
     const cluster = await spawn();
     await expect(cluster.one("die", 3)).rejects.toThrow(LabError);
-    await expect(cluster.checkOneLeader()).rejects.toThrow(/died by itself/);
-    await expect(cluster.stop()).rejects.toThrow(/died by itself/);
+    await expect(cluster.checkOneLeader()).rejects.toThrow(/crashed unexpectedly/);
+    await expect(cluster.stop()).rejects.toThrow(/crashed unexpectedly/);
     expect(existsSync(cluster.directory)).toBe(false);
   });
 

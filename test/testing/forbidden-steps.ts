@@ -1,11 +1,21 @@
 import type { Rule } from "../../src/testing/reference/rules.ts";
-import { callOf, effectsOf, type Lie, type Moment, received, receiving, sending, showing, yielding } from "./tampering.ts";
+import {
+  callOf,
+  effectsOf,
+  type Moment,
+  received,
+  receiving,
+  sending,
+  showing,
+  type Tampering,
+  yielding,
+} from "./tampering.ts";
 
 /** The violation may be found at another step, for example where another peer receives the message. */
 export const ANYWHERE = "anywhere";
 
-/** A lie, the rule that it breaks, and whether it may be found at another step. */
-type Case = readonly [what: string, rule: Rule, lie: Lie, where?: typeof ANYWHERE];
+/** A forbidden step, the rule that it breaks, and whether it may be found at another step. */
+type Case = readonly [what: string, rule: Rule, tamper: Tampering, where?: typeof ANYWHERE];
 
 const isReported = ({ record, at }: Moment) => record.steps[at + 1]?.call.kind === "saved";
 const isFollower = ({ before, state }: Moment) => before.role === "follower" && state.role === "follower";
@@ -22,7 +32,7 @@ const accepts = ({ record, at }: Moment) => {
 };
 
 /** Steps that Raft's specification does not allow. */
-export const LIES: readonly Case[] = [
+export const FORBIDDEN_STEPS: readonly Case[] = [
   // ---- terms and votes
   [
     "a term that decreases",

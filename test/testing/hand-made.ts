@@ -5,8 +5,8 @@ import type { Rule } from "../../src/testing/reference/rules.ts";
 import { Disk } from "../raft/disk.ts";
 import { batch } from "../raft/entries.ts";
 import { appendEntries, ELECTION_MS, elect, Peer, success } from "../raft/harness.ts";
-import { callOf, effectsOf, received, sending, showing, yielding } from "./tampering.ts";
 import { recording } from "./recording.ts";
+import { callOf, effectsOf, received, sending, showing, yielding } from "./tampering.ts";
 
 const VOTERS = ["a", "b", "c"];
 
@@ -22,8 +22,8 @@ function live(id: PeerId, drive: (peer: Peer) => void, options: Partial<RaftOpti
 /** Returns the record with a change to the last step for which `change` returns one. */
 function changed(record: RaftRecord, change: (step: RecordedStep) => RecordedStep | undefined): RaftRecord {
   for (const [at, step] of [...record.steps.entries()].toReversed()) {
-    const told = change(step);
-    if (told !== undefined) return { ...record, steps: record.steps.with(at, told) };
+    const tampered = change(step);
+    if (tampered !== undefined) return { ...record, steps: record.steps.with(at, tampered) };
   }
   throw new Error("no step fits");
 }
@@ -164,7 +164,7 @@ function readElsewhere(): RaftRecord {
   });
 }
 
-/** Two lives of one peer. The second does not know the vote of the first, and votes for another candidate. */
+/** Two incarnations of one peer. The second does not know the vote of the first, and votes for another candidate. */
 export function twoVotes(): readonly [RaftRecord, RaftRecord] {
   const vote = (candidate: PeerId, disk: Disk) =>
     live(

@@ -43,7 +43,7 @@ test.each([
 test("accepts one call per client at a time, and completes each once", () => {
   const history = new History<string, number>();
   const invocation = history.invoke(1, "a");
-  expect(() => history.invoke(1, "b")).toThrow("client 1 begins a call before the one before is completed");
+  expect(() => history.invoke(1, "b")).toThrow("client 1 begins a call before its previous one is completed");
   history.complete(invocation, { outcome: "unknown" });
   expect(() => history.complete(invocation, { outcome: "ok", output: 1 })).toThrow(
     expect.objectContaining({ code: "ERR_INVALID_HISTORY" }),

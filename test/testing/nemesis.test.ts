@@ -15,11 +15,11 @@ function sharesGroup(groups: readonly (readonly string[])[], one: string, other:
 
 /** A fake supervisor that only records its calls. */
 function recorder() {
-  const told: string[] = [];
+  const calls: string[] = [];
   const note =
     (what: string) =>
     async (...args: readonly unknown[]) => {
-      told.push([what, ...args.map((arg) => JSON.stringify(arg))].join(" "));
+      calls.push([what, ...args.map((arg) => JSON.stringify(arg))].join(" "));
     };
   const peer = (id: string) => ({
     crash: note(`crash ${id}`),
@@ -28,7 +28,7 @@ function recorder() {
   });
   const faults = Object.fromEntries(["partition", "link", "all", "client", "heal"].map((name) => [name, note(name)]));
   const supervisor = { peer, faults, peers: ["a", "b"].map(peer) } as unknown as Parameters<typeof runNemesis>[0];
-  return { told, supervisor };
+  return { calls, supervisor };
 }
 
 test("a seed always gives the same schedule, and another seed a different one", () => {
@@ -77,7 +77,7 @@ test("a schedule for one peer without clients has no partitions", () => {
 });
 
 test("runNemesis causes each fault, and in the end heals the network and resumes all peers", async () => {
-  const { told, supervisor } = recorder();
+  const { calls, supervisor } = recorder();
   const faults: NemesisFault[] = [
     { kind: "partition", shape: "one", groups: [["a"], ["b"]] },
     { kind: "one-way", from: ["a"], to: ["b"] },
@@ -90,15 +90,15 @@ test("runNemesis causes each fault, and in the end heals the network and resumes
   const steps = faults.map((fault) => ({ atMs: 0, fault }));
   await runNemesis(supervisor, steps, { onFault: (fault) => seen.push(fault) });
   expect(seen).toEqual(faults);
-  expect(told).toEqual([
+  expect(calls).toEqual([
     ...['partition ["a"] ["b"]', 'link "a" "b" {"blocked":true}', 'all {"delayMs":[1,2]}', 'client "one" ["a"]'],
     ...["crash a", "crash b", "pause a", "heal", "resume a", "resume b"],
   ]);
 });
 
 test("an abort ends the wait for the next fault, and heals the network", async () => {
-  const { told, supervisor } = recorder();
+  const { calls, supervisor } = recorder();
   const steps: NemesisStep[] = [{ atMs: 3_600_000, fault: { kind: "crash", peers: ["a"] } }];
   await runNemesis(supervisor, steps, { signal: AbortSignal.abort() });
-  expect(told).toEqual(["heal", "resume a", "resume b"]);
+  expect(calls).toEqual(["heal", "resume a", "resume b"]);
 });

@@ -8,10 +8,10 @@ import {
   type Rejection,
 } from "../../src/testing/reference/check.ts";
 import { RULES, type Rule } from "../../src/testing/reference/rules.ts";
+import { ANYWHERE, FORBIDDEN_STEPS } from "./forbidden-steps.ts";
 import { handMade, lateNews, twoVotes, withdrawnPreVote } from "./hand-made.ts";
-import { effectsOf, plantings } from "./tampering.ts";
 import { recordSchedule } from "./recording.ts";
-import { ANYWHERE, LIES } from "./forbidden-steps.ts";
+import { effectsOf, plantings } from "./tampering.ts";
 
 const folder = new URL("../../src/testing/reference/", import.meta.url);
 const SCHEDULES = Array.from({ length: 8 }, (_, seed) => recordSchedule(3, seed));
@@ -36,31 +36,31 @@ describe("The reference", () => {
     }
   });
 
-  it.each(SCHEDULES.map((lives, seed) => [seed, lives] as const))(
+  it.each(SCHEDULES.map((records, seed) => [seed, records] as const))(
     "accepts the records of three peers under all kinds of faults (schedule %i)",
-    (_seed, lives) => {
-      const judgement = checkConformance(lives);
+    (_seed, records) => {
+      const judgement = checkConformance(records);
       expect(judgement.accepted || explainRejection(judgement.rejection)).toBe(true);
     },
   );
 
   it("accepts the records of five peers, and those of each peer alone", () => {
-    const lives = recordSchedule(5, 3);
-    expect(checkConformance(lives).accepted).toBe(true);
+    const records = recordSchedule(5, 3);
+    expect(checkConformance(records).accepted).toBe(true);
     for (const id of ["a", "b", "c", "d", "e"]) {
-      expect(checkConformance(lives.filter(({ start }) => start.options.id === id)).accepted).toBe(true);
+      expect(checkConformance(records.filter(({ start }) => start.options.id === id)).accepted).toBe(true);
     }
   });
 
-  it.each(LIES.map(([what, rule, lie, where]) => ({ what, rule, lie, where })))(
+  it.each(FORBIDDEN_STEPS.map(([what, rule, tamper, where]) => ({ what, rule, tamper, where })))(
     "rejects $what ($rule)",
-    ({ rule, lie, where }) => {
+    ({ rule, tamper, where }) => {
       const rejections: Rejection[] = [];
       for (const schedule of SCHEDULES) {
-        const [planted] = plantings(schedule, lie);
+        const [planted] = plantings(schedule, tamper);
         if (planted === undefined) continue;
-        const { lives, peer, incarnation, step } = planted;
-        const rejection = rejectionOf(checkConformance(lives));
+        const { records, peer, incarnation, step } = planted;
+        const rejection = rejectionOf(checkConformance(records));
         expect(explainRejection(rejection)).toContain(`${rule}: ${RULES[rule]}`);
         if (where !== ANYWHERE) expect(rejection).toMatchObject({ peer, incarnation, step });
         rejections.push(rejection);
@@ -70,35 +70,35 @@ describe("The reference", () => {
   );
 });
 
-/** Returns the records with `life` replaced by `other`. */
-function withOther(lives: readonly RaftRecord[], life: RaftRecord, other: RaftRecord): RaftRecord[] {
-  return lives.map((each) => (each === life ? other : each));
+/** Returns the records with `record` replaced by `other`. */
+function withOther(records: readonly RaftRecord[], record: RaftRecord, other: RaftRecord): RaftRecord[] {
+  return records.map((each) => (each === record ? other : each));
 }
 
-it("The reference rejects a life that does not start with the state that the previous one saved (restart)", () => {
-  const lives = SCHEDULES.flat();
-  const life = lives.find(({ start }) => start.stored.used && start.stored.hardState.votedFor === "a");
-  if (life === undefined) throw new Error("no life begins with a vote");
-  const schedule = SCHEDULES.find((each) => each.includes(life)) ?? [];
-  const { start } = life;
+it("The reference rejects an incarnation that does not start with the state that the previous one saved (restart)", () => {
+  const records = SCHEDULES.flat();
+  const record = records.find(({ start }) => start.stored.used && start.stored.hardState.votedFor === "a");
+  if (record === undefined) throw new Error("no incarnation begins with a vote");
+  const schedule = SCHEDULES.find((each) => each.includes(record)) ?? [];
+  const { start } = record;
   const { id: peer, incarnation } = start.options;
   const hardState = { ...start.stored.hardState, votedFor: "b" };
-  const told = { ...start, stored: { ...start.stored, hardState }, state: { ...start.state, votedFor: "b" } };
-  const rejection = rejectionOf(checkConformance(withOther(schedule, life, { ...life, start: told })));
+  const tampered = { ...start, stored: { ...start.stored, hardState }, state: { ...start.state, votedFor: "b" } };
+  const rejection = rejectionOf(checkConformance(withOther(schedule, record, { ...record, start: tampered })));
   expect(rejection).toMatchObject({ rule: "restart", peer, incarnation, step: undefined });
   expect(rejection.reason).toContain("a vote for b");
 });
 
-it("The reference accepts records in which one life of a peer is missing", () => {
+it("The reference accepts records in which one incarnation of a peer is missing", () => {
   let leftOut = 0;
   for (const schedule of SCHEDULES) {
-    for (const life of schedule) {
-      const { id, incarnation = 0 } = life.start.options;
+    for (const record of schedule) {
+      const { id, incarnation = 0 } = record.start.options;
       const isBetween = schedule.some(
         ({ start }) => start.options.id === id && start.options.incarnation === incarnation + 1,
       );
       if (incarnation < 2 || !isBetween) continue;
-      const judgement = checkConformance(schedule.filter((other) => other !== life));
+      const judgement = checkConformance(schedule.filter((other) => other !== record));
       expect(judgement.accepted || explainRejection(judgement.rejection)).toBe(true);
       leftOut++;
     }
@@ -107,14 +107,14 @@ it("The reference accepts records in which one life of a peer is missing", () =>
 });
 
 it("The reference ignores a vote that was neither sent nor saved because the thread ended first", () => {
-  const [told, second] = twoVotes();
-  const at = told.steps.findIndex((step) => effectsOf(step)?.save?.hardState?.votedFor === "a");
+  const [tampered, second] = twoVotes();
+  const at = tampered.steps.findIndex((step) => effectsOf(step)?.save?.hardState?.votedFor === "a");
   expect(at).toBeGreaterThan(0);
-  const untold = { ...told, steps: told.steps.slice(0, at + 1) };
-  const judgement = checkConformance([untold, second]);
+  const truncated = { ...tampered, steps: tampered.steps.slice(0, at + 1) };
+  const judgement = checkConformance([truncated, second]);
   expect(judgement.accepted || explainRejection(judgement.rejection)).toBe(true);
   // A vote that was sent counts, even if the disk does not have it.
-  expect(rejectionOf(checkConformance([told, second])).rule).toBe("restart");
+  expect(rejectionOf(checkConformance([tampered, second])).rule).toBe("restart");
 });
 
 it("The reference ignores a late notice that a former process of the leader died", () => {
@@ -125,43 +125,47 @@ it("The reference ignores a late notice that a former process of the leader died
 it.each([0, 1] as const)(
   "The reference accepts a peer in term %i that becomes a candidate and refuses a pre-vote for term 1",
   (currentTerm) => {
-    const life = withdrawnPreVote(currentTerm);
-    const refusals = life.steps.flatMap((step) =>
+    const record = withdrawnPreVote(currentTerm);
+    const refusals = record.steps.flatMap((step) =>
       (effectsOf(step)?.after ?? []).filter(({ message }) => message.type === "PreVoteReply" && !message.voteGranted),
     );
     expect(refusals).toMatchObject([{ to: "c", message: { term: currentTerm + 1, proposedTerm: 1 } }]);
-    const judgement = checkConformance([life]);
+    const judgement = checkConformance([record]);
     expect(judgement.accepted || explainRejection(judgement.rejection)).toBe(true);
   },
 );
 
 it("The reference rejects messages that depend on a save that never finished (sent)", () => {
   const [schedule = []] = SCHEDULES;
-  const life = schedule.find(({ start }) => start.options.incarnation === 1);
-  const at = life?.steps.findIndex((step) =>
+  const record = schedule.find(({ start }) => start.options.incarnation === 1);
+  const at = record?.steps.findIndex((step) =>
     effectsOf(step)?.after.some(({ message }) => message.type === "AppendEntriesReply" && message.success),
   );
-  if (life === undefined || at === undefined) throw new Error("nobody acknowledges anything");
+  if (record === undefined || at === undefined) throw new Error("nobody acknowledges anything");
   // The record ends during the save, and the peer is not restarted.
-  const others = schedule.filter(({ start }) => start.options.id !== life.start.options.id);
+  const others = schedule.filter(({ start }) => start.options.id !== record.start.options.id);
   const { rule, peer, reason } = rejectionOf(
-    checkConformance([...others, { ...life, steps: life.steps.slice(0, at + 1) }]),
+    checkConformance([...others, { ...record, steps: record.steps.slice(0, at + 1) }]),
   );
   expect(rule).toBe("sent");
-  expect(peer).not.toBe(life.start.options.id);
-  expect(reason).toMatch(/and what it waited for was never durable|which never sent it/);
-  expect(checkConformance([...others, { ...life, steps: life.steps.slice(0, at + 1), isCut: true }]).accepted).toBe(
+  expect(peer).not.toBe(record.start.options.id);
+  expect(reason).toMatch(/but the save that it waited for was never durable|which never sent it/);
+  expect(checkConformance([...others, { ...record, steps: record.steps.slice(0, at + 1), isCut: true }]).accepted).toBe(
     true,
   );
 });
 
-it.each(handMade())("The reference rejects %s (%s)", (_what, rule, lives) => {
+it.each(handMade())("The reference rejects %s (%s)", (_what, rule, records) => {
   // If the violation needs several records, each of them alone is accepted.
-  for (const life of lives) expect(checkConformance([life]).accepted).toBe(lives.length > 1);
-  expect(rejectionOf(checkConformance(lives)).rule).toBe(rule);
+  for (const record of records) expect(checkConformance([record]).accepted).toBe(records.length > 1);
+  expect(rejectionOf(checkConformance(records)).rule).toBe(rule);
 });
 
 it("Every rule is broken by one of these tests", () => {
-  const broken = new Set<Rule>(["restart", ...LIES.map(([, rule]) => rule), ...handMade().map(([, rule]) => rule)]);
+  const broken = new Set<Rule>([
+    "restart",
+    ...FORBIDDEN_STEPS.map(([, rule]) => rule),
+    ...handMade().map(([, rule]) => rule),
+  ]);
   expect(Object.keys(RULES).filter((rule) => !broken.has(rule as Rule))).toEqual([]);
 });

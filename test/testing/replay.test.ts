@@ -24,10 +24,10 @@ function planted(fits: (step: RecordedStep) => boolean, change: (step: RecordedS
     const step = record.steps[at];
     if (step !== undefined) return { at, record: { ...record, steps: record.steps.with(at, change(step)) } };
   }
-  throw new Error("no life has such a step");
+  throw new Error("no incarnation has such a step");
 }
 
-describe("A record of a peer's life", () => {
+describe("A record of a peer's incarnation", () => {
   it.each(SEEDS)("replays to the same results, whatever happened in it (schedule %i)", (seed) => {
     for (const record of recordSchedule(3 + (seed % 3), seed)) replay(record);
   });
@@ -96,7 +96,7 @@ describe("A record of a peer's life", () => {
     const { step, message } = failureOf(record);
     expect(step).toBe(at);
     expect(message).toContain(
-      "what it threw was undefined, and is 'Error: it asks for a random number, and did not when it was recorded'",
+      "what it threw was undefined, and is 'Error: it requests a random number, which the recorded run did not'",
     );
   });
 

@@ -18,29 +18,29 @@ export interface Moment {
 }
 
 /** Returns what to record instead of a step: another step, several, or none. Returns undefined to leave it as it is. */
-export type Lie = (moment: Moment) => RecordedStep | readonly RecordedStep[] | undefined;
+export type Tampering = (moment: Moment) => RecordedStep | readonly RecordedStep[] | undefined;
 
-/** The records with a lie in them, and the step at which it is. */
+/** The records with one tampered step, and the position of that step. */
 export interface Planted {
-  readonly lives: RaftRecord[];
+  readonly records: RaftRecord[];
   readonly peer: string;
   readonly incarnation: number;
   readonly step: number;
 }
 
-/** Yields the records with the lie in one place, for each step to which it applies. */
-export function* plantings(lives: readonly RaftRecord[], lie: Lie): Generator<Planted> {
-  for (const record of lives) {
+/** For each step to which `tamper` applies, yields the records with only that step changed. */
+export function* plantings(records: readonly RaftRecord[], tamper: Tampering): Generator<Planted> {
+  for (const record of records) {
     let before = record.start.state;
     for (const [at, step] of record.steps.entries()) {
       const state = { ...before, ...step.changed };
-      const told = lie({ step, state, before, record, at });
+      const tampered = tamper({ step, state, before, record, at });
       before = state;
-      if (told === undefined) continue;
-      const steps = record.steps.toSpliced(at, 1, ...("call" in told ? [told] : told));
+      if (tampered === undefined) continue;
+      const steps = record.steps.toSpliced(at, 1, ...("call" in tampered ? [tampered] : tampered));
       const { id, incarnation = 0 } = record.start.options;
       yield {
-        lives: lives.map((each) => (each === record ? { ...each, steps } : each)),
+        records: records.map((each) => (each === record ? { ...each, steps } : each)),
         ...{ peer: id, incarnation, step: at },
       };
     }

@@ -32,10 +32,10 @@ test("A timeline has a column for each peer, with the peer's events", async () =
   );
   const happened = column(follower.id);
   expect(happened.filter((text) => /^(\*\* (crash|up)|-- )/.test(text))).toEqual([
-    ...happened.filter((text) => text === "** up, life 1"),
+    ...happened.filter((text) => text === "** up, incarnation 1"),
     "-- cut off",
     "** crash",
-    "** up, life 2",
+    "** up, incarnation 2",
     "-- reaches all",
   ]);
   expect(happened.filter((text) => /^snapshot \d+, \d+ B$/.test(text)).length).toBe(1);

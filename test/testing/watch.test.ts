@@ -69,7 +69,7 @@ describe("A watched cluster", () => {
       entries: [{ index: 2, term: 1, kind: "command", command }],
     });
     const watch = await watchOver(applied("a", "x"), applied("b", "y"));
-    expect(() => watch.check()).toThrow(/State Machine Safety is broken at index 2/);
+    expect(() => watch.check()).toThrow(/State Machine Safety is violated at index 2/);
   });
 
   test("has failed when two peers lead in one term", async () => {
@@ -88,7 +88,7 @@ describe("A watched cluster", () => {
 
   test("has failed when a thread dies by itself", async () => {
     const watch = await watchOver(crash(false));
-    expect(() => watch.check()).toThrow("a died by itself: something broke");
+    expect(() => watch.check()).toThrow("a crashed unexpectedly: something broke");
   });
 
   test("has not failed when a thread was killed on request", async () => {

@@ -182,7 +182,12 @@ function ofVote(id: string, votedFor: string, term: number, { peer, received }: 
 }
 
 /** @param isSent whether the peer sent the message, rather than received it. */
-function ofMessage(phrase: (what: string) => string, message: TracedMessage, { peer }: Background, isSent: boolean): Explanation {
+function ofMessage(
+  phrase: (what: string) => string,
+  message: TracedMessage,
+  { peer }: Background,
+  isSent: boolean,
+): Explanation {
   const { term } = message;
   switch (message.type) {
     case "PreVote":
@@ -193,7 +198,11 @@ function ofMessage(phrase: (what: string) => string, message: TracedMessage, { p
       };
     case "PreVoteReply":
       return message.voteGranted
-        ? { text: phrase("PreVoteReply (granted)"), why: "The voter has no contact with a leader either.", rule: "thesis 9.6" }
+        ? {
+            text: phrase("PreVoteReply (granted)"),
+            why: "The voter has no contact with a leader either.",
+            rule: "thesis 9.6",
+          }
         : {
             text: phrase("PreVoteReply (rejected)"),
             why: "The voter is in contact with a leader, has already voted, or has a more up-to-date log.",
@@ -207,7 +216,11 @@ function ofMessage(phrase: (what: string) => string, message: TracedMessage, { p
       };
     case "RequestVoteReply":
       return message.voteGranted
-        ? { text: phrase(`RequestVoteReply (granted) for term ${term}`), why: "The vote is on disk before it is sent.", rule: "§5.2" }
+        ? {
+            text: phrase(`RequestVoteReply (granted) for term ${term}`),
+            why: "The vote is on disk before it is sent.",
+            rule: "§5.2",
+          }
         : {
             text: phrase(`RequestVoteReply (rejected) for term ${term}`),
             why: "The voter has voted for another candidate, is in contact with a leader, or has a more up-to-date log.",
@@ -244,7 +257,9 @@ function ofMessage(phrase: (what: string) => string, message: TracedMessage, { p
           };
     case "InstallSnapshot":
       return {
-        text: phrase(`InstallSnapshot (chunk ${message.chunk + 1} of the snapshot at entry ${message.lastIncludedIndex})`),
+        text: phrase(
+          `InstallSnapshot (chunk ${message.chunk + 1} of the snapshot at entry ${message.lastIncludedIndex})`,
+        ),
         why: "The leader has compacted the entries that this follower lacks.",
         rule: "§7",
       };
@@ -289,7 +304,11 @@ function ofEvent(event: PlainEvent): Explanation {
       };
     case "crash":
       return event["requested"] === true
-        ? { text: "is killed", why: "crash() was called. Everything that the peer had acknowledged is on its disk.", rule }
+        ? {
+            text: "is killed",
+            why: "crash() was called. Everything that the peer had acknowledged is on its disk.",
+            rule,
+          }
         : { text: `crashes: ${error}`, why: "Its thread exited unexpectedly.", rule };
     case "restart":
       return {
@@ -317,11 +336,16 @@ function ofEvent(event: PlainEvent): Explanation {
     case "snapshot":
       return {
         text: `has a snapshot at entry ${event["index"]}, ${event["bytes"]} bytes`,
-        why: event["installed"] === true ? "It came from the leader." : "The log up to that entry can now be compacted.",
+        why:
+          event["installed"] === true ? "It came from the leader." : "The log up to that entry can now be compacted.",
         rule: "§7",
       };
     case "snapshot-failed":
-      return { text: `could not take a snapshot: ${error}`, why: "The previous snapshot is kept, and the log keeps growing.", rule };
+      return {
+        text: `could not take a snapshot: ${error}`,
+        why: "The previous snapshot is kept, and the log keeps growing.",
+        rule,
+      };
     case "note":
       return { text: String(event["text"]), why: "The test did this to the cluster.", rule: "" };
     case "broken":

@@ -94,7 +94,11 @@ export class FaultPanel {
       return html("tr", {}, html("th", { scope: "row" }, id), ...cells);
     });
     const sides = [...this.#rows].map(([id, { side }]) => html("label", {}, side, id));
-    const part = html("button", { type: "button", title: "Partitions the selected peers from the others." }, "Partition");
+    const part = html(
+      "button",
+      { type: "button", title: "Partitions the selected peers from the others." },
+      "Partition",
+    );
     part.addEventListener("click", () => this.#partition());
     const otherwise = html("details", {}, html("summary", {}, "Partition and cut without a mouse"));
     otherwise.append(html("p", {}, "One side: ", ...sides, " ", part), this.#linkForm(ids));

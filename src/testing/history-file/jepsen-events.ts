@@ -149,7 +149,10 @@ function otherWorkload(line: number, f: unknown) {
   const word = toWord(f) ?? "";
   const what = OTHER_WORKLOADS[word];
   if (what === undefined) return wrongField(line, "f", "read, write, cas or delete", f);
-  return invalidAt(line, `${word}: ${what}, which is not a key-value map. Supported operations: read, write, cas and delete`);
+  return invalidAt(
+    line,
+    `${word}: ${what}, which is not a key-value map. Supported operations: read, write, cas and delete`,
+  );
 }
 
 function inOrder(events: readonly Event[], isTimed: boolean): readonly Event[] {

@@ -44,7 +44,10 @@ export const agreement: readonly Scenario[] = [
       }
       const bytes = (await lab.cluster.totals()).bytes - before;
       const allowed = lab.ids.length * 10 * length + 50_000;
-      expect(bytes <= allowed, () => `${bytes} bytes were sent for 10 commands of ${length}, but only ${allowed} are allowed.`);
+      expect(
+        bytes <= allowed,
+        () => `${bytes} bytes were sent for 10 commands of ${length}, but only ${allowed} are allowed.`,
+      );
     },
   },
   {
@@ -139,8 +142,7 @@ export const agreement: readonly Scenario[] = [
       const last = lost.index + 1 + next.term - lost.term;
       expect(
         agreed < next.index && next.index <= last,
-        () =>
-          `30 should be between ${agreed} and ${last}, allowing one no-op per term, but is at ${next.index}.`,
+        () => `30 should be between ${agreed} and ${last}, allowing one no-op per term, but is at ${next.index}.`,
       );
       await lab.cluster.one(1_000, 5, { retry: true });
     },
@@ -176,6 +178,9 @@ export const agreement: readonly Scenario[] = [
 /** Proposes a command to a peer that must be the leader, and so must accept it. */
 async function begin(lab: Lab, id: string, command: unknown) {
   const began = await lab.cluster.begin(id, command);
-  expect(began !== undefined, () => `${id} should have accepted the command ${String(command)} as the leader, but did not.`);
+  expect(
+    began !== undefined,
+    () => `${id} should have accepted the command ${String(command)} as the leader, but did not.`,
+  );
   return began;
 }

@@ -132,7 +132,10 @@ async function countedStarts(lab: Lab): Promise<boolean> {
   for (const [i, command] of commands.slice(0, iterations + 1).entries()) {
     const entry = await lab.cluster.wait(first.index + i, 3, first.term);
     if (entry === undefined) return false;
-    expect(entry.command === command, () => `${command} was agreed on, but the log has ${String(entry.command)} there.`);
+    expect(
+      entry.command === command,
+      () => `${command} was agreed on, but the log has ${String(entry.command)} there.`,
+    );
   }
   if (!(await isStillIn(lab, first.term))) return false;
   const used = (await lab.cluster.rpcCount()) - before;

@@ -178,7 +178,10 @@ function speed(name: string, part: "4A" | "4B", figures: Figures): Scenario {
         written += `x 0 ${at} y`;
       }
       const ms = (performance.now() - began) / 1_000;
-      expect(ms <= MAX_MS_PER_COMMAND, () => `An append took ${ms.toFixed(1)} ms, but the limit is ${MAX_MS_PER_COMMAND}.`);
+      expect(
+        ms <= MAX_MS_PER_COMMAND,
+        () => `An append took ${ms.toFixed(1)} ms, but the limit is ${MAX_MS_PER_COMMAND}.`,
+      );
       expect((await caller.get("x")) === written, () => "The value is not what was appended.");
       await clients.check();
     },
@@ -199,7 +202,10 @@ async function appendToOneKey(lab: Lab): Promise<void> {
   const value = await first.get("k");
   for (let me = 0; me < 5; me++) {
     const found = [...value.matchAll(new RegExp(`x ${me} (\\d+) y`, "g"))].map(([, at]) => Number(at));
-    expect(found.join() === "0,1,2,3,4,5,6,7,8,9", () => `The value has these appends of client ${me}: ${found.join()}.`);
+    expect(
+      found.join() === "0,1,2,3,4,5,6,7,8,9",
+      () => `The value has these appends of client ${me}: ${found.join()}.`,
+    );
   }
   await clients.check();
 }

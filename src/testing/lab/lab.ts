@@ -130,7 +130,10 @@ export class Lab {
   /** @throws LabError if any peer has applied `command`. */
   async expectNowhere(command: unknown): Promise<void> {
     const peers = await this.cluster.appliedBy(command);
-    expect(peers.length === 0, () => `The command ${String(command)} should not have been applied, but was applied by ${peers}.`);
+    expect(
+      peers.length === 0,
+      () => `The command ${String(command)} should not have been applied, but was applied by ${peers}.`,
+    );
   }
 
   /**

@@ -89,10 +89,7 @@ async function leaderPartition(lab: Lab): Promise<void> {
   const submitted = await submitToIsolatedLeader(lab, counter);
   lab.step("the majority makes progress, the minority does not");
   const [early] = await Promise.all([expectNoneSettled(lab, submitted), counter.increment()]);
-  expect(
-    early === 0,
-    () => `In a minority ${early} of ${SUBMITTED_COUNT} commands settled within ${ELECTION_MS} ms.`,
-  );
+  expect(early === 0, () => `In a minority ${early} of ${SUBMITTED_COUNT} commands settled within ${ELECTION_MS} ms.`);
   await counter.expectAt(2);
   lab.step("the partition heals");
   await lab.connect(...lab.ids);
@@ -242,7 +239,8 @@ class Counter {
     const isFit = (value: number, at: number) => low <= value && value <= high && value !== results[at - 1];
     expect(
       results.every(isFit),
-      () => `${count} increments from ${this.#value} returned ${results}; expected distinct values from ${low} to ${high}.`,
+      () =>
+        `${count} increments from ${this.#value} returned ${results}; expected distinct values from ${low} to ${high}.`,
     );
     this.#value = results.at(-1) ?? this.#value;
   }

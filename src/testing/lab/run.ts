@@ -90,7 +90,10 @@ async function withinLimit(run: Promise<void>, signal: AbortSignal | undefined):
   let timer: NodeJS.Timeout | undefined;
   let abort = () => {};
   const limit = new Promise<never>((_resolve, reject) => {
-    timer = setTimeout(() => reject(new LabError(`The scenario did not finish within ${MAX_SECONDS} s.`)), MAX_SECONDS * 1_000);
+    timer = setTimeout(
+      () => reject(new LabError(`The scenario did not finish within ${MAX_SECONDS} s.`)),
+      MAX_SECONDS * 1_000,
+    );
     abort = () => reject(signal?.reason);
     if (signal?.aborted) abort();
   });

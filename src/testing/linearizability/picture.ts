@@ -15,7 +15,7 @@ const STYLE = "body{font:14px system-ui,sans-serif;margin:24px;color:#1c1c1c;bac
 /** The styles of {@link drawViolations}. */
 const DRAWING_STYLE = `text{font:11px ui-monospace,monospace}svg{display:block;margin:8px 0 32px}
 .ok{fill:#cfe3f7;stroke:#2f6ca3}.unknown{fill:#f1ead2;stroke:#9a7b16;stroke-dasharray:4 3}.late{fill:#ececec;stroke:#777}
-.culprit{fill:#f9c9c4;stroke:#b3261e;stroke-width:2}.lane{stroke:#ddd}.end{stroke:#b3261e;stroke-dasharray:2 3}`;
+.culprit{fill:#f9c9c4;stroke:#b3261e;stroke-width:2}.row{stroke:#ddd}.end{stroke:#b3261e;stroke-dasharray:2 3}`;
 
 /**
  * Draws illegal partitions as a self-contained HTML page, with a row per client and a bar per operation. Only

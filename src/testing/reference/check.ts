@@ -1,10 +1,10 @@
 import { write } from "./disk.ts";
 import { History } from "./history.ts";
-import { ReferenceLife } from "./incarnation.ts";
+import { ReferenceIncarnation } from "./incarnation.ts";
 import type { PlainLog } from "./plain-log.ts";
 import { demand, Forbidden, RULES, type Rule } from "./rules.ts";
 import type { Durable, Server } from "./server.ts";
-import type { Call, Life, Outgoing, Start } from "./trace.ts";
+import type { Call, IncarnationRecord, Outgoing, Start } from "./trace.ts";
 import { type Place, Wire } from "./wire.ts";
 
 /** The first step in the records of a cluster that the specification does not permit. */
@@ -23,7 +23,7 @@ export interface Rejection {
   readonly reason: string;
 }
 
-/** The verdict of {@link checkConformance}. */
+/** The verdict of {@link checkConformance}. `lives` counts the incarnations that were checked, and `steps` their steps. */
 export type Conformance =
   | { readonly accepted: true; readonly lives: number; readonly steps: number }
   | { readonly accepted: false; readonly rejection: Rejection };
@@ -40,16 +40,16 @@ export type Conformance =
  * others received from them are then trusted. The cluster must have stopped: otherwise one record may contain messages
  * that are still missing from another, which was read earlier.
  */
-export function checkConformance(lives: readonly Life[]): Conformance {
+export function checkConformance(records: readonly IncarnationRecord[]): Conformance {
   const checker = new ClusterChecker();
   try {
-    checker.check(lives);
+    checker.check(records);
   } catch (error) {
     if (!(error instanceof Forbidden)) throw error;
     const { rule, message: reason } = error;
     return { accepted: false, rejection: { ...checker.place, rule, section: RULES[rule], reason } };
   }
-  return { accepted: true, lives: lives.length, steps: lives.reduce((sum, { steps }) => sum + steps.length, 0) };
+  return { accepted: true, lives: records.length, steps: records.reduce((sum, { steps }) => sum + steps.length, 0) };
 }
 
 /** Describes a rejection in two lines: what the peer did, and which rule forbids it. */
@@ -63,7 +63,7 @@ function incarnationOf({ options }: Start): number {
 }
 
 /** The previous incarnation of a peer. */
-interface PreviousLife {
+interface PreviousIncarnation {
   readonly incarnation: number;
   /** What it may have left on disk: its last save may or may not have been written. */
   readonly disks: readonly Durable[];
@@ -79,11 +79,13 @@ class ClusterChecker {
   /** The messages that are sent when the save in flight is durable. Votes count from then on. */
   #held: readonly Outgoing[] = [];
 
-  check(lives: readonly Life[]): void {
-    const inOrder = lives.toSorted((one, other) => incarnationOf(one.start) - incarnationOf(other.start));
-    for (const peer of new Set(lives.map(({ start }) => start.options.id))) {
-      let before: PreviousLife | undefined;
-      for (const life of inOrder) if (life.start.options.id === peer) before = this.#checkLife(life, before);
+  check(records: readonly IncarnationRecord[]): void {
+    const inOrder = records.toSorted((one, other) => incarnationOf(one.start) - incarnationOf(other.start));
+    for (const peer of new Set(records.map(({ start }) => start.options.id))) {
+      let before: PreviousIncarnation | undefined;
+      for (const record of inOrder) {
+        if (record.start.options.id === peer) before = this.#checkIncarnation(record, before);
+      }
     }
     this.#wire.check((place) => {
       this.place = place;
@@ -97,20 +99,23 @@ class ClusterChecker {
    * @param before the previous incarnation; undefined if it is not known.
    * @returns this incarnation, for the next one; undefined if its record is truncated.
    */
-  #checkLife({ start, steps, isCut }: Life, before: PreviousLife | undefined): PreviousLife | undefined {
+  #checkIncarnation(
+    { start, steps, isCut }: IncarnationRecord,
+    before: PreviousIncarnation | undefined,
+  ): PreviousIncarnation | undefined {
     const peer = start.options.id;
     const incarnation = incarnationOf(start);
     this.place = { peer, incarnation, step: undefined };
     this.#wire.begin(peer, incarnation, isCut);
     this.#held = [];
-    const life = new ReferenceLife(start, inherit(start, before));
-    const { server } = life;
+    const reference = new ReferenceIncarnation(start, inherit(start, before));
+    const { server } = reference;
     this.#history.committed(server, 0);
     steps.forEach((step, at) => {
       this.place = { peer, incarnation, step: at };
       const { commitIndex, role } = server;
       this.#exchange(step.call, step.threw !== undefined);
-      life.take(step);
+      reference.take(step);
       if (server.commitIndex > commitIndex) this.#history.committed(server, commitIndex);
       if (server.role === "leader" && role !== "leader") {
         if (!this.#elections.has(server.currentTerm)) this.#elections.set(server.currentTerm, this.place);
@@ -159,7 +164,7 @@ function leftBy({ durable, saving }: Server): readonly Durable[] {
  * @returns the log that the previous incarnation left; undefined if there was none, or if records in between are
  * missing.
  */
-function inherit(start: Start, before: PreviousLife | undefined): PlainLog | undefined {
+function inherit(start: Start, before: PreviousIncarnation | undefined): PlainLog | undefined {
   const { stored } = start;
   const { hardState, snapshot, firstIndex, lastIndex, used } = stored;
   const { currentTerm, votedFor } = hardState;

@@ -39,7 +39,8 @@ export class History {
       demand(
         known === undefined || (known.term === entry.term && sameValue(known, entry.value)),
         "stateMachineSafety",
-        () => `entry ${index} of term ${entry.term} is committed, but another peer has committed one of term ${known?.term} there`,
+        () =>
+          `entry ${index} of term ${entry.term} is committed, but another peer has committed one of term ${known?.term} there`,
       );
       if (known === undefined) this.#committed.set(index, entry);
     }

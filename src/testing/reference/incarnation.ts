@@ -12,7 +12,7 @@ import type { Call, Shown, Start, Step } from "./trace.ts";
 import { adopt, type Permits } from "./transitions.ts";
 
 /** Follows one incarnation of a server step by step, and throws `Forbidden` at the first step that is not permitted. */
-export class ReferenceLife {
+export class ReferenceIncarnation {
   readonly server: Server;
   #shown: Shown;
 
@@ -69,7 +69,7 @@ function permitsOf(server: Server, call: Call, shown: Shown): Permits {
       // Dissertation 6.2: a leader that has lost touch with a majority steps down.
       if (server.role === "leader") return { stepDown: "it has lost touch", leaders: [undefined] };
       server.endPreVotes(call.now);
-      return { campaign: "anew", leaders: [undefined] };
+      return { campaign: "new", leaders: [undefined] };
     case "propose":
       if (call.returned !== undefined) appendRequest(server, call.digests, call.returned);
       return {};

@@ -99,6 +99,7 @@ export function demandLease(server: Server, index: number, now: number): void {
   demand(
     leaseMs > 0 && server.isMajority(fresh + 1),
     "lease",
-    () => `it serves a read from its lease of ${leaseMs} ms, but only ${fresh} others have acknowledged a round that recent`,
+    () =>
+      `it serves a read from its lease of ${leaseMs} ms, but only ${fresh} others have acknowledged a round that recent`,
   );
 }

@@ -67,7 +67,7 @@ function raisesTerm(message: Message): boolean {
 /** Leader stickiness: a server with a current leader ignores a RequestVote, including its term (dissertation 4.2.3). */
 function disregard(server: Server, { term }: VoteRequest, now: number): Permits {
   demand(
-    server.role === "leader" || server.standsByLeader(now),
+    server.role === "leader" || server.hasCurrentLeader(now),
     "updateTerm",
     () => `it stays in term ${server.currentTerm} after a RequestVote of term ${term}, but has no current leader`,
   );
@@ -79,7 +79,7 @@ function receivePreVote(server: Server, from: string, message: VoteRequest, now:
   const isFree = votedFor === undefined || votedFor === from;
   const mayVote = message.term > currentTerm || (message.term === currentTerm && isFree);
   const isUpToDate = server.isUpToDate(message.lastLogIndex, message.lastLogTerm);
-  const isBound = server.standsByLeader(now);
+  const isBound = server.hasCurrentLeader(now);
   const complaint = describeLogs(message, server);
   server.owed.push({
     to: from,
@@ -98,7 +98,8 @@ function receivePreVote(server: Server, from: string, message: VoteRequest, now:
       demand(
         mayVote,
         "preVote",
-        () => `it grants a pre-vote for term ${message.term}, but is in term ${currentTerm} with a vote for ${votedFor}`,
+        () =>
+          `it grants a pre-vote for term ${message.term}, but is in term ${currentTerm} with a vote for ${votedFor}`,
       );
       demand(isUpToDate, "upToDate", () => complaint);
       demand(!isBound, "stickiness", () => `it grants a pre-vote to ${from}, but has a current leader`);
@@ -110,7 +111,7 @@ function receivePreVote(server: Server, from: string, message: VoteRequest, now:
 function receivePreVoteReply(server: Server, from: string, message: PreVoteReply, now: number): Permits {
   if (server.role !== "pre-candidate" || message.proposedTerm !== server.currentTerm + 1) return {};
   if (message.voteGranted) server.preVotes.set(from, now);
-  return { campaign: "further" };
+  return { campaign: "ongoing" };
 }
 
 /** HandleRequestVoteRequest: the server may vote for the sender. */
@@ -119,7 +120,7 @@ function receiveRequestVote(server: Server, from: string, message: VoteRequest, 
   const isStale = message.term < currentTerm;
   const isFree = server.votedFor === undefined || server.votedFor === from;
   const isUpToDate = server.isUpToDate(message.lastLogIndex, message.lastLogTerm);
-  const isBound = server.standsByLeader(now);
+  const isBound = server.hasCurrentLeader(now);
   const complaint = describeLogs(message, server);
   server.owed.push({
     to: from,

@@ -27,7 +27,8 @@ export const RULES = {
   appendEntries: "§5.3; AppendEntries(i, j): a leader sends what is in its log",
   consistency:
     "§5.3, Figure 2, AppendEntries 1 and 2; HandleAppendEntriesRequest: success if, and only if, the log has the entry before",
-  conflict: "§5.3, Figure 2, AppendEntries 3 and 4; HandleAppendEntriesRequest: only a conflicting entry truncates the log",
+  conflict:
+    "§5.3, Figure 2, AppendEntries 3 and 4; HandleAppendEntriesRequest: only a conflicting entry truncates the log",
   logMatching: "§5.3, Figure 3, Log Matching: entries with the same index and term are equal",
   matchIndex: "§5.3; HandleAppendEntriesRequest: mmatchIndex is the last entry that the request has shown to match",
   monotonicCommit: "Figure 2, commitIndex increases monotonically",
@@ -49,8 +50,7 @@ export const RULES = {
   installSnapshot: "§7, Figure 13: a snapshot is installed whole, when all its chunks have arrived from one leader",
   sendSnapshot: "§7, Figure 13: a leader sends a snapshot of its own log",
   readIndex: "§8, dissertation 6.4: reads wait for a commit of the term, and for a round that began after they arrived",
-  lease:
-    "dissertation 6.4.1, a refinement: a lease runs from the sending of a round that a majority acknowledged",
+  lease: "dissertation 6.4.1, a refinement: a lease runs from the sending of a round that a majority acknowledged",
   followerReads: "dissertation 6.4: a follower serves reads at the index that its leader named",
   invariant: "an invariant that the peer itself checks",
 } as const;

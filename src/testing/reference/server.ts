@@ -165,7 +165,7 @@ export class Server {
    * Leader stickiness: whether the server must not vote, because it has heard from a leader recently, or may have
    * before a restart (dissertation 4.2.3).
    */
-  standsByLeader(now: number): boolean {
+  hasCurrentLeader(now: number): boolean {
     return now < this.noVoteBefore || now - this.lastLeaderContact < this.electionMs[0];
   }
 

@@ -208,7 +208,7 @@ export interface Start {
 }
 
 /** The record of one incarnation of a peer. */
-export interface Life {
+export interface IncarnationRecord {
   readonly start: Start;
   readonly steps: readonly Step[];
   /** Whether the record ends before the incarnation did. */

@@ -5,7 +5,7 @@ import type { Role, Shown } from "./trace.ts";
 /** What a call permits a server to change. Anything that is left out must not change. */
 export interface Permits {
   /** `new`: the election timer may have fired, so the server may begin a campaign. `ongoing`: it may continue one. */
-  readonly campaign?: "anew" | "further";
+  readonly campaign?: "new" | "ongoing";
   /** Whether the server may become leader. */
   readonly election?: boolean;
   /** The candidate for which the server may vote. */
@@ -92,7 +92,7 @@ function becomeCandidate(server: Server, permits: Permits): void {
 /** The server becomes a pre-candidate. */
 function campaign(server: Server, permits: Permits): void {
   demand(
-    permits.campaign === "anew" && server.role !== "leader",
+    permits.campaign === "new" && server.role !== "leader",
     "timeout",
     () => `a ${server.role} campaigns, but none of its timers can have fired`,
   );
@@ -162,8 +162,7 @@ function followLeader(server: Server, leader: string | undefined, { leaders = []
   demand(
     leaders.includes(leader),
     "leaderKnown",
-    () =>
-      `its leader in term ${server.currentTerm} changes from ${server.leader ?? "nobody"} to ${leader ?? "nobody"}`,
+    () => `its leader in term ${server.currentTerm} changes from ${server.leader ?? "nobody"} to ${leader ?? "nobody"}`,
   );
   server.leader = leader;
 }

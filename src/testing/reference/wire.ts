@@ -14,7 +14,7 @@ interface Sent {
 /** A message that was received. */
 interface Received {
   /** The incarnation that sent it. */
-  readonly life: string;
+  readonly sender: string;
   readonly key: string;
   /** Describes the message. */
   readonly what: string;
@@ -37,14 +37,14 @@ export class Wire {
 
   /** An incarnation starts. The same number may start again, if a user of the algorithm does not count incarnations. */
   begin(peer: string, incarnation: number, isCut: boolean): void {
-    const key = lifeKey(peer, incarnation);
+    const key = incarnationKey(peer, incarnation);
     const known = this.#sent.get(key);
     this.#sent.set(key, { keys: known?.keys ?? new Set(), pending: [], isCut: isCut || known?.isCut === true });
   }
 
   /** An incarnation sends messages. @param waits whether they wait for the save in flight. */
   send(peer: string, incarnation: number, outgoing: readonly Outgoing[], waits: boolean): void {
-    const sent = this.#sent.get(lifeKey(peer, incarnation));
+    const sent = this.#sent.get(incarnationKey(peer, incarnation));
     if (sent === undefined) return;
     for (const { to, message } of outgoing) {
       const key = messageKey(to, message);
@@ -55,13 +55,18 @@ export class Wire {
 
   /** The save in flight is durable, so the messages that waited for it are sent. */
   saved(peer: string, incarnation: number): void {
-    const sent = this.#sent.get(lifeKey(peer, incarnation));
+    const sent = this.#sent.get(incarnationKey(peer, incarnation));
     for (const key of sent?.pending.splice(0) ?? []) sent?.keys.add(key);
   }
 
   receive(from: string, incarnation: number, message: Message, place: Place): void {
     const what = `${message.type} of term ${message.term} from ${from}`;
-    this.#received.push({ life: lifeKey(from, incarnation), key: messageKey(place.peer, message), what, place });
+    this.#received.push({
+      sender: incarnationKey(from, incarnation),
+      key: messageKey(place.peer, message),
+      what,
+      place,
+    });
   }
 
   /**
@@ -69,17 +74,19 @@ export class Wire {
    * @param blame called with the place of a message that was not sent.
    */
   check(blame: (place: Place) => void): void {
-    for (const { life, key, what, place } of this.#received) {
-      const sent = this.#sent.get(life);
+    for (const { sender, key, what, place } of this.#received) {
+      const sent = this.#sent.get(sender);
       if (sent === undefined || sent.isCut || sent.keys.has(key)) continue;
       blame(place);
-      const early = sent.pending.includes(key) ? ", but the save that it waited for was never durable" : ", which never sent it";
-      throw new Forbidden("sent", `${what}, incarnation ${life.slice(life.lastIndexOf(" ") + 1)}${early}`);
+      const early = sent.pending.includes(key)
+        ? ", but the save that it waited for was never durable"
+        : ", which never sent it";
+      throw new Forbidden("sent", `${what}, incarnation ${sender.slice(sender.lastIndexOf(" ") + 1)}${early}`);
     }
   }
 }
 
-function lifeKey(peer: string, incarnation: number): string {
+function incarnationKey(peer: string, incarnation: number): string {
   return `${peer} ${incarnation}`;
 }
 

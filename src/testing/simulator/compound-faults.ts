@@ -1,7 +1,7 @@
-import type { Ambush } from "./rare-crashes.ts";
 import type { Draw } from "./draw.ts";
 import type { EventQueue } from "./event-queue.ts";
 import type { Fault, Victim } from "./faults.ts";
+import type { Ambush } from "./rare-crashes.ts";
 import type { Clients } from "./sim-client.ts";
 import type { SimNetwork } from "./sim-network.ts";
 import type { SimPeer } from "./sim-peer.ts";

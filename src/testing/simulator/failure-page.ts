@@ -6,7 +6,7 @@ import { type KeyValueInput, keyValueModel } from "../linearizability/key-value.
 import { drawHistoryIn } from "../linearizability/picture.ts";
 import type { SimulationFailure } from "./investigate.ts";
 import { drawPlan } from "./plan.ts";
-import { play } from "./run-checked.ts";
+import { runChecked } from "./run-checked.ts";
 import { reducePlan } from "./shrink.ts";
 import { checkOptions, type SimulateOptions } from "./simulate.ts";
 import { loadSimulated } from "./worker.ts";
@@ -31,7 +31,7 @@ export async function drawFailure(
   const { machine, plan: planned, conformance } = checkOptions(options).task;
   const plan = reducePlan(drawPlan(failure.seed, planned), failure.reduction);
   const moments = new MomentWatcher();
-  await play(plan, await loadSimulated(machine), { conformance, watcher: moments });
+  await runChecked(plan, await loadSimulated(machine), { conformance, watcher: moments });
   const { violation } = failure.result;
   const recording = {
     title: `seed ${failure.seed}`,

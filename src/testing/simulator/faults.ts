@@ -118,9 +118,9 @@ const MESSAGE_TYPES = [
   ...["RequestVote", "RequestVoteReply", "PreVoteReply", "ReadIndexReply"],
 ] as unknown as readonly [MessageType, ...MessageType[]];
 
-/** Kinds of faults that are only drawn together with an ambush. */
-type AmbushKind = "slow machine" | "stall" | "ambush";
-type DrawnKind = Exclude<FaultKind, AmbushKind>;
+/** Kinds of faults that are only drawn together with an `ambush`. */
+type RareCrashKind = "slow machine" | "stall" | "ambush";
+type DrawnKind = Exclude<FaultKind, RareCrashKind>;
 
 /** The relative weight of each kind. Each plan omits some kinds. */
 const WEIGHTS: Readonly<Record<DrawnKind, number>> = {

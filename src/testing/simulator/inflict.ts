@@ -1,6 +1,6 @@
 import { majority } from "../../raft/quorum.ts";
-import type { Fault, PlannedFault, Victim } from "./faults.ts";
 import { type Surroundings, strand, usurp } from "./compound-faults.ts";
+import type { Fault, PlannedFault, Victim } from "./faults.ts";
 import type { SimPeer } from "./sim-peer.ts";
 
 /** How long a crash waits for the victim to pass its point before it is cancelled. */
@@ -32,7 +32,7 @@ export function inflict(surroundings: Surroundings, fault: PlannedFault): void {
       usurp(surroundings, fault);
       return;
     case "ambush":
-      ambush.lay(fault.chance);
+      ambush.activate(fault.chance);
       later(fault.forMs, () => ambush.lift());
       return;
     case "burst":

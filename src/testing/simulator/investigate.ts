@@ -1,8 +1,8 @@
 import type { CheckName } from "./checks/violation.ts";
 import { describeFault } from "./faults.ts";
 import { drawPlan, type Plan } from "./plan.ts";
-import { play } from "./run-checked.ts";
 import type { RunResult, Simulated } from "./run.ts";
+import { runChecked } from "./run-checked.ts";
 import { type Reduction, reducePlan, shrink } from "./shrink.ts";
 import { Trace } from "./trace.ts";
 import { loadSimulated, type Task } from "./worker.ts";
@@ -43,16 +43,15 @@ export async function investigate(
   const all: Reduction = { keep, quiet: false, untilMs: plan.forMs, ...how.reduction };
   const check = how.earlierResult?.violation?.check;
   const judging = { conformance: conformance && (check === undefined || check === "conformance") };
-  const playAgain = (other: Plan) => play(other, simulated, judging);
+  const rerun = (other: Plan) => runChecked(other, simulated, judging);
   // Non-determinism shows only when two runs are compared, so such a failure cannot be shrunk.
   const canShrink = how.shrink && check !== undefined && check !== "determinism";
-  const reduction =
-    canShrink && how.earlierResult !== undefined ? await shrink(plan, how.earlierResult, playAgain) : all;
+  const reduction = canShrink && how.earlierResult !== undefined ? await shrink(plan, how.earlierResult, rerun) : all;
   const reduced = reducePlan(plan, reduction);
   const trace = new Trace(plan.peers, TRACE_LINES);
-  const played = await play(reduced, simulated, { ...judging, watcher: trace });
+  const traced = await runChecked(reduced, simulated, { ...judging, watcher: trace });
   // A non-deterministic machine may not fail again. In that case, report the earlier result.
-  const result = played.violation === undefined && how.earlierResult !== undefined ? how.earlierResult : played;
+  const result = traced.violation === undefined && how.earlierResult !== undefined ? how.earlierResult : traced;
   return {
     ...{ seed, result, reduction, trace: trace.lines },
     replay: replayOf(plan, reduction, options.peers, result.violation?.check),

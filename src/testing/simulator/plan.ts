@@ -1,7 +1,7 @@
 import { DEFAULT_LIMITS } from "../../raft/options.ts";
-import { drawAmbush } from "./rare-crashes.ts";
 import { Draw } from "./draw.ts";
 import { drawFaults, drawLastFault, type PlannedFault } from "./faults.ts";
+import { drawRareCrashes } from "./rare-crashes.ts";
 
 /** What happens to packets between peers. Probabilities are per packet. */
 export interface LinkNoise {
@@ -148,7 +148,7 @@ export function drawPlan(seed: number, { peers: wanted, forMs }: PlanOptions): P
     faults: [
       ...drawFaults(new Draw(seed, "faults"), options),
       ...drawLastFault(new Draw(seed, "last"), options),
-      ...drawAmbush(new Draw(seed, "ambush"), options),
+      ...drawRareCrashes(new Draw(seed, "ambush"), options),
     ],
   };
 }

@@ -6,7 +6,6 @@ import { arrived, type Delivery, type Packet, packetOf } from "../../actors/tran
 import { hashSeed, seededRandom } from "../../base/random.ts";
 import type { Role } from "../../raft/state.ts";
 import type { PeerStore } from "../../storage/store.ts";
-import type { Ambush } from "./rare-crashes.ts";
 import type { Checker } from "./checks/checker.ts";
 import type { Contact } from "./checks/contact.ts";
 import type { DiskImage } from "./checks/disk-image.ts";
@@ -15,9 +14,10 @@ import type { WatchedMachine } from "./checks/states.ts";
 import type { Subject } from "./checks/subject.ts";
 import { type CrashPoint, Killed } from "./crash-points.ts";
 import { Draw } from "./draw.ts";
-import { withOwnBytes } from "./snapshot-prefix.ts";
 import type { Plan } from "./plan.ts";
+import type { Ambush } from "./rare-crashes.ts";
 import type { SimClock } from "./sim-clock.ts";
+import { withSnapshotPrefix } from "./snapshot-prefix.ts";
 
 /** A crash that fires when a process passes its point. */
 export interface ArmedCrash {
@@ -47,13 +47,13 @@ export interface ProcessOptions {
   /** Called before each command is applied. */
   readonly onApply?: () => void;
   /** Called before the inbox is drained into the driver. @returns a function to call afterwards. */
-  readonly onMail?: (raft: Driver["raft"]) => (() => void) | undefined;
+  readonly onDrain?: (raft: Driver["raft"]) => (() => void) | undefined;
   readonly send: (packet: Packet) => void;
   readonly reply: (client: number, replies: readonly ChannelReply[]) => void;
 }
 
 /** A message in the inbox, from a peer or from a client. */
-type Mail = { readonly delivery: Delivery } | { readonly client: number; readonly request: ChannelRequest };
+type InboxItem = { readonly delivery: Delivery } | { readonly client: number; readonly request: ChannelRequest };
 
 /** One incarnation of a peer: its driver, its inbox, and the points at which it may crash. */
 export class Process implements Subject {
@@ -62,9 +62,9 @@ export class Process implements Subject {
   readonly image: DiskImage;
   readonly driver: Driver;
   readonly #options: ProcessOptions;
-  #inbox: Mail[] = [];
+  #inbox: InboxItem[] = [];
   /** When the oldest delivery in the inbox arrived, by the peer's clock. */
-  #mailSince = Number.POSITIVE_INFINITY;
+  #inboxSince = Number.POSITIVE_INFINITY;
   #armed: ArmedCrash | undefined;
   /** The most recent call to the state machine. */
   #call = "";
@@ -100,7 +100,7 @@ export class Process implements Subject {
         random: seededRandom(hashSeed(plan.seed, id, incarnation)),
       },
       store,
-      machine: plan.ownBytes ? withOwnBytes(machine, share) : machine,
+      machine: plan.ownBytes ? withSnapshotPrefix(machine, share) : machine,
       clock,
       links: { send: (bundles) => this.#send(bundles.map(packetOf)) },
       // A thread frees this memory. Here it is overwritten, to expose code that still reads from it.
@@ -152,7 +152,7 @@ export class Process implements Subject {
   take(delivery: Delivery): boolean {
     const isQuiet = delivery.kind === "packet" && delivery.isQuiet;
     const arrivedAt = this.#options.clock.now();
-    this.#mailSince = Math.min(this.#mailSince, arrivedAt);
+    this.#inboxSince = Math.min(this.#inboxSince, arrivedAt);
     this.#inbox.push({ delivery: isQuiet ? arrived(delivery, arrivedAt) : delivery });
     return !isQuiet;
   }
@@ -165,25 +165,25 @@ export class Process implements Subject {
   turn(): void {
     const { checker, clock, contact, preVotes } = this.#options;
     const began = clock.now();
-    this.current = { since: Math.min(began, this.#mailSince) };
+    this.current = { since: Math.min(began, this.#inboxSince) };
     contact?.begins(this, began);
     preVotes?.begins(this);
-    this.#mailSince = Number.POSITIVE_INFINITY;
-    const mail = this.#inbox;
+    this.#inboxSince = Number.POSITIVE_INFINITY;
+    const items = this.#inbox;
     this.#inbox = [];
-    const afterMail = this.#options.onMail?.(this.raft);
-    for (const item of mail) {
+    const afterDrain = this.#options.onDrain?.(this.raft);
+    for (const item of items) {
       if ("delivery" in item) {
         if (item.delivery.kind === "packet") {
-          contact?.hears(item.delivery.from, began);
-          preVotes?.hears(item.delivery, began);
+          contact?.receives(item.delivery.from, began);
+          preVotes?.receives(item.delivery, began);
         }
         this.driver.deliver(item.delivery);
       } else this.driver.request(item.client, item.request);
       checker.observe(this);
     }
-    if (mail.length > 0) {
-      afterMail?.();
+    if (items.length > 0) {
+      afterDrain?.();
       this.at("mail");
     }
     this.driver.turn();
@@ -203,7 +203,7 @@ export class Process implements Subject {
   /** Passes a crash point. @throws Killed if the process dies there. */
   at(point: CrashPoint): void {
     const { ambush } = this.#options;
-    if (ambush?.isLaid && !this.isLingering && ambush.springs(point, this.role)) throw new Killed(point);
+    if (ambush?.isLaid && !this.isLingering && ambush.fires(point, this.role)) throw new Killed(point);
     const armed = this.#armed;
     if (armed === undefined || armed.point !== point) return;
     if (armed.role !== undefined && armed.role !== this.role) return;

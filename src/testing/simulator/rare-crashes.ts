@@ -32,7 +32,7 @@ export class Ambush {
   }
 
   /** Activates the fault. @param chance the probability that a process crashes each time it passes an armed place. */
-  lay(chance: number): void {
+  activate(chance: number): void {
     this.#chance = chance;
   }
 
@@ -42,13 +42,13 @@ export class Ambush {
   }
 
   /** Called when a process passes a point. @returns whether it crashes there. */
-  springs(point: CrashPoint, role: Role): boolean {
+  fires(point: CrashPoint, role: Role): boolean {
     if (!isRarePlace(point, role)) return false;
     const place = `${point} / ${role}`;
-    const isWaiting = this.#armed.get(place) ?? (point === HARDEST_POINT || this.#draw.chance(SHARE));
-    const springs = isWaiting && this.#draw.chance(this.#chance);
-    this.#armed.set(place, isWaiting && !springs);
-    return springs;
+    const isArmed = this.#armed.get(place) ?? (point === HARDEST_POINT || this.#draw.chance(SHARE));
+    const fires = isArmed && this.#draw.chance(this.#chance);
+    this.#armed.set(place, isArmed && !fires);
+    return fires;
   }
 }
 
@@ -58,7 +58,7 @@ function isRarePlace(point: CrashPoint, role: Role): boolean {
   return role === "pre-candidate" || role === "candidate" || RARE_POINT_SET.has(point);
 }
 
-interface AmbushOptions {
+interface RareCrashOptions {
   readonly peers: number;
   readonly forMs: number;
   readonly electionMs: readonly [number, number];
@@ -71,7 +71,7 @@ const WEIGHTS = { stall: 2, backlog: 3, "left behind": 5, deposed: 2, "dead lead
  * In half of the runs, draws an `ambush` and the faults that drive peers to rare places: elections during a large apply
  * backlog, snapshots for lagging peers, and stalls within a loop iteration that outlast an election timeout.
  */
-export function drawAmbush(draw: Draw, { peers, forMs, electionMs }: AmbushOptions): readonly PlannedFault[] {
+export function drawRareCrashes(draw: Draw, { peers, forMs, electionMs }: RareCrashOptions): readonly PlannedFault[] {
   if (!draw.chance(0.5)) return [];
   const [, longestMs] = electionMs;
   const all = Array.from({ length: peers }, (_, at) => at);

@@ -6,8 +6,8 @@ import type { Plan } from "./plan.ts";
 import { type RunResult, runPlan, type Simulated } from "./run.ts";
 import type { Watcher } from "./world.ts";
 
-/** Options of {@link play}. */
-export interface PlayOptions {
+/** Options of {@link runChecked}. */
+export interface RunCheckedOptions {
   /** Whether to record all peers and to check the records against the reference. */
   readonly conformance: boolean;
   readonly watcher?: Watcher;
@@ -16,10 +16,10 @@ export interface PlayOptions {
 /**
  * Runs a plan with all checks. If they pass and `conformance` is set, also checks the records against the reference.
  */
-export async function play(
+export async function runChecked(
   plan: Plan,
   simulated: Simulated,
-  { conformance, watcher }: PlayOptions,
+  { conformance, watcher }: RunCheckedOptions,
 ): Promise<RunResult> {
   if (!conformance) return await runPlan(plan, simulated, { watcher });
   const records: MemoryRecord[] = [];

@@ -32,20 +32,20 @@ export function reducePlan(plan: Plan, { keep, quiet, untilMs }: Reduction): Pla
 /**
  * Searches for a shorter run with fewer faults that fails the same check (delta debugging, Zeller & Hildebrandt, 2002).
  * @param failed the result of `plan`.
- * @param play runs another plan.
+ * @param run runs another plan.
  * @returns the smallest failing part of the plan that was found.
  */
 export async function shrink(
   plan: Plan,
   failed: RunResult,
-  play: (plan: Plan) => Promise<RunResult>,
+  run: (plan: Plan) => Promise<RunResult>,
 ): Promise<Reduction> {
   let runs = 0;
   let atMs = failed.violation?.atMs ?? plan.forMs;
   let best: Reduction = { keep: plan.faults.map((_, at) => at), quiet: false, untilMs: plan.forMs };
   const attempt = async (reduction: Reduction): Promise<boolean> => {
     if (runs++ >= MAX_RUNS) return false;
-    const { violation } = await play(reducePlan(plan, reduction));
+    const { violation } = await run(reducePlan(plan, reduction));
     if (violation?.check !== failed.violation?.check) return false;
     best = reduction;
     atMs = violation?.atMs ?? atMs;

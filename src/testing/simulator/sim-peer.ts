@@ -5,7 +5,6 @@ import { InvariantError, RaftError } from "../../base/errors.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import type { Role } from "../../raft/state.ts";
 import { MemoryDisk, MemoryStore } from "../../storage/memory.ts";
-import type { Ambush } from "./rare-crashes.ts";
 import type { Checker } from "./checks/checker.ts";
 import { Contact } from "./checks/contact.ts";
 import type { DiskImage } from "./checks/disk-image.ts";
@@ -16,6 +15,7 @@ import type { EventQueue } from "./event-queue.ts";
 import type { FlippedTable } from "./faults.ts";
 import type { Plan } from "./plan.ts";
 import { type ArmedCrash, Process } from "./process.ts";
+import type { Ambush } from "./rare-crashes.ts";
 import { SimClock } from "./sim-clock.ts";
 import { SimStore } from "./sim-store.ts";
 import { type Taken, watchLog } from "./stall.ts";
@@ -82,7 +82,7 @@ export class SimPeer {
   downMs = 0;
   /** The extra delay before the other peers are notified of the next death. */
   newsLateMs = 0;
-  lives = 0;
+  starts = 0;
   /** Whether, at some time since the last start, no process of any peer was running. */
   isCold = true;
   /** Whether the store was ever opened. It was not if the disk failed at the first attempt. */
@@ -122,7 +122,7 @@ export class SimPeer {
     const armed = this.#armed;
     this.#armed = undefined;
     let process: Process | undefined;
-    this.lives++;
+    this.starts++;
     const at = (point: CrashPoint) => {
       if (process !== undefined) process.at(point);
       else if (armed?.point === point && armed.skip-- <= 0) throw new Killed(point);
@@ -180,7 +180,7 @@ export class SimPeer {
           onApply: () => {
             this.#elapsed += this.applyMs;
           },
-          onMail: (raft) => this.#watchForStall(raft),
+          onDrain: (raft) => this.#watchForStall(raft),
           send: (packet) => this.#options.send(packet, queue.now + this.#elapsed),
           reply: (client, replies) => this.#options.reply(client, replies, queue.now + this.#elapsed),
         },
@@ -333,7 +333,7 @@ export class SimPeer {
     const isKilled = (thrown: unknown): thrown is Killed => thrown instanceof Killed;
     const cause = error instanceof RaftError && isKilled(error.cause) ? error.cause : error;
     if (!isKilled(cause) && !this.#isExpected(cause)) {
-      checker.broken(process ?? { id: this.id, incarnation: this.lives }, cause);
+      checker.broken(process ?? { id: this.id, incarnation: this.starts }, cause);
     }
     if (process !== undefined && process === this.lingering) {
       this.#endLingering(process);

@@ -43,7 +43,7 @@ export interface SimulateOptions {
   /** Aborts the simulation. The promise then rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
   /** Called with the result of each seed, and the number of seeds run so far. Seeds may finish in any order. */
-  readonly onResult?: (result: RunResult, played: number) => void;
+  readonly onResult?: (result: RunResult, finished: number) => void;
 }
 
 /** The result of {@link simulate}. */
@@ -154,8 +154,8 @@ interface RunAllOptions extends Pick<Task, "machine" | "plan" | "conformance"> {
 
 async function runAll(portions: readonly Portion[], options: RunAllOptions): Promise<void> {
   const { common, preloads } = appFlags();
-  const isPlayed = await runWith(common, options.threads === 0 ? [] : preloads, portions, options);
-  if (!isPlayed) await runWith([...common, ...preloads], [], portions, options);
+  const couldRun = await runWith(common, options.threads === 0 ? [] : preloads, portions, options);
+  if (!couldRun) await runWith([...common, ...preloads], [], portions, options);
 }
 
 /**
@@ -175,20 +175,20 @@ async function runWith(
       ? undefined
       : startPool<Task, RunResult[] | undefined>("testing/simulator/worker", size, YOUNG_GENERATION_MB, flags);
   const waiting = [...portions];
-  let isPlayed = true;
+  let couldRun = true;
   const next = async (): Promise<void> => {
     for (let portion = waiting.shift(); portion !== undefined && !isEnough(); portion = waiting.shift()) {
       signal?.throwIfAborted();
       const task = { ...portion, machine, plan, conformance, leftOut };
-      const played = await (pool === undefined ? work(task) : pool.run(task, signal));
-      if (played === undefined) isPlayed = false;
-      if (!isPlayed) return;
-      for (const result of played ?? []) take(result);
+      const results = await (pool === undefined ? work(task) : pool.run(task, signal));
+      if (results === undefined) couldRun = false;
+      if (!couldRun) return;
+      for (const result of results ?? []) take(result);
     }
   };
   try {
     await Promise.all(Array.from({ length: Math.max(1, threads) }, next));
-    return isPlayed;
+    return couldRun;
   } catch (error) {
     signal?.throwIfAborted();
     throw restored(error);

@@ -13,7 +13,7 @@ const MAX_PREFIX_BYTES = 100;
  *
  * @param share the length of the prefix, as a fraction of {@link MAX_PREFIX_BYTES}.
  */
-export function withOwnBytes(machine: AnyStateMachine, share: number): AnyStateMachine {
+export function withSnapshotPrefix(machine: AnyStateMachine, share: number): AnyStateMachine {
   return isDurable(machine) ? machine : new PrefixedMachine(machine, Math.floor(share * MAX_PREFIX_BYTES));
 }
 

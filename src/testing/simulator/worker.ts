@@ -3,8 +3,8 @@ import { loadWorkload } from "./load-workload.ts";
 import { isObjectWorkload } from "./object-workload.ts";
 import { loadSimulatedObject } from "./objects/load.ts";
 import { drawPlan, type PlanOptions } from "./plan.ts";
-import { play } from "./run-checked.ts";
 import type { RunResult, Simulated } from "./run.ts";
+import { runChecked } from "./run-checked.ts";
 
 /** Seeds for a thread of the pool to run. */
 export interface Task {
@@ -44,8 +44,8 @@ export default async function work(task: Task): Promise<RunResult[] | undefined>
   const results: RunResult[] = [];
   for (const seed of seeds) {
     const plan = drawPlan(seed, options);
-    const result = await play(plan, simulated, { conformance });
-    results.push(isCompared ? compare(result, await play(plan, simulated, { conformance: false })) : result);
+    const result = await runChecked(plan, simulated, { conformance });
+    results.push(isCompared ? compare(result, await runChecked(plan, simulated, { conformance: false })) : result);
   }
   return results;
 }

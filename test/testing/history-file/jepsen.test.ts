@@ -234,7 +234,7 @@ describe("names the line of", () => {
     [
       "two operations of a process at once",
       INVOKE,
-      /^line 2: process 1 invokes something, and what it invoked in line 1 has not ended$/,
+      /^line 2: process 1 invokes an operation before the one on line 1 has completed$/,
     ],
     [
       "a completion without an invocation",
@@ -256,16 +256,16 @@ describe("names the line of", () => {
     [
       "a map that is cut off",
       "{:process 2 :type :invoke :f",
-      /^line 2: cut off, or no EDN: expected a value, got the end$/,
+      /^line 2: truncated or invalid EDN: expected a value, got the end$/,
     ],
     [
       "a text that is cut off",
       '{:process 2 :type "invo\n}',
-      /^line 2: cut off, or no EDN: a text without its end quote$/,
+      /^line 2: truncated or invalid EDN: unterminated string$/,
     ],
-    ["a key without a value", "{:process 2 :type}", /^line 2: no EDN: a map has a key without a value: ':type'$/],
-    ["a wrong bracket", "{:process 2 :value [1}}", /^line 2: no EDN: expected a value, got '}}'$/],
-    ["a wrong number", "{:process 2 :value 12abc}", /^line 2: no EDN: expected a value, got '12abc}'$/],
+    ["a key without a value", "{:process 2 :type}", /^line 2: invalid EDN: a map has a key without a value: ':type'$/],
+    ["a wrong bracket", "{:process 2 :value [1}}", /^line 2: invalid EDN: expected a value, got '}}'$/],
+    ["a wrong number", "{:process 2 :value 12abc}", /^line 2: invalid EDN: expected a value, got '12abc}'$/],
     ["what is no map", "[1 :a]", /^line 2: expected a map, got 1$/],
     [
       "a whole call among invocations and completions",
@@ -282,7 +282,7 @@ describe("names the line of", () => {
   });
 
   test("an invalid value in a log, and a line of history.txt that is no operation", () => {
-    expect(() => parseHistory("0\t:invoke\t:write\t[1")).toThrow(/^line 1: cut off, or no EDN/);
+    expect(() => parseHistory("0\t:invoke\t:write\t[1")).toThrow(/^line 1: truncated or invalid EDN/);
     expect(() => parseHistory("\n0\t:invoke\t:write\t1\nhello")).toThrow(
       /^line 3: expected a process, .*, got 'hello'$/,
     );

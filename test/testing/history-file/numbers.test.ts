@@ -139,7 +139,7 @@ describe("times, clients and versions", () => {
 
   test("times that are too far apart are refused", () => {
     expect(() => parseHistory(call('"client":1,"call":0') + call(`"client":2,"call":${BIG}`))).toThrow(
-      `line 2: the time ${BIG} lies 2^53 ns or more, 104 days, behind 0, the first of all`,
+      `line 2: the time ${BIG} is at least 2^53 ns (104 days) after the earliest time, 0`,
     );
   });
 

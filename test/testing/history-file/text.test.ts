@@ -39,11 +39,11 @@ describe("a history is the same", () => {
 describe("refuses", () => {
   const OLD = Buffer.from(TEXT.replace("output", "Output"), "latin1");
   test.each<[string, Uint8Array, RegExp]>([
-    ["an older code page, with its line", OLD, /^line 1: no UTF-8 .*"key\\":\\"k\\",\\"value\\":\\"é/],
+    ["an older code page, with its line", OLD, /^line 1: invalid UTF-8 .*"key\\":\\"k\\",\\"value\\":\\"é/],
     ["UTF-32", Buffer.from("\xff\xfe\0\0{\0\0\0", "latin1"), /^UTF-32: save it as UTF-8$/],
-    ["half a character of UTF-16", utf16(TEXT, "le").subarray(0, 101), /^no text in UTF-16LE/],
-    ["a truncated compressed file", gzipSync(TEXT).subarray(0, 60), /^compressed by gzip, and broken: unexpected end/],
-    ["a spreadsheet", Buffer.from("PK\x03\x04\x14\0", "latin1"), /^a zip archive, as those of spreadsheets are/],
+    ["half a character of UTF-16", utf16(TEXT, "le").subarray(0, 101), /^invalid UTF-16LE/],
+    ["a truncated compressed file", gzipSync(TEXT).subarray(0, 60), /^corrupt gzip data: unexpected end/],
+    ["a spreadsheet", Buffer.from("PK\x03\x04\x14\0", "latin1"), /^a zip archive, such as a spreadsheet/],
     ["Jepsen's binary file", Buffer.from("JEPSEN\0\0\0\x01"), /check history.edn/],
     ["a table", Buffer.from("client,op,key\n1,put,k\n"), /^line 1: expected JSON, .*, got 'client,op,key'$/],
   ])("%s", (_, input, message) => {

@@ -37,12 +37,12 @@ test("the shortest illegal prefix ends with the result that no order explains", 
 test("explain describes the violation in lines of text", async () => {
   expect(
     explain(await violation(), keyValueModel),
-  ).toBe(`<k>: no order explains the first 3 answers. Without the last of them all is well:
+  ).toBe(`<k>: no order explains the first 3 answers. The history is legal without the last of them:
   client 2: get <k> → absent, 310 to 330 ns
 The longest order that was found ends with
   client 1: put <k> 'a', 100 to 250 ns
   client 2: get <k> → 'a', 260 to 300 ns
-and leaves the state { version: 1, value: 'a' }. Nothing was found that fits in
+and leaves the state { version: 1, value: 'a' }. No place was found for
   client 3: append <k> '</svg>', from 110 ns, outcome unknown
   client 1: put <k> 'b', from 320 ns, not returned yet
 `);

@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
 import { KeyValueMap } from "../../../src/kv/map/key-value.ts";
 import type { Role } from "../../../src/raft/state.ts";
-import { Ambush } from "../../../src/testing/simulator/rare-crashes.ts";
 import { CRASH_POINTS, type CrashPoint, rolesAt } from "../../../src/testing/simulator/crash-points.ts";
 import { Draw } from "../../../src/testing/simulator/draw.ts";
 import { drawPlan } from "../../../src/testing/simulator/plan.ts";
+import { Ambush } from "../../../src/testing/simulator/rare-crashes.ts";
 import { runPlan } from "../../../src/testing/simulator/run.ts";
 
 const MAP = { createMachine: () => new KeyValueMap(), workload: undefined };
@@ -19,7 +19,7 @@ class Lookout extends Ambush {
     return true;
   }
 
-  override springs(point: CrashPoint, role: Role): boolean {
+  override fires(point: CrashPoint, role: Role): boolean {
     this.seen.add(`${point} / ${role}`);
     return false;
   }

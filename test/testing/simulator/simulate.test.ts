@@ -103,7 +103,7 @@ describe("simulate", { timeout: 300_000 }, () => {
   it.each<[SimulateOptions, string]>([
     [
       { seeds: [5, 4] },
-      "seeds: expected a range with something in it, the first no greater than the last, got [ 5, 4 ]",
+      "seeds: expected a non-empty range, with the first seed no greater than the last, got [ 5, 4 ]",
     ],
     [{ seeds: [-1, 4] }, "seeds: expected a whole number from 0 to 4294967295, got -1"],
     [{ forMs: 0 }, "forMs: expected a number of milliseconds from 1 to 86400000, got 0"],

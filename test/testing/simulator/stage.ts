@@ -200,7 +200,7 @@ class Stage {
     const identity = { cluster: "c", peer: id, store: id };
     const store = MemoryStore.open({ disk, identity, configuration: { voters }, born: player.lives++ > 0 });
     image.checkFound(store.state);
-    const machine = this.#checker.watch(new KeyValueMap() as StateMachine, `${id} (life ${player.lives})`);
+    const machine = this.#checker.watch(new KeyValueMap() as StateMachine, `${id} (incarnation ${player.lives})`);
     const at = (point: CrashPoint) => player.process?.at(point);
     const host = {
       ...{ at, touch: () => {}, beginWrite: () => {}, endWrite: () => {} },

@@ -17,8 +17,8 @@ import { Commits } from "./commits.ts";
 import { DiskImage, EntryRecord } from "./disk-image.ts";
 import { ElectionSafety, GrantedPreVotes, Votes } from "./elections.ts";
 import { Monotone, TermsOnDisk } from "./monotone.ts";
-import { Promises } from "./stickiness.ts";
 import { States, type WatchedMachine } from "./states.ts";
+import { Stickiness } from "./stickiness.ts";
 import { nameOf, type Subject } from "./subject.ts";
 import { Violation } from "./violation.ts";
 
@@ -42,7 +42,7 @@ export class Checker {
   readonly #elections = new ElectionSafety();
   readonly #grantedPreVotes: GrantedPreVotes;
   readonly #votes: Votes;
-  readonly #promises: Promises;
+  readonly #stickiness: Stickiness;
   readonly #acknowledged = new Acknowledged();
   readonly #terms = new TermsOnDisk();
   readonly #monotone = new Map<Subject, Monotone>();
@@ -60,7 +60,7 @@ export class Checker {
     this.#snapshotEvery = snapshotEvery;
     this.#grantedPreVotes = new GrantedPreVotes(peers.length);
     this.#votes = new Votes(peers.length);
-    this.#promises = new Promises(electionMs[0]);
+    this.#stickiness = new Stickiness(electionMs[0]);
     this.images = new Map(peers.map((id) => [id, new DiskImage(id, record)]));
     this.#states = new States(report);
     const name = "the full replay";
@@ -95,7 +95,7 @@ export class Checker {
     const { raft } = subject;
     if (raft.role === "leader" && this.#elections.leads(subject)) {
       this.#votes.leads(subject);
-      this.#promises.leads(subject);
+      this.#stickiness.leads(subject);
       this.commits.elected(subject);
     }
     this.#elections.follows(subject);
@@ -112,7 +112,7 @@ export class Checker {
         checkAnswer(subject, message);
         this.#grantedPreVotes.sends(subject, to, message);
         this.#votes.sends(subject, to, message);
-        this.#promises.sends(subject, to, message);
+        this.#stickiness.sends(subject, to, message);
         this.#acknowledged.sends(subject, message);
         if (message.type === "AppendEntriesReply" && message.success) {
           this.commits.acknowledged(subject, message.term, message.matchIndex);
@@ -164,7 +164,7 @@ export class Checker {
 
   /** A process has died, or has lost its disk and is lingering. */
   died(process: Pick<Subject, "id" | "incarnation">): void {
-    this.#promises.died(process);
+    this.#stickiness.died(process);
   }
 
   /** A process has definitely terminated. */

@@ -28,7 +28,7 @@ export class Contact {
   }
 
   /** The process receives a message from a peer. */
-  hears(from: PeerId, at: number): void {
+  receives(from: PeerId, at: number): void {
     this.#heard.set(from, at);
   }
 

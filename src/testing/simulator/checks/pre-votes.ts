@@ -31,7 +31,7 @@ export class PreVotes {
   }
 
   /** The process receives a packet. */
-  hears({ from, bytes }: Packet, at: number): void {
+  receives({ from, bytes }: Packet, at: number): void {
     forEachFrame(bytes, (type, start, end) => {
       if (type !== "PreVoteReply") return;
       const message = decodeFrame(bytes, type, start, end);

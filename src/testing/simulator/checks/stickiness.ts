@@ -19,13 +19,13 @@ interface LeaderPromise {
  * restart does not release the promise. The leader's death does. So does a later term, which cannot begin before a
  * majority has been released.
  */
-export class Promises {
+export class Stickiness {
   readonly #forMs: number;
   /** The terms of leaders whose processes are alive. */
   readonly #leaders = new Map<PeerId, number>();
   /** The latest incarnation of each peer whose death others may know of. It may still be lingering without its disk. */
   readonly #ended = new Map<PeerId, number>();
-  readonly #promises = new Map<PeerId, LeaderPromise>();
+  readonly #stickiness = new Map<PeerId, LeaderPromise>();
 
   /** @param forMs the shortest election timeout. */
   constructor(forMs: number) {
@@ -46,7 +46,7 @@ export class Promises {
     if (message.type === "AppendEntriesReply" && message.success && this.#leaders.get(to) === message.term) {
       const { current: turn, incarnation } = subject;
       const until = turn.since + this.#forMs;
-      this.#promises.set(subject.id, { leader: to, term: message.term, incarnation, turn, until });
+      this.#stickiness.set(subject.id, { leader: to, term: message.term, incarnation, turn, until });
     } else if (message.type === "PreVote" || message.type === "RequestVote") {
       this.#check(subject, message.term - 1, "campaigns");
     } else if (message.type === "PreVoteReply" && message.voteGranted) {
@@ -55,7 +55,7 @@ export class Promises {
   }
 
   #check(subject: Subject, term: number, what: string): void {
-    const promise = this.#promises.get(subject.id);
+    const promise = this.#stickiness.get(subject.id);
     // The messages of one iteration to different peers leave in any order.
     if (promise?.term !== term || promise.turn === subject.current || this.#leaders.get(promise.leader) !== term)
       return;

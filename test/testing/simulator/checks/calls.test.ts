@@ -2,12 +2,12 @@ import { expect, it } from "vitest";
 import { EntryKind, packEntries, stampBatch } from "../../../../src/raft/entry.ts";
 import { Calls } from "../../../../src/testing/simulator/checks/calls.ts";
 import type { Subject } from "../../../../src/testing/simulator/checks/subject.ts";
-import { life } from "./subject.ts";
+import { subject } from "./subject.ts";
 
 /** A process that has appended a command, and has applied the entries up to 3, the last of which is of term 2. */
 function whoAppended(command: { readonly firstIndex: number; readonly term: number } | undefined): [Calls, Subject] {
   const calls = new Calls({ termOf: (index) => [0, 1, 1, 2][index] });
-  const process = { ...life(1), lastApplied: 3 };
+  const process = { ...subject(1), lastApplied: 3 };
   const packed = packEntries(EntryKind.command, [new Uint8Array([1])]);
   calls.takes(process, 7, { kind: "propose", firstId: 1, count: 1, packed, notifyAppended: false });
   if (command !== undefined) stampBatch(packed, { ...command, time: 0 });

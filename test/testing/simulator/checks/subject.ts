@@ -2,7 +2,7 @@ import { DiskImage, EntryRecord } from "../../../../src/testing/simulator/checks
 import type { Subject } from "../../../../src/testing/simulator/checks/subject.ts";
 
 /** A process of p1 in term 1, as the checks see it. */
-export function life(incarnation: number, more: Partial<Subject["raft"]> = {}): Subject {
+export function subject(incarnation: number, more: Partial<Subject["raft"]> = {}): Subject {
   const log = {
     firstIndex: 1,
     lastIndex: 3,
