@@ -54,7 +54,7 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
     expect(tab.problems).toEqual([]);
   });
 
-  test("parts the peers on the two sides of a line that is drawn with the mouse", async () => {
+  test("partitions the peers on the two sides of a line that is drawn with the mouse", async () => {
     const { supervisor, tab } = await look({ peers: 5 });
     // p1 is at the top of the ring, p3 and p4 are at its bottom.
     const [top, right] = [await tab.placeOf('[data-peer="p1"]'), await tab.placeOf('[data-peer="p2"]')];
@@ -75,7 +75,7 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
     expect(tab.problems).toEqual([]);
   });
 
-  test("stops the time, and goes through it step by step with the rule behind each", async () => {
+  test("pauses the timeline, and steps through it with the rule for each step", async () => {
     const { supervisor, tab } = await look({ peers: 3 });
     await supervisor.propose({ op: "put", key: "k", value: 1 });
     // The command takes 18 steps, which may come in several frames.
@@ -108,7 +108,7 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
     expect(await tab.evaluate(`document.title`)).toBe("flotilla");
   });
 
-  test("shows the demo, which waits for its viewer, and goes on as long as somebody looks", async () => {
+  test("shows the demo, which waits for its viewer, and keeps running while a browser is connected", async () => {
     const directory = await mkdtemp(join(tmpdir(), "flotilla-page-test-"));
     onTestFinished(() => rm(directory, { recursive: true }));
     const [address, announce] = promised<string>();
@@ -141,7 +141,7 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
       await click("Kill p4");
       await Promise.race([seen, sleep(2_000)]);
     }
-    // Whoever looks may leave a peer paused. The demo still ends well.
+    // The viewer may leave a peer paused. The demo must still exit cleanly.
     await click("Pause p5");
     await tab.until(`document.querySelector('[data-peer="p5"]').classList.contains("paused")`);
     leave();

@@ -29,7 +29,7 @@ function ask(url: string, headers: Record<string, string> = {}, method = "GET", 
   });
 }
 
-test("answers on this machine only, to who knows the address and comes from no other site", async () => {
+test("answers on this machine only, to same-origin requests that have the token", async () => {
   const { page } = await startPage();
   const { origin, host, pathname } = new URL(page.url);
   expect(origin).toMatch(/^http:\/\/127\.0\.0\.1:\d+$/);
@@ -85,7 +85,7 @@ test("injects the faults that it is sent, and refuses others", async () => {
   expect((await ask(`${page.url}faults`, {}, "POST", `"${"x".repeat(100_000)}"`)).status).toBe(400);
 });
 
-test("sends frames with what the cluster does, while somebody looks", async () => {
+test("sends frames with what the cluster does, while a browser is connected", async () => {
   const { page, supervisor } = await startPage();
   const stream = await fetch(`${page.url}live`);
   await page.opened;
@@ -113,7 +113,7 @@ test("ends with close(), and when the supervisor stops", async () => {
   await late.close();
 });
 
-test("refuses a port that is none, or not free", async () => {
+test("rejects a port that is invalid or in use", async () => {
   const { page, supervisor } = await startPage();
   for (const port of [-1, 1.5, 65_536, Number.NaN]) {
     await expect(openPage(supervisor, { port })).rejects.toMatchObject({ code: "ERR_INVALID_OPTION" });

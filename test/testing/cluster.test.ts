@@ -98,7 +98,7 @@ describe("A cluster for tests", () => {
     expect(await cluster.wait(1_000, 3, term)).toBeUndefined();
   });
 
-  test("gives up a command that is not applied in time", async () => {
+  test("abandons a command that is not applied in time", async () => {
     const cluster = await spawn();
     const leader = await cluster.checkOneLeader();
     for (const { id } of cluster.peers) if (id !== leader.id) await cluster.disconnect(id);

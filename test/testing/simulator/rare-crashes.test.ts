@@ -26,13 +26,13 @@ class Lookout extends Ambush {
 }
 
 it("peers reach each crash point in exactly the roles that rolesAt names", { timeout: 300_000 }, async () => {
-  // Ambushes do not cover peers that are opening their disks, as those are not running yet.
+  // The fault `ambush` does not cover peers that are opening their disks, as those are not running yet.
   const points = CRASH_POINTS.filter((point) => point !== "idle" && !point.endsWith("opening"));
   const places = points.flatMap((point) => rolesAt(point).map((role) => `${point} / ${role}`)).sort();
   const lookout = new Lookout(new Draw("nobody"));
   for (let seed = 1; seed <= MAX_SEEDS && lookout.seen.size < places.length; seed++) {
     const plan = drawPlan(seed, { forMs: 10_000 });
-    // Only plans with ambushes bring peers to the rarer places.
+    // Only plans with that fault bring peers to the rarer places.
     if (!plan.faults.some(({ kind }) => kind === "ambush")) continue;
     await runPlan(plan, MAP, { ambush: lookout });
   }

@@ -17,11 +17,11 @@ export type Statement =
       readonly key: string;
       readonly consistency: "linearizable" | "lease" | "local";
     }
-  /** Delivers the messages that are under way, and those sent in response, except over the excluded links. */
+  /** Delivers the messages that are in flight, and those sent in response, except over the excluded links. */
   | { readonly verb: "deliver"; readonly links: readonly Link[] | "all"; readonly except: readonly Link[] }
-  /** Delivers the messages that are under way, but not those sent in response. */
+  /** Delivers the messages that are in flight, but not those sent in response. */
   | { readonly verb: "pass"; readonly links: readonly Link[] | "all"; readonly except: readonly Link[] }
-  /** Loses the messages that are under way. */
+  /** Loses the messages that are in flight. */
   | { readonly verb: "drop"; readonly links: readonly Link[] | "all"; readonly except: readonly Link[] }
   /** Delivers all messages that were ever sent over a link once more. */
   | { readonly verb: "repeat"; readonly links: readonly Link[] }

@@ -31,7 +31,7 @@ interface Player {
   isWoken: boolean;
 }
 
-/** A peer that is still busy after this many turns probably never stops. */
+/** A peer that is still busy after this many loop iterations probably never stops. */
 const MAX_TURNS = 100;
 
 /**
