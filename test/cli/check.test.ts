@@ -125,7 +125,7 @@ test("for a broken file it prints the line number and no verdict, and ends with 
   expect(await run(file(`${OK}${OK.slice(0, 40)}`))).toMatchObject({
     code: 3,
     out: "",
-    err: expect.stringMatching(/^flotilla check: line 2: cut off/),
+    err: expect.stringMatching(/^flotilla check: line 2: truncated/),
   });
 });
 

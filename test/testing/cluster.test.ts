@@ -102,7 +102,9 @@ describe("A cluster for tests", () => {
     const cluster = await spawn();
     const leader = await cluster.checkOneLeader();
     for (const { id } of cluster.peers) if (id !== leader.id) await cluster.disconnect(id);
-    await expect(cluster.one("x", 3)).rejects.toThrow(/The command 'x' should have been applied by 3 peers .* by nobody/);
+    await expect(cluster.one("x", 3)).rejects.toThrow(
+      /The command 'x' should have been applied by 3 peers .* by nobody/,
+    );
   });
 
   test("counts requests, bytes and commands", async () => {

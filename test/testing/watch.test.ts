@@ -103,7 +103,7 @@ describe("A watched cluster", () => {
 
   test("keeps the first failure", async () => {
     const watch = await watchOver(crash(false), { type: "wedged", peer: "b" });
-    expect(() => watch.check()).toThrow(/a died/);
+    expect(() => watch.check()).toThrow(/a crashed/);
   });
 
   test("rejects a pending wait with its failure", async () => {

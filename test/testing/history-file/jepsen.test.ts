@@ -219,12 +219,12 @@ describe("names the line of", () => {
     [
       "list-append",
       "{:process 1 :type :invoke :f :txn :value [[:append 1 2]]}",
-      /^line 2: txn: a workload of transactions, as list-append/,
+      /^line 2: txn: a transactional workload, such as list-append/,
     ],
     [
       "bank",
       "{:process 2 :type :invoke :f :transfer :value {:from 1}}",
-      /^line 2: transfer: the workload bank, which is no key-value map\./,
+      /^line 2: transfer: the workload bank, which is not a key-value map\./,
     ],
     [
       "an unknown operation",
@@ -239,7 +239,7 @@ describe("names the line of", () => {
     [
       "a completion without an invocation",
       "{:process 2 :type :ok :f :read :value 1}",
-      /^line 2: process 2 ends something, and has invoked nothing/,
+      /^line 2: process 2 completes an operation that it has not invoked/,
     ],
     [
       "an invalid type",
@@ -258,11 +258,7 @@ describe("names the line of", () => {
       "{:process 2 :type :invoke :f",
       /^line 2: truncated or invalid EDN: expected a value, got the end$/,
     ],
-    [
-      "a text that is cut off",
-      '{:process 2 :type "invo\n}',
-      /^line 2: truncated or invalid EDN: unterminated string$/,
-    ],
+    ["a text that is cut off", '{:process 2 :type "invo\n}', /^line 2: truncated or invalid EDN: unterminated string$/],
     ["a key without a value", "{:process 2 :type}", /^line 2: invalid EDN: a map has a key without a value: ':type'$/],
     ["a wrong bracket", "{:process 2 :value [1}}", /^line 2: invalid EDN: expected a value, got '}}'$/],
     ["a wrong number", "{:process 2 :value 12abc}", /^line 2: invalid EDN: expected a value, got '12abc}'$/],
@@ -270,7 +266,7 @@ describe("names the line of", () => {
     [
       "a whole call among invocations and completions",
       "{:client 2 :op :get :key k :output 1 :call 1 :return 2}",
-      /^line 2: whole calls, and halves/,
+      /^line 2: complete calls are mixed with/,
     ],
     ["deep nesting", `{:process 2 :value ${"[".repeat(1e6)}`, /^line 2: values nested more than 257 deep$/],
     ["deep tags", `{:process 2 :value ${"#a ".repeat(1e6)}`, /^line 2: values nested more than 257 deep$/],
