@@ -81,7 +81,7 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
     // The command takes 18 steps, which may come in several frames.
     await tab.until(`document.querySelectorAll("#moments li").length > 12`);
     await tab.press(" ");
-    await tab.until(`document.querySelector("#status").textContent.startsWith("Stopped")`);
+    await tab.until(`document.querySelector("#status").textContent.startsWith("Paused")`);
     const why = () => tab.evaluate<string>(`document.querySelector("#why").textContent`);
     const seen = new Set<string>();
     for (let step = 0; step < 10; step++) {
@@ -95,7 +95,7 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
     await tab.press("ArrowLeft");
     expect(await why()).toBe(before);
     await tab.press(" ");
-    await tab.until(`!document.querySelector("#status").textContent.startsWith("Stopped")`);
+    await tab.until(`!document.querySelector("#status").textContent.startsWith("Paused")`);
     expect(tab.problems).toEqual([]);
   });
 
