@@ -1,52 +1,55 @@
 import { write } from "./disk.ts";
 import { History } from "./history.ts";
-import { ReferenceLife } from "./life.ts";
+import { ReferenceIncarnation } from "./incarnation.ts";
 import type { PlainLog } from "./plain-log.ts";
 import { demand, Forbidden, RULES, type Rule } from "./rules.ts";
 import type { Durable, Server } from "./server.ts";
-import type { Call, Life, Outgoing, Start } from "./trace.ts";
+import type { Call, IncarnationRecord, Outgoing, Start } from "./trace.ts";
 import { type Place, Wire } from "./wire.ts";
 
 /** The first step in the records of a cluster that the specification does not permit. */
 export interface Rejection {
   readonly peer: string;
   readonly incarnation: number;
-  /** The number of the step in this life, from 0. Undefined if the life as a whole, or its start, breaks the rule. */
+  /**
+   * The number of the step in this incarnation, from 0. Undefined if its start, or the incarnation as a whole, breaks
+   * the rule.
+   */
   readonly step: number | undefined;
   readonly rule: Rule;
-  /** The rule in a sentence, with its place in the paper, in raft.tla or in the dissertation. */
+  /** The rule in one sentence, with its source in the paper, raft.tla or the dissertation. */
   readonly section: string;
   /** What the peer did. */
   readonly reason: string;
 }
 
-/** The verdict of {@link checkConformance}. */
+/** The verdict of {@link checkConformance}. `lives` counts the incarnations that were checked, and `steps` their steps. */
 export type Conformance =
   | { readonly accepted: true; readonly lives: number; readonly steps: number }
   | { readonly accepted: false; readonly rejection: Rejection };
 
 /**
  * Checks the records of a cluster against a reference implementation of Raft. The reference was written from Figure 2,
- * §5 to §8 and raft.tla, and shares no code with the algorithm that it checks. It demands:
- * - The specification, or a named refinement of it, permits every step of every peer.
- * - Every message that was received was sent.
- * - Each life of a peer begins with what the previous one has left on the disk.
- * - The properties of Figure 3 hold for the cluster as a whole.
+ * §5 to §8 and raft.tla, and shares no code with the algorithm that it checks. It requires that:
+ * - the specification, or a named refinement of it, permits every step of every peer;
+ * - every message that was received was sent;
+ * - each incarnation of a peer starts with what the previous one left on disk;
+ * - the properties of Figure 3 hold for the cluster as a whole.
  *
- * @param lives the records of all lives of all peers, in any order. Some may be left out; then the messages that others
- * received from them are believed. The cluster must have stopped: otherwise one record may have messages that another,
- * which was read earlier, does not have yet.
+ * @param records the records of all incarnations of all peers, in any order. Some may be omitted; the messages that
+ * others received from them are then trusted. The cluster must have stopped: otherwise one record may contain messages
+ * that are still missing from another, which was read earlier.
  */
-export function checkConformance(lives: readonly Life[]): Conformance {
+export function checkConformance(records: readonly IncarnationRecord[]): Conformance {
   const checker = new ClusterChecker();
   try {
-    checker.check(lives);
+    checker.check(records);
   } catch (error) {
     if (!(error instanceof Forbidden)) throw error;
     const { rule, message: reason } = error;
     return { accepted: false, rejection: { ...checker.place, rule, section: RULES[rule], reason } };
   }
-  return { accepted: true, lives: lives.length, steps: lives.reduce((sum, { steps }) => sum + steps.length, 0) };
+  return { accepted: true, lives: records.length, steps: records.reduce((sum, { steps }) => sum + steps.length, 0) };
 }
 
 /** Describes a rejection in two lines: what the peer did, and which rule forbids it. */
@@ -59,10 +62,10 @@ function incarnationOf({ options }: Start): number {
   return options.incarnation ?? 0;
 }
 
-/** The previous life of a peer. */
-interface PreviousLife {
+/** The previous incarnation of a peer. */
+interface PreviousIncarnation {
   readonly incarnation: number;
-  /** What it may have left on the disk: its last save may have been written or not. */
+  /** What it may have left on disk: its last save may or may not have been written. */
   readonly disks: readonly Durable[];
 }
 
@@ -73,14 +76,16 @@ class ClusterChecker {
   readonly #wire = new Wire();
   /** The places where the leader of each term was elected. */
   readonly #elections = new Map<number, Place>();
-  /** The messages that leave when the save under way is durable. Votes count from then on. */
+  /** The messages that are sent when the save in flight is durable. Votes count from then on. */
   #held: readonly Outgoing[] = [];
 
-  check(lives: readonly Life[]): void {
-    const inOrder = lives.toSorted((one, other) => incarnationOf(one.start) - incarnationOf(other.start));
-    for (const peer of new Set(lives.map(({ start }) => start.options.id))) {
-      let before: PreviousLife | undefined;
-      for (const life of inOrder) if (life.start.options.id === peer) before = this.#checkLife(life, before);
+  check(records: readonly IncarnationRecord[]): void {
+    const inOrder = records.toSorted((one, other) => incarnationOf(one.start) - incarnationOf(other.start));
+    for (const peer of new Set(records.map(({ start }) => start.options.id))) {
+      let before: PreviousIncarnation | undefined;
+      for (const record of inOrder) {
+        if (record.start.options.id === peer) before = this.#checkIncarnation(record, before);
+      }
     }
     this.#wire.check((place) => {
       this.place = place;
@@ -91,23 +96,26 @@ class ClusterChecker {
   }
 
   /**
-   * @param before the previous life; undefined if it is not known.
-   * @returns this life, for the next one; undefined if the end of its record is missing.
+   * @param before the previous incarnation; undefined if it is not known.
+   * @returns this incarnation, for the next one; undefined if its record is truncated.
    */
-  #checkLife({ start, steps, isCut }: Life, before: PreviousLife | undefined): PreviousLife | undefined {
+  #checkIncarnation(
+    { start, steps, isCut }: IncarnationRecord,
+    before: PreviousIncarnation | undefined,
+  ): PreviousIncarnation | undefined {
     const peer = start.options.id;
     const incarnation = incarnationOf(start);
     this.place = { peer, incarnation, step: undefined };
     this.#wire.begin(peer, incarnation, isCut);
     this.#held = [];
-    const life = new ReferenceLife(start, inherit(start, before));
-    const { server } = life;
+    const reference = new ReferenceIncarnation(start, inherit(start, before));
+    const { server } = reference;
     this.#history.committed(server, 0);
     steps.forEach((step, at) => {
       this.place = { peer, incarnation, step: at };
       const { commitIndex, role } = server;
       this.#exchange(step.call, step.threw !== undefined);
-      life.take(step);
+      reference.take(step);
       if (server.commitIndex > commitIndex) this.#history.committed(server, commitIndex);
       if (server.role === "leader" && role !== "leader") {
         if (!this.#elections.has(server.currentTerm)) this.#elections.set(server.currentTerm, this.place);
@@ -117,7 +125,7 @@ class ClusterChecker {
     return isCut ? undefined : { incarnation, disks: leftBy(server) };
   }
 
-  /** Notes the messages and the votes of a step. */
+  /** Records the messages and the votes of a step. */
   #exchange(call: Call, threw: boolean): void {
     const { peer, incarnation } = this.place;
     if (call.kind === "step") this.#wire.receive(call.from, call.incarnation, call.message, this.place);
@@ -143,7 +151,7 @@ class ClusterChecker {
   }
 }
 
-/** What may be on the disk at the end of a life: the save under way may have been written or not. */
+/** What may be on disk at the end of an incarnation: the save in flight may or may not have been written. */
 function leftBy({ durable, saving }: Server): readonly Durable[] {
   if (saving === undefined) return [durable];
   const written = { ...durable, log: durable.log.copy() };
@@ -152,10 +160,11 @@ function leftBy({ durable, saving }: Server): readonly Durable[] {
 }
 
 /**
- * Restart(i): a life begins with the term, vote, log and snapshot that the previous one has left.
- * @returns the log that the previous life has left; undefined if there was none, or if records in between are missing.
+ * Restart(i): an incarnation starts with the term, vote, log and snapshot that the previous one left.
+ * @returns the log that the previous incarnation left; undefined if there was none, or if records in between are
+ * missing.
  */
-function inherit(start: Start, before: PreviousLife | undefined): PlainLog | undefined {
+function inherit(start: Start, before: PreviousIncarnation | undefined): PlainLog | undefined {
   const { stored } = start;
   const { hardState, snapshot, firstIndex, lastIndex, used } = stored;
   const { currentTerm, votedFor } = hardState;
@@ -164,7 +173,7 @@ function inherit(start: Start, before: PreviousLife | undefined): PlainLog | und
     demand(
       used || isEmpty,
       "restart",
-      () => `its first life begins in term ${currentTerm} with a log up to ${lastIndex}`,
+      () => `its first incarnation starts in term ${currentTerm} with a log up to ${lastIndex}`,
     );
     return undefined;
   }
@@ -187,7 +196,7 @@ function inherit(start: Start, before: PreviousLife | undefined): PlainLog | und
     "restart",
     () =>
       `it begins with term ${currentTerm}, a vote for ${votedFor ?? "nobody"} and a log of ${firstIndex}..${lastIndex}; ` +
-      `its life before has left ${was.join(", or ")}`,
+      `its previous incarnation left ${was.join(", or ")}`,
   );
   return fits.log;
 }

@@ -6,7 +6,6 @@ import { arrived, type Delivery, type Packet, packetOf } from "../../actors/tran
 import { hashSeed, seededRandom } from "../../base/random.ts";
 import type { Role } from "../../raft/state.ts";
 import type { PeerStore } from "../../storage/store.ts";
-import type { Ambush } from "./ambush.ts";
 import type { Checker } from "./checks/checker.ts";
 import type { Contact } from "./checks/contact.ts";
 import type { DiskImage } from "./checks/disk-image.ts";
@@ -15,19 +14,20 @@ import type { WatchedMachine } from "./checks/states.ts";
 import type { Subject } from "./checks/subject.ts";
 import { type CrashPoint, Killed } from "./crash-points.ts";
 import { Draw } from "./draw.ts";
-import { withOwnBytes } from "./own-bytes.ts";
 import type { Plan } from "./plan.ts";
+import type { Ambush } from "./rare-crashes.ts";
 import type { SimClock } from "./sim-clock.ts";
+import { withSnapshotPrefix } from "./snapshot-prefix.ts";
 
-/** A crash that waits for a process to pass its point. */
+/** A crash that fires when a process passes its point. */
 export interface ArmedCrash {
   readonly point: CrashPoint;
   readonly role: Role | undefined;
-  /** How many times the process may pass the point before. */
+  /** How many more times the process passes the point before it crashes. */
   skip: number;
 }
 
-/** What surrounds a process. */
+/** The environment of a process. */
 export interface ProcessOptions {
   readonly id: string;
   readonly plan: Plan;
@@ -38,46 +38,46 @@ export interface ProcessOptions {
   readonly clock: SimClock;
   readonly image: DiskImage;
   readonly checker: Checker;
-  /** Left out in tests where timers do not fire by themselves. */
+  /** Omitted in tests that fire timers manually. */
   readonly contact?: Contact;
-  /** Left out as `contact` is. */
+  /** Omitted when `contact` is. */
   readonly preVotes?: PreVotes;
   readonly createRaft: RaftFactory | undefined;
   readonly ambush?: Ambush | undefined;
   /** Called before each command is applied. */
   readonly onApply?: () => void;
-  /** Called before the mail of a turn is handed to the shell. @returns a function to call afterwards. */
-  readonly onMail?: (raft: Driver["raft"]) => (() => void) | undefined;
+  /** Called before the inbox is drained into the driver. @returns a function to call afterwards. */
+  readonly onDrain?: (raft: Driver["raft"]) => (() => void) | undefined;
   readonly send: (packet: Packet) => void;
   readonly reply: (client: number, replies: readonly ChannelReply[]) => void;
 }
 
 /** A message in the inbox, from a peer or from a client. */
-type Mail = { readonly delivery: Delivery } | { readonly client: number; readonly request: ChannelRequest };
+type InboxItem = { readonly delivery: Delivery } | { readonly client: number; readonly request: ChannelRequest };
 
-/** One life of a peer: its shell, its inbox, and the points at which it may die. */
+/** One incarnation of a peer: its driver, its inbox, and the points at which it may crash. */
 export class Process implements Subject {
   readonly id: string;
   readonly incarnation: number;
   readonly image: DiskImage;
   readonly driver: Driver;
   readonly #options: ProcessOptions;
-  #inbox: Mail[] = [];
+  #inbox: InboxItem[] = [];
   /** When the oldest delivery in the inbox arrived, by the peer's clock. */
-  #mailSince = Number.POSITIVE_INFINITY;
+  #inboxSince = Number.POSITIVE_INFINITY;
   #armed: ArmedCrash | undefined;
-  /** The call to the state machine that was made last. */
+  /** The most recent call to the state machine. */
   #call = "";
   isDead = false;
   current = { since: 0 };
-  /** Whether the process has lost its disk, which another may have by now. It dies when it needs the disk. */
+  /** Whether the process has lost its disk, possibly to a successor. It dies when it next needs the disk. */
   isLingering = false;
-  /** When the next turn is due, in virtual time. */
+  /** When the next loop iteration is due, in virtual time. */
   nextTurn = Number.POSITIVE_INFINITY;
-  /** When the last turn ends, in virtual time. */
+  /** When the last loop iteration ends, in virtual time. */
   busyUntil = 0;
 
-  /** @throws what the shell's constructor throws. The process has ended then. */
+  /** @throws whatever the driver's constructor throws. The process is then dead. */
   constructor(options: ProcessOptions, arm: ArmedCrash | undefined) {
     this.#options = options;
     this.#armed = arm;
@@ -100,7 +100,7 @@ export class Process implements Subject {
         random: seededRandom(hashSeed(plan.seed, id, incarnation)),
       },
       store,
-      machine: plan.ownBytes ? withOwnBytes(machine, share) : machine,
+      machine: plan.ownBytes ? withSnapshotPrefix(machine, share) : machine,
       clock,
       links: { send: (bundles) => this.#send(bundles.map(packetOf)) },
       reply: (client, replies) => {
@@ -150,7 +150,7 @@ export class Process implements Subject {
   take(delivery: Delivery): boolean {
     const isQuiet = delivery.kind === "packet" && delivery.isQuiet;
     const arrivedAt = this.#options.clock.now();
-    this.#mailSince = Math.min(this.#mailSince, arrivedAt);
+    this.#inboxSince = Math.min(this.#inboxSince, arrivedAt);
     this.#inbox.push({ delivery: isQuiet ? arrived(delivery, arrivedAt) : delivery });
     return !isQuiet;
   }
@@ -159,29 +159,29 @@ export class Process implements Subject {
     this.#inbox.push({ client, request });
   }
 
-  /** Hands all mail to the shell, and lets it take a turn. @throws whatever ends the process. */
+  /** Drains the inbox into the driver, and runs one loop iteration. @throws whatever kills the process. */
   turn(): void {
     const { checker, clock, contact, preVotes } = this.#options;
     const began = clock.now();
-    this.current = { since: Math.min(began, this.#mailSince) };
+    this.current = { since: Math.min(began, this.#inboxSince) };
     contact?.begins(this, began);
     preVotes?.begins(this);
-    this.#mailSince = Number.POSITIVE_INFINITY;
-    const mail = this.#inbox;
+    this.#inboxSince = Number.POSITIVE_INFINITY;
+    const items = this.#inbox;
     this.#inbox = [];
-    const afterMail = this.#options.onMail?.(this.raft);
-    for (const item of mail) {
+    const afterDrain = this.#options.onDrain?.(this.raft);
+    for (const item of items) {
       if ("delivery" in item) {
         if (item.delivery.kind === "packet") {
-          contact?.hears(item.delivery.from, began);
-          preVotes?.hears(item.delivery, began);
+          contact?.receives(item.delivery.from, began);
+          preVotes?.receives(item.delivery, began);
         }
         this.driver.deliver(item.delivery);
       } else this.driver.request(item.client, item.request);
       checker.observe(this);
     }
-    if (mail.length > 0) {
-      afterMail?.();
+    if (items.length > 0) {
+      afterDrain?.();
       this.at("mail");
     }
     this.driver.turn();
@@ -201,7 +201,7 @@ export class Process implements Subject {
   /** Passes a crash point. @throws Killed if the process dies there. */
   at(point: CrashPoint): void {
     const { ambush } = this.#options;
-    if (ambush?.isLaid && !this.isLingering && ambush.springs(point, this.role)) throw new Killed(point);
+    if (ambush?.isLaid && !this.isLingering && ambush.fires(point, this.role)) throw new Killed(point);
     const armed = this.#armed;
     if (armed === undefined || armed.point !== point) return;
     if (armed.role !== undefined && armed.role !== this.role) return;
@@ -210,14 +210,12 @@ export class Process implements Subject {
     throw new Killed(point);
   }
 
-  /** The present role. A process is a follower while its shell is being created. */
+  /** The current role. A process is a follower while its driver is being created. */
   get role(): Role {
     return this.driver?.raft.role ?? "follower";
   }
 
-  /**
-   * Shows the commit to the checker first, so that the full replay has a result to compare that of the machine with.
-   */
+  /** Shows the commit to the checker first, so that the full replay has a result to compare with the machine's. */
   #beforeApply(): void {
     this.#options.checker.observe(this);
     this.#options.onApply?.();

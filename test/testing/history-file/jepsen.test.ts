@@ -219,12 +219,12 @@ describe("names the line of", () => {
     [
       "list-append",
       "{:process 1 :type :invoke :f :txn :value [[:append 1 2]]}",
-      /^line 2: txn: a workload of transactions, as list-append/,
+      /^line 2: txn: a transactional workload, such as list-append/,
     ],
     [
       "bank",
       "{:process 2 :type :invoke :f :transfer :value {:from 1}}",
-      /^line 2: transfer: the workload bank, which is no key-value map\./,
+      /^line 2: transfer: the workload bank, which is not a key-value map\./,
     ],
     [
       "an unknown operation",
@@ -234,12 +234,12 @@ describe("names the line of", () => {
     [
       "two operations of a process at once",
       INVOKE,
-      /^line 2: process 1 invokes something, and what it invoked in line 1 has not ended$/,
+      /^line 2: process 1 invokes an operation before the one on line 1 has completed$/,
     ],
     [
       "a completion without an invocation",
       "{:process 2 :type :ok :f :read :value 1}",
-      /^line 2: process 2 ends something, and has invoked nothing/,
+      /^line 2: process 2 completes an operation that it has not invoked/,
     ],
     [
       "an invalid type",
@@ -256,21 +256,17 @@ describe("names the line of", () => {
     [
       "a map that is cut off",
       "{:process 2 :type :invoke :f",
-      /^line 2: cut off, or no EDN: expected a value, got the end$/,
+      /^line 2: truncated or invalid EDN: expected a value, got the end$/,
     ],
-    [
-      "a text that is cut off",
-      '{:process 2 :type "invo\n}',
-      /^line 2: cut off, or no EDN: a text without its end quote$/,
-    ],
-    ["a key without a value", "{:process 2 :type}", /^line 2: no EDN: a map has a key without a value: ':type'$/],
-    ["a wrong bracket", "{:process 2 :value [1}}", /^line 2: no EDN: expected a value, got '}}'$/],
-    ["a wrong number", "{:process 2 :value 12abc}", /^line 2: no EDN: expected a value, got '12abc}'$/],
+    ["a text that is cut off", '{:process 2 :type "invo\n}', /^line 2: truncated or invalid EDN: unterminated string$/],
+    ["a key without a value", "{:process 2 :type}", /^line 2: invalid EDN: a map has a key without a value: ':type'$/],
+    ["a wrong bracket", "{:process 2 :value [1}}", /^line 2: invalid EDN: expected a value, got '}}'$/],
+    ["a wrong number", "{:process 2 :value 12abc}", /^line 2: invalid EDN: expected a value, got '12abc}'$/],
     ["what is no map", "[1 :a]", /^line 2: expected a map, got 1$/],
     [
       "a whole call among invocations and completions",
       "{:client 2 :op :get :key k :output 1 :call 1 :return 2}",
-      /^line 2: whole calls, and halves/,
+      /^line 2: complete calls are mixed with/,
     ],
     ["deep nesting", `{:process 2 :value ${"[".repeat(1e6)}`, /^line 2: values nested more than 257 deep$/],
     ["deep tags", `{:process 2 :value ${"#a ".repeat(1e6)}`, /^line 2: values nested more than 257 deep$/],
@@ -282,7 +278,7 @@ describe("names the line of", () => {
   });
 
   test("an invalid value in a log, and a line of history.txt that is no operation", () => {
-    expect(() => parseHistory("0\t:invoke\t:write\t[1")).toThrow(/^line 1: cut off, or no EDN/);
+    expect(() => parseHistory("0\t:invoke\t:write\t[1")).toThrow(/^line 1: truncated or invalid EDN/);
     expect(() => parseHistory("\n0\t:invoke\t:write\t1\nhello")).toThrow(
       /^line 3: expected a process, .*, got 'hello'$/,
     );

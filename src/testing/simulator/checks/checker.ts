@@ -17,13 +17,13 @@ import { Commits } from "./commits.ts";
 import { DiskImage, EntryRecord } from "./disk-image.ts";
 import { ElectionSafety, GrantedPreVotes, Votes } from "./elections.ts";
 import { Monotone, TermsOnDisk } from "./monotone.ts";
-import { Promises } from "./promises.ts";
 import { States, type WatchedMachine } from "./states.ts";
+import { Stickiness } from "./stickiness.ts";
 import { nameOf, type Subject } from "./subject.ts";
 import { Violation } from "./violation.ts";
 
 const NO_CALLS = { enter: () => {}, leave: () => {} };
-/** The empty table below a durable state that is never saved. */
+/** An empty backing table for a durable state that is never saved. */
 const NO_TABLE: GradualTable = {
   get: () => undefined,
   page: () => [],
@@ -42,7 +42,7 @@ export class Checker {
   readonly #elections = new ElectionSafety();
   readonly #grantedPreVotes: GrantedPreVotes;
   readonly #votes: Votes;
-  readonly #promises: Promises;
+  readonly #stickiness: Stickiness;
   readonly #acknowledged = new Acknowledged();
   readonly #terms = new TermsOnDisk();
   readonly #monotone = new Map<Subject, Monotone>();
@@ -60,11 +60,11 @@ export class Checker {
     this.#snapshotEvery = snapshotEvery;
     this.#grantedPreVotes = new GrantedPreVotes(peers.length);
     this.#votes = new Votes(peers.length);
-    this.#promises = new Promises(electionMs[0]);
+    this.#stickiness = new Stickiness(electionMs[0]);
     this.images = new Map(peers.map((id) => [id, new DiskImage(id, record)]));
     this.#states = new States(report);
     const name = "the full replay";
-    // The full replay decodes all commands. Machines that take some of them as bytes must come to the same results.
+    // The full replay decodes all commands. Machines that accept some of them as bytes must produce the same results.
     this.#reference = this.#states.watch(reference, name, { decodes: true });
     const replay: AnyStateMachine = this.#reference;
     const machine = isDurable(replay) ? new DurableState(replay, NO_TABLE) : replay;
@@ -86,7 +86,7 @@ export class Checker {
       monotone = new Monotone();
       this.#monotone.set(subject, monotone);
     }
-    // This runs at every step of every process, and mostly nothing has changed.
+    // This runs at every step of every process, and usually nothing has changed.
     if (monotone.hasChanged(subject)) this.#try(() => this.#observe(subject, monotone));
   }
 
@@ -95,7 +95,7 @@ export class Checker {
     const { raft } = subject;
     if (raft.role === "leader" && this.#elections.leads(subject)) {
       this.#votes.leads(subject);
-      this.#promises.leads(subject);
+      this.#stickiness.leads(subject);
       this.commits.elected(subject);
     }
     this.#elections.follows(subject);
@@ -112,7 +112,7 @@ export class Checker {
         checkAnswer(subject, message);
         this.#grantedPreVotes.sends(subject, to, message);
         this.#votes.sends(subject, to, message);
-        this.#promises.sends(subject, to, message);
+        this.#stickiness.sends(subject, to, message);
         this.#acknowledged.sends(subject, message);
         if (message.type === "AppendEntriesReply" && message.success) {
           this.commits.acknowledged(subject, message.term, message.matchIndex);
@@ -142,7 +142,7 @@ export class Checker {
     this.#states.compare(machine, end);
   }
 
-  /** A process takes a request of a client. */
+  /** A process accepts a client's request. */
   takes(subject: Subject, client: number, request: ChannelRequest): void {
     this.#calls.takes(subject, client, request);
   }
@@ -162,12 +162,12 @@ export class Checker {
     this.#try(() => this.#calls.checkRefused());
   }
 
-  /** A process has died, or has lost its disk and goes on for a while. */
+  /** A process has died, or has lost its disk and is lingering. */
   died(process: Pick<Subject, "id" | "incarnation">): void {
-    this.#promises.died(process);
+    this.#stickiness.died(process);
   }
 
-  /** A process has ended for certain. */
+  /** A process has definitely terminated. */
   ended(subject: Subject): void {
     this.#monotone.delete(subject);
     this.commits.ended(subject);

@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
 import { KeyValueMap } from "../../../src/kv/map/key-value.ts";
 import type { Role } from "../../../src/raft/state.ts";
-import { Ambush } from "../../../src/testing/simulator/ambush.ts";
 import { CRASH_POINTS, type CrashPoint, rolesAt } from "../../../src/testing/simulator/crash-points.ts";
 import { Draw } from "../../../src/testing/simulator/draw.ts";
 import { drawPlan } from "../../../src/testing/simulator/plan.ts";
+import { Ambush } from "../../../src/testing/simulator/rare-crashes.ts";
 import { runPlan } from "../../../src/testing/simulator/run.ts";
 
 const MAP = { createMachine: () => new KeyValueMap(), workload: undefined };
@@ -19,20 +19,20 @@ class Lookout extends Ambush {
     return true;
   }
 
-  override springs(point: CrashPoint, role: Role): boolean {
+  override fires(point: CrashPoint, role: Role): boolean {
     this.seen.add(`${point} / ${role}`);
     return false;
   }
 }
 
 it("peers reach each crash point in exactly the roles that rolesAt names", { timeout: 300_000 }, async () => {
-  // Ambushes do not cover peers that are opening their disks, as those are not running yet.
+  // The fault `ambush` does not cover peers that are opening their disks, as those are not running yet.
   const points = CRASH_POINTS.filter((point) => point !== "idle" && !point.endsWith("opening"));
   const places = points.flatMap((point) => rolesAt(point).map((role) => `${point} / ${role}`)).sort();
   const lookout = new Lookout(new Draw("nobody"));
   for (let seed = 1; seed <= MAX_SEEDS && lookout.seen.size < places.length; seed++) {
     const plan = drawPlan(seed, { forMs: 10_000 });
-    // Only plans with ambushes bring peers to the rarer places.
+    // Only plans with that fault bring peers to the rarer places.
     if (!plan.faults.some(({ kind }) => kind === "ambush")) continue;
     await runPlan(plan, MAP, { ambush: lookout });
   }
