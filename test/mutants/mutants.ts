@@ -1,12 +1,4 @@
-/**
- * A known bug of some Raft implementation, or a likely one of replicated objects, as changes to the source. Each `find`
- * must occur exactly once in the file.
- */
-export interface Mutant {
-  readonly name: string;
-  readonly file: string;
-  readonly edits: readonly (readonly [find: string, replace: string])[];
-}
+import type { Mutant } from "./mutate.ts";
 
 function mutant(file: string, name: string, ...edits: Mutant["edits"]): Mutant {
   return { name, file: `src/${file}`, edits };
@@ -25,7 +17,11 @@ const VOTES: readonly Mutant[] = [
     "if (term > currentTerm(state)) setTerm(state, term);",
     "if (term > currentTerm(state)) setTerm(state, term, state.hardState.votedFor);",
   ]),
-  mutant("raft/role.ts", "pending reads survive the loss of leadership", ["    refuseReads(state);\n", ""]),
+  mutant("raft/role.ts", "pending reads survive the loss of leadership", [
+    "refuseReads(state);",
+    "",
+    "refuseReads(state); state.progress.clear();",
+  ]),
   mutant("raft/election.ts", "a candidate's vote for itself is not recorded", [
     "setTerm(state, currentTerm(state) + 1, state.options.id);",
     "setTerm(state, currentTerm(state) + 1);",
@@ -33,14 +29,19 @@ const VOTES: readonly Mutant[] = [
   mutant("raft/raft.ts", "a vote of an earlier term counts", [
     "if (!stale) onRequestVoteReply(",
     "onRequestVoteReply(",
+    'case "RequestVoteReply": if (!stale) onRequestVoteReply(state, from, message, now);',
   ]),
 
-  mutant("raft/election.ts", "pre-votes count as votes", ["  state.granted = new Set();\n", ""]),
+  mutant("raft/election.ts", "pre-votes count as votes", [
+    "state.granted = new Set();",
+    "",
+    "state.granted = new Set(); revokePreVotes(state);",
+  ]),
   mutant(
     "raft/election.ts",
     "a peer that has voted votes again",
-    ["    (votedFor === undefined || votedFor === from) &&\n    state.log", "    state.log"],
-    ["    if (votedFor === undefined) vote(state, from);\n", "    vote(state, from);\n"],
+    ["(votedFor === undefined || votedFor === from) && state.log", "state.log"],
+    ["if (votedFor === undefined) vote(state, from);", "vote(state, from);"],
   ),
   mutant("raft/log.ts", "logs are compared only by length", [
     "return lastLogTerm > this.lastTerm || (lastLogTerm === this.lastTerm && lastLogIndex >= this.#lastIndex);",
@@ -53,6 +54,7 @@ const VOTES: readonly Mutant[] = [
   mutant("raft/log.ts", "every log counts as up to date", [
     "return lastLogTerm > this.lastTerm ||",
     "return true || lastLogTerm > this.lastTerm ||",
+    "return lastLogTerm > this.lastTerm || (lastLogTerm === this.lastTerm && lastLogIndex >= this.#lastIndex);",
   ]),
   mutant("raft/raft.ts", "a later term in a reply is ignored", [
     "if (message.term > currentTerm(state) && tellsOfItsTerm(message)) {",
@@ -67,20 +69,22 @@ const VOTES: readonly Mutant[] = [
     "return now < min - min;",
   ]),
   mutant("raft/election.ts", "a restarted peer votes at once, against its earlier promise to a leader", [
-    "  if (now < state.noVoteBefore) return true;\n",
+    "if (now < state.noVoteBefore) return true;",
     "",
+    "const [min, max] = state.options.electionMs; if (now < state.noVoteBefore) return true;",
   ]),
   mutant("raft/replication.ts", "a leader that reaches no majority does not step down", [
-    "  if (!hasQuorumContact(state, now, longest)) {\n",
-    "  if (now < 0 && !hasQuorumContact(state, now, longest)) {\n",
+    "if (!hasQuorumContact(state, now, longest)) {",
+    "if (now < 0 && !hasQuorumContact(state, now, longest)) {",
   ]),
   mutant("raft/quorum.ts", "half of the peers count as a majority", [
     "return Math.floor(voters / 2) + 1;",
     "return Math.ceil(voters / 2);",
+    "export function majority(voters: number): number { return Math.floor(voters / 2) + 1;",
   ]),
   mutant("raft/election.ts", "a new leader appends no no-op", [
-    "  state.log.append(stampBatch(packEntries(EntryKind.noop, [new Uint8Array()]), at));\n",
-    "  if (at.term < 0) state.log.append(stampBatch(packEntries(EntryKind.noop, [new Uint8Array()]), at));\n",
+    "state.log.append(stampBatch(packEntries(EntryKind.noop, [new Uint8Array()]), at));",
+    "if (at.term < 0) state.log.append(stampBatch(packEntries(EntryKind.noop, [new Uint8Array()]), at));",
   ]),
   mutant("raft/raft.ts", "a late notice that the leader's former process died counts for the leader", [
     "if (state.leader === peer && state.leaderIncarnation === incarnation) {",
@@ -89,14 +93,15 @@ const VOTES: readonly Mutant[] = [
   mutant("raft/initial-state.ts", "a restart forgets the vote", [
     "hardState: stored.hardState,",
     "hardState: { ...stored.hardState, votedFor: undefined },",
+    "log, hardState: stored.hardState, hardStateChanged: false",
   ]),
   mutant("raft/election.ts", "a refused vote counts as a vote", [
     'if (state.role === "candidate" && message.voteGranted) countVote(',
     'if (state.role === "candidate") countVote(',
   ]),
   mutant("raft/election.ts", "a candidate does not ask for pre-votes", [
-    "if (hasQuorum(state)) becomeCandidate(state, now);\n  else ask(",
-    "if (state.granted.size > 0) becomeCandidate(state, now);\n  else ask(",
+    "if (hasQuorum(state)) becomeCandidate(state, now); else ask(",
+    "if (state.granted.size > 0) becomeCandidate(state, now); else ask(",
   ]),
   mutant("raft/election.ts", "a pre-vote for an earlier term counts", [
     "message.proposedTerm !== currentTerm(state) + 1 ||",
@@ -106,18 +111,20 @@ const VOTES: readonly Mutant[] = [
     "raft/election.ts",
     "pre-votes for an earlier attempt still count",
     [
-      '  state.role = "pre-candidate";\n',
-      '  const before = state.role === "pre-candidate" ? state.granted : [];\n  state.role = "pre-candidate";\n',
+      'state.role = "pre-candidate";',
+      'const before = state.role === "pre-candidate" ? state.granted : []; state.role = "pre-candidate";',
+      'state.role = "pre-candidate"; state.granted = new Set([state.options.id]);',
     ],
-    ["  state.granted = new Set([state.options.id]);\n", "  state.granted = new Set([state.options.id, ...before]);\n"],
+    ["state.granted = new Set([state.options.id]);", "state.granted = new Set([state.options.id, ...before]);"],
   ),
   mutant("raft/election.ts", "a pre-vote is saved as the vote", [
-    '  sendAfterSave(state, from, {\n    type: "PreVoteReply",',
-    '  if (voteGranted) vote(state, from);\n  sendAfterSave(state, from, {\n    type: "PreVoteReply",',
+    'sendAfterSave(state, from, { type: "PreVoteReply",',
+    'if (voteGranted) vote(state, from); sendAfterSave(state, from, { type: "PreVoteReply",',
   ]),
   mutant("raft/election.ts", "a late pre-vote makes a follower campaign", [
     'if (state.role !== "pre-candidate" || message.proposedTerm',
     "if (message.proposedTerm",
+    'if (state.role !== "pre-candidate" || message.proposedTerm !== currentTerm(state) + 1 || !message.voteGranted) return;',
   ]),
 ];
 
@@ -127,24 +134,26 @@ const REPLICATION: readonly Mutant[] = [
     "if (index <= state.commitIndex || currentTerm(state) < 0) return;",
   ]),
   mutant("raft/raft.ts", "a leader counts itself before its own write is done", [
-    "    state.log.append(batch);\n",
-    "    state.log.append(batch);\n    state.durableIndex = batch.lastIndex;\n    advanceCommit(state, state.clock);\n",
+    "state.log.append(batch);",
+    "state.log.append(batch); state.durableIndex = batch.lastIndex; advanceCommit(state, state.clock);",
+    "}); state.log.append(batch);",
   ]),
   mutant("raft/quorum.ts", "one less than a majority commits", [
     "descending[majority(voters.length) - 1]",
     "descending[Math.max(0, majority(voters.length) - 2)]",
   ]),
   mutant("raft/replication.ts", "a late message truncates the log", [
-    "  if (conflict === undefined) return;\n",
-    "  if (conflict === undefined) {\n    if (batch.lastIndex < log.lastIndex && batch.lastIndex >= state.commitIndex) log.truncateFrom(batch.lastIndex + 1);\n    return;\n  }\n",
+    "if (conflict === undefined) return;",
+    "if (conflict === undefined) { if (batch.lastIndex < log.lastIndex && batch.lastIndex >= state.commitIndex) log.truncateFrom(batch.lastIndex + 1); return; }",
+    "const conflict = log.findConflict(batch); if (conflict === undefined) return;",
   ]),
   mutant("raft/replication.ts", "a heartbeat truncates the log", [
-    "  for (const batch of message.batches) takeIn(state, batch);\n",
-    "  if (message.batches.length === 0 && prevLogIndex < log.lastIndex && prevLogIndex >= state.commitIndex) log.truncateFrom(prevLogIndex + 1);\n  for (const batch of message.batches) takeIn(state, batch);\n",
+    "for (const batch of message.batches) takeIn(state, batch);",
+    "if (message.batches.length === 0 && prevLogIndex < log.lastIndex && prevLogIndex >= state.commitIndex) log.truncateFrom(prevLogIndex + 1); for (const batch of message.batches) takeIn(state, batch);",
   ]),
   mutant("raft/replication.ts", "a conflict does not truncate the log", [
-    "    log.truncateFrom(conflict);\n    state.durableIndex = Math.min(state.durableIndex, log.lastIndex);\n",
-    "    return;\n",
+    "log.truncateFrom(conflict); state.durableIndex = Math.min(state.durableIndex, log.lastIndex);",
+    "return;",
   ]),
   mutant("raft/replication.ts", "a heartbeat commits entries that it has not compared", [
     "Math.min(message.leaderCommit, matchIndex)",
@@ -161,18 +170,22 @@ const REPLICATION: readonly Mutant[] = [
   mutant("raft/replication.ts", "a reply to a heartbeat acknowledges the whole log", [
     "const matchIndex = message.batches.at(-1)?.lastIndex ?? prevLogIndex;",
     "const matchIndex = message.batches.at(-1)?.lastIndex ?? log.lastIndex;",
+    "for (const batch of message.batches) takeIn(state, batch); const matchIndex = message.batches.at(-1)?.lastIndex ?? prevLogIndex;",
   ]),
   mutant("raft/replication.ts", "a reply acknowledges the leader's latest entries", [
-    "    progress.matched(matchIndex);\n",
-    "    progress.matched(lastIndex);\n",
+    "progress.matched(matchIndex);",
+    "progress.matched(lastIndex);",
+    "progress.matched(matchIndex); advanceCommit(state, now);",
   ]),
   mutant("raft/raft.ts", "an acknowledgement of an earlier term counts", [
     "if (!stale) onAppendEntriesReply(",
     "onAppendEntriesReply(",
+    'case "AppendEntriesReply": if (!stale) onAppendEntriesReply(state, from, message, now);',
   ]),
   mutant("raft/raft.ts", "entries from a former leader are accepted", [
     "if (stale) refuseAppend(",
     "if (stale && message.batches.length === 0) refuseAppend(",
+    "if (stale) refuseAppend(state, from, { ...message, round: NO_ROUND }, message.prevLogIndex, -1);",
   ]),
   mutant("raft/replication.ts", "the term of the previous entry is not compared", [
     "if (ourTerm === undefined ? prevLogIndex > log.lastIndex : ourTerm !== message.prevLogTerm) {",
@@ -187,36 +200,40 @@ const REPLICATION: readonly Mutant[] = [
     "let index = batch.firstIndex;",
   ]),
   mutant("raft/log.ts", "a truncated log keeps the terms of removed entries", [
-    "    while ((this.#terms.at(-1)?.firstIndex ?? 0) >= index) this.#terms.pop();\n",
+    "while ((this.#terms.at(-1)?.firstIndex ?? 0) >= index) this.#terms.pop();",
     "",
+    "while ((this.#terms.at(-1)?.firstIndex ?? 0) >= index) this.#terms.pop(); this.#lastIndex = index - 1;",
   ]),
   mutant("raft/log.ts", "a truncated log keeps removed entries in its cache", [
-    "    this.#cached = cut(this.#cached, index, kept);\n",
+    "this.#cached = cut(this.#cached, index, kept);",
     "",
+    "this.#unsaved = cut(this.#unsaved, index, kept); this.#cached = cut(this.#cached, index, kept);",
   ]),
   mutant("raft/progress.ts", "a lost probe is not repeated", [
     "this.probing = isSilent || (transfer?.isFresh ?? false);",
     "this.probing ||= isSilent;",
   ]),
   mutant("raft/progress.ts", "the window of unacknowledged messages is never freed", [
-    "    if (freed > 0) this.#inflight.splice(0, freed);\n",
+    "if (freed > 0) this.#inflight.splice(0, freed);",
     "",
+    "this.#inflightBytes -= message.bytes; freed++; } if (freed > 0) this.#inflight.splice(0, freed);",
   ]),
   mutant("raft/replication.ts", "after a refusal, the leader sends the same entries again", [
-    "  return Math.max(1, Math.min(next, message.prevLogIndex));",
-    "  return Math.max(1, next, message.prevLogIndex + 1);",
+    "return Math.max(1, Math.min(next, message.prevLogIndex));",
+    "return Math.max(1, next, message.prevLogIndex + 1);",
   ]),
   mutant("raft/commit.ts", "nothing is committed while the next entry is of an earlier term", [
     "state.log.termAt(index) !== currentTerm(state)",
     "state.log.termAt(state.commitIndex + 1) !== currentTerm(state)",
   ]),
   mutant("raft/replication.ts", "entries before the start of the log count as a conflict, and truncate it", [
-    "if (ourTerm === undefined ? prevLogIndex > log.lastIndex : ourTerm !== message.prevLogTerm) {\n",
-    "if (ourTerm !== message.prevLogTerm) {\n    if (prevLogIndex < log.firstIndex - 1 && log.firstIndex <= log.lastIndex) log.truncateFrom(log.firstIndex);\n",
+    "if (ourTerm === undefined ? prevLogIndex > log.lastIndex : ourTerm !== message.prevLogTerm) {",
+    "if (ourTerm !== message.prevLogTerm) { if (prevLogIndex < log.firstIndex - 1 && log.firstIndex <= log.lastIndex) log.truncateFrom(log.firstIndex);",
   ]),
   mutant("raft/progress.ts", "the bytes of a window are not released when probing starts again", [
-    "    this.#inflightBytes = 0;\n",
+    "this.#inflightBytes = 0;",
     "",
+    "this.nextIndex = Math.max(nextIndex, this.matchIndex + 1); this.#inflight = []; this.#inflightBytes = 0;",
   ]),
   mutant("raft/initial-state.ts", "a restart forgets that its snapshot is committed", [
     "Math.max(snapshot?.index ?? log.firstIndex,",
@@ -226,21 +243,28 @@ const REPLICATION: readonly Mutant[] = [
 
 const SNAPSHOTS: readonly Mutant[] = [
   mutant("raft/snapshot.ts", "an old snapshot replaces a newer state", [
-    "  if (lastIncludedIndex <= state.commitIndex) return true;\n",
+    "if (lastIncludedIndex <= state.commitIndex) return true;",
     "",
+    "if (lastIncludedIndex <= state.commitIndex) return true; if (state.log.termAt(lastIncludedIndex) !== lastIncludedTerm) return false;",
   ]),
   mutant("raft/snapshot.ts", "a snapshot removes the entries after it", [
-    "  if (state.log.termAt(lastIncludedIndex) !== lastIncludedTerm) return false;\n  state.commitIndex = lastIncludedIndex;\n  return true;",
-    "  return lastIncludedTerm < 0;",
+    "if (state.log.termAt(lastIncludedIndex) !== lastIncludedTerm) return false; state.commitIndex = lastIncludedIndex; return true;",
+    "return lastIncludedTerm < 0;",
   ]),
-  mutant("raft/snapshot.ts", "a snapshot keeps a log that conflicts with it", ["  state.log.resetTo(info);\n", ""]),
+  mutant("raft/snapshot.ts", "a snapshot keeps a log that conflicts with it", [
+    "state.log.resetTo(info);",
+    "",
+    "state.log.resetTo(info); state.durableIndex = info.index;",
+  ]),
   mutant("raft/snapshot.ts", "the term of a snapshot becomes the current term", [
-    "  state.configuration = info.configuration;\n",
-    "  state.configuration = info.configuration;\n  state.hardState = { currentTerm: info.term, votedFor: undefined };\n  state.hardStateChanged = true;\n",
+    "state.configuration = info.configuration;",
+    "state.configuration = info.configuration; state.hardState = { currentTerm: info.term, votedFor: undefined }; state.hardStateChanged = true;",
+    "state.restore = info; state.configuration = info.configuration;",
   ]),
   mutant("raft/snapshot.ts", "chunks of a snapshot are accepted in any order", [
     "if (incoming === undefined || incoming.nextChunk !== chunk) return;",
     "if (incoming === undefined) return;",
+    "if (incoming === undefined || incoming.nextChunk !== chunk) return; state.isBuilding = false;",
   ]),
   mutant("raft/snapshot.ts", "chunks of two leaders' snapshots are mixed", [
     "const newest = state.incoming?.from === from ? state.incoming.info.index : 0;",
@@ -251,8 +275,9 @@ const SNAPSHOTS: readonly Mutant[] = [
     "const installed = true;",
   ]),
   mutant("raft/raft.ts", "a snapshot from a former leader is accepted", [
-    "        if (stale) {\n          const { lastIncludedIndex } = message;",
-    "        if (stale && message.chunk > 0) {\n          const { lastIncludedIndex } = message;",
+    "if (stale) { const { lastIncludedIndex } = message;",
+    "if (stale && message.chunk > 0) { const { lastIncludedIndex } = message;",
+    "if (stale) { const { lastIncludedIndex } = message; const refusal = { round: NO_ROUND, lastIncludedIndex, nextChunk: 0, installed: false };",
   ]),
   mutant("raft/snapshot.ts", "the log is compacted beyond the snapshot", [
     "state.log.compactTo(Math.max(0, keepFrom));",
@@ -261,10 +286,12 @@ const SNAPSHOTS: readonly Mutant[] = [
   mutant("actors/peer/driver.ts", "the state machine is not replaced by an installed snapshot", [
     "if (restore !== undefined) this.#restore(restore);",
     "if (restore !== undefined) this.#snapshots.end();",
+    "for (const chunk of chunks) this.#replica.prepare(chunk); if (restore !== undefined) this.#restore(restore);",
   ]),
   mutant("actors/peer/own-snapshots.ts", "a snapshot is labelled with an earlier index", [
     "const head = { index, term, time,",
     "const head = { index: Math.max(2, index - 1), term, time,",
+    "const head = { index, term, time, configuration: raft.configuration, version };",
   ]),
   mutant("actors/peer/own-snapshots.ts", "a snapshot has the term of a later entry", [
     "const term = raft.log.termAt(index);",
@@ -275,77 +302,96 @@ const SNAPSHOTS: readonly Mutant[] = [
     "Array.from([...records].slice(0, 0), (record) => {",
   ]),
   mutant("kv/map/key-value.ts", "the state is merged with the snapshot's", [
-    "    this.#cells = cells;\n",
-    "    for (const cell of this.#cells.all()) if (cells.get(cell.key) === undefined) cells.set(cell.key, cell);\n    this.#cells = cells;\n",
+    "this.#cells = cells;",
+    "for (const cell of this.#cells.all()) if (cells.get(cell.key) === undefined) cells.set(cell.key, cell); this.#cells = cells;",
+    "this.#cells = cells; this.#index = index; this.#history = new ChangeHistory(index, this.#maxChanges);",
   ]),
   mutant("kv/map/key-value.ts", "a snapshot contains later writes", [
     "return chunks(this.#cells.all(), this.#cells.size, this.#index);",
-    "const cells = this.#cells;\n    return { [Symbol.iterator]: () => chunks(cells.all(), cells.size, this.#index)[Symbol.iterator]() };",
+    "const cells = this.#cells; return { [Symbol.iterator]: () => chunks(cells.all(), cells.size, this.#index)[Symbol.iterator]() };",
   ]),
   mutant("kv/map/memory-cells.ts", "a removed key reappears if its value was stored as bytes", [
-    "      this.#place(found, REMOVED, 0);\n",
+    "this.#place(found, REMOVED, 0);",
     "",
+    "this.#sorted?.delete(key); this.#place(found, REMOVED, 0);",
   ]),
   mutant("kv/map/memory-cells.ts", "a snapshot lacks keys that were removed later", [
     "const chunkOf = this.#chunkOf.slice(0, this.#numbers);",
     "const chunkOf = this.#chunkOf.subarray(0, this.#numbers);",
+    "for (const chunk of chunks) chunk?.retain(); const chunkOf = this.#chunkOf.slice(0, this.#numbers);",
   ]),
   mutant("kv/map/memory-cells.ts", "a snapshot contains values that were put as bytes later", [
     "const starts = this.#starts.slice(0, this.#numbers);",
     "const starts = this.#starts.subarray(0, this.#numbers);",
+    "const chunkOf = this.#chunkOf.slice(0, this.#numbers); const starts = this.#starts.slice(0, this.#numbers);",
   ]),
   mutant("kv/map/memory-cells.ts", "an older decoded value hides a newer one that was put as bytes", [
     "else if (chunk !== CELL) this.#cells",
     "else if (chunk === REMOVED) this.#cells",
+    "else if (chunk !== CELL) this.#cells[entry] = undefined;",
   ]),
   mutant("raft/entry.ts", "a batch keeps its leader's checksum at another position", [
-    "  setUint32(batch.bytes, 0, 0);\n",
+    "setUint32(batch.bytes, 0, 0);",
     "",
+    "setUint32(batch.bytes, 0, 0); setFloat64(batch.bytes, 40, position);",
   ]),
   mutant("kv/map/key-value.ts", "a put as bytes reports that a new key existed already", [
     "return version > 1 ? REPLACED : ADDED;",
     "return version > 0 ? REPLACED : ADDED;",
+    "if (wantsVersion) return new NewVersion(version); return version > 1 ? REPLACED : ADDED;",
   ]),
   mutant("raft/snapshot.ts", "a snapshot is acknowledged before its last chunk is on disk", [
     "if (installed || state.hardStateChanged) sendAfterSave(",
     "if (state.hardStateChanged) sendAfterSave(",
   ]),
   mutant("actors/peer/snapshotter.ts", "the last chunk of a snapshot is missing", [
-    "    if (this.#filled > 0 || done) {",
-    "    if (this.#chunks === 0 || !done) {",
+    "if (this.#filled > 0 || done) {",
+    "if (this.#chunks === 0 || !done) {",
+    "if (this.#filled > 0 || done) { if (!taker.stageChunk(this.#chunks, this.#chunk.subarray(0, this.#filled))) return true;",
   ]),
   mutant("raft/raft.ts", "an answer to a snapshot of an earlier term counts", [
     "if (!stale) onInstallSnapshotReply(",
     "onInstallSnapshotReply(",
+    'if (!stale) onInstallSnapshotReply(state, from, message, now); break; case "ReadIndex":',
   ]),
   mutant("raft/progress.ts", "a peer that has installed its snapshot still counts as receiving it", [
     "if (this.transfer !== undefined && matchIndex < this.transfer.snapshot.index) return;",
     "if (this.transfer !== undefined) return;",
   ]),
   mutant("raft/snapshot.ts", "chunks of a peer's own snapshot and of the leader's are mixed", [
-    "    state.incoming = undefined;\n    state.isBuilding = true;\n",
-    "    state.isBuilding = true;\n",
+    "state.incoming = undefined; state.isBuilding = true;",
+    "state.isBuilding = true;",
+    "if (!mayBegin(state)) return false; state.incoming = undefined; state.isBuilding = true;",
   ]),
 ];
 
 const APPLYING: readonly Mutant[] = [
   mutant("actors/peer/replica.ts", "the last entry of a snapshot is applied again", [
-    "    this.#lastApplied = index;\n    this.#lastTime = time;\n    if (machine",
-    "    this.#lastApplied = index - 1;\n    this.#lastTime = time;\n    if (machine",
+    "this.#lastApplied = index; this.#lastTime = time; if (machine",
+    "this.#lastApplied = index - 1; this.#lastTime = time; if (machine",
   ]),
   mutant(
     "actors/peer/pending.ts",
     "a client gets the result of another command at the same index",
-    ["if (waiting.term !== term) {", "if (waiting.term < 0) {"],
-    ["(waiting) => waiting.term < term", "(waiting) => waiting.term < 0"],
+    [
+      "if (waiting.term !== term) {",
+      "if (waiting.term < 0) {",
+      "if (waiting.term !== term) { this.#giveUp(waiting, (left) => superseded(left, term), answers);",
+    ],
+    [
+      "(waiting) => waiting.term < term",
+      "(waiting) => waiting.term < 0",
+      "this.#giveUpAll((waiting) => waiting.term < term, error, answers);",
+    ],
   ),
   mutant("actors/peer/pending.ts", "commands of an earlier term stay pending until their index is applied", [
     "(waiting) => waiting.term < term",
     "(waiting) => waiting.term < 0",
+    "this.#giveUpAll((waiting) => waiting.term < term, error, answers);",
   ]),
   mutant("actors/peer/pending.ts", "replaced commands still count towards the limit of pending bytes", [
-    "    this.#bytes -= waiting.bytes;\n    this.#tellResults(waiting, answers);\n    const",
-    "    this.#tellResults(waiting, answers);\n    const",
+    "this.#bytes -= waiting.bytes; this.#tellResults(waiting, answers); const",
+    "this.#tellResults(waiting, answers); const",
   ]),
   mutant(
     "machine/sessions.ts",
@@ -353,19 +399,25 @@ const APPLYING: readonly Mutant[] = [
     [
       "if (sequence !== session.lastSequence + 1 ||",
       "if (sequence < session.lastSequence || sequence > session.lastSequence + 1 ||",
+      "if (sequence !== session.lastSequence + 1 || results.length >= MAX_RESULTS) return outOfTurn(id, session, sequence);",
     ],
-    ["session.lastSequence++;", "session.lastSequence = sequence;"],
+    [
+      "session.lastSequence++;",
+      "session.lastSequence = sequence;",
+      "session.lastSequence++; results.push(keptOf(applied));",
+    ],
   ),
   mutant("actors/peer/driver.ts", "replies are sent before the save", [
     "if (effects.before.length > 0) this.#sendEarly(effects.before);",
     "this.#sendEarly([...effects.before, ...effects.after]);",
   ]),
   mutant("actors/peer/driver.ts", "a failed write is ignored", [
-    "    this.#save(save);\n",
-    "        try {\n          this.#save(save);\n        } catch (error) {\n          if (!(error instanceof Error && error.name === 'RaftError')) throw error;\n        }\n",
+    "this.#save(save);",
+    "try { this.#save(save); } catch (error) { if (!(error instanceof Error && error.name === 'RaftError')) throw error; }",
+    "this.#save(save); const now = this.#now();",
   ]),
   mutant("raft/log.ts", "a leader sends entries that it read before they were truncated", [
-    "    if (index <= (this.#held.at(-1)?.lastIndex ?? 0)) this.#hold([]);\n",
+    "if (index <= (this.#held.at(-1)?.lastIndex ?? 0)) this.#hold([]);",
     "",
   ]),
   mutant("actors/peer/applier.ts", "a peer applies entries that are not committed", [
@@ -377,11 +429,16 @@ const APPLYING: readonly Mutant[] = [
     "a peer applies entries that it read before they were truncated",
     ["Math.min(this.#fetched.at(-1)?.lastIndex ?? 0, raft.commitIndex)", "this.#fetched.at(-1)?.lastIndex ?? 0"],
     [
-      "const { raft, replica, now } = this.#options;\n",
-      "const { raft, replica, now } = this.#options;\n    const { commitIndex } = raft;\n",
+      "const { raft, replica, now } = this.#options;",
+      "const { raft, replica, now } = this.#options; const { commitIndex } = raft;",
+      "apply(): boolean { const { raft, replica, now } = this.#options;",
     ],
     ["Math.min(batch.lastIndex, this.#fetchedTo), until", "Math.min(batch.lastIndex, commitIndex), until"],
-    ["    if (isInTime) this.#letGo();\n", ""],
+    [
+      "if (isInTime) this.#letGo();",
+      "",
+      "if (!isInTime || batch.lastIndex >= this.#fetchedTo) break; } } if (isInTime) this.#letGo();",
+    ],
     [
       "if (!isInTime || batch.lastIndex >= this.#fetchedTo) break;",
       "if (!isInTime || batch.lastIndex >= commitIndex) break;",
@@ -390,30 +447,35 @@ const APPLYING: readonly Mutant[] = [
   mutant("actors/peer/pending.ts", "commands within a snapshot are reported as not applied", [
     'message, outcome: "unknown" };',
     'message, outcome: "not-applied" };',
+    'return { code: "ERR_UNKNOWN_OUTCOME", message, outcome: "unknown" };',
   ]),
   mutant("actors/peer/driver.ts", "clients whose commands are within a snapshot get no answer", [
-    "    this.#pending.coveredBySnapshot(snapshot, this.#replies.ready);\n",
+    "this.#pending.coveredBySnapshot(snapshot, this.#replies.ready);",
     "",
   ]),
   mutant("actors/peer/unused-buffers.ts", "a buffer is freed before its entries are applied", [
     "if (lastIndex <= lastApplied && isLast",
     "if (isLast",
+    "if (lastIndex <= lastApplied && isLast) this.#give(bytes);",
   ]),
   mutant("actors/peer/unused-buffers.ts", "a packet is freed with its first batch", [
     "if (lastIndex <= lastApplied && isLast)",
     "if (lastIndex <= lastApplied)",
+    "if (lastIndex <= lastApplied && isLast) this.#give(bytes);",
   ]),
   mutant("actors/peer/unused-buffers.ts", "buffers are freed before messages that contain them have been sent", [
-    "    this.#evicted.push(batch);",
-    "    this.#evicted.push(batch);\n    if (batch.lastIndex % 2 === 0) this.release(batch.lastIndex);",
+    "this.#evicted.push(batch);",
+    "this.#evicted.push(batch); if (batch.lastIndex % 2 === 0) this.release(batch.lastIndex);",
+    "evicted(batch: Batch): void { this.#evicted.push(batch);",
   ]),
   mutant("actors/peer/driver.ts", "chunks of a snapshot are freed before they are saved", [
     "this.#unused.passed(delivery.bytes);",
     "this.#options.release?.(delivery.bytes.buffer);",
+    'if (messages.every(({ type }) => type === "InstallSnapshot")) this.#unused.passed(delivery.bytes);',
   ]),
   mutant("actors/peer/driver.ts", "chunks of a snapshot are freed before they are sent", [
-    "    this.#outbox.send(this.#chunkRequests.keep(before));\n",
-    '      for (const { message } of before)\n        if (message.type === "InstallSnapshot") this.#options.release?.(message.data.buffer as ArrayBuffer);\n      this.#outbox.send(this.#chunkRequests.keep(before));\n',
+    "this.#outbox.send(this.#chunkRequests.keep(before));",
+    'for (const { message } of before) if (message.type === "InstallSnapshot") this.#options.release?.(message.data.buffer as ArrayBuffer); this.#outbox.send(this.#chunkRequests.keep(before));',
   ]),
   mutant("actors/peer/replica.ts", "an arriving state is not copied out of its packets, which are then freed", [
     "incoming.add(data.slice());",
@@ -426,10 +488,12 @@ const APPLYING: readonly Mutant[] = [
   mutant("actors/peer/applier.ts", "entries in the log's cache are freed when they are applied", [
     "if (this.#isStored) for (const { bytes } of this.#fetched)",
     "for (const { bytes } of this.#fetched)",
+    "if (this.#isStored) for (const { bytes } of this.#fetched) this.#options.passed(bytes);",
   ]),
   mutant("raft/log.ts", "entries that are cached for the next message are freed", [
     "for (const batch of this.#held) this.#onEvicted(batch);",
     "for (const batch of batches) this.#onEvicted(batch);",
+    "for (const batch of this.#held) this.#onEvicted(batch); this.#held = batches;",
   ]),
 ];
 
@@ -439,8 +503,8 @@ const READS: readonly Mutant[] = [
     "return currentTerm(state) > 0;",
   ]),
   mutant("raft/reads.ts", "a leader answers reads without a round of heartbeats", [
-    "(progress.get(voter)?.ackedRound ?? 0) >= round,",
-    "(progress.get(voter)?.ackedRound ?? 0) >= 0 * round,",
+    "(progress.get(voter)?.ackedRound ?? 0) >= round",
+    "(progress.get(voter)?.ackedRound ?? 0) >= 0 * round",
   ]),
   mutant("raft/reads.ts", "a round that began before the read confirms it", [
     "state.waitingReads.push({ id, from, round: state.round + 1, index });",
@@ -461,6 +525,7 @@ const READS: readonly Mutant[] = [
   mutant("raft/reads.ts", "a lease lasts too long", [
     "return now >= since && now - since < leaseMs;",
     "return now >= since && now - since < 3 * leaseMs;",
+    "const since = state.progress.get(voter)?.ackedAt ?? Number.NEGATIVE_INFINITY; return now >= since && now - since < leaseMs;",
   ]),
   mutant("raft/reads.ts", "a lease starts when the reply arrives", [
     "progress.ackedAt = Math.max(progress.ackedAt, at);",
@@ -469,57 +534,61 @@ const READS: readonly Mutant[] = [
   mutant("raft/reads.ts", "a lease is used before anything was committed in the term", [
     "|| leaseMs <= 0 || !knowsCommit(state)) return undefined;",
     "|| leaseMs <= 0) return undefined;",
+    'if (state.role !== "leader" || leaseMs <= 0 || !knowsCommit(state)) return undefined;',
   ]),
   mutant("raft/initial-state.ts", "requests for read indices reuse their tokens after a restart", [
     "nextToken: (options.incarnation ?? 0) * 2 ** 32,",
     "nextToken: 0,",
+    "nextToken: (options.incarnation ?? 0) * 2 ** 32, incarnations: new Map()",
   ]),
 ];
 
 const STORAGE: readonly Mutant[] = [
   mutant("storage/tables/record-store.ts", "a save is split into several transactions", [
-    "      this.#records.commit([...writes, ...swept.writes]);\n",
-    "      for (const write of [...writes, ...swept.writes]) this.#records.commit([write]);\n",
+    "this.#records.commit([...writes, ...swept.writes]);",
+    "for (const write of [...writes, ...swept.writes]) this.#records.commit([write]);",
   ]),
   mutant("storage/tables/record-store.ts", "the term is written before the vote, in a transaction of its own", [
-    "      this.#records.commit([...writes, ...swept.writes]);\n",
-    '      if (save.hardState !== undefined) this.#records.commit([metaWrite("hardState", { ...save.hardState, votedFor: undefined })]);\n      this.#records.commit([...writes, ...swept.writes]);\n',
+    "this.#records.commit([...writes, ...swept.writes]);",
+    'if (save.hardState !== undefined) this.#records.commit([metaWrite("hardState", { ...save.hardState, votedFor: undefined })]); this.#records.commit([...writes, ...swept.writes]);',
   ]),
   mutant("storage/tables/record-store.ts", "the term is not saved if there are entries to save", [
     "if (save.hardState !== undefined) writes.push(",
     "if (save.hardState !== undefined && save.batches.length === 0) writes.push(",
   ]),
   mutant("storage/tables/log-records.ts", "truncating the log leaves the terms of removed entries on disk", [
-    'for (const table of ["log", "terms"] as const) {\n    for (const key of records.keysFrom(table, from',
-    'for (const table of ["log"] as const) {\n    for (const key of records.keysFrom(table, from',
+    'for (const table of ["log", "terms"] as const) { for (const key of records.keysFrom(table, from',
+    'for (const table of ["log"] as const) { for (const key of records.keysFrom(table, from',
   ]),
   mutant("storage/tables/log-records.ts", "a log that starts again after a snapshot reuses the keys of old entries", [
     "log.shift + Math.max(0, log.lastIndex + 1 - index);",
     "log.shift + 0 * (log.lastIndex + 1 - index);",
   ]),
   mutant("storage/tables/opening.ts", "the incarnation is not saved", [
-    '  if (used) records.commit([metaWrite("incarnation", incarnation)]);\n',
+    'if (used) records.commit([metaWrite("incarnation", incarnation)]);',
     "",
   ]),
   mutant("storage/tables/opening.ts", "a peer that has lost its disk takes part again", [
-    "  if (born) throw storeLost(identity);\n",
+    "if (born) throw storeLost(identity);",
     "",
+    "function create(records: Records, { identity, configuration, born }: StoreOptions): void { if (born) throw storeLost(identity);",
   ]),
   mutant("storage/tables/codec.ts", "checksums of the log are not verified", [
-    "  if (!hasChecksum(record, crc32(record.subarray(CHECKSUM_BYTES)))) {\n",
-    "  if (record.byteLength < CHECKSUM_BYTES) {\n",
+    "if (!hasChecksum(record, crc32(record.subarray(CHECKSUM_BYTES)))) {",
+    "if (record.byteLength < CHECKSUM_BYTES) {",
   ]),
   mutant("storage/tables/sweeping.ts", "sweeping deletes entries that are still in use", [
     "return [[0, log.firstIndex + log.shift]];",
     "return [[0, log.firstIndex + log.shift + 2]];",
+    'if (table === "log") return [[0, log.firstIndex + log.shift]];',
   ]),
   mutant("storage/tables/record-store.ts", "a durable machine's state is written separately from its index", [
-    "      this.#records.commit([...writes, ...swept.writes]);\n",
-    '      const state = writes.filter(({ table }) => table === "machine");\n      if (state.length > 0) this.#records.commit(state);\n      this.#records.commit([...writes, ...swept.writes]);\n',
+    "this.#records.commit([...writes, ...swept.writes]);",
+    'const state = writes.filter(({ table }) => table === "machine"); if (state.length > 0) this.#records.commit(state); this.#records.commit([...writes, ...swept.writes]);',
   ]),
   mutant("storage/tables/opening.ts", "a corrupt last entry is treated as an incomplete write", [
-    '  const lastKey = records.floor("log", Number.MAX_SAFE_INTEGER) ?? 0;\n',
-    '  let lastKey = records.floor("log", Number.MAX_SAFE_INTEGER) ?? 0;\n  try {\n    batchAt(records, pointer, lastKey - shift);\n  } catch {\n    lastKey = records.floor("log", lastKey - 1) ?? 0;\n  }\n',
+    'const lastKey = records.floor("log", Number.MAX_SAFE_INTEGER) ?? 0;',
+    'let lastKey = records.floor("log", Number.MAX_SAFE_INTEGER) ?? 0; try { batchAt(records, pointer, lastKey - shift); } catch { lastKey = records.floor("log", lastKey - 1) ?? 0; }',
   ]),
 ];
 
@@ -533,13 +602,14 @@ const OBJECTS: readonly Mutant[] = [
   mutant("object/store/recent-changes.ts", "objects: only the last of several changes is sent", [
     "rows += commit.rows;",
     "rows = commit.rows;",
+    "rows += commit.rows; version = commit.version;",
   ]),
   mutant("object/store/object-store.ts", "objects: removed rows stay in the store", [
-    "if (text.startsWith(REMOVED)) state.delete(prefix + key);\n    else state",
+    "if (text.startsWith(REMOVED)) state.delete(prefix + key); else state",
     "if (!text.startsWith(REMOVED)) state",
   ]),
   mutant("object/store/turns.ts", "objects: a turn ends only by the log's time", [
-    " || queue.some(([waiting]) => waiting === executor);",
+    "|| queue.some(([waiting]) => waiting === executor);",
     ";",
   ]),
   mutant(EXECUTOR, "objects: unchanged calls are released without a check of the version", [
@@ -548,7 +618,7 @@ const OBJECTS: readonly Mutant[] = [
   ]),
   mutant(EXECUTOR, "objects: reads catch up with a local query", [
     'isExact ? "linearizable" : "local", this.#patienceOf(queue.waiting));',
-    '"local", this.#patienceOf(queue.waiting));\n    if (isExact) this.#current = queue.last;',
+    '"local", this.#patienceOf(queue.waiting)); if (isExact) this.#current = queue.last;',
   ]),
   mutant(EXECUTOR, "objects: calls made during a query count as checked by it", [
     'if (consistency !== "local") this.#current = Math.max(this.#current, last);',
@@ -556,18 +626,19 @@ const OBJECTS: readonly Mutant[] = [
   ]),
   mutant(EXECUTOR, "objects: no rollback after a conflict", [
     "else await this.#runner.rollBack();",
-    "else if (this.#isAdopted) this.#runner.keep();\n      else await this.#runner.rollBack();",
+    "else if (this.#isAdopted) this.#runner.keep(); else await this.#runner.rollBack();",
+    "if (isApplied) this.#runner.keep(); else await this.#runner.rollBack();",
   ]),
   mutant(EXECUTOR, "objects: outcomes are released after a conflict", [
     "else if (await this.#commitCalls(batch, calls, began))",
     "else if ((await this.#commitCalls(batch, calls, began)) || true)",
   ]),
   mutant(EXECUTOR, "objects: calls run again after an unknown outcome", [
-    "      for (const call of calls) if (!call.isRead) this.#queue.fail(call, error);\n",
+    "for (const call of calls) if (!call.isRead) this.#queue.fail(call, error);",
     "",
   ]),
   mutant(EXECUTOR, "objects: a sole owner ignores a commit of unknown outcome", [
-    '      this.#isInDoubt ||= (error as RaftError).outcome === "unknown";\n',
+    'this.#isInDoubt ||= (error as RaftError).outcome === "unknown";',
     "",
   ]),
   mutant("object/executor/call-queue.ts", "objects: a call that is abandoned during its commit counts as not applied", [
@@ -579,12 +650,13 @@ const OBJECTS: readonly Mutant[] = [
     "(state && this.#runSome(state, calls))",
   ]),
   mutant("object/state/object-state.ts", "objects: a call that throws is not undone", [
-    "      if (!new Patch(graph, this.#classes, true).undo(graph.touched)) this.isSound = false;\n",
+    "if (!new Patch(graph, this.#classes, true).undo(graph.touched)) this.isSound = false;",
     "",
   ]),
   mutant("object/state/object-state.ts", "objects: the pages of a rolled-back batch count as stored", [
     "this.#pages.discard();",
     "this.#pages.keep();",
+    'this.#move(this.#sealed, "before"); this.#pages.discard();',
   ]),
 ];
 

@@ -4,12 +4,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs, promisify } from "node:util";
-import { MUTANTS, type Mutant } from "./mutants.ts";
-import { OBJECT_FIXTURE, plant } from "./plant.ts";
+import { MUTANTS } from "./mutants.ts";
+import { type Mutated, mutate } from "./mutate.ts";
+import { compileErrors, OBJECT_FIXTURE, plant, readSources } from "./plant.ts";
 
 /*
  * Plants known bugs, one at a time, and shows how many seeds the simulator needs to find each. Some bugs need a rare
- * order of events, so one that is not found gets a second try with runs of four times the length. Exits with code 1 if
+ * order of events, so one that is not found is retried with runs four times as long. Exits with code 1 if
  * the simulator does not find it then either.
  *
  *     npx tsx test/mutants/run.ts [--seeds 2000] [--for 10000] [--at-once 2] [--only <pattern of names>]
@@ -35,9 +36,9 @@ interface Found {
   readonly message: string;
 }
 
-async function play(mutant: Mutant, at: number, forMs: number): Promise<Found | null> {
+async function play(mutant: Mutated, at: number, forMs: number): Promise<Found | null> {
   const folder = join(temporary, String(at));
-  plant(mutant, folder);
+  plant([mutant], folder);
   const last = Number(args.first) + Number(args.seeds) - 1;
   const { stdout } = await run(process.execPath, [
     "--import",
@@ -53,18 +54,27 @@ async function play(mutant: Mutant, at: number, forMs: number): Promise<Found | 
   return JSON.parse(stdout) as Found | null;
 }
 
+const sources = readSources();
+const mutants = MUTANTS.filter(({ name }) => new RegExp(args.only).test(name)).map((mutant) => ({
+  name: mutant.name,
+  ...mutate(mutant, sources),
+}));
+if (mutants.length === 0) throw new Error(`no mutant's name matches ${args.only}`);
+const errors = compileErrors(mutants).flatMap((lines, at) => lines.map((line) => `"${mutants[at]?.name}": ${line}`));
+if (errors.length > 0) throw new Error(`some mutants do not compile:\n${errors.join("\n")}`);
+
 const temporary = mkdtempSync(join(tmpdir(), "flotilla-mutants-"));
 const seeds: number[] = [];
 let survivors = 0;
 try {
-  const waiting = [...MUTANTS.filter(({ name }) => new RegExp(args.only).test(name)).entries()];
+  const waiting = [...mutants.entries()];
   const work = async (): Promise<void> => {
     for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
       const [at, mutant] = next;
       const find = async () =>
         (await play(mutant, at, Number(args.for))) ?? (await play(mutant, at, LONGER * Number(args.for)));
       const found = await find().catch((error: unknown) => {
-        console.error(`"${mutant.name}" cannot be played: ${String(error).slice(0, 1_000)}`);
+        console.error(`"${mutant.name}" could not be run: ${String(error).slice(0, 1_000)}`);
         return null;
       });
       if (found === null) survivors++;
