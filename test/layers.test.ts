@@ -1,0 +1,31 @@
+import { spawnSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect, onTestFinished, test } from "vitest";
+
+const SCRIPT = fileURLToPath(new URL("../scripts/check-imports.mjs", import.meta.url));
+
+/** Runs the check on a source tree that consists of one file. */
+function check(file: string, source: string) {
+  const cwd = mkdtempSync(join(tmpdir(), "flotilla-layers-"));
+  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  mkdirSync(dirname(join(cwd, "src", file)), { recursive: true });
+  writeFileSync(join(cwd, "src", file), source);
+  return spawnSync(process.execPath, [SCRIPT], { cwd, encoding: "utf8" });
+}
+
+test("the import check accepts a layer's own files, lower layers and common modules", () => {
+  const source = 'import "../b.ts"; import "../../actors/peer/c.ts"; import "../../timers.ts";';
+  expect(check("etcd/store/a.ts", source)).toMatchObject({ status: 0, stderr: "" });
+});
+
+test.each([
+  ["raft/a.ts", 'import { now } from "../timers.ts";', "imports src/timers.ts, which raft may not"],
+  ["machine/a.ts", 'export type { B } from "../kv/map/b.ts";', "imports src/kv/map/b.ts, which machine may not"],
+  ["actors/transport/a.ts", 'await import("../peer/b.ts");', "which actors/transport may not"],
+  ["unlisted/a.ts", "", "belongs to no layer"],
+])("the import check rejects %s with %j", (file, source, message) => {
+  expect(check(file, source)).toMatchObject({ status: 1, stderr: expect.stringContaining(message) });
+});
