@@ -1,12 +1,14 @@
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
+import { chooseSeed } from "./test/built/seed.ts";
 import { SLOW, SlowFirst } from "./test/built/slow-first.ts";
 
-/** What shows that threads start from the source, under vitest as under tsx. */
+/** The tests which show that threads can start from source, under vitest as under tsx. */
 const FROM_SOURCE = ["test/actors/supervisor.test.ts"];
 
-/** What starts threads and processes, by the folder that imports it, and what takes its place in tests. */
+/** Modules that tests replace: the importing folder, the end of the specifier, and the replacement in test/built. */
 const REPLACED = [
+  ["test", "fast-check", "fast-check.ts"],
   ["src/actors", "/thread.ts", "thread.ts"],
   ["src/object", "/threads/thread.ts", "thread.ts"],
   ["src/storage", "/reading-program.ts", "reading-program.ts"],
@@ -16,12 +18,13 @@ const REPLACED = [
 ] as const;
 
 const common = {
-  // A process a file: if native code ever takes a process down, one file is lost and not the run.
+  // One process per file, so that a crash in native code fails one file and not the whole run.
   pool: "forks",
-  // For who hangs. A shared machine may take five times as long today as it does tomorrow.
+  // Generous timeouts, only to catch hangs: the speed of a shared machine can vary fivefold.
   testTimeout: 120_000,
   hookTimeout: 120_000,
   teardownTimeout: 10_000,
+  provide: { seed: chooseSeed() },
 } as const;
 
 /** The test files that do not run in this mode. `npm test` uses the mode `quick`. */
@@ -31,19 +34,20 @@ function leftOut(mode: string): string[] {
 
 export default defineConfig(({ mode }) => ({
   test: {
-    // Most of these tests wait, for elections and for threads to start: two files at once share two cores well.
+    // Most tests wait for elections and for threads to start, so two files at once share two cores well.
     maxWorkers: 2,
     sequence: { sequencer: SlowFirst },
     projects: [
       { test: { ...common, name: "source", include: FROM_SOURCE, exclude: leftOut(mode) } },
       {
-        // What starts from the source needs four times the CPU of what starts from what tsc makes of it; and tests start
-        // some thousand threads, and some dozen processes.
+        // Starting from source takes four times the CPU of starting from compiled code, and the tests start thousands
+        // of threads and dozens of processes.
         plugins: [
           {
             name: "built-threads",
             enforce: "pre",
             resolveId(specifier, importer) {
+              if (importer?.endsWith("/test/built/fast-check.ts")) return undefined;
               const found = REPLACED.find(
                 ([folder, file]) => importer?.includes(`/${folder}/`) && specifier.endsWith(file),
               );

@@ -10,6 +10,8 @@ declare module "vitest" {
      * The URL of the folder with the compiled source, which tests run in threads and processes. It ends with a slash.
      */
     readonly built: string;
+    /** The seed of randomised tests. See seed.ts. */
+    readonly seed: number;
   }
 }
 
@@ -19,7 +21,7 @@ const ROOT = new URL("../../", import.meta.url);
 const PATHS = { flotilla: ["./src/index.js"], "flotilla/kv": ["./src/kv.js"], "flotilla/*": ["./src/*/index.js"] };
 
 /**
- * Compiles the source once before the tests, into a folder for this run only, since others may run at the same time.
+ * Compiles the source once before the tests, into a folder unique to this run, since several runs may overlap.
  * @returns a function that removes the folder.
  */
 export async function setup(project: TestProject): Promise<() => Promise<void>> {
@@ -28,7 +30,9 @@ export async function setup(project: TestProject): Promise<() => Promise<void>> 
   const config = fileURLToPath(new URL("tsconfig.json", import.meta.url));
   await rm(outDir, { recursive: true, force: true });
   await promisify(execFile)("node_modules/.bin/tsc", ["-p", config, "--outDir", outDir], { cwd: ROOT });
-  await promisify(execFile)(process.execPath, ["join-page.mjs", fileURLToPath(new URL("src", built))], { cwd: ROOT });
+  await promisify(execFile)(process.execPath, ["scripts/bundle-page.mjs", fileURLToPath(new URL("src", built))], {
+    cwd: ROOT,
+  });
   // Compiled code finds the package.json here.
   await cp(new URL("package.json", ROOT), new URL("package.json", built));
   await writeFile(new URL("tsconfig.json", built), JSON.stringify({ compilerOptions: { paths: PATHS } }));

@@ -1,5 +1,5 @@
-import { randomInt } from "node:crypto";
-import { describe, test } from "vitest";
+import { describe, inject, test } from "vitest";
+import { hashSeed } from "../../src/base/random.ts";
 import { runScenario, type Scenario, scenarios } from "../../src/testing/lab/index.ts";
 
 /** Set FLOTILLA_LAB_SEED to the seed that a failure names to run the failed test again. */
@@ -17,7 +17,9 @@ export function declarePart(part: Scenario["part"], isChosen = (_name: string) =
     for (const scenario of scenarios) {
       if (scenario.part !== part || !isChosen(scenario.name)) continue;
       test(`${scenario.name}: ${scenario.title}`, async () => {
-        await runScenario(scenario, { seed: SEED === undefined ? randomInt(2 ** 32) : Number(SEED) });
+        await runScenario(scenario, {
+          seed: SEED === undefined ? hashSeed(inject("seed"), scenario.name) : Number(SEED),
+        });
       });
     }
   });

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { describe, expect, inject, onTestFinished, test } from "vitest";
+import { seededRandom } from "../../src/base/random.ts";
 import { startEtcd } from "../../src/etcd/index.ts";
 import { Host, moveFromEtcd, moveToEtcd } from "../../src/hosts/index.ts";
 import { durableKeyValueMap, type RaftError, replicate, Supervisor, type UpgradeOptions } from "../../src/index.ts";
@@ -277,10 +278,11 @@ describe("an upgrade that is interrupted", () => {
     };
     const totalMs = await run(unpackAside(KILLED));
     const rounds = 4;
+    const random = seededRandom(inject("seed"));
     for (let round = 0; round < rounds; round++) {
       const directory = unpackAside(KILLED);
-      await run(directory, ((round + Math.random()) / rounds) * totalMs);
-      await run(directory, (Math.random() * totalMs) / 2);
+      await run(directory, ((round + random()) / rounds) * totalMs);
+      await run(directory, (random() * totalMs) / 2);
       await using ledger = await replicate<typeof Ledger>(LEDGER, { directory, argument: ARGUMENT });
       await expectLedger(ledger, "killed");
       await expectEqualPeers(ledger.supervisor);

@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, inject, it } from "vitest";
 import { RaftError } from "../../../src/base/errors.ts";
 import { KeyValueMap } from "../../../src/kv/map/key-value.ts";
 import { investigate } from "../../../src/testing/simulator/investigate.ts";
@@ -9,8 +9,8 @@ import { type SimulateOptions, simulate } from "../../../src/testing/simulator/s
 const DURABLE_TALLY = new URL("./fixtures/durable-tally.ts", import.meta.url);
 const TALLY = new URL("./fixtures/tally.ts", import.meta.url);
 
-/** The first of today's seeds, which differ each day. The message of a failure names the seed. */
-const TODAY = Math.floor(Date.now() / 86_400_000) * 10_000;
+/** The first of this commit's seeds. A failure's message names the seed. */
+const FIRST = inject("seed");
 
 async function errorOf(options: SimulateOptions): Promise<RaftError> {
   const error: unknown = await simulate(options).catch((thrown: unknown) => thrown);
@@ -28,8 +28,8 @@ describe("simulate", { timeout: 300_000 }, () => {
   it.each([
     // Many short runs cover more different cases than a few long ones, but some bugs need longer runs.
     { name: "always the same seeds", first: 1, count: 100, forMs: 3_000 },
-    { name: `seeds of this day, from ${TODAY} on`, first: TODAY, count: 180, forMs: 3_000 },
-    { name: `longer runs of this day, from ${TODAY + 1_000} on`, first: TODAY + 1_000, count: 40, forMs: 8_000 },
+    { name: `seeds of this commit, from ${FIRST} on`, first: FIRST, count: 180, forMs: 3_000 },
+    { name: `longer runs of this commit, from ${FIRST + 1_000} on`, first: FIRST + 1_000, count: 40, forMs: 8_000 },
   ])("finds nothing wrong with $name", async ({ first, count, forMs }) => {
     const report = await simulate({ seeds: [first, first + count - 1], forMs, shrink: false });
     expect(report.failures.map(({ replay, result }) => ({ replay, violation: result.violation }))).toEqual([]);
