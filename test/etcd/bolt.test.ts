@@ -134,12 +134,14 @@ test("a file that cannot be imported is named, with the cause", async () => {
 test("no damage to a page's first bytes ends in an error of another kind", async () => {
   const whole = readFileSync(await manyKeys(5));
   const path = fileOf(whole);
+  const codes = new Set<unknown>();
   for (let page = 3 * PAGE; page < whole.length; page += PAGE) {
     for (let at = page; at < page + 72; at++) {
       writeFileSync(path, Buffer.from(whole).fill(0xff, at, at + 1));
-      await readAll(path).catch((error) => expect(error.code, error.message).toBe("ERR_STORAGE_CORRUPT"));
+      await readAll(path).catch((error) => codes.add(error.code ?? error));
     }
   }
+  expect([...codes]).toEqual(["ERR_STORAGE_CORRUPT"]);
 });
 
 test("a database that is written to while it is read is refused", async () => {

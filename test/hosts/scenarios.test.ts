@@ -60,7 +60,10 @@ describe("a host", () => {
     for (const { failure } of old) expect(failure).toMatchObject({ code: "ERR_MACHINE_MODULE" });
     await append(newer, "c");
     expect(await text(newer)).toEqual({ result: "abc" });
-    expect((await start()).failure).toMatchObject({ code: "ERR_MACHINE_MODULE", message: /newer version/ });
+    expect((await start()).failure).toMatchObject({
+      code: "ERR_MACHINE_MODULE",
+      message: expect.stringMatching(/newer version/),
+    });
   });
 
   it("with the former code comes back after newer code could not load the state", async () => {
@@ -262,6 +265,7 @@ describe("a host", () => {
       etcd.change("Compact", { revision: etcd.revision });
       host.cutOff(false);
       await time.until(() => host.failure !== undefined, 60_000, "the failure");
+      expect(host.failure).toMatchObject({ code: expect.stringMatching(/ERR_COMPACTED|ERR_STORAGE_LOST/) });
     });
 
     it.each([0, 3_600_000, -3_600_000])(

@@ -29,7 +29,9 @@ function planted(fits: (step: RecordedStep) => boolean, change: (step: RecordedS
 
 describe("A record of a peer's life", () => {
   it.each(SEEDS)("replays to the same results, whatever happened in it (schedule %i)", (seed) => {
-    for (const record of recordSchedule(3 + (seed % 3), seed)) replay(record);
+    const recorded = recordSchedule(3 + (seed % 3), seed);
+    expect(recorded.flatMap(({ steps }) => steps)).not.toHaveLength(0);
+    for (const record of recorded) expect(() => replay(record)).not.toThrow();
   });
 
   it("contains entries that were read from disk, chunks of snapshots, reads and crashes", () => {
