@@ -19,9 +19,9 @@ export function pageHtml(): Promise<string> {
 
 async function joinFromSource(): Promise<string> {
   // An address that is put together at run time, since bundlers must not look for the build's script.
-  const script = new URL("../join-page.mjs", ownModule("index")).href;
-  const { joinPage } = (await import(script)) as { readonly joinPage: () => Promise<string> };
-  return joinPage();
+  const script = new URL("../scripts/bundle-page.mjs", ownModule("index")).href;
+  const { bundlePage } = (await import(script)) as { readonly bundlePage: () => Promise<string> };
+  return bundlePage();
 }
 
 /** Adds the policy to the HTML. It allows exactly the script and the styles that are in it. */

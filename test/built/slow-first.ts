@@ -2,8 +2,8 @@ import { relative } from "node:path";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 /**
- * The test files that take longest. `npm test` leaves them out. A run of all tests begins with them, so that none of them runs alone at
- * the end. Those of the lab wait most of the time, and have strict time limits, so they are not next to each other.
+ * The test files that take longest. `npm test` leaves them out. A full run starts with them, so that none is left
+ * running alone at the end. The lab's tests mostly wait and have strict time limits, so they are spread out.
  */
 export const SLOW: readonly string[] = [
   "test/compatibility/stored.test.ts",

@@ -28,7 +28,7 @@ function isObjectSpec(options: unknown): options is { readonly class: string } {
   return typeof options === "object" && options !== null && "class" in options && typeof options.class === "string";
 }
 
-/** The URL of what was compiled from a module of ours, if it was. */
+/** The URL of the compiled version of one of this repository's modules, or `href` if there is none. */
 function builtOf(href: string): string {
   if (!href.startsWith(ROOT) || !href.endsWith(".ts")) return href;
   const built = new URL(href.slice(ROOT.length).replace(/\.ts$/, ".js"), inject("built"));

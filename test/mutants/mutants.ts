@@ -64,7 +64,7 @@ const VOTES: readonly Mutant[] = [
     'return message.type !== "PreVote" && !(message.type === "PreVoteReply" && message.voteGranted);',
     'return message.type !== "PreVote" && message.type !== "PreVoteReply";',
   ]),
-  mutant("raft/election.ts", "followers help other candidates although they hear the leader", [
+  mutant("raft/election.ts", "followers help other candidates although they are in contact with the leader", [
     "return now - state.lastLeaderContact < min;",
     "return now < min - min;",
   ]),
@@ -86,7 +86,7 @@ const VOTES: readonly Mutant[] = [
     "state.log.append(stampBatch(packEntries(EntryKind.noop, [new Uint8Array()]), at));",
     "if (at.term < 0) state.log.append(stampBatch(packEntries(EntryKind.noop, [new Uint8Array()]), at));",
   ]),
-  mutant("raft/raft.ts", "a late notice that the leader's former process died counts for the leader", [
+  mutant("raft/raft.ts", "a late notification that the leader's previous incarnation died counts for the leader", [
     "if (state.leader === peer && state.leaderIncarnation === incarnation) {",
     "if (state.leader === peer) {",
   ]),
@@ -518,7 +518,7 @@ const READS: readonly Mutant[] = [
     "this.#queries.release(id, index);",
     "this.#queries.release(id, Math.min(0, index));",
   ]),
-  mutant("raft/raft.ts", "a follower answers reads without asking the leader", [
+  mutant("raft/raft.ts", "a follower answers reads without querying the leader", [
     'else if (state.role === "follower" && state.leader !== undefined) state.unforwarded.push(id);',
     'else if (state.role === "follower" && state.leader !== undefined) state.reads.push({ id, index: state.commitIndex });',
   ]),
@@ -608,7 +608,7 @@ const OBJECTS: readonly Mutant[] = [
     "if (text.startsWith(REMOVED)) state.delete(prefix + key); else state",
     "if (!text.startsWith(REMOVED)) state",
   ]),
-  mutant("object/store/turns.ts", "objects: a turn ends only by the log's time", [
+  mutant("object/store/turns.ts", "objects: an executor's turn ends only by the log's time", [
     "|| queue.some(([waiting]) => waiting === executor);",
     ";",
   ]),
@@ -672,8 +672,8 @@ const OBJECTS: readonly Mutant[] = [
  *   save and the report of it, and that report sets `durableIndex` again.
  * - A former leader that grants a read that was requested in an earlier term. It was the leader at the time of the
  *   request, so its index is valid for that read.
- * - Messages from a former process of a peer that are accepted, if the network lets them through. What they say had
- *   been saved, and requests contain the incarnation of the asking process, which a reply must repeat.
+ * - Accepting messages from a peer's previous incarnation, if the network delivers them. Their content had been
+ *   persisted, and a request carries its sender's incarnation, which the reply must echo.
  * - A refusal of entries before the start of the log (openraft #511), if the log is not truncated too. The leader sends
  *   such entries only if acknowledgements were lost. It soon compacts its own log, and then sends a snapshot instead.
  * - A transfer of a snapshot that ends only with an acknowledgement of exactly its index (etcd). A follower that

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { VERSION } from "../../src/version.ts";
 import { makeProject, type Project } from "./project.ts";
 
-// Runs apps that a bundler has joined with flotilla into a single file.
+// Runs apps that are bundled with flotilla into a single file.
 
 const APP = `
   import { Supervisor } from "flotilla";
@@ -50,7 +50,7 @@ describe.each(["bundle.mjs", "bundle.cjs"])("%s", (bundle) => {
     expect(await node(bundle)).toBe("ok\n");
   });
 
-  it("tells what to do if the package is not installed", async () => {
+  it("says what to do if the package is not installed", async () => {
     const elsewhere = await mkdtemp(join(tmpdir(), "flotilla-bundle-"));
     try {
       await cp(join(project.folder, bundle), join(elsewhere, bundle));
@@ -61,7 +61,7 @@ describe.each(["bundle.mjs", "bundle.cjs"])("%s", (bundle) => {
   });
 });
 
-it("a bundle refuses the files of another version", async () => {
+it("a bundle rejects the files of another version", async () => {
   const manifest = "node_modules/flotilla/package.json";
   const text = await readFile(join(project.folder, manifest), "utf8");
   await project.write(manifest, JSON.stringify({ ...JSON.parse(text), version: "9.8.7" }));

@@ -11,7 +11,7 @@ const run = promisify(execFile);
 
 /**
  * A repository with this package's scripts and a build that only counts how often it is run, so that npm needs neither network nor
- * compiler. `test/package/from-git.sh` installs the whole package from git.
+ * compiler. `test/package/managers.ts` installs the whole package from git.
  */
 let repository: string;
 let temporary: string;
@@ -19,8 +19,8 @@ let temporary: string;
 beforeAll(async () => {
   temporary = await mkdtemp(join(tmpdir(), "flotilla-git-test-"));
   repository = join(temporary, "flotilla");
-  for (const folder of ["src", "typescript"]) await mkdir(join(repository, folder), { recursive: true });
-  for (const file of ["prepare.mjs", "tsconfig.json", "tsconfig.build.json", ".gitignore"])
+  for (const folder of ["src", "scripts", "typescript"]) await mkdir(join(repository, folder), { recursive: true });
+  for (const file of ["scripts/prepare.mjs", "tsconfig.json", "tsconfig.build.json", ".gitignore"])
     await cp(join(ROOT, file), join(repository, file));
   const { name, version, type, files, exports, scripts } = JSON.parse(
     await readFile(join(ROOT, "package.json"), "utf8"),
@@ -83,7 +83,7 @@ it("is not built by an install in a clone, and by `npm pack` only if the source 
   expect(await builds()).toBe(1);
 });
 
-it("tells what is missing if it cannot be built", async () => {
+it("says what is missing if it cannot be built", async () => {
   const later = Date.now() / 1_000 + 20;
   await utimes(join(repository, "src/index.ts"), later, later);
   await rm(join(repository, "node_modules"), { recursive: true });

@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { makeProject, type Project } from "./project.ts";
 
-// Runs the installed package in apps that are started in all ways that Node has.
+// Runs the installed package in apps started in every way that Node supports.
 
 /** An app that starts a cluster, and prints the result of a command. */
 const APP = `

@@ -6,8 +6,8 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
 /*
- * Installs the latest commit from git with npm and Yarn 1, and runs the README's example. It needs a registry, so it is no part of
- * the tests; it throws when any of it fails. pnpm and Yarn 4 refuse packages from git until the owners of a project allow them, and
+ * Installs the latest commit from git with npm and Yarn 1, and runs the README's example. It needs a registry, so it is not part of
+ * the test suite; it throws if any step fails. pnpm and Yarn 4 refuse packages from git until the owners of a project allow them, and
  * are left out: that is for them to decide.
  *
  *     npx tsx test/package/managers.ts

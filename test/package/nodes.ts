@@ -6,8 +6,8 @@ import { fileURLToPath } from "node:url";
 import { parseArgs, promisify } from "node:util";
 
 /*
- * Packs the package, installs it as a stranger would, and runs the README's programs under several versions of Node, which
- * npm brings. It needs a registry, so it is no part of the tests; exits with 1 when any of it fails.
+ * Packs the package, installs it as a user would, and runs the README's programs under several versions of Node, which
+ * npm installs. It needs a registry, so it is not part of the test suite. Exits with code 1 if any step fails.
  *
  *     npx tsx test/package/nodes.ts [--node 20.20,22,24]
  */
@@ -52,7 +52,7 @@ async function check(version: string, tarball: string): Promise<void> {
     ["node_modules/flotilla/dist/cli/main.js", "inspect", "data"],
     ["node_modules/flotilla/dist/cli/main.js", "lab", "InitialElection3A"],
   ];
-  // Where Node can read TypeScript by itself it needs no help.
+  // Versions of Node that run TypeScript natively need no loader.
   const { stdout: types } = await run(node, ["-p", "process.features.typescript"], { cwd: project });
   if (/strip|transform/.test(types)) programs.push(["counter.ts"]);
   for (const program of programs) {

@@ -23,7 +23,7 @@ beforeAll(async () => {
     await cp(join(ROOT, file), join(staged, file), { recursive: true });
   const tsc = join(ROOT, "node_modules/.bin/tsc");
   await run(tsc, ["-p", join(ROOT, "tsconfig.build.json"), "--outDir", join(staged, "dist")], { cwd: ROOT });
-  await run(process.execPath, ["join-threads.mjs", join(staged, "dist")], { cwd: ROOT });
+  await run(process.execPath, ["scripts/bundle-threads.mjs", join(staged, "dist")], { cwd: ROOT });
   await run("npm", ["pack", "--ignore-scripts", "--offline", "--pack-destination", temporary], { cwd: staged });
   const tarball = (await readdir(temporary)).find((name) => name.endsWith(".tgz")) ?? "";
 
@@ -62,7 +62,9 @@ describe("the package", { timeout: LONG_MS }, () => {
     const files = await readdir(join(packed, "dist"), { recursive: true });
     expect(files.filter((file) => /\.\w+$/.test(file) && !/\.(js|d\.ts|js\.map)$/.test(file))).toEqual([]);
     // Threads start from these.
-    expect(files.filter((file) => file.endsWith(".joined.js"))).toHaveLength(5);
+    expect(files.filter((file) => file.endsWith(".bundled.js"))).toHaveLength(5);
+    expect((await readdir(join(packed, "docs"))).sort()).toEqual(["guides", "reference"]);
+    expect(JSON.parse(await readFile(join(packed, "dist/home.js.map"), "utf8"))).not.toHaveProperty("sourcesContent");
   });
 
   test("can be imported by every name that it exports", async () => {
@@ -96,9 +98,9 @@ describe("the package", { timeout: LONG_MS }, () => {
     expect(hosts).toContain("Host");
   });
 
-  test("tells a peer of the steps of a command, also from the joined file of a state machine", async () => {
+  test("reports a command's steps to the peer, even from a bundled state machine", async () => {
     const program = `
-      import Machine from "./node_modules/flotilla/dist/etcd-machine.joined.js";
+      import Machine from "./node_modules/flotilla/dist/etcd-machine.bundled.js";
       import { watchSteps } from "./node_modules/flotilla/dist/machine/command-clock.js";
       watchSteps(() => console.log("step"));
       const put = ["Put", Uint8Array.of(10, 1, 107), null];
@@ -180,7 +182,7 @@ describe("the package", { timeout: LONG_MS }, () => {
     expect(await node("check.js")).toBe("ok\nillegal\n");
   });
 
-  test("brings types that a strict project can use", async () => {
+  test("ships types that a strict project can use", async () => {
     const strict = {
       compilerOptions: {
         target: "es2022",
@@ -219,7 +221,7 @@ describe("the package", { timeout: LONG_MS }, () => {
     expect(stdout).toBe("");
   });
 
-  test("has a command that runs, also on the directory of an earlier run", async () => {
+  test("has a command that runs, including on the directory of an earlier run", async () => {
     const { bin, version } = JSON.parse(await readFile(join(project, "node_modules/flotilla/package.json"), "utf8"));
     const main = join(project, "node_modules/flotilla", bin.flotilla);
     expect(await readFile(main, "utf8")).toMatch(/^#!\/usr\/bin\/env node\n/);

@@ -13,7 +13,7 @@ export interface Project extends AsyncDisposable {
 }
 
 /**
- * Makes a project with the flotilla that was built for the tests, and links to all other packages.
+ * Creates a project with the flotilla that was built for the tests, and links to all other packages.
  * @param name the name of its folder.
  * @param copied packages that are copied and not linked, since Node loads a linked package from its real path.
  */

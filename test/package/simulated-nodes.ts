@@ -6,9 +6,9 @@ import { fileURLToPath } from "node:url";
 import { parseArgs, promisify } from "node:util";
 
 /*
- * Plays the same seeds of the simulator under several versions of Node, which npm brings, and compares the hashes of all
- * that happened: a failure that was found with one version must be there with another. It needs a registry, so it is no
- * part of the tests; exits with 1 when a seed comes to something else.
+ * Runs the same simulator seeds under several versions of Node, which npm installs, and compares the hashes of their
+ * traces: a failure found with one version must reproduce with another. It needs a registry, so it is not part of the
+ * test suite. Exits with code 1 if a seed's result differs.
  *
  *     npx tsx test/package/simulated-nodes.ts [--node 20.20,22,24] [--seeds 40] [--for 10000]
  */
@@ -51,7 +51,7 @@ try {
   await rm(temporary, { recursive: true, force: true });
 }
 
-/** @returns what each seed came to. */
+/** @returns the result of each seed. */
 async function play(version: string): Promise<readonly string[]> {
   const project = join(temporary, `node-${version}`);
   await mkdir(project);

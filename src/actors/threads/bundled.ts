@@ -3,12 +3,12 @@ import { ownModule } from "../../home.ts";
 import type { Settings } from "../shared/settings.ts";
 
 /**
- * The file into which `join-threads.mjs` has joined a module of flotilla and all that it imports. Undefined if there is none, as for the
+ * The file into which `scripts/bundle-threads.mjs` has bundled a module of flotilla and all that it imports. Undefined if there is none, as for the
  * source.
  * @param path the module's path below `src`, without its extension.
  */
 export function joined(path: string): URL | undefined {
-  const file = ownModule(`${path.replaceAll("/", "-")}.joined`);
+  const file = ownModule(`${path.replaceAll("/", "-")}.bundled`);
   return existsSync(file) ? file : undefined;
 }
 

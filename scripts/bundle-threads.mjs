@@ -1,4 +1,4 @@
-// Joins each module that a thread starts with, and all that it imports, into one file: the thread is ready in half the time.
+// Bundles each thread's entry module with its imports, which halves the thread's start-up time.
 // src/actors/threads/bundled.ts finds the files.
 import { resolve } from "node:path";
 import { build } from "esbuild";
@@ -15,7 +15,7 @@ const [dist = "dist"] = process.argv.slice(2);
 await build({
   entryPoints: MODULES.map((module) => ({
     in: resolve(dist, `${module}.js`),
-    out: `${module.replaceAll("/", "-")}.joined`,
+    out: `${module.replaceAll("/", "-")}.bundled`,
   })),
   outdir: resolve(dist),
   bundle: true,
@@ -23,7 +23,8 @@ await build({
   platform: "node",
   target: "node20",
   packages: "external",
-  // home.js finds flotilla's other files by its own place. A peer and its state machine must share one command-clock.js.
+  // home.js finds flotilla's other files relative to itself.
+  // A peer and its state machine must share one instance of command-clock.js.
   external: [resolve(dist, "home.js"), resolve(dist, "machine/command-clock.js")],
   sourcemap: true,
   sourcesContent: false,

@@ -1,14 +1,14 @@
-// Joins the page's markup, styles and script into one HTML file that needs no other. The build calls it, and so does openPage() when
-// flotilla runs from its source.
+// Bundles the live page's markup, styles and script into one self-contained HTML file. The build runs this, and so does
+// openPage() when flotilla runs from source.
 import { readFile, writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { build } from "esbuild";
 
-const FOLDER = fileURLToPath(new URL("src/page/browser/", import.meta.url));
+const FOLDER = fileURLToPath(new URL("../src/page/browser/", import.meta.url));
 
 /** @returns {Promise<string>} */
-export async function joinPage() {
+export async function bundlePage() {
   const { outputFiles } = await build({
     entryPoints: [`${FOLDER}main.ts`, `${FOLDER}style.css`],
     outdir: FOLDER,
@@ -22,7 +22,7 @@ export async function joinPage() {
   });
   const textOf = (ending) => outputFiles.find(({ path }) => path.endsWith(ending)).text.trim();
   const template = await readFile(`${FOLDER}page.html`, "utf8");
-  // A function, since `$&` in the script would mean something else.
+  // Replacer functions, because `$&` is special in a replacement string.
   return template
     .replace("/* styles */", () => textOf(".css"))
     .replace("/* script */", () => textOf(".js").replaceAll("</script", "<\\/script"));
@@ -30,5 +30,5 @@ export async function joinPage() {
 
 if (process.argv[1] !== undefined && import.meta.url === pathToFileURL(process.argv[1]).href) {
   const [dist = "dist"] = process.argv.slice(2);
-  await writeFile(resolve(dist, "page/page.html"), await joinPage());
+  await writeFile(resolve(dist, "page/page.html"), await bundlePage());
 }
