@@ -19,9 +19,9 @@ export function pageHtml(): Promise<string> {
 
 async function joinFromSource(): Promise<string> {
   // The URL is computed at run time, so that bundlers do not try to resolve the build script.
-  const script = new URL("../join-page.mjs", ownModule("index")).href;
-  const { joinPage } = (await import(script)) as { readonly joinPage: () => Promise<string> };
-  return joinPage();
+  const script = new URL("../scripts/bundle-page.mjs", ownModule("index")).href;
+  const { bundlePage } = (await import(script)) as { readonly bundlePage: () => Promise<string> };
+  return bundlePage();
 }
 
 /** Computes the policy for the HTML, which allows only the inline script and styles that it contains. */

@@ -8,7 +8,7 @@ import type { Settings } from "../shared/settings.ts";
  * @param path the module's path below `src`, without its extension.
  */
 export function bundleOf(path: string): URL | undefined {
-  const file = ownModule(`${path.replaceAll("/", "-")}.joined`);
+  const file = ownModule(`${path.replaceAll("/", "-")}.bundled`);
   return existsSync(file) ? file : undefined;
 }
 
