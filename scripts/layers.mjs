@@ -32,7 +32,7 @@ export const LAYERS = {
   "actors/backup": [...CORE, "actors/directory"],
   "actors/peer": [...CORE, "actors/transport", "actors/shared", "actors/threads", "actors/recording"],
   "actors/supervision": ["raft", "storage", "actors/transport", "actors/shared", "actors/threads", "actors/directory"],
-  "actors/client": ["raft", "machine", "actors/transport", "actors/shared", "actors/peer"],
+  "actors/client": ["raft", "machine", "actors/transport", "actors/shared"],
   actors: [...CORE, ACTORS],
 
   kv: ["raft", "kv/map", "actors", "actors/client", "actors/shared"],

@@ -7,7 +7,7 @@ import * as promises from "node:timers/promises";
 // enforces.
 
 // Taken from the modules, because a test runner may replace the globals before it loads anything.
-export const { clearImmediate, clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } = timers;
+export const { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } = timers;
 
 /** Resolves after the given number of milliseconds, or rejects when its signal is aborted. */
 export const delay = promises.setTimeout;

@@ -46,7 +46,7 @@ export interface SupervisorOptions {
    */
   readonly directory?: string | undefined;
   /**
-   * The state machine: a module whose default export is a {@link StateMachineClass}, given as a `file:` or `data:` URL
+   * The state machine: a module whose default export is a `StateMachineClass`, given as a `file:` or `data:` URL
    * or as a path. A relative path is resolved against the working directory. It is a module rather than a class because
    * each peer's thread loads it separately. Default: the key-value map.
    */

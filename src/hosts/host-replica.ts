@@ -496,7 +496,7 @@ export class HostReplica {
   #query(query: QueryBatch, isLocal: boolean): void {
     if (isLocal) {
       if (this.#options.replica.lastApplied < query.minIndex) this.#queries.park(query.minIndex, query);
-      else this.#queries.letIn(query);
+      else this.#queries.addReady(query);
       return;
     }
     this.#headReads.add(this.#queries.add(query));
@@ -510,7 +510,7 @@ export class HostReplica {
       this.#isReplyDue = false;
       if (this.#over.signal.aborted) return;
       const isDone = this.#answerer.answer();
-      this.#replies.tell();
+      this.#replies.flush();
       if (!isDone) this.#scheduleReplies();
     });
   }

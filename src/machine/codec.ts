@@ -162,7 +162,7 @@ export function encodeRange(value: unknown, what: "command" | "query", maxBytes:
 }
 
 /** Like {@link encodeRange}, but reserves `headroom` bytes before the range, which the caller may write to. */
-export function encodeBehind(headroom: number, value: unknown, what: "command", maxBytes: number): ByteRange {
+export function encodeWithHeadroom(headroom: number, value: unknown, what: "command", maxBytes: number): ByteRange {
   const range = encoder.encodeRange(value, maxBytes, ENTRY_HEADER_BYTES + headroom);
   // A value at the start of a buffer has no headroom.
   if (range !== undefined && range.start > headroom) return range;
@@ -210,8 +210,8 @@ function packByMsgpackr(value: unknown): Uint8Array {
 /**
  * Like {@link pack}, but the bytes are valid only until another value is encoded. The caller must copy them at once.
  */
-export function packBriefly(value: unknown): Uint8Array {
-  return encoder.encodeBriefly(value) ?? packr.pack(value);
+export function packTransient(value: unknown): Uint8Array {
+  return encoder.encodeTransient(value) ?? packr.pack(value);
 }
 
 /**
@@ -260,7 +260,7 @@ function encodePlainResults(results: readonly Applied[]): Uint8Array<ArrayBuffer
     if (threw !== undefined) return undefined;
     values.push(result);
   }
-  const bytes = encoder.encodeBriefly(values);
+  const bytes = encoder.encodeTransient(values);
   return bytes && new Uint8Array(bytes);
 }
 

@@ -78,7 +78,7 @@ export class Encoder {
   }
 
   /** Like {@link encode}, but the bytes are valid only until the next value is encoded. */
-  encodeBriefly(value: unknown): Uint8Array | undefined {
+  encodeTransient(value: unknown): Uint8Array | undefined {
     const range = this.#write(value, Number.POSITIVE_INFINITY, 0);
     return range && viewOf(range);
   }

@@ -36,7 +36,7 @@ export interface SnapshotImport {
 export const OBJECT_VERSIONS = 10 ** 15;
 
 /** Whether to call the machine's `applyEncoded` before its `apply`. */
-export function takesEncoded(machine: object): machine is EncodedMachine {
+export function acceptsEncoded(machine: object): machine is EncodedMachine {
   return offers(machine, "applyEncoded", "apply");
 }
 

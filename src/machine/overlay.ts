@@ -160,12 +160,12 @@ export class Overlay {
 
   /** Merges the records of the table with the changes. A change hides the record that it replaces. */
   *#entries({ prefix = "", from = "", to }: StateRange = {}): Generator<readonly [string, unknown]> {
-    const end = smaller(to ?? BEHIND_ALL_KEYS, endOf(prefix));
+    const end = smaller(to ?? AFTER_ALL_KEYS, endOf(prefix));
     const records = new Records(this.#table, end);
     let next = from > prefix ? from : prefix;
     for (;;) {
       const record = records.at(next);
-      const key = smaller(record?.key ?? BEHIND_ALL_KEYS, this.#changedFrom(next) ?? BEHIND_ALL_KEYS);
+      const key = smaller(record?.key ?? AFTER_ALL_KEYS, this.#changedFrom(next) ?? AFTER_ALL_KEYS);
       if (key >= end) return;
       const bytes = this.#changes.has(key) ? this.#changes.get(key) : record?.value;
       if (bytes !== undefined) yield [key, decodeWithin(bytes, 0, bytes.length, this.#isBorrowed)];
@@ -215,7 +215,7 @@ class Records {
 }
 
 /** A string that sorts after every key. It exceeds the maximum key size. */
-export const BEHIND_ALL_KEYS = "\uffff".repeat(MAX_KEY_BYTES / 3 + 1);
+export const AFTER_ALL_KEYS = "\uffff".repeat(MAX_KEY_BYTES / 3 + 1);
 
 /** The smallest string after all that begin with `prefix`. */
 function endOf(prefix: string): string {
@@ -223,7 +223,7 @@ function endOf(prefix: string): string {
     const unit = prefix.charCodeAt(length - 1);
     if (unit < 0xffff) return prefix.slice(0, length - 1) + String.fromCharCode(unit + 1);
   }
-  return BEHIND_ALL_KEYS;
+  return AFTER_ALL_KEYS;
 }
 
 function smaller(left: string, right: string): string {

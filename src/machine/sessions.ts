@@ -215,7 +215,7 @@ export class Sessions {
    * Starts tracking changes, for a store with one record per session.
    * @param known which sessions the store already has.
    */
-  noteChanges(known: "all" | "nothing"): void {
+  trackChanges(known: "all" | "nothing"): void {
     this.#changed = new Set(known === "all" ? [] : this.#sessions.keys());
   }
 

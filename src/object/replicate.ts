@@ -52,9 +52,11 @@ export async function replicate<Class extends Replicable & WithReads<Class>>(
 ): Promise<Replicated<Class>>;
 export async function replicate<Class extends Replicable & WithReads<Class>>(
   source: Class | URL | string,
-  { argument, upgrade: upgradeOptions, ...options }: ReplicateOptions<Class> | ReplicateOnHostsOptions<Class> = {},
+  all: ReplicateOptions<Class> | ReplicateOnHostsOptions<Class> = {},
 ): Promise<Replicated<Class> | ReplicatedOnHosts<Class>> {
   checkHome();
+  if (typeof all !== "object" || all === null) throw invalidOption("", "an object", all);
+  const { argument, upgrade: upgradeOptions, ...options } = all;
   const given = parseSource(source, argument);
   const upgrade = parseUpgrade(upgradeOptions, given);
   if (!("etcd" in options)) return replicateInDirectory<Class>(given, options, upgrade);

@@ -13,6 +13,7 @@ export interface PreVote {
   readonly lastLogTerm: number;
 }
 
+/** The reply to {@link PreVote}. */
 export interface PreVoteReply {
   readonly type: "PreVoteReply";
   /** The responder's current term, so that a sender in an older term can catch up. */
@@ -30,6 +31,7 @@ export interface RequestVote {
   readonly lastLogTerm: number;
 }
 
+/** The reply to {@link RequestVote}. */
 export interface RequestVoteReply {
   readonly type: "RequestVoteReply";
   readonly term: number;
@@ -61,6 +63,7 @@ export interface AppendEntries {
  */
 export const NO_ROUND = 0;
 
+/** The reply to {@link AppendEntries}. */
 export interface AppendEntriesReply {
   readonly type: "AppendEntriesReply";
   readonly term: number;
@@ -98,6 +101,7 @@ export interface InstallSnapshot {
   readonly data: Uint8Array;
 }
 
+/** The reply to {@link InstallSnapshot}. */
 export interface InstallSnapshotReply {
   readonly type: "InstallSnapshotReply";
   readonly term: number;
@@ -118,6 +122,7 @@ export interface ReadIndex {
   readonly token: number;
 }
 
+/** The reply to {@link ReadIndex}. */
 export interface ReadIndexReply {
   readonly type: "ReadIndexReply";
   readonly term: number;
@@ -142,4 +147,5 @@ export type Message =
   | ReadIndex
   | ReadIndexReply;
 
+/** The value of a message's `type`. */
 export type MessageType = Message["type"];

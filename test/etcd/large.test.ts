@@ -4,6 +4,7 @@ import { etcdMachine, startEtcd } from "../../src/etcd/index.ts";
 import { limitsOf } from "../../src/etcd/limits.ts";
 import type { EtcdCommand } from "../../src/etcd/machine.ts";
 import { Alarms } from "../../src/etcd/member/alarms.ts";
+import { AutoCompaction } from "../../src/etcd/member/auto-compaction.ts";
 import { withIdleTimeout } from "../../src/etcd/member/idle-timeout.ts";
 import { Member } from "../../src/etcd/member/member.ts";
 import { Purger } from "../../src/etcd/member/purger.ts";
@@ -40,6 +41,15 @@ describe("a compaction", () => {
     expect(await size()).toBeGreaterThan(5_000_000);
     expect(decode("RangeResponse", await whole(range)).kvs).toHaveLength(10);
     await expect.poll(size, { timeout: 20_000 }).toBeLessThan(1_000);
+  });
+
+  it("by retention is retried after a failure, though the store is idle", async () => {
+    const member = await startMember();
+    for (let round = 0; round < 3; round++) await member.propose("Put", encode("PutRequest", { key: "k" }), null);
+    vi.spyOn(member, "propose").mockRejectedValueOnce(new Error("no leader"));
+    const compaction = new AutoCompaction(member, { ms: 10 });
+    onTestFinished(() => compaction.close());
+    await expect.poll(async () => (await member.revisions()).compacted, { timeout: 20_000 }).toBe(4);
   });
 
   it("does not purge under a reader that begins at a lagging member", async () => {

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { answerQuery, applyCommand, applyEncoded } from "../../src/machine/apply.ts";
-import { takesEncoded } from "../../src/machine/offers.ts";
+import { acceptsEncoded } from "../../src/machine/offers.ts";
 import type { ApplyContext, StateMachine } from "../../src/machine/state-machine.ts";
 
 const CONTEXT: ApplyContext = { index: 7, term: 3, time: 1_000 };
@@ -145,12 +145,12 @@ describe("a machine that takes commands as bytes", () => {
     class Both extends Doubler {
       override applyEncoded(): undefined {}
     }
-    expect(takesEncoded(new Adder())).toBe(true);
-    expect(takesEncoded(new Same())).toBe(true);
-    expect(takesEncoded(new Doubler())).toBe(false);
-    expect(takesEncoded(new Both())).toBe(true);
-    expect(takesEncoded(Object.assign(new Adder(), { apply: () => 1 }))).toBe(false);
-    expect(takesEncoded(Object.assign(new Adder(), { applyEncoded: undefined }))).toBe(false);
-    expect(takesEncoded(machineOf(() => 1))).toBe(false);
+    expect(acceptsEncoded(new Adder())).toBe(true);
+    expect(acceptsEncoded(new Same())).toBe(true);
+    expect(acceptsEncoded(new Doubler())).toBe(false);
+    expect(acceptsEncoded(new Both())).toBe(true);
+    expect(acceptsEncoded(Object.assign(new Adder(), { apply: () => 1 }))).toBe(false);
+    expect(acceptsEncoded(Object.assign(new Adder(), { applyEncoded: undefined }))).toBe(false);
+    expect(acceptsEncoded(machineOf(() => 1))).toBe(false);
   });
 });

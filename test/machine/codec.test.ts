@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { RaftError } from "../../src/base/errors.ts";
 import type { Applied } from "../../src/machine/apply.ts";
-import { decode, decodeResults, encode, encodeBehind, encodeResults, pack } from "../../src/machine/codec.ts";
+import { decode, decodeResults, encode, encodeResults, encodeWithHeadroom, pack } from "../../src/machine/codec.ts";
 
 const NO_LIMIT = Number.POSITIVE_INFINITY;
 
@@ -299,7 +299,7 @@ test("the headroom before each value can be filled without changing any value", 
   const long = fc.integer({ min: 100, max: 40_000 }).map((length) => "x".repeat(length));
   fc.assert(
     fc.property(fc.array(fc.oneof(values, long), { maxLength: 30 }), fc.integer({ min: 1, max: 40 }), (all, room) => {
-      const ranges = all.map((value) => encodeBehind(room, value, "command", NO_LIMIT));
+      const ranges = all.map((value) => encodeWithHeadroom(room, value, "command", NO_LIMIT));
       for (const [at, { bytes, start }] of ranges.entries()) bytes.fill(at, start - room, start);
       for (const [at, { bytes, start, end }] of ranges.entries()) {
         expect(decode(bytes.subarray(start, end))).toStrictEqual(all[at]);

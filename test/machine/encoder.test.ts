@@ -64,7 +64,7 @@ describe("the encoder", () => {
         const kept = all.map((value) => encoder.encode(value));
         const areKept = () => kept.every((bytes, at) => isSame(bytes, packed[at]));
         expect(areKept()).toBe(true);
-        expect(all.every((value, at) => isSame(encoder.encodeBriefly(value), packed[at]))).toBe(true);
+        expect(all.every((value, at) => isSame(encoder.encodeTransient(value), packed[at]))).toBe(true);
         expect(areKept()).toBe(true);
       }),
       { numRuns: 500 },
@@ -105,7 +105,7 @@ describe("the encoder", () => {
     const encoder = new Encoder();
     const before = encoder.encode("before");
     expect(encoder.encode(value)).toBeUndefined();
-    expect(encoder.encodeBriefly({ some: "text", value })).toBeUndefined();
+    expect(encoder.encodeTransient({ some: "text", value })).toBeUndefined();
     expect(bytesOf(encoder.encode({ after: 1 }))).toBe(bytesOf(packr.pack({ after: 1 })));
     expect(bytesOf(before)).toBe(bytesOf(packr.pack("before")));
   });

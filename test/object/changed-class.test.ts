@@ -69,9 +69,7 @@ describe("a class that has changed", () => {
     await before.stop();
 
     await write(RENAMED.replace("sum = 0;", "sum = 0; static version = 1;"));
-    await expect(start()).rejects.toThrow(
-      "the state has version 0, but this is version 1: write `migrate(from, old)`",
-    );
+    await expect(start()).rejects.toThrow("the state has version 0, but this is version 1: write `migrate(from, old)`");
 
     const migrate = "static version = 1; migrate(from, old) { this.sum += old.total + from; this.seen.set('new', 1); }";
     await write(RENAMED.replace("sum = 0;", `sum = 0; ${migrate}`).replace("this.seen];", "this.seen, { ...this }];"));

@@ -156,7 +156,9 @@ describe("a backup", () => {
     for (let length = 0; length < bytes.byteLength; length++) {
       const { code, message } = await refusal(bytes.subarray(0, length));
       expect(code).toBe("ERR_STORAGE_CORRUPT");
-      expect(message).toContain(length < 12 ? "not a flotilla backup" : `ends at byte ${length}, before its end marker`);
+      expect(message).toContain(
+        length < 12 ? "not a flotilla backup" : `ends at byte ${length}, before its end marker`,
+      );
     }
     const longer = await refusal(Buffer.concat([bytes, Buffer.from("\n")]));
     expect(longer.message).toContain(`ends at byte ${bytes.byteLength}, but more data follows`);

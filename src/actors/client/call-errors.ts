@@ -9,7 +9,7 @@ export function callError(code: RaftErrorCode, message: string, info?: RaftError
   return withoutStack(() => new RaftError(code, message, info));
 }
 
-/** The error of a call whose time is over. It names the trouble, if there is one, and has it as its cause. */
+/** The error of a call that timed out. It names the trouble, if there is one, and has it as its cause. */
 export function late(code: RaftErrorCode, what: string, timeoutMs: number, trouble: Trouble): RaftError {
   const message = `${what} within ${timeoutMs} ms`;
   if (trouble === undefined) return callError(code, message);
@@ -30,7 +30,7 @@ export function restated(error: RaftError, timeoutMs: number): RaftError {
   });
 }
 
-/** The error of a call whose deadline has passed, by how far it had come. */
+/** The error of a call whose deadline has passed, depending on how far it got. */
 export function timedOut({ state, channel, refusal, options: { timeoutMs } }: Call, trouble: Trouble): RaftError {
   if (state === "held" || refusal !== undefined)
     return late("ERR_TIMEOUT", "not delivered", timeoutMs, trouble ?? refusal);

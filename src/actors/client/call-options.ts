@@ -32,7 +32,7 @@ export interface QueryOptions extends WaitOptions {
    * - `local`: it reflects what the peer has applied, which may be old. This needs no leader.
    */
   readonly consistency?: Consistency;
-  /** The peers that may be asked. Default: all. */
+  /** The peers that may answer. Default: all. */
   readonly via?: readonly PeerId[];
   /** The peer answers only after it has applied the entry of this index. Default 0. */
   readonly minIndex?: number;

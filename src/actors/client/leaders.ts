@@ -4,7 +4,7 @@ import { forgetAbort, whenAborted } from "../shared/abort.ts";
 import { aborted } from "./call-errors.ts";
 import type { Channel } from "./channel.ts";
 
-/** A leader, and the lane to it. */
+/** A leader, and the channel to it. */
 export interface Leader<Route> {
   readonly peer: PeerId;
   readonly term: number;
@@ -16,9 +16,9 @@ interface Waiter {
   readonly reject: (error: RaftError) => void;
 }
 
-/** Finds the leader from what the peers report, and keeps those who wait for one. */
+/** Finds the leader from what the peers report, and keeps the callers that wait for one. */
 export class Leaders<Route extends Pick<Channel, "peer">> {
-  /** The leader that the peer of each lane reports. */
+  /** The leader that the peer of each channel reports. */
   readonly #views = new Map<Route, { readonly term: number; readonly leader: PeerId | undefined }>();
   readonly #waiters = new Set<Waiter>();
   #current: Leader<Route> | undefined;
@@ -26,23 +26,23 @@ export class Leaders<Route extends Pick<Channel, "peer">> {
   #latestTerm = 0;
   #ended: RaftError | undefined;
 
-  /** The leader of the latest term heard of. Undefined while it is unknown, or its thread is not running. */
+  /** The leader of the latest known term. Undefined while it is unknown, or its thread is not running. */
   get current(): Leader<Route> | undefined {
     return this.#current;
   }
 
-  /** Whether the peer of a lane knows a leader, or is the leader. */
+  /** Whether the peer of a channel knows a leader, or is the leader. */
   hasLeader(channel: Route): boolean {
     return this.#views.get(channel)?.leader !== undefined;
   }
 
-  /** The peer of a lane reports its leader. @returns the leader, if it has changed. */
+  /** The peer of a channel reports its leader. @returns the leader, if it has changed. */
   onView(channel: Route, term: number, leader: PeerId | undefined): Leader<Route> | undefined {
     this.#views.set(channel, { term, leader });
     return this.#find();
   }
 
-  /** The lane is closed. @returns the leader, if it has changed. */
+  /** The channel is closed. @returns the leader, if it has changed. */
   onClosed(channel: Route): Leader<Route> | undefined {
     this.#views.delete(channel);
     return this.#find();
@@ -73,7 +73,7 @@ export class Leaders<Route extends Pick<Channel, "peer">> {
     });
   }
 
-  /** Rejects all who wait for a leader, now and later, with this error. */
+  /** Rejects all callers that wait for a leader, now and later, with this error. */
   end(error: RaftError): void {
     this.#ended = error;
     for (const { reject } of this.#waiters) reject(error);
@@ -83,7 +83,7 @@ export class Leaders<Route extends Pick<Channel, "peer">> {
   #find(): Leader<Route> | undefined {
     let found: Leader<Route> | undefined;
     for (const [channel, { term, leader }] of this.#views) {
-      // A leader of an earlier term has not yet heard that it was deposed.
+      // A leader of an earlier term has not yet learned that it was deposed.
       if (leader !== channel.peer || term < this.#latestTerm) continue;
       found = { peer: channel.peer, term, channel };
       this.#latestTerm = term;

@@ -17,7 +17,7 @@ export interface Durations {
   readonly sum: number;
 }
 
-/** Counts the app's calls. It measures their durations only after somebody has asked for them, since reading the clock costs more. */
+/** Counts the app's calls. It measures their durations only once these were requested, since reading the clock costs more. */
 export class CallMeter {
   readonly #counts = {
     propose: { ok: 0, threw: 0, "not-applied": 0, unknown: 0 },

@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
 import { RaftError } from "../../base/errors.ts";
-import { encodeBehind } from "../../machine/codec.ts";
+import { encodeWithHeadroom } from "../../machine/codec.ts";
 import { SESSION_HEADER_BYTES } from "../../machine/sessions.ts";
 import { Call, type CallOptions, DEFAULT_OPTIONS, type Reject } from "./call.ts";
 import type { Proposed, QueryOptions, WaitOptions } from "./call-options.ts";
@@ -83,7 +83,7 @@ export class Session {
     return new Promise((resolve, reject) => this.submitQuery<Answer>(query, options, resolve, reject));
   }
 
-  /** Like {@link query}, and also returns the latest log index that the answer reflects. */
+  /** Like {@link Session.query}, and also returns the latest log index that the answer reflects. */
   read<Answer = unknown>(
     query: unknown,
     options: Omit<QueryOptions, "client"> = NO_OPTIONS,
@@ -105,7 +105,7 @@ export class Session {
     weight = 1,
   ): void {
     const { proposer, maxCommandBytes } = this.#host;
-    const { bytes, start, end } = encodeBehind(SESSION_HEADER_BYTES, command, "command", maxCommandBytes);
+    const { bytes, start, end } = encodeWithHeadroom(SESSION_HEADER_BYTES, command, "command", maxCommandBytes);
     const data = { bytes, start: start - SESSION_HEADER_BYTES, end };
     const defaults = this.#pipeline.options;
     const isDefault = timeoutMs === undefined && signal === undefined;

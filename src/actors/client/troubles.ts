@@ -16,7 +16,7 @@ export class FullDisks {
     }
   }
 
-  /** The full disks, if they may be why calls wait: there is no leader, or no majority of the `peers` has room. */
+  /** The full disks, if they may be why calls wait: there is no leader, or no majority of the `peers` has free space. */
   trouble(peers: number, hasLeader: boolean): Trouble {
     const [cause] = this.#errors.values();
     if (cause === undefined || (hasLeader && 2 * this.#errors.size < peers)) return undefined;

@@ -8,9 +8,9 @@ import {
   holderHere,
   type Names,
   parseHolder,
-  patienceWith,
   readHolder,
-  readIfThere,
+  readIfExists,
+  silenceTimeoutOf,
 } from "../../storage/lock/holder.ts";
 import { probe } from "../../storage/lock/liveness-socket.ts";
 import { delay } from "../../timers.ts";
@@ -81,7 +81,7 @@ export async function becomeHolder(
 ): Promise<{ readonly at: Moment; readonly isFormerSilent: boolean }> {
   let silenceMs = 0;
   const at = await takeOver(directory, me, async ({ last }) => {
-    silenceMs = last === undefined ? 0 : await patienceWith(directory, last);
+    silenceMs = last === undefined ? 0 : await silenceTimeoutOf(directory, last);
     if (last !== undefined && silenceMs === Number.POSITIVE_INFINITY) throw inUse(directory, last);
     return silenceMs;
   });
@@ -102,7 +102,7 @@ export function remainHolder(directory: string, me: Names): Promise<Moment> {
       if (head !== undefined && head.owner !== me.owner) throw inUse(directory, head);
       if (last === undefined || last.owner === me.owner) return 0;
       // Another thread has begun to take over. If it is alive, it will soon reach the head or withdraw.
-      return patienceWith(directory, last);
+      return silenceTimeoutOf(directory, last);
     },
   );
 }
@@ -172,7 +172,7 @@ function successorOf(directory: string, token: string): string {
 
 /** The successor of the holder with this token. */
 function readSuccessor(directory: string, token: string): Holder | undefined {
-  const text = readIfThere(successorOf(directory, token));
+  const text = readIfExists(successorOf(directory, token));
   if (text === undefined) return undefined;
   // An incomplete file is either still being copied, or its writer has died. The length in the token shows whether it
   // is still growing.
@@ -252,7 +252,7 @@ function tryLink(file: string, name: string): boolean {
     if (codeOf(error) === "ENOENT") throw error;
     if (codeOf(error) !== "EEXIST") return false;
     // If a file server's reply was lost, the request is retried and fails although the first attempt succeeded.
-    if (readIfThere(name) === readIfThere(file)) return true;
+    if (readIfExists(name) === readIfExists(file)) return true;
     throw error;
   }
 }

@@ -2,7 +2,7 @@ import { lstatSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { findHolder, patienceWith } from "../../storage/lock/holder.ts";
+import { findHolder, silenceTimeoutOf } from "../../storage/lock/holder.ts";
 import { findIdentity, removeAll, TEMPORARY_PREFIX } from "./directory.ts";
 import { lockDirectory } from "./directory-lock.ts";
 
@@ -28,7 +28,7 @@ async function isAbandoned(path: string): Promise<boolean> {
   const holder = findHolder(path);
   if (holder?.isTemporary !== true) return false;
   const { uid } = lstatSync(path);
-  return uid === (process.getuid?.() ?? 0) && (await patienceWith(path, holder)) === 0;
+  return uid === (process.getuid?.() ?? 0) && (await silenceTimeoutOf(path, holder)) === 0;
 }
 
 async function remove(path: string): Promise<void> {

@@ -9,9 +9,9 @@ import type { Replies } from "./replies.ts";
  * The approximate time budget for queries per loop iteration, in milliseconds. Thousands of scans may become ready at
  * once, and a leader that answered them all in one iteration would be silent for seconds.
  */
-const ANSWER_MS_PER_TURN = 5;
+const ANSWER_MS_PER_ITERATION = 5;
 /** The share of that budget for preparatory work, so that queries that need none are not held up. */
-const PREPARE_MS_PER_TURN = 2.5;
+const PREPARE_MS_PER_ITERATION = 2.5;
 /** A batch's answers so far are sent after this long, which bounds how much is encoded at once. */
 const MAX_MS_PER_REPLY = 1;
 /** Shorter answers are copied out of their reply. For longer ones, not copying saves a fifth of the time of etcd's large ranges. */
@@ -55,11 +55,11 @@ export class Answerer {
     if (!this.isBusy) return true;
     const { replica, queries, now } = this.#options;
     const began = now();
-    this.#prepare(began + PREPARE_MS_PER_TURN);
+    this.#prepare(began + PREPARE_MS_PER_ITERATION);
     for (let waiting = queries.firstReady(replica.lastApplied); waiting !== undefined; ) {
       this.#answerSome(waiting);
       if (waiting.answered === waiting.batch.count) queries.done();
-      if (now() >= began + ANSWER_MS_PER_TURN) return false;
+      if (now() >= began + ANSWER_MS_PER_ITERATION) return false;
       waiting = queries.firstReady(replica.lastApplied);
     }
     return queries.work === undefined;
@@ -86,7 +86,7 @@ export class Answerer {
       const id = batchId + waiting.answered++;
       const answer = cancelled.delete(id) ? SKIPPED : replica.answer(reader.data, isPrepared);
       if ("work" in answer) {
-        queries.setAside(client, id, reader.data, answer.work);
+        queries.defer(client, id, reader.data, answer.work);
         break;
       }
       answers.push(answer);

@@ -26,7 +26,7 @@ const ENTRIES_PER_REPLY = 256;
 export interface AppliedListener {
   /** The maximum number of entries to report, from the start of each portion. Their commands have to be decoded. */
   readonly most: number;
-  readonly tell: (entries: readonly AppliedEntry[], firstIndex: number, lastIndex: number) => void;
+  readonly notify: (entries: readonly AppliedEntry[], firstIndex: number, lastIndex: number) => void;
 }
 
 /** The dependencies of an applier. */
@@ -37,7 +37,7 @@ export interface ApplierOptions {
   readonly replies: Replies;
   readonly now: () => number;
   /** Sends the accumulated replies. */
-  readonly tell: () => void;
+  readonly flushReplies: () => void;
   /** The listener for the next portion, if any. */
   readonly listener: () => AppliedListener | undefined;
 }
@@ -93,7 +93,7 @@ export class Applier {
 
   /** Applies the rest of a batch, up to the entry `last`. @returns false if time ran out, possibly before all was applied. */
   #applyBatch(batch: Batch, last: number, until: number): boolean {
-    const { replica, pending, replies, tell } = this.#options;
+    const { replica, pending, replies, flushReplies } = this.#options;
     const entries = new EntryReader(batch, replica.lastApplied + 1);
     let unreported = 0;
     while (replica.lastApplied < last) {
@@ -104,7 +104,7 @@ export class Applier {
       if (unreported < ENTRIES_PER_REPLY || replica.lastApplied === last) continue;
       unreported = 0;
       pending.takeResults(replies.ready);
-      tell();
+      flushReplies();
     }
     return true;
   }
@@ -135,6 +135,6 @@ export class Applier {
         }),
     );
     pending.appliedAll(firstIndex, term, results, replies.ready);
-    listener?.tell(applied, firstIndex, last);
+    listener?.notify(applied, firstIndex, last);
   }
 }

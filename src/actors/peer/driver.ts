@@ -141,14 +141,14 @@ export class Driver {
     this.#raft = createRaft(raft, store.state, reader, clock, onStep);
     this.#driven = this.#raft;
     const serving = { replica: this.#replica, replies: this.#replies, now: this.#now };
-    const onApplied: AppliedListener["tell"] = (...applied) => this.#traceApplied(...applied);
-    const tracing: AppliedListener = { most: Number.POSITIVE_INFINITY, tell: onApplied };
-    const watching: AppliedListener = { most: WATCHED_COMMANDS, tell: onApplied };
+    const onApplied: AppliedListener["notify"] = (...applied) => this.#traceApplied(...applied);
+    const tracing: AppliedListener = { most: Number.POSITIVE_INFINITY, notify: onApplied };
+    const watching: AppliedListener = { most: WATCHED_COMMANDS, notify: onApplied };
     this.#applier = new Applier({
       ...serving,
       raft: this.#raft,
       pending: this.#pending,
-      tell: () => this.#flushReplies(),
+      flushReplies: () => this.#flushReplies(),
       listener: () => {
         if (trace !== false) return tracing;
         return this.#watch?.thinning.isPassing ? watching : undefined;
@@ -220,7 +220,7 @@ export class Driver {
   }
 
   /** Requests a snapshot, however few entries were applied since the last one. @returns false if there were none. */
-  wantSnapshot(): boolean {
+  requestSnapshot(): boolean {
     return this.#snapshots.request();
   }
 
@@ -282,7 +282,7 @@ export class Driver {
    * Runs one loop iteration: everything that follows from the messages and the clock. An error terminates the peer's
    * thread, which then restarts from its store.
    */
-  turn(): void {
+  iterate(): void {
     const { store, clock } = this.#options;
     const began = clock.now();
     this.#driven.advance(began);
@@ -409,7 +409,7 @@ export class Driver {
     }
     if (consistency === "local") {
       if (this.#replica.lastApplied < query.minIndex) this.#queries.park(query.minIndex, query);
-      else this.#queries.letIn(query);
+      else this.#queries.addReady(query);
       return;
     }
     if (consistency === "lease" || this.#options.trustsLease?.()) {
@@ -487,6 +487,6 @@ export class Driver {
       });
       this.#steps = [];
     }
-    this.#replies.tell();
+    this.#replies.flush();
   }
 }

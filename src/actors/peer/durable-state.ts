@@ -1,7 +1,7 @@
 import { RaftError } from "../../base/errors.ts";
-import { decodeWithin, pack, packBriefly } from "../../machine/codec.ts";
+import { decodeWithin, pack, packTransient } from "../../machine/codec.ts";
 import { BORROWS_BYTES, IMPORT_SNAPSHOT, type SnapshotImport, type StateRecord } from "../../machine/offers.ts";
-import { BEHIND_ALL_KEYS, Overlay, type StateTable } from "../../machine/overlay.ts";
+import { AFTER_ALL_KEYS, Overlay, type StateTable } from "../../machine/overlay.ts";
 import { joinRows, RowFinder, type RowPlace } from "../../machine/rows.ts";
 import type { SessionChange, Sessions } from "../../machine/sessions.ts";
 import type { ApplyContext, DurableStateMachine, StateReader } from "../../machine/state-machine.ts";
@@ -68,7 +68,7 @@ export class DurableState {
   }
 
   /** The approximate size of the unsaved changes in bytes. */
-  get waitingBytes(): number {
+  get unsavedBytes(): number {
     return this.#overlay.bytes;
   }
 
@@ -76,7 +76,7 @@ export class DurableState {
    * Throws if the store could not be read while the state machine ran. Its result may then differ from that of other peers.
    * @throws the store's error.
    */
-  checkReadings(): void {
+  throwIfReadFailed(): void {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
@@ -150,7 +150,7 @@ export class DurableState {
       finish: (sessions) => {
         finder.end();
         replacement.add(records.end());
-        sessions.noteChanges("nothing");
+        sessions.trackChanges("nothing");
         replacement.add(sessionRecords(sessions.takeChanges()));
         this.release();
         replacement.finish(applied);
@@ -215,7 +215,7 @@ function within(table: Pick<StateTable, "page">, prefix: string): Pick<StateTabl
 function* recordsOf(table: Pick<StateTable, "page">): Generator<KeyedRecord> {
   let from = "";
   for (;;) {
-    const page = table.page({ from, to: BEHIND_ALL_KEYS, limit: RECORDS_PER_PAGE });
+    const page = table.page({ from, to: AFTER_ALL_KEYS, limit: RECORDS_PER_PAGE });
     yield* page;
     const last = page.at(-1);
     if (last === undefined) return;
@@ -228,13 +228,13 @@ function* recordsOf(table: Pick<StateTable, "page">): Generator<KeyedRecord> {
  */
 export function snapshotOf(records: Iterable<KeyedRecord>): Iterable<Uint8Array> {
   function* rows(): Generator<Uint8Array> {
-    yield packBriefly(MARK);
+    yield packTransient(MARK);
     let count = 0;
     for (const { key, value } of records) {
-      yield packBriefly([key, value]);
+      yield packTransient([key, value]);
       count++;
     }
-    yield packBriefly(count);
+    yield packTransient(count);
   }
   return joinRows(rows());
 }

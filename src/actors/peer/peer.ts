@@ -18,7 +18,7 @@ import { freezeIfAsked, isFrozen } from "../shared/pause.ts";
 import { type ChannelRequest, errorData, type PeerControl, type PeerData, type PeerEvent } from "../shared/protocol.ts";
 import { StatusTable } from "../shared/status-table.ts";
 import { endWhenFailed } from "../threads/end-when-failed.ts";
-import { deliverySources, Mailbox, messagesOf } from "../transport/inbox.ts";
+import { deliverySources, Inbox, messagesOf } from "../transport/inbox.ts";
 import { ThreadLinks } from "../transport/outbox.ts";
 import { sleep, spin, wakeupCount } from "../transport/wakeup.ts";
 import { Driver } from "./driver.ts";
@@ -117,7 +117,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
       ((raft, stored, reader, clock, tell) => new RecordedRaft(raft, stored, reader, clock, { sink: record, tell })),
   });
 
-  const inbox = new Mailbox([
+  const inbox = new Inbox([
     { next: messagesOf(supervisor), receive: (message) => control.handle(message as PeerControl) },
     ...deliverySources(endpoint, (delivery) => driver.deliver(delivery)),
     {
@@ -148,7 +148,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
       // Messages come before timers. After a pause, a heartbeat may be waiting that shows that the leader is alive.
       const isEmpty = inbox.drain();
       if (isStopped) return;
-      driver.turn();
+      driver.iterate();
       const now = monotonicNow();
       if (now >= began + (calls.count === called ? IDLE_EVENT_LOOP_EVERY_MS : EVENT_LOOP_EVERY_MS)) return;
       if (!isEmpty || driver.isBusy) continue;
@@ -191,7 +191,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   }
 
   control.onSnapshot = () => {
-    if (!driver.wantSnapshot()) report({ kind: "snapshot-kept", index: driver.raft.snapshot?.index ?? 0 });
+    if (!driver.requestSnapshot()) report({ kind: "snapshot-kept", index: driver.raft.snapshot?.index ?? 0 });
   };
   control.onStop = () => {
     isStopped = true;
@@ -208,7 +208,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   };
   driver.addClient(APP);
   watch();
-  reportingFailure(() => driver.turn());
+  reportingFailure(() => driver.iterate());
   report({ kind: "up" });
   run();
 }

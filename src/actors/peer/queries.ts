@@ -82,7 +82,7 @@ export class Queries {
   }
 
   /** Adds queries that may be answered at once. */
-  letIn(batch: QueryBatch): void {
+  addReady(batch: QueryBatch): void {
     this.#ready.push(this.#begin(batch));
   }
 
@@ -130,7 +130,7 @@ export class Queries {
   }
 
   /** Defers a query until `work` is done. */
-  setAside(client: number, id: number, query: Uint8Array, work: Iterator<unknown>): void {
+  defer(client: number, id: number, query: Uint8Array, work: Iterator<unknown>): void {
     const batch = { client, firstId: id, count: 1, packed: packQueries([wholeOf(query)]), minIndex: 0 };
     this.#unprepared.push({ work, waiting: this.#begin(batch, true) });
   }

@@ -4,12 +4,12 @@ import { type Applied, answerQuery, applyCommand, applyEncoded, prepareQuery } f
 import { decode, decodeWithin } from "../../machine/codec.ts";
 import { watchSteps } from "../../machine/command-clock.ts";
 import {
+  acceptsEncoded,
   type EncodedMachine,
   type GradualMachine,
   type PreparingMachine,
   preparesQueries,
   restoresGradually,
-  takesEncoded,
 } from "../../machine/offers.ts";
 import { SESSION_HEADER_BYTES, Sessions } from "../../machine/sessions.ts";
 import { joinContent, splitContent } from "../../machine/snapshot-content.ts";
@@ -65,7 +65,7 @@ export class Replica {
     this.#id = id;
     this.#machine = machine;
     this.#durable = machine instanceof DurableState ? machine : undefined;
-    this.#encoded = takesEncoded(machine) ? machine : undefined;
+    this.#encoded = acceptsEncoded(machine) ? machine : undefined;
     this.#gradual = restoresGradually(machine) ? machine : undefined;
     this.#preparing = preparesQueries(machine) ? machine : undefined;
     this.#calls = calls;
@@ -101,7 +101,7 @@ export class Replica {
 
   /** The approximate size of a durable state machine's unsaved changes, in bytes. Undefined if there are none. */
   get unsavedBytes(): number | undefined {
-    return this.#hasChanged ? this.#durable?.waitingBytes : undefined;
+    return this.#hasChanged ? this.#durable?.unsavedBytes : undefined;
   }
 
   /**
@@ -163,7 +163,7 @@ export class Replica {
     const work = isPrepared || this.#preparing === undefined ? undefined : prepareQuery(this.#preparing, query);
     const answer = work === undefined ? answerQuery(this.#machine, query) : { work };
     this.#calls.leave();
-    this.#durable?.checkReadings();
+    this.#durable?.throwIfReadFailed();
     return answer;
   }
 
@@ -216,7 +216,7 @@ export class Replica {
     if (incoming === undefined) return;
     this.#calls.enter("restore", incoming.info.index);
     try {
-      // A copy, since the state machine keeps it and the buffer of the message is freed.
+      // A copy, since the state machine may keep it, and a view would retain the whole packet.
       incoming.add(data.slice());
     } catch {
       this.#abandonIncoming();
@@ -287,7 +287,7 @@ export class Replica {
     this.#checkVersion("the state", version);
     this.#attempt(`start from the state at entry ${index}`, index, (enter) => {
       this.#sessions = Sessions.restore(eachAfter(enter, machine.sessions()));
-      this.#sessions.noteChanges("all");
+      this.#sessions.trackChanges("all");
       this.#hasChanged = machine.open(applied, enter);
     });
     this.#lastApplied = index;
@@ -353,7 +353,7 @@ export class Replica {
     this.#calls.enter("apply", at.index);
     const applied = applyCommand(this.#machine, command, at);
     this.#calls.leave();
-    this.#durable?.checkReadings();
+    this.#durable?.throwIfReadFailed();
     return applied;
   };
 }

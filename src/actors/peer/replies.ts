@@ -43,7 +43,7 @@ export class Replies {
   }
 
   /** Sends the replies that are ready. */
-  tell(): void {
+  flush(): void {
     if (this.#ready.length === 0) return;
     const byClient = new Map<number, ChannelReply[]>();
     for (const { client, reply } of this.#ready) {

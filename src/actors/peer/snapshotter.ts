@@ -25,7 +25,7 @@ const FIRST_BYTES = 512;
 type Head = Omit<SnapshotInfo, "chunks" | "bytes">;
 
 /** Receives the chunks of a peer's own snapshot; see Raft. */
-export interface ChunkTaker {
+export interface ChunkSink {
   /** Stages a chunk. Its bytes must be saved before the next `step`. @returns false if the snapshot is obsolete. */
   stageChunk(number: number, data: Uint8Array): boolean;
   completeSnapshot(info: SnapshotInfo, now: number): void;
@@ -99,7 +99,7 @@ export class Snapshotter {
    * @returns whether the snapshot is over: complete, or superseded by one from the leader.
    * @throws RaftError `ERR_MACHINE_THREW` if the state machine's iterator throws. The previous snapshot stays.
    */
-  step(taker: ChunkTaker, now: () => number, minBytes = 0): boolean {
+  step(taker: ChunkSink, now: () => number, minBytes = 0): boolean {
     while (this.#bytes < minBytes) {
       if (this.#encodeChunk(taker, now, Number.POSITIVE_INFINITY)) return true;
       // The staged chunk is not saved yet, so its memory cannot be reused.
@@ -111,7 +111,7 @@ export class Snapshotter {
   }
 
   /** Fills the chunk until `deadline`, and stages it if it is full or the last one. @returns whether the snapshot has ended. */
-  #encodeChunk(taker: ChunkTaker, now: () => number, deadline: number): boolean {
+  #encodeChunk(taker: ChunkSink, now: () => number, deadline: number): boolean {
     let done = false;
     while (!done && this.#filled < this.#chunkBytes && now() < deadline) done = this.#fill();
     if (!done && this.#filled < this.#chunkBytes) return false;

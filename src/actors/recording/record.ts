@@ -36,6 +36,7 @@ export type RecordedMessage =
   | (Omit<AppendEntries, "batches"> & { readonly batches: readonly RecordedBatch[] })
   | (Omit<InstallSnapshot, "data"> & { readonly data: Digest });
 
+/** A recorded message, and the peer that it was sent to. */
 export interface RecordedOutgoing {
   readonly to: PeerId;
   readonly message: RecordedMessage;

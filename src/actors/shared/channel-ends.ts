@@ -1,13 +1,13 @@
 import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import { small } from "../../base/bytes.ts";
+import { CHANNEL_RING_BYTES, ChannelRingReader, ChannelRingWriter } from "./channel-ring.ts";
 import type { ChannelReply, ChannelRequest, Consistency } from "./protocol.ts";
-import { SHORTCUT_BYTES, ShortcutReader, ShortcutWriter } from "./shortcut.ts";
 
 /*
- * The two ends of a lane. A lane is a MessagePort with a shortcut in each direction (shortcut.ts), which these messages take:
+ * The two ends of a client channel: a MessagePort, with a ring buffer in each direction (channel-ring.ts) for these messages:
  *
  *     message   numbers                                             bytes
- *     propose   PROPOSE, firstId, count, notifyAppended               packed
+ *     propose   PROPOSE, firstId, count, notifyAppended             packed
  *     query     QUERY,   firstId, count, consistency, minIndex      packed
  *     results   RESULTS, firstId, count, index,       term          results
  *     answers   ANSWERS, firstId, 0,     index                      answers
@@ -20,21 +20,21 @@ const ANSWERS = 3;
 const CONSISTENCIES: readonly Consistency[] = ["linearizable", "lease", "local"];
 
 const REQUESTS_AT = 0;
-const REPLIES_AT = SHORTCUT_BYTES;
+const REPLIES_AT = CHANNEL_RING_BYTES;
 
-/** Creates the shared memory of a lane. */
+/** Creates the shared memory of a channel. */
 export function createChannelMemory(): SharedArrayBuffer {
-  return new SharedArrayBuffer(2 * SHORTCUT_BYTES);
+  return new SharedArrayBuffer(2 * CHANNEL_RING_BYTES);
 }
 
-/** What a peer posts: replies, or null to wake the app for those in the shortcut. */
+/** What a peer posts: replies, or null to wake the app for those in the ring buffer. */
 type Posted = readonly ChannelReply[] | null;
 
-/** The app's end of a lane. */
+/** The app's end of a channel. */
 export class AppEnd {
   readonly #port: MessagePort;
-  readonly #requests: ShortcutWriter | undefined;
-  readonly #replies: ShortcutReader | undefined;
+  readonly #requests: ChannelRingWriter | undefined;
+  readonly #replies: ChannelRingReader | undefined;
   readonly #wake: () => void;
   #onReply = (_reply: ChannelReply) => {};
   #isClosed = false;
@@ -45,8 +45,8 @@ export class AppEnd {
    */
   constructor(port: MessagePort, memory?: SharedArrayBuffer, wake = () => {}) {
     this.#port = port;
-    this.#requests = memory && new ShortcutWriter(memory, REQUESTS_AT);
-    this.#replies = memory && new ShortcutReader(memory, REPLIES_AT);
+    this.#requests = memory && new ChannelRingWriter(memory, REQUESTS_AT);
+    this.#replies = memory && new ChannelRingReader(memory, REPLIES_AT);
     this.#wake = wake;
   }
 
@@ -76,7 +76,7 @@ export class AppEnd {
       if (mail === undefined) break;
       this.#onPosted(mail.message as Posted);
     }
-    this.#readShortcut();
+    this.#readRing();
   }
 
   close(): void {
@@ -101,13 +101,13 @@ export class AppEnd {
   }
 
   #onPosted(replies: Posted): void {
-    this.#readShortcut();
+    this.#readRing();
     if (replies === null) return;
-    this.#replies?.tookPosted();
+    this.#replies?.didReceive();
     for (const reply of replies) this.#onReply(reply);
   }
 
-  #readShortcut(): void {
+  #readRing(): void {
     if (this.#replies === undefined) return;
     const { numbers } = this.#replies;
     for (let bytes = this.#replies.read(); bytes !== undefined; bytes = this.#replies.read()) {
@@ -127,19 +127,19 @@ export class AppEnd {
   }
 }
 
-/** The peer's end of a lane. */
+/** The peer's end of a channel. */
 export class PeerEnd {
   readonly #port: MessagePort;
-  readonly #requests: ShortcutReader;
-  readonly #replies: ShortcutWriter;
+  readonly #requests: ChannelRingReader;
+  readonly #replies: ChannelRingWriter;
 
   constructor(port: MessagePort, memory: SharedArrayBuffer) {
     this.#port = port;
-    this.#requests = new ShortcutReader(memory, REQUESTS_AT);
-    this.#replies = new ShortcutWriter(memory, REPLIES_AT);
+    this.#requests = new ChannelRingReader(memory, REQUESTS_AT);
+    this.#replies = new ChannelRingWriter(memory, REPLIES_AT);
   }
 
-  /** Takes out the next request. @returns undefined if there is none. */
+  /** Dequeues the next request. @returns undefined if there is none. */
   receive(): ChannelRequest | undefined {
     const requests = this.#requests;
     const { isPosted, numbers } = requests;
@@ -152,7 +152,7 @@ export class PeerEnd {
     return { kind: "query", firstId, count, packed, consistency, minIndex: small(numbers[4] as number) };
   }
 
-  /** Sends the replies of a turn. Results stay in one message with the events that belong to them. */
+  /** Sends the replies of a loop iteration. Results stay in one message with the events that belong to them. */
   send(replies: readonly ChannelReply[]): void {
     let written = 0;
     if (replies.every(isShort))
@@ -166,7 +166,7 @@ export class PeerEnd {
 
   #takePosted(): ChannelRequest | undefined {
     const mail = receiveMessageOnPort(this.#port);
-    if (mail !== undefined) this.#requests.tookPosted();
+    if (mail !== undefined) this.#requests.didReceive();
     return mail?.message;
   }
 
@@ -185,7 +185,7 @@ export class PeerEnd {
   }
 }
 
-/** A reply that may take the shortcut. */
+/** A reply that may use the ring buffer. */
 type ShortReply = Extract<ChannelReply, { kind: "results" | "answers" }>;
 
 function isShort(reply: ChannelReply): reply is ShortReply {

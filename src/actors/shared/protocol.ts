@@ -59,7 +59,7 @@ function foreign({ name, message, code }: ForeignErrorData): Error {
   return code === undefined ? error : Object.assign(error, { code });
 }
 
-// ---- the lane: between the app's thread and a peer
+// ---- the client channel: between the app's thread and a peer
 
 /** How fresh the answer to a query must be; see `QueryOptions.consistency`. */
 export type Consistency = "linearizable" | "lease" | "local";
@@ -67,7 +67,7 @@ export type Consistency = "linearizable" | "lease" | "local";
 export type ChannelRequest =
   | {
       readonly kind: "propose";
-      /** The id of the first command. The others have the following ids. Ids are unique within a lane. */
+      /** The id of the first command. The others have the following ids. Ids are unique within a channel. */
       readonly firstId: number;
       readonly count: number;
       /** Packed entries with commands, with or without a session. The leader writes index, term and time into them. */
@@ -86,7 +86,7 @@ export type ChannelRequest =
       /** The queries are answered only after the peer has applied this entry. */
       readonly minIndex: number;
     }
-  /** The app has given up these queries. The peer refuses those that it has not answered yet. */
+  /** The app has abandoned these queries. The peer refuses those that it has not answered yet. */
   | { readonly kind: "cancel"; readonly ids: readonly number[] };
 
 /** About how many bytes of a peer's memory a waiting query takes beside its own. */

@@ -134,7 +134,7 @@ class Supervision {
   changeFaults(change: (faults: FaultTable) => void): void {
     const before = this.#reach();
     change(this.#faults);
-    this.#network.switchLinks();
+    this.#network.updateLinks();
     for (const [peer, peers] of this.#reach()) {
       if (before.get(peer)?.join() !== peers.join()) this.#emit({ type: "reach", peer, peers });
     }

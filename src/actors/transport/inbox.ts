@@ -12,7 +12,7 @@ const MAX_DRAIN_MESSAGES = 8_192;
 const MAX_DRAIN_BYTES = 8 << 20;
 
 /** A source of messages, and their handler. */
-export interface Slot {
+export interface Source {
   /** Dequeues the next message. Returns undefined if there is none. */
   readonly next: () => unknown;
   readonly receive: (message: unknown) => void;
@@ -21,11 +21,11 @@ export interface Slot {
 }
 
 /** A thread's inbox, which its loop drains at the start of each iteration. */
-export class Mailbox {
-  readonly #sources: readonly Slot[];
+export class Inbox {
+  readonly #sources: readonly Source[];
 
   /** @param sources in the order in which they are drained. */
-  constructor(sources: readonly Slot[]) {
+  constructor(sources: readonly Source[]) {
     this.#sources = sources;
   }
 
@@ -44,7 +44,7 @@ export class Mailbox {
   }
 }
 
-/** Returns a {@link Slot.next} that dequeues the messages of a port. */
+/** Returns a {@link Source.next} that dequeues the messages of a port. */
 export function messagesOf(port: MessagePort): () => unknown {
   return () => receiveMessageOnPort(port)?.message;
 }
@@ -53,7 +53,7 @@ export function messagesOf(port: MessagePort): () => unknown {
  * The two routes by which deliveries reach a peer. The supervisor's port comes first, so that a leader-down
  * notification is processed before the RequestVotes that it triggers at other peers.
  */
-export function deliverySources(endpoint: Endpoint, deliver: (delivery: Delivery) => void): Slot[] {
+export function deliverySources(endpoint: Endpoint, deliver: (delivery: Delivery) => void): Source[] {
   const rings = new IncomingRings(endpoint);
   const receive = (message: unknown) => deliver(message as Delivery);
   const weigh = (message: unknown) => {

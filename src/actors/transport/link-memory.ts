@@ -1,6 +1,6 @@
 import type { MessagePort } from "node:worker_threads";
 import type { PeerId } from "../../raft/message.ts";
-import { queueBytes, RingReader, RingWriter } from "./ring-buffer.ts";
+import { RingReader, RingWriter, ringBufferBytes } from "./ring-buffer.ts";
 
 /*
  * The shared memory of the links between peers: for each link a ring buffer, its state and its counters.
@@ -61,7 +61,7 @@ export function createLinks(peers: number): LinkMemory {
   return {
     receivers: new SharedArrayBuffer(links * Int32Array.BYTES_PER_ELEMENT),
     counters: new SharedArrayBuffer(links * COUNTERS * BigInt64Array.BYTES_PER_ELEMENT),
-    rings: new SharedArrayBuffer(links * queueBytes(ringBytes)),
+    rings: new SharedArrayBuffer(links * ringBufferBytes(ringBytes)),
     ringBytes,
   };
 }
@@ -100,12 +100,12 @@ export class LinkTable {
 
   /** The sender's end of a link's ring buffer. */
   writer(link: number, header: Uint8Array): RingWriter {
-    return new RingWriter(this.#rings, link * queueBytes(this.#ringBytes), this.#ringBytes, header);
+    return new RingWriter(this.#rings, link * ringBufferBytes(this.#ringBytes), this.#ringBytes, header);
   }
 
   /** The receiver's end of a link's ring buffer. */
   reader(link: number, header: Uint8Array): RingReader {
-    return new RingReader(this.#rings, link * queueBytes(this.#ringBytes), this.#ringBytes, header);
+    return new RingReader(this.#rings, link * ringBufferBytes(this.#ringBytes), this.#ringBytes, header);
   }
 
   countMessage(link: number, type: number): void {

@@ -102,14 +102,14 @@ export class Network {
     );
     end.incarnation = incarnation;
     end.isUp = true;
-    this.switchLinks();
+    this.updateLinks();
   }
 
   /**
    * Opens the direct links that join running peers and have no fault, and closes the others. Call it when the faults
    * change.
    */
-  switchLinks(): void {
+  updateLinks(): void {
     const { direct, faults } = this.#options;
     if (direct === undefined) return;
     for (const [from, sender] of this.#ends) {
@@ -133,7 +133,7 @@ export class Network {
     if (this.#closed || !end.isUp || end.incarnation !== incarnation) return;
     end.isUp = false;
     // The dead peer's packets must not arrive after the notification.
-    this.switchLinks();
+    this.updateLinks();
     for (const [to, { isUp, incarnation: toIncarnation }] of this.#ends) {
       if (!isUp) continue;
       const delay = this.#isBlocked(peer, to) ? undefined : this.#fate("request", peer, to).arrivals[0];

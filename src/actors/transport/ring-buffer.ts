@@ -22,7 +22,7 @@ const LENGTH_BYTES = 4;
 const SKIP = -1;
 
 /** The total size of a ring buffer with a capacity of `ringBytes`, a power of 2. */
-export function queueBytes(ringBytes: number): number {
+export function ringBufferBytes(ringBytes: number): number {
   return RING_AT + ringBytes;
 }
 

@@ -1,4 +1,4 @@
-import { monotonicNow } from "../shared/monotonic.ts";
+import { performance } from "../../timers.ts";
 
 /**
  * Wakes a peer's thread after a message was queued for it.
@@ -25,7 +25,7 @@ export function sleep(wakeups: Int32Array, peer: number, count: number, ms: numb
 }
 
 /** Like {@link sleep}, but keeps the core: waking a sleeping thread takes longer than answering a query. */
-export function spin(wakeups: Int32Array, peer: number, seen: number, ms: number): void {
-  const until = monotonicNow() + ms;
-  while (Atomics.load(wakeups, peer) === seen && monotonicNow() < until);
+export function spin(wakeups: Int32Array, peer: number, count: number, ms: number): void {
+  const until = performance.now() + ms;
+  while (Atomics.load(wakeups, peer) === count && performance.now() < until);
 }

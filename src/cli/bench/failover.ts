@@ -59,7 +59,7 @@ export const failover: Bench = {
   },
 };
 
-/** One fault of the leader. Times are measured from when the fault takes effect. */
+/** One fault of the leader. Times are measured from the call that injects it. */
 interface Trial {
   /** The time until clients see a new leader. */
   readonly electedMs: number;
@@ -120,7 +120,7 @@ async function measure(
     },
     distribution: latencies.distribution(),
     notes: [
-      'Times are measured from when the fault takes effect (the thread has exited, its loop is paused, or its links are cut) until a client receives the result of a command that a new leader committed. The client sends a command every millisecond. "strike" is the time from the call that injects the fault until it takes effect, and is not counted. A crash waits until the thread is outside native code, so the other peers may be notified slightly before the clock starts. Medians are those of five groups of the trials; all other figures are of all trials.',
+      'Times are measured from the call that injects the fault until a client receives the result of a command that a new leader committed. "strike" is the part of that until the fault has taken effect: the thread has exited, its loop is paused, or its links are cut. From then on the client sends a command every millisecond. Medians are those of five groups of the trials; all other figures are of all trials.',
     ],
   };
 }
@@ -132,11 +132,11 @@ async function runTrial(context: BenchContext, supervisor: Supervisor, fault: Fa
   await sleep(shortest + Math.random() * 100, undefined, { signal: context.signal });
   const { id } = await supervisor.leader();
   const { currentTerm } = await supervisor.peer(id).status();
-  const injectedAt = performance.now();
-  await FAULTS[fault].inject(supervisor, id);
   const from = performance.now();
+  await FAULTS[fault].inject(supervisor, id);
+  const strikeMs = performance.now() - from;
   try {
-    return { ...(await nextCommit(supervisor, id, currentTerm, from)), strikeMs: from - injectedAt };
+    return { ...(await nextCommit(supervisor, id, currentTerm, from)), strikeMs };
   } finally {
     await FAULTS[fault].undo(supervisor, id);
   }
@@ -158,7 +158,7 @@ async function settle(context: BenchContext, supervisor: Supervisor): Promise<vo
 
 /**
  * Proposes commands until one is committed in a term later than `term`.
- * @param from when the fault of `oldLeader` took effect.
+ * @param from when the fault of `oldLeader` was injected.
  */
 function nextCommit(
   supervisor: Supervisor,

@@ -1,4 +1,5 @@
 import { clearInterval, setInterval } from "../../timers.ts";
+import { EtcdError } from "../errors.ts";
 import { compactTo } from "../services/kv.ts";
 import type { Member } from "./member.ts";
 
@@ -39,11 +40,11 @@ export class AutoCompaction {
       const current = await this.#member.revision();
       const last = "revisions" in keep ? current - keep.revisions : this.#before(current);
       if (last > this.#compacted) {
+        await compactTo(this.#member, last).catch(unlessRefused);
         this.#compacted = last;
-        await compactTo(this.#member, last);
       }
     } catch {
-      // A client may already have compacted further. Otherwise a later check retries.
+      // A later check retries.
     }
     this.#isBusy = false;
   }
@@ -53,4 +54,9 @@ export class AutoCompaction {
     this.#seen.push(current);
     return this.#seen.length > CHECKS_PER_PERIOD ? (this.#seen.shift() ?? 0) : 0;
   }
+}
+
+/** A refusal means that a client has already compacted further. */
+function unlessRefused(error: unknown): void {
+  if (!(error instanceof EtcdError)) throw error;
 }

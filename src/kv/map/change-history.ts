@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import { packBriefly } from "../../machine/codec.ts";
+import { packTransient } from "../../machine/codec.ts";
 import { rowAt } from "./key-value-row.ts";
 import type { KeyValueChange, KeyValueChanges } from "./key-value-types.ts";
 import { Chunk } from "./row-arena.ts";
@@ -268,5 +268,5 @@ function memoryOf(value: unknown): number {
 export function sizeOf(value: unknown): number {
   if (typeof value === "string") return value.length;
   if (value instanceof Uint8Array) return value.byteLength;
-  return typeof value === "object" && value !== null ? packBriefly(value).byteLength : 8;
+  return typeof value === "object" && value !== null ? packTransient(value).byteLength : 8;
 }

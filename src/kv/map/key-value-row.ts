@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import { decodeWithin, packBriefly } from "../../machine/codec.ts";
+import { decodeWithin, packTransient } from "../../machine/codec.ts";
 import { endOfPlain, textHead, textLength, uintAt } from "../../machine/msgpack.ts";
 import type { Cell } from "./cells.ts";
 import { hashOf, hashOfText } from "./key-hash.ts";
@@ -59,7 +59,7 @@ export function rowAt(chunk: Chunk, start: number): RowCell {
 
 /** Encodes an entry as a row. The bytes are valid only until another value is encoded. */
 export function packRow({ key, version, value }: KeyValueEntry): Uint8Array {
-  return packBriefly([key, version, value]);
+  return packTransient([key, version, value]);
 }
 
 /** @throws Error if the bytes from `start` to `end` do not begin with a valid row header. */

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { inspect, isDeepStrictEqual } from "node:util";
-import { decodeWithin, packBriefly } from "../../machine/codec.ts";
+import { decodeWithin, packTransient } from "../../machine/codec.ts";
 import { joinRows, type RowPlace } from "../../machine/rows.ts";
 import type { Cell, Cells, WritableCells } from "./cells.ts";
 import { type ChangeHistory, sizeOf } from "./change-history.ts";
@@ -253,7 +253,7 @@ function* rows(
   index: number,
   rowOf: (cell: Cell) => Uint8Array,
 ): Generator<Uint8Array> {
-  yield packBriefly([count, index, SNAPSHOT_FORMAT]);
+  yield packTransient([count, index, SNAPSHOT_FORMAT]);
   for (const cell of cells) yield rowOf(cell);
 }
 

@@ -1,5 +1,5 @@
 /**
- * A single-key command of the key-value map. A key is a string of 1 to {@link MAX_KEY_BYTES} bytes in UTF-8. A value is
+ * A single-key command of the key-value map. A key is a string of 1 to 1,024 bytes in UTF-8. A value is
  * anything that can be encoded, except undefined, which stands for an absent key.
  */
 export type KeyValueWrite =

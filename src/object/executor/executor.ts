@@ -210,7 +210,10 @@ export class Executor {
   async #load({ timeoutMs, progress }: Timeouts): Promise<void> {
     const last = this.#queue.last;
     // Loading continues after the calls have timed out; otherwise calls with short timeouts could never succeed.
-    const stored = await this.#store.readAll({ timeoutMs: () => Math.max(timeoutMs(), DEFAULT_OPTIONS.timeoutMs), progress });
+    const stored = await this.#store.readAll({
+      timeoutMs: () => Math.max(timeoutMs(), DEFAULT_OPTIONS.timeoutMs),
+      progress,
+    });
     this.#isAdopted = false;
     await this.#paused(() => this.#runner.load(stored.rows, stored.mayRepeat));
     this.#store.version = stored.version;

@@ -1,4 +1,4 @@
-import { decodeWithin, packBriefly } from "../../machine/codec.ts";
+import { decodeWithin, packTransient } from "../../machine/codec.ts";
 import { joinRows, type RowPlace } from "../../machine/rows.ts";
 import { receive, send } from "./sent.ts";
 
@@ -47,18 +47,18 @@ export function encodeState(head: Head, fields: readonly FrozenField[]): Iterabl
 
 /** Each record is valid only until the next one is generated. */
 function* records(head: Head, fields: readonly FrozenField[]): Generator<Uint8Array> {
-  yield packBriefly([0, FORMAT, head.code, head.version, head.lastEvent, head.seed]);
+  yield packTransient([0, FORMAT, head.code, head.version, head.lastEvent, head.seed]);
   for (const field of fields) {
-    if (field.kind === "value") yield packBriefly([1, field.name, send(field.value, field.name)]);
+    if (field.kind === "value") yield packTransient([1, field.name, send(field.value, field.name)]);
     else {
-      yield packBriefly([field.kind === "Map" ? 2 : 3, field.name]);
+      yield packTransient([field.kind === "Map" ? 2 : 3, field.name]);
       let entries: unknown[] = [];
       for (const [key, value] of field.entries) {
         if (entries.push(send(key, field.name), send(value, field.name)) < 2 * ENTRIES_PER_RECORD) continue;
-        yield packBriefly([4, entries]);
+        yield packTransient([4, entries]);
         entries = [];
       }
-      if (entries.length > 0) yield packBriefly([4, entries]);
+      if (entries.length > 0) yield packTransient([4, entries]);
     }
   }
 }

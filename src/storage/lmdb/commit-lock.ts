@@ -129,7 +129,12 @@ function findFreeSlot(descriptor: number): number {
 /** Whether the process whose pid is in the first slot may be alive. */
 async function mayBeCommitting(path: string, pid: number): Promise<boolean> {
   // Imported lazily, since peers only use `CommitLock` and start faster without this module.
-  const { findHolder, sharesPidNamespace, isProcess, patienceWith } = await import("../lock/holder.ts");
+  const {
+    findHolder,
+    sharesPidNamespace,
+    isProcess,
+    silenceTimeoutOf: patienceWith,
+  } = await import("../lock/holder.ts");
   // The process that writes to a cluster's store owns the cluster's directory. If it runs in another container, its pid
   // means nothing here, but the directory lock shows whether it is alive.
   const directory = dirname(path);

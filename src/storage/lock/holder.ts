@@ -86,7 +86,7 @@ export function parseHolder(text: string): Holder | undefined {
  * @throws RaftError `ERR_STORAGE_CORRUPT` when it does not describe a holder.
  */
 export function readHolder(file: string): Holder | undefined {
-  const text = readIfThere(file);
+  const text = readIfExists(file);
   const holder = text === undefined ? undefined : parseHolder(text);
   if (text === undefined || holder !== undefined) return holder;
   throw new RaftError("ERR_STORAGE_CORRUPT", `${file} does not identify its holder; remove it if no process holds it`);
@@ -102,7 +102,7 @@ export function findHolder(directory: string): Holder | undefined {
 }
 
 /** Reads a text file. Undefined if it does not exist. */
-export function readIfThere(file: string): string | undefined {
+export function readIfExists(file: string): string | undefined {
   try {
     return readFileSync(file, "utf8");
   } catch (error) {
@@ -120,7 +120,7 @@ export function readIfThere(file: string): string | undefined {
  * thread only on the holder's own machine. If both the holder and this thread find the directory on a local disk, then
  * they are on the same machine, or the lock was copied, or the machine was restarted.
  */
-export async function patienceWith(directory: string, holder: Holder): Promise<number> {
+export async function silenceTimeoutOf(directory: string, holder: Holder): Promise<number> {
   if (holder.beat === undefined) {
     // Version 4c49051 gives only the process id, which means nothing in another container.
     if (isOtherBoot(holder)) return 0;

@@ -1,7 +1,7 @@
 import type { Draw } from "./draw.ts";
 import type { EventQueue } from "./event-queue.ts";
 import type { Fault, Victim } from "./faults.ts";
-import type { Ambush } from "./rare-crashes.ts";
+import type { RareCrashes } from "./rare-crashes.ts";
 import type { Clients } from "./sim-client.ts";
 import type { SimNetwork } from "./sim-network.ts";
 import type { SimPeer } from "./sim-peer.ts";
@@ -16,7 +16,7 @@ export interface Surroundings {
   readonly peers: readonly SimPeer[];
   readonly network: SimNetwork;
   readonly clients: Clients;
-  readonly ambush: Ambush;
+  readonly rareCrashes: RareCrashes;
   readonly queue: EventQueue;
   readonly draw: Draw;
   readonly find: (victim: Victim) => SimPeer | undefined;

@@ -10,7 +10,7 @@ const SNAPSHOT_POINTS = /freeze|chunk|snapshot|compaction/;
 
 /** Injects a fault into a world. Faults with a duration end automatically. */
 export function inflict(surroundings: Surroundings, fault: PlannedFault): void {
-  const { network, clients, ambush, find, later } = surroundings;
+  const { network, clients, rareCrashes: ambush, find, later } = surroundings;
   if ("victims" in fault) {
     // A peer may have been drawn twice, or both by its number and as the leader.
     for (const peer of new Set(fault.victims.map(find))) {
@@ -33,7 +33,7 @@ export function inflict(surroundings: Surroundings, fault: PlannedFault): void {
       return;
     case "ambush":
       ambush.activate(fault.chance);
-      later(fault.forMs, () => ambush.lift());
+      later(fault.forMs, () => ambush.deactivate());
       return;
     case "burst":
       clients.sendUnrecorded(fault.commands, fault.bytes, fault.together);
@@ -101,7 +101,7 @@ function inflictOnOne({ peers, later }: Surroundings, peer: SimPeer, fault: Faul
       if (mayDamage(peers, peer)) peer.loseDisk(fault.downMs);
       return;
     case "snapshot":
-      peer.process?.driver.wantSnapshot();
+      peer.process?.driver.requestSnapshot();
       return;
     default:
       fault satisfies never;
@@ -123,5 +123,5 @@ function crash(peer: SimPeer, { point, role, skip, downMs, lingerMs, newsLateMs 
   peer.arm({ point, role, skip });
   // The peer passes such a point only when it restarts.
   if (point.endsWith("opening")) peer.kill();
-  if (SNAPSHOT_POINTS.test(point)) peer.process?.driver.wantSnapshot();
+  if (SNAPSHOT_POINTS.test(point)) peer.process?.driver.requestSnapshot();
 }

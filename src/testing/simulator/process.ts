@@ -15,7 +15,7 @@ import type { Subject } from "./checks/subject.ts";
 import { type CrashPoint, Killed } from "./crash-points.ts";
 import { Draw } from "./draw.ts";
 import type { Plan } from "./plan.ts";
-import type { Ambush } from "./rare-crashes.ts";
+import type { RareCrashes } from "./rare-crashes.ts";
 import type { SimClock } from "./sim-clock.ts";
 import { withSnapshotPrefix } from "./snapshot-prefix.ts";
 
@@ -43,7 +43,7 @@ export interface ProcessOptions {
   /** Omitted when `contact` is. */
   readonly preVotes?: PreVotes;
   readonly createRaft: RaftFactory | undefined;
-  readonly ambush?: Ambush | undefined;
+  readonly ambush?: RareCrashes | undefined;
   /** Called before each command is applied. */
   readonly onApply?: () => void;
   /** Called before the inbox is drained into the driver. @returns a function to call afterwards. */
@@ -184,7 +184,7 @@ export class Process implements Subject {
       afterDrain?.();
       this.at("mail");
     }
-    this.driver.turn();
+    this.driver.iterate();
     checker.observe(this);
     contact?.ends(this, began);
     preVotes?.ends(this, began);
@@ -201,7 +201,7 @@ export class Process implements Subject {
   /** Passes a crash point. @throws Killed if the process dies there. */
   at(point: CrashPoint): void {
     const { ambush } = this.#options;
-    if (ambush?.isLaid && !this.isLingering && ambush.fires(point, this.role)) throw new Killed(point);
+    if (ambush?.isActive && !this.isLingering && ambush.fires(point, this.role)) throw new Killed(point);
     const armed = this.#armed;
     if (armed === undefined || armed.point !== point) return;
     if (armed.role !== undefined && armed.role !== this.role) return;

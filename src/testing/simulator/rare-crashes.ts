@@ -16,7 +16,7 @@ const HARDEST_POINT: CrashPoint = "between commits";
  * Implements the fault `ambush`: crashes processes at places that they rarely reach. A place is a crash point together
  * with a role. Each place fires only once, so that later processes get past it to other places.
  */
-export class Ambush {
+export class RareCrashes {
   readonly #draw: Draw;
   /** For each place that has been reached, whether it is still armed. */
   readonly #armed = new Map<string, boolean>();
@@ -27,7 +27,7 @@ export class Ambush {
   }
 
   /** Whether the fault is active. */
-  get isLaid(): boolean {
+  get isActive(): boolean {
     return this.#chance > 0;
   }
 
@@ -37,7 +37,7 @@ export class Ambush {
   }
 
   /** Deactivates the fault. */
-  lift(): void {
+  deactivate(): void {
     this.#chance = 0;
   }
 

@@ -86,7 +86,7 @@ async function recover(scenario: Scenario): Promise<void> {
   });
 
   world.clients.stop();
-  const sound = world.giveUpDamaged();
+  const sound = world.failDamaged();
   world.heal(sound);
   await scenario.finish?.(MAX_RECOVERY_PERIODS * RECOVERY_TIMEOUTS * timeoutMs);
   const isEqual = () => {

@@ -20,7 +20,7 @@ export interface Scenario {
   check(): Promise<void>;
 }
 
-export type ScenarioOptions = Pick<WorldOptions, "createRaft" | "watcher" | "ambush">;
+export type ScenarioOptions = Pick<WorldOptions, "createRaft" | "watcher" | "rareCrashes">;
 
 /** A state machine to simulate, with its workload. */
 export interface SimulatedMachine {

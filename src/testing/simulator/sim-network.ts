@@ -105,7 +105,7 @@ export class SimNetwork {
   }
 
   /** Notifies a peer that another has died. The notification uses the link from the dead peer, as its packets do. */
-  tell(from: number, to: number, delivery: Delivery & { kind: "down" }, at: number): void {
+  notifyDown(from: number, to: number, delivery: Delivery & { kind: "down" }, at: number): void {
     this.#carry(from, to, at, delivery);
   }
 

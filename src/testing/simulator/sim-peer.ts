@@ -15,7 +15,7 @@ import type { EventQueue } from "./event-queue.ts";
 import type { FlippedTable } from "./faults.ts";
 import type { Plan } from "./plan.ts";
 import { type ArmedCrash, Process } from "./process.ts";
-import type { Ambush } from "./rare-crashes.ts";
+import type { RareCrashes } from "./rare-crashes.ts";
 import { SimClock } from "./sim-clock.ts";
 import { SimStore } from "./sim-store.ts";
 import { type Taken, watchLog } from "./stall.ts";
@@ -44,7 +44,7 @@ export interface PeerOptions {
   readonly checker: Checker;
   readonly createMachine: () => AnyStateMachine;
   readonly createRaft: RaftFactory | undefined;
-  readonly ambush: Ambush;
+  readonly ambush: RareCrashes;
   /** Sends a packet, which leaves at the time `at`. */
   readonly send: (packet: Packet, at: number) => void;
   readonly reply: (client: number, replies: readonly ChannelReply[], at: number) => void;

@@ -1,6 +1,6 @@
 import { types } from "node:util";
 import { isDurable } from "../../machine/load.ts";
-import { type EncodedMachine, type GradualMachine, restoresGradually, takesEncoded } from "../../machine/offers.ts";
+import { acceptsEncoded, type EncodedMachine, type GradualMachine, restoresGradually } from "../../machine/offers.ts";
 import type { AnyStateMachine, Restoration, StateMachine } from "../../machine/state-machine.ts";
 
 /** The maximum length of the prefix, in bytes. It is less than the smallest chunk size. */
@@ -37,7 +37,7 @@ class PrefixedMachine implements StateMachine {
   }
 
   applyEncoded(...[bytes, start, end, context]: Parameters<EncodedMachine["applyEncoded"]>): unknown {
-    return takesEncoded(this.#inner) ? this.#inner.applyEncoded(bytes, start, end, context) : undefined;
+    return acceptsEncoded(this.#inner) ? this.#inner.applyEncoded(bytes, start, end, context) : undefined;
   }
 
   query(query: unknown): unknown {

@@ -18,15 +18,15 @@ import { describeFault, type Victim } from "./faults.ts";
 import { inflict } from "./inflict.ts";
 import type { Plan } from "./plan.ts";
 import type { Process } from "./process.ts";
+import { RareCrashes } from "./rare-crashes.ts";
 import { type AppOptions, type AppSurroundings, CHANNEL_MS, SimApp } from "./sim-app.ts";
 import { Clients, PROBER } from "./sim-client.ts";
-import { Ambush } from "./rare-crashes.ts";
 import { copyOf, SimNetwork } from "./sim-network.ts";
 import { type Death, SimPeer } from "./sim-peer.ts";
 import { TraceHash } from "./trace-hash.ts";
 import type { NextStep, Workload } from "./workload.ts";
 
-/** Is told of a run's events as they happen. */
+/** Receives a run's events as they happen. */
 export interface Watcher {
   /** A step of a peer's algorithm. */
   step(peer: string, step: TraceStep): void;
@@ -44,14 +44,14 @@ export interface WorldOptions {
   readonly reference?: AnyStateMachine;
   readonly next: NextStep;
   /**
-   * Creates the algorithm for each life of a peer, which `options.id` and `options.incarnation` identify. With a
+   * Creates the algorithm for each incarnation of a peer, which `options.id` and `options.incarnation` identify. With a
    * watcher, it also gets a function to report steps to. Default: creates the plain algorithm, or with a watcher one
    * that reports its steps.
    */
   readonly createRaft?: RaftFactory | undefined;
   readonly watcher?: Watcher | undefined;
-  /** Default: an ambush that is inactive until a fault of the plan activates it. */
-  readonly ambush?: Ambush | undefined;
+  /** Default: inactive until a fault of the plan activates them. */
+  readonly rareCrashes?: RareCrashes | undefined;
 }
 
 /**
@@ -70,7 +70,7 @@ export class World {
   readonly hash = new TraceHash();
   /** How often processes died, by crash point and role. */
   readonly deaths = new Map<string, number>();
-  readonly #ambush: Ambush;
+  readonly #rareCrashes: RareCrashes;
   /** The peers outside the healed part, by position. Their faults are permanent. */
   #frozen: ReadonlySet<number> = new Set();
   readonly #apps: SimApp[] = [];
@@ -84,12 +84,12 @@ export class World {
   readonly #options: WorldOptions;
 
   constructor(options: WorldOptions) {
-    const { plan, createMachine, next, createRaft, watcher, ambush } = options;
+    const { plan, createMachine, next, createRaft, watcher, rareCrashes: ambush } = options;
     this.#options = options;
     this.plan = plan;
     this.queue = new EventQueue(new Draw(plan.seed, "ties").random);
     this.#draw = new Draw(plan.seed, "world");
-    this.#ambush = ambush ?? new Ambush(new Draw(plan.seed, "ambush", "world"));
+    this.#rareCrashes = ambush ?? new RareCrashes(new Draw(plan.seed, "ambush", "world"));
     this.history = new History(() => BigInt(Math.round(this.queue.now * 1e6)));
     const ids = Array.from({ length: plan.peers }, (_, at) => `p${at + 1}`);
     this.#positions = new Map(ids.map((id, position) => [id, position]));
@@ -104,7 +104,7 @@ export class World {
     });
     this.peers = ids.map((id, position): SimPeer => {
       const peer: SimPeer = new SimPeer({
-        ...{ plan, position, ids, queue: this.queue, checker: this.checker, createMachine, ambush: this.#ambush },
+        ...{ plan, position, ids, queue: this.queue, checker: this.checker, createMachine, ambush: this.#rareCrashes },
         draw: new Draw(plan.seed, "peer", id),
         createRaft: watcher === undefined ? createRaft : this.#watched(id, watcher, createRaft),
         send: (packet, at) => this.#send(position, packet, at),
@@ -130,7 +130,7 @@ export class World {
     this.clients.start();
   }
 
-  /** How many turns all peers have taken. */
+  /** The number of loop iterations of all peers. */
   get turns(): number {
     return this.#turns;
   }
@@ -155,7 +155,10 @@ export class World {
       this.#peerOf(process)?.notify(process);
       return client;
     };
-    const app = new SimApp({ queue: this.queue, peers: this.peers, attach, deliver: this.#hand.bind(this) }, options);
+    const app = new SimApp(
+      { queue: this.queue, peers: this.peers, attach, deliver: this.#deliverRequest.bind(this) },
+      options,
+    );
     this.#apps.push(app);
     return app;
   }
@@ -164,11 +167,11 @@ export class World {
   #request(client: number, to: number, request: ChannelRequest): void {
     this.queue.add(this.queue.now + this.#draw.between(CHANNEL_MS), () => {
       const process = this.peers[to]?.process;
-      if (process !== undefined) this.#hand(client, process, request);
+      if (process !== undefined) this.#deliverRequest(client, process, request);
     });
   }
 
-  #hand(client: number, process: Process, request: ChannelRequest): void {
+  #deliverRequest(client: number, process: Process, request: ChannelRequest): void {
     const peer = this.#peerOf(process);
     if (peer === undefined) return;
     this.checker.takes(process, client, request);
@@ -197,7 +200,7 @@ export class World {
     const inside = new Set(healed);
     this.#frozen = new Set(this.peers.filter((peer) => !inside.has(peer)).map(({ position }) => position));
     this.network.heal(healed.map(({ position }) => position));
-    this.#ambush.lift();
+    this.#rareCrashes.deactivate();
     for (const app of this.#apps) app.heal();
     for (const peer of this.peers) {
       peer.disarm();
@@ -207,11 +210,11 @@ export class World {
       peer.resume();
       this.#restart(peer, this.#draw.between([5, 100]));
     }
-    this.#note(undefined, `only ${healed.map(({ id }) => id).join(" ")} are well from here on`);
+    this.#note(undefined, `only ${healed.map(({ id }) => id).join(" ")} are healthy from here on`);
   }
 
-  /** Ends all peers with damaged disks, whether they have noticed the damage or not. @returns the others. */
-  giveUpDamaged(): SimPeer[] {
+  /** Fails all peers with damaged disks, whether they have noticed the damage or not. @returns the others. */
+  failDamaged(): SimPeer[] {
     for (const peer of this.peers) if (peer.isDamaged) peer.giveUp();
     return this.peers.filter((peer) => !peer.isDamaged);
   }
@@ -294,14 +297,14 @@ export class World {
     const { hash } = this;
     if (this.plan.leases && raft.role === "leader") this.#checkLeases(process);
     // A candidate that takes a snapshot passes crash points that processes seldom pass in this role.
-    if (this.#ambush.isLaid && raft.role.endsWith("candidate")) process.driver.wantSnapshot();
+    if (this.#rareCrashes.isActive && raft.role.endsWith("candidate")) process.driver.requestSnapshot();
     hash.add(this.queue.now);
     hash.add(position);
     hash.addText(raft.role);
     for (const value of [raft.currentTerm, raft.commitIndex, raft.log.lastIndex, lastApplied]) hash.add(value);
   }
 
-  /** Checks the leases of all leaders but those that are in the middle of a turn. */
+  /** Checks the leases of all leaders but those that are in the middle of a loop iteration. */
   #checkLeases(turning: Process): void {
     const { now } = this.queue;
     this.#leases.committed(this.checker.commits.lastIndex, turning.busyUntil);
@@ -311,7 +314,7 @@ export class World {
     }
   }
 
-  /** A process has died. Its peer starts again after a while, unless it was given up. */
+  /** A process has died. Its peer starts again after a while, unless it is marked as failed. */
   #onDeath(position: number, { process, role, point }: Death): void {
     const peer = this.peers[position];
     if (peer === undefined) return;
@@ -325,12 +328,12 @@ export class World {
     if (this.peers.every((each) => each.process === undefined && each.lingering === undefined)) {
       for (const each of this.peers) each.isCold = true;
     }
-    this.#note(peer, `** dies: ${point}${peer.isGivenUp ? ", and is given up" : ""}`);
+    this.#note(peer, `** dies: ${point}${peer.isGivenUp ? ", and is marked as failed" : ""}`);
     if (process !== undefined && this.plan.news) {
-      const news = { kind: "down", peer: peer.id, incarnation: process.incarnation } as const;
+      const down = { kind: "down", peer: peer.id, incarnation: process.incarnation } as const;
       for (const other of this.peers) {
         if (other !== peer && other.isUp)
-          this.network.tell(position, other.position, news, this.queue.now + newsLateMs);
+          this.network.notifyDown(position, other.position, down, this.queue.now + newsLateMs);
       }
     }
     const downMs = peer.downMs > 0 ? peer.downMs : this.#draw.between([10, 500]);
@@ -364,7 +367,7 @@ export class World {
   get #surroundings(): Surroundings {
     const { peers, network, clients, queue } = this;
     return {
-      ...{ peers, network, clients, queue, draw: this.#draw, ambush: this.#ambush },
+      ...{ peers, network, clients, queue, draw: this.#draw, rareCrashes: this.#rareCrashes },
       find: (victim) => this.#find(victim),
       later: (ms, then, peer) => this.#later(ms, then, peer),
     };

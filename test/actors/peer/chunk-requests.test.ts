@@ -10,7 +10,7 @@ const MACHINE: StateMachine<string> = { apply() {}, query() {}, snapshot: () => 
 function installing(ms: number) {
   const disk = new MemoryDisk();
   const peer = onePeer(MACHINE, ["a", "b", "c"], disk);
-  peer.driver.turn();
+  peer.driver.iterate();
   disk.latencyMs = () => ms;
   disk.onDelay = (took) => {
     peer.time.now += took;
@@ -23,7 +23,7 @@ function installing(ms: number) {
   const receive = (chunk: number) => {
     const message = { type: "InstallSnapshot", ...leading, chunk, info: chunk === 0 ? info : undefined } as const;
     peer.deliver("b", { ...message, data: new Uint8Array(100) } satisfies InstallSnapshot);
-    peer.driver.turn();
+    peer.driver.iterate();
   };
   /** What the peer has sent since the last call. */
   const sent = () => peer.take().map(({ message }) => message.type);
@@ -41,10 +41,10 @@ it("a peer that installs a snapshot pauses before it requests more, and answers 
   expect(until).toBe(peer.time.now + 10);
   const heartbeat = { prevLogIndex: 1, prevLogTerm: 0, leaderCommit: 1, round: 2, isQuiet: false, batches: [] };
   peer.deliver("b", { type: "AppendEntries", term: 5, ...heartbeat });
-  peer.driver.turn();
+  peer.driver.iterate();
   expect(sent()).toEqual(["AppendEntriesReply"]);
   peer.time.now = until;
-  peer.driver.turn();
+  peer.driver.iterate();
   expect(peer.take()).toMatchObject([{ to: "b", message: { type: "InstallSnapshotReply", nextChunk: 2 } }]);
   expect(peer.driver.wakeAt).toBeGreaterThan(until);
 });
@@ -56,6 +56,6 @@ it("a peer on a slow disk requests more of a snapshot before its leader would se
   receive(1);
   expect(sent()).toEqual([]);
   peer.time.now += 25;
-  peer.driver.turn();
+  peer.driver.iterate();
   expect(sent()).toContain("InstallSnapshotReply");
 });

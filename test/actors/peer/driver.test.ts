@@ -37,10 +37,10 @@ describe("an iteration of the driver", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.elect();
     peer.acknowledge("c");
-    peer.driver.turn();
+    peer.driver.iterate();
     peer.journal.length = 0;
     for (let id = 1; id <= 100; id++) peer.driver.request(CLIENT, propose(id, `command ${id}`));
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(peer.journal).toEqual(["AppendEntries to b", "AppendEntries to c", "save"]);
     expect(peer.saves[0]?.batches).toHaveLength(100);
   });
@@ -48,7 +48,7 @@ describe("an iteration of the driver", () => {
   it("answers other peers only after the write", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.deliver("b", { type: "RequestVote", term: 3, lastLogIndex: 9, lastLogTerm: 2 });
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(peer.journal.filter((step) => step !== "reply")).toEqual(["save", "RequestVoteReply to b"]);
   });
 
@@ -56,10 +56,10 @@ describe("an iteration of the driver", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.elect();
     peer.driver.request(CLIENT, propose(1, "x", "refuse", "y"));
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(peer.replies).toEqual([]);
     peer.acknowledge("b");
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(peer.replies).toHaveLength(1);
     const reply = peer.replies[0];
     if (reply?.kind !== "results") throw new Error("expected results");
@@ -76,11 +76,11 @@ describe("an iteration of the driver", () => {
     peer.elect();
     peer.acknowledge("c");
     peer.driver.request(CLIENT, propose(1, "x"));
-    peer.driver.turn();
+    peer.driver.iterate();
     peer.acknowledge("b");
     peer.driver.request(CLIENT, propose(2, "y"));
     peer.journal.length = 0;
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(peer.journal).toEqual(["AppendEntries to b", "AppendEntries to c", "reply", "save"]);
     expect(peer.machine.commands).toEqual(["x"]);
   });
@@ -89,9 +89,9 @@ describe("an iteration of the driver", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.elect();
     peer.driver.request(CLIENT, propose(1, ...Array.from({ length: 600 }, (_, at) => `command ${at}`)));
-    peer.driver.turn();
+    peer.driver.iterate();
     peer.acknowledge("b");
-    peer.driver.turn();
+    peer.driver.iterate();
     const reported = peer.replies.map((reply) =>
       reply.kind === "results" ? [reply.firstId, reply.count, reply.index] : [],
     );
@@ -104,20 +104,20 @@ describe("an iteration of the driver", () => {
 
   it("starts its election timeout when a quiet heartbeat arrives, not when the peer wakes up and reads it", () => {
     const peer = setUp(["a", "b", "c"]);
-    peer.driver.turn();
+    peer.driver.iterate();
     const heartbeat = { term: 5, prevLogIndex: 1, prevLogTerm: 0, leaderCommit: 1, round: 1, batches: [] };
     peer.deliver("c", { type: "AppendEntries", ...heartbeat, isQuiet: false });
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(peer.driver.raft.wakeAt).toBe(150);
     peer.time.now = 150;
     peer.deliverQuiet("c", { type: "AppendEntries", ...heartbeat, isQuiet: true }, 100);
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(peer.driver.raft).toMatchObject({ role: "follower", leader: "c", wakeAt: 250 });
   });
 
   it("notifies a client of the leader before it refuses a command", () => {
     const peer = setUp(["a", "b", "c"]);
-    peer.driver.turn();
+    peer.driver.iterate();
     peer.replies.length = 0;
     const leading = {
       term: 5,
@@ -130,7 +130,7 @@ describe("an iteration of the driver", () => {
     };
     peer.deliver("c", { type: "AppendEntries", ...leading });
     peer.driver.request(CLIENT, propose(1, "x"));
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(peer.replies).toMatchObject([
       { kind: "leader", term: 5, leader: "c" },
       { kind: "refused", firstId: 1, count: 1, error: { code: "ERR_NOT_LEADER", leader: "c" } },
@@ -144,17 +144,17 @@ describe("an iteration of the driver", () => {
     peer.driver.request(CLIENT, propose(2, "12345678"));
     peer.driver.request(CLIENT, query(3, ["12345678"]));
     peer.driver.request(CLIENT, query(4, ["12345678"]));
-    peer.driver.turn();
+    peer.driver.iterate();
     const error = expect.objectContaining({ code: "ERR_OVERLOADED", outcome: "not-applied" });
     expect(peer.replies).toEqual([
       { kind: "refused", firstId: 2, count: 1, error },
       { kind: "refused", firstId: 4, count: 1, error },
     ]);
     peer.acknowledge("b");
-    peer.driver.turn();
+    peer.driver.iterate();
     peer.replies.length = 0;
     peer.driver.request(CLIENT, propose(5, "12345678"));
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(peer.replies).toEqual([]);
     expect(peer.driver.raft.log.lastIndex).toBe(4);
   });
@@ -165,7 +165,7 @@ describe("an iteration of the driver", () => {
       peer.driver.request(CLIENT, query(id, ["12345678"], { consistency: "local", minIndex: 99 }));
       peer.driver.request(CLIENT, { kind: "cancel", ids: [id] });
     }
-    peer.driver.turn();
+    peer.driver.iterate();
     const refused = peer.replies.filter(({ kind }) => kind === "refused");
     expect(refused).toMatchObject([1, 2, 3].map((firstId) => ({ firstId, error: { code: "ERR_ABORTED" } })));
   });
@@ -176,10 +176,10 @@ describe("an iteration of the driver", () => {
     peer.take();
     peer.driver.request(CLIENT, query(1, ["all"]));
     peer.driver.request(CLIENT, query(2, ["all"], { consistency: "local" }));
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(peer.replies).toMatchObject([{ kind: "answers", firstId: 2 }]);
     peer.acknowledge("b");
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(peer.replies).toMatchObject([
       { kind: "answers", firstId: 2 },
       { kind: "answers", firstId: 1 },
@@ -192,11 +192,11 @@ describe("an iteration of the driver", () => {
     peer.take();
     peer.driver.request(CLIENT, query(1, ["all", "nonsense", "all"]));
     peer.driver.request(CLIENT, { kind: "cancel", ids: [3] });
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(peer.replies).toMatchObject([{ kind: "refused", firstId: 3, count: 1, error: { code: "ERR_ABORTED" } }]);
     peer.replies.length = 0;
     peer.acknowledge("b");
-    peer.driver.turn();
+    peer.driver.iterate();
     const [reply] = peer.replies;
     if (reply?.kind !== "answers") throw new Error("no answers");
     expect(reply.firstId).toBe(1);
@@ -219,13 +219,13 @@ describe("an iteration of the driver", () => {
     const peer = onePeer(slow, ["a", "b", "c"]);
     peer.driver.request(CLIENT, query(1, ["1", "2", "3", "4"], { consistency: "local" }));
     peer.driver.request(CLIENT, query(5, ["5", "6", "7"], { consistency: "local" }));
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(asked).toEqual(["1", "2", "3"]);
     expect(peer.driver.isBusy).toBe(true);
     // New queries come last, and cancelled ones are skipped.
     peer.driver.request(CLIENT, query(8, ["8"], { consistency: "local" }));
     peer.driver.request(CLIENT, { kind: "cancel", ids: [1, 4, 5, 6] });
-    for (let turn = 0; turn < 3; turn++) peer.driver.turn();
+    for (let turn = 0; turn < 3; turn++) peer.driver.iterate();
     expect(asked).toEqual(["1", "2", "3", "7", "8"]);
     expect(peer.driver.isBusy).toBe(false);
     const answered = peer.replies.flatMap((reply) =>
@@ -260,16 +260,16 @@ describe("an iteration of the driver", () => {
     });
     const peer = onePeer(preparing as Recorder, ["a", "b", "c"]);
     peer.driver.request(CLIENT, query(1, ["plain 1", "slow", "plain 2", "bad", "nonsense"], { consistency: "local" }));
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(done).toEqual(["plain 1", "plain 2", "nonsense"]);
     expect(peer.driver.isBusy).toBe(true);
     done.length = 0;
     peer.driver.request(CLIENT, query(6, ["plain 3", "gone"], { consistency: "local" }));
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(done).toEqual(["slow 1", "slow 2", "slow 3", "plain 3"]);
     done.length = 0;
     peer.driver.request(CLIENT, { kind: "cancel", ids: [7] });
-    while (peer.driver.isBusy) peer.driver.turn();
+    while (peer.driver.isBusy) peer.driver.iterate();
     expect(done).toEqual(["slow 4", "bad 1", "gone 1", "slow", "bad", "gone 2", "gone 3", "gone 4"]);
     const ids = peer.replies.flatMap((reply) =>
       reply.kind === "answers" ? decodeResults(reply.answers).map((_, at) => reply.firstId + at) : [],
@@ -283,7 +283,7 @@ describe("an iteration of the driver", () => {
     peer.driver.request(CLIENT, query(3, ["all"], { consistency: "local", minIndex: 99 }));
     for (const ids of [[2], [1]]) peer.driver.request(CLIENT, { kind: "cancel", ids });
     peer.driver.request(CLIENT, query(4, ["all"], { consistency: "local", minIndex: 99 }));
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(peer.replies.filter(({ kind }) => kind === "refused")).toMatchObject([
       { kind: "refused", firstId: 3, error: { code: "ERR_OVERLOADED" } },
       { kind: "refused", firstId: 2, error: { code: "ERR_ABORTED" } },
@@ -297,7 +297,7 @@ describe("an iteration of the driver", () => {
     peer.driver.deliver({ kind: "down", peer: "b", incarnation: 1 });
     peer.packets.length = 0;
     peer.time.now += 50;
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(peer.packets.map(({ to, toIncarnation }) => [to, toIncarnation])).toEqual([
       ["b", 0],
       ["c", 0],
@@ -309,7 +309,7 @@ describe("an iteration of the driver", () => {
     const peer = setUp(["a", "b", "c"], disk);
     disk.failNext(new Error("no space"));
     peer.deliver("b", { type: "RequestVote", term: 3, lastLogIndex: 9, lastLogTerm: 2 });
-    expect(() => peer.driver.turn()).toThrow(expect.objectContaining({ code: "ERR_STORAGE_FAILED" }));
+    expect(() => peer.driver.iterate()).toThrow(expect.objectContaining({ code: "ERR_STORAGE_FAILED" }));
     expect(peer.journal).not.toContain("RequestVoteReply to b");
   });
 });
@@ -318,12 +318,12 @@ describe("snapshots", () => {
   /** A cluster of one peer that has applied these commands, each in a separate iteration. */
   function applying(commands: readonly string[], snapshotEvery: number, disk = new MemoryDisk()) {
     const peer = setUp(["a"], disk, snapshotEvery);
-    peer.driver.turn();
+    peer.driver.iterate();
     commands.forEach((command, at) => {
       peer.driver.request(CLIENT, propose(at + 1, command));
-      peer.driver.turn();
+      peer.driver.iterate();
     });
-    while (peer.driver.wakeAt <= peer.time.now) peer.driver.turn();
+    while (peer.driver.wakeAt <= peer.time.now) peer.driver.iterate();
     return peer;
   }
 
@@ -331,10 +331,10 @@ describe("snapshots", () => {
     const disk = new MemoryDisk();
     const peer = applying(["a", "b", "c", "d"], 3, disk);
     const unused = () => disk.keysFrom("log", 0).filter((key) => key < peer.driver.raft.log.firstIndex);
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(unused()).not.toEqual([]);
     peer.time.now = peer.driver.wakeAt;
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(unused()).toEqual([]);
   });
 
@@ -356,10 +356,10 @@ describe("snapshots", () => {
     peer.elect();
     for (let command = 1; command <= 6; command++) {
       peer.driver.request(CLIENT, propose(command, "x"));
-      peer.driver.turn();
+      peer.driver.iterate();
       peer.acknowledge("b");
-      peer.driver.turn();
-      peer.driver.turn();
+      peer.driver.iterate();
+      peer.driver.iterate();
     }
     expect(peer.journal.find((step) => step.startsWith("took"))).toBe(`took a snapshot of ${at}`);
   });
@@ -371,13 +371,13 @@ describe("snapshots", () => {
       for (let step = 1; step <= 10; step++) beginStep();
       return apply(command);
     };
-    peer.driver.turn();
+    peer.driver.iterate();
     const called = peer.calls.length;
     for (let id = 1; id <= 7; id++) {
       peer.driver.request(CLIENT, propose(id, "x"));
-      peer.driver.turn();
+      peer.driver.iterate();
     }
-    while (peer.driver.wakeAt <= peer.time.now) peer.driver.turn();
+    while (peer.driver.wakeAt <= peer.time.now) peer.driver.iterate();
     expect(peer.journal.filter((step) => step.startsWith("took"))).toEqual([
       "took a snapshot of 5",
       "took a snapshot of 9",
@@ -390,25 +390,25 @@ describe("snapshots", () => {
     applying(["a", "b", "c", "d", "e"], 3, disk);
     const after = setUp(["a"], disk, 3);
     expect(after.machine.commands).toEqual(["a", "b", "c", "d"]);
-    after.driver.turn();
+    after.driver.iterate();
     expect(after.machine.commands).toEqual(["a", "b", "c", "d", "e"]);
   });
 
   it("are taken on request, unless nothing was applied since the last one", () => {
     const peer = applying(["a"], 0);
-    expect(peer.driver.wantSnapshot()).toBe(true);
-    while (peer.driver.isBusy || peer.driver.raft.snapshot === undefined) peer.driver.turn();
+    expect(peer.driver.requestSnapshot()).toBe(true);
+    while (peer.driver.isBusy || peer.driver.raft.snapshot === undefined) peer.driver.iterate();
     expect(peer.driver.raft.snapshot).toMatchObject({ index: 3, chunks: 1 });
-    expect(peer.driver.wantSnapshot()).toBe(false);
+    expect(peer.driver.requestSnapshot()).toBe(false);
   });
 
   it("are not taken twice of the same entry if one is requested while it is being taken", () => {
     const peer = applying(["a", "b"], 0);
-    peer.driver.wantSnapshot();
-    peer.driver.turn();
+    peer.driver.requestSnapshot();
+    peer.driver.iterate();
     expect(peer.driver.raft.snapshot).toBeUndefined();
-    expect(peer.driver.wantSnapshot()).toBe(true);
-    for (let turn = 0; turn < 5; turn++) peer.driver.turn();
+    expect(peer.driver.requestSnapshot()).toBe(true);
+    for (let turn = 0; turn < 5; turn++) peer.driver.iterate();
     expect(peer.journal.filter((step) => step.includes("snapshot"))).toEqual(["took a snapshot of 4"]);
   });
 
@@ -416,14 +416,14 @@ describe("snapshots", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.elect();
     peer.driver.request(CLIENT, propose(1, "x".repeat(300_000)));
-    peer.driver.turn();
+    peer.driver.iterate();
     peer.acknowledge("b");
-    peer.driver.turn();
+    peer.driver.iterate();
     const { lastApplied, raft } = peer.driver;
     const { currentTerm: term, log } = raft;
-    expect(peer.driver.wantSnapshot()).toBe(true);
+    expect(peer.driver.requestSnapshot()).toBe(true);
     // The snapshot starts, and the first of its three chunks is staged.
-    for (let turn = 0; turn < 2; turn++) peer.driver.turn();
+    for (let turn = 0; turn < 2; turn++) peer.driver.iterate();
     expect(peer.saves.at(-1)?.chunks).toHaveLength(1);
     const info = {
       ...{ index: 9, term, time: 1, version: 0, chunks: 3, bytes: 300 },
@@ -431,12 +431,12 @@ describe("snapshots", () => {
     };
     const chunk = { lastIncludedIndex: 9, lastIncludedTerm: term, chunk: 0, info, data: new Uint8Array(100) };
     peer.deliver("b", { type: "InstallSnapshot", term: term + 1, round: 1, ...chunk });
-    for (let turn = 0; turn < 9; turn++) peer.driver.turn();
+    for (let turn = 0; turn < 9; turn++) peer.driver.iterate();
     expect(peer.driver.raft.snapshot).toBeUndefined();
     const heartbeat = { leaderCommit: lastApplied, round: 1, isQuiet: false, batches: [] };
     const before = { prevLogIndex: log.lastIndex, prevLogTerm: term };
     peer.deliver("c", { type: "AppendEntries", term: term + 2, ...before, ...heartbeat });
-    for (let turn = 0; turn < 9; turn++) peer.driver.turn();
+    for (let turn = 0; turn < 9; turn++) peer.driver.iterate();
     expect(peer.driver.raft.snapshot?.index).toBe(lastApplied);
   });
 
@@ -451,7 +451,7 @@ describe("snapshots", () => {
     const peer = setUp(["a", "b", "c"]);
     peer.elect();
     peer.driver.request(CLIENT, propose(1, "lost"));
-    peer.driver.turn();
+    peer.driver.iterate();
     peer.replies.length = 0;
     const data = Buffer.concat([...joinContent(new Sessions().freeze(), [new TextEncoder().encode('["x","y"]')])]);
     const info = {
@@ -460,7 +460,7 @@ describe("snapshots", () => {
     };
     const last = { lastIncludedIndex: 9, lastIncludedTerm: 4 };
     peer.deliver("b", { type: "InstallSnapshot", term: 5, round: 1, ...last, chunk: 0, info, data });
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(peer.machine.commands).toEqual(["x", "y"]);
     expect(peer.journal).toContain("installed a snapshot of 9");
     expect(peer.replies).toContainEqual(
@@ -472,11 +472,11 @@ describe("snapshots", () => {
     const disk = new MemoryDisk();
     const peer = setUp(["a"], disk, 0);
     Object.assign(peer.machine, { version: 2 });
-    peer.driver.turn();
+    peer.driver.iterate();
     peer.driver.request(CLIENT, propose(1, "x"));
-    peer.driver.turn();
-    peer.driver.wantSnapshot();
-    while (peer.driver.isBusy || peer.driver.raft.snapshot === undefined) peer.driver.turn();
+    peer.driver.iterate();
+    peer.driver.requestSnapshot();
+    while (peer.driver.isBusy || peer.driver.raft.snapshot === undefined) peer.driver.iterate();
     expect(() => setUp(["a"], disk)).toThrow(expect.objectContaining({ code: "ERR_MACHINE_MODULE" }));
   });
 });
@@ -484,21 +484,21 @@ describe("snapshots", () => {
 describe("a cluster of one", () => {
   it("elects itself at once, and applies commands as soon as they are written", () => {
     const peer = setUp(["a"]);
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(peer.driver.raft.role).toBe("leader");
     peer.driver.request(CLIENT, propose(1, "x"));
-    peer.driver.turn();
+    peer.driver.iterate();
     expect(peer.machine.commands).toEqual(["x"]);
   });
 
   it("applies its log again after a restart", () => {
     const disk = new MemoryDisk();
     const before = setUp(["a"], disk);
-    before.driver.turn();
+    before.driver.iterate();
     before.driver.request(CLIENT, propose(1, "x", "y"));
-    before.driver.turn();
+    before.driver.iterate();
     const after = setUp(["a"], disk);
-    after.driver.turn();
+    after.driver.iterate();
     expect(after.machine.commands).toEqual(["x", "y"]);
   });
 
@@ -507,11 +507,11 @@ describe("a cluster of one", () => {
     const before = setUp(["a"], disk);
     for (let id = 1; id <= 2_000; id++) {
       before.driver.request(CLIENT, propose(id, "x"));
-      before.driver.turn();
+      before.driver.iterate();
     }
     const { driver, machine, reads, time } = setUp(["a"], disk);
     takesLong(machine, time);
-    for (let turns = 1; turns <= 10; turns++) driver.turn();
+    for (let turns = 1; turns <= 10; turns++) driver.iterate();
     // The log is read twice: before this peer led, only one entry of the first read was committed.
     expect(reads.reduce((sum, bytes) => sum + bytes, 0)).toBeLessThan(140_000);
     expect(machine.commands.length).toBeGreaterThan(5);
@@ -520,27 +520,27 @@ describe("a cluster of one", () => {
   it("applies fewer commands per iteration when they take long, since other peers wait for it", () => {
     const disk = new MemoryDisk();
     const before = setUp(["a"], disk);
-    before.driver.turn();
+    before.driver.iterate();
     before.driver.request(CLIENT, propose(1, ...Array.from({ length: 500 }, () => "x")));
-    before.driver.turn();
+    before.driver.iterate();
     const { driver, machine, time } = setUp(["a"], disk);
     takesLong(machine, time);
-    for (let turns = 1; turns <= 10; turns++) driver.turn();
+    for (let turns = 1; turns <= 10; turns++) driver.iterate();
     const { length } = machine.commands;
-    driver.turn();
+    driver.iterate();
     expect(machine.commands).toHaveLength(length + 1);
   });
 
   it("does not read a batch again in each iteration that applies a part of it", () => {
     const disk = new MemoryDisk();
     const before = setUp(["a"], disk);
-    before.driver.turn();
+    before.driver.iterate();
     const commands = Array.from({ length: 2_000 }, (_, index) => `command ${index} ${".".repeat(100)}`);
     before.driver.request(CLIENT, propose(1, ...commands));
-    before.driver.turn();
+    before.driver.iterate();
     const { driver, machine, reads, time } = setUp(["a"], disk);
     takesLong(machine, time);
-    for (let turns = 0; turns < commands.length; turns++) driver.turn();
+    for (let turns = 0; turns < commands.length; turns++) driver.iterate();
     expect(machine.commands).toEqual(commands);
     expect(reads.length).toBeLessThan(3);
   });

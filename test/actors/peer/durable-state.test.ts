@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { DurableState } from "../../../src/actors/peer/durable-state.ts";
-import { decodeResults, pack, packBriefly } from "../../../src/machine/codec.ts";
+import { decodeResults, pack, packTransient } from "../../../src/machine/codec.ts";
 import { joinRows } from "../../../src/machine/rows.ts";
 import { Sessions } from "../../../src/machine/sessions.ts";
 import { joinContent } from "../../../src/machine/snapshot-content.ts";
@@ -45,7 +45,7 @@ function setUp(disk = new MemoryDisk(), machine: WordCount = new WordCount(), sn
   let id = 0;
   /** Runs iterations until there is nothing left to do at this time. */
   const settle = () => {
-    do peer.driver.turn();
+    do peer.driver.iterate();
     while (peer.driver.isBusy);
   };
   settle();
@@ -169,7 +169,7 @@ describe("the state of a durable machine", () => {
     const next = setUp(disk);
     next.replies.length = 0;
     next.driver.request(CLIENT, query(1, ["a"], { consistency: "local" }));
-    expect(() => next.driver.turn()).toThrow(corrupt);
+    expect(() => next.driver.iterate()).toThrow(corrupt);
     const last = setUp(disk);
     last.replies.length = 0;
     expect(() => last.commit("a")).toThrow(corrupt);
@@ -200,7 +200,7 @@ describe("the state of a durable machine", () => {
         info: chunk === 0 ? snapshot : undefined,
         data,
       });
-      follower.driver.turn();
+      follower.driver.iterate();
     }
     expect(follower.driver.lastApplied).toBe(snapshot.index);
     expect(machine.openedAt).toEqual([0, snapshot.index]);
@@ -213,7 +213,7 @@ describe("the state of a durable machine", () => {
     const leader = setUp();
     const batches = leader.store.read(2, 1);
     leader.commit("a", "b");
-    leader.driver.wantSnapshot();
+    leader.driver.requestSnapshot();
     while (leader.driver.raft.snapshot === undefined) leader.settle();
     const info = leader.driver.raft.snapshot;
     const follower = onePeer(new WordCount(), ["a", "b"]);
@@ -227,7 +227,7 @@ describe("the state of a durable machine", () => {
       isQuiet: false,
       batches,
     });
-    follower.driver.turn();
+    follower.driver.iterate();
     expect(follower.driver.lastApplied).toBe(2);
     const [data = new Uint8Array()] = leader.store.readSnapshot();
     follower.deliver("b", {
@@ -239,10 +239,10 @@ describe("the state of a durable machine", () => {
       info,
       data,
     });
-    follower.driver.turn();
+    follower.driver.iterate();
     expect(follower.driver.lastApplied).toBe(info.index);
     follower.time.now += 120;
-    do follower.driver.turn();
+    do follower.driver.iterate();
     while (follower.driver.isBusy);
     expect(follower.driver.wakeAt).toBeGreaterThan(follower.time.now);
   });
@@ -250,9 +250,9 @@ describe("the state of a durable machine", () => {
   it("is built while the chunks of a snapshot arrive, so that no iteration writes all of it", () => {
     const words = 6_000;
     function* rows() {
-      yield packBriefly("flotilla/durable-state/1");
-      for (let at = 0; at < words; at++) yield packBriefly([`word ${at}`, pack("x".repeat(1_000))]);
-      yield packBriefly(words);
+      yield packTransient("flotilla/durable-state/1");
+      for (let at = 0; at < words; at++) yield packTransient([`word ${at}`, pack("x".repeat(1_000))]);
+      yield packTransient(words);
     }
     const data = Buffer.concat([...joinContent(new Sessions().freeze(), joinRows(rows()))]);
     const size = 128 << 10;
@@ -266,7 +266,7 @@ describe("the state of a durable machine", () => {
       const info = { ...infoOf(40, data), chunks };
       const part = data.subarray(chunk * size, (chunk + 1) * size);
       follower.deliver("b", { ...installation(info, part), chunk, ...(chunk > 0 && { info: undefined }) });
-      follower.driver.turn();
+      follower.driver.iterate();
       commits.push(count);
     }
     expect(follower.driver.lastApplied).toBe(40);
@@ -282,7 +282,7 @@ describe("the state of a durable machine", () => {
     const data = new Uint8Array([0x53, 0x66, 0x6c, 0x74, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0x2a]);
     const info = infoOf(40, data);
     follower.deliver("b", installation(info, data));
-    expect(() => follower.driver.turn()).toThrow("it is not that of a durable state machine");
+    expect(() => follower.driver.iterate()).toThrow("it is not that of a durable state machine");
     expect(() => onePeer(new WordCount(), ["a", "b"], disk)).toThrow("cannot be restored from the snapshot of 40");
   });
 

@@ -75,7 +75,7 @@ function setUp(machine = new Text()) {
   const receive = (from: string, chunk: InstallSnapshot | undefined) => {
     if (chunk === undefined) throw new Error("no such chunk");
     peer.deliver(from, chunk);
-    peer.driver.turn();
+    peer.driver.iterate();
   };
   return { peer, machine, receive };
 }
@@ -140,7 +140,7 @@ describe("a snapshot that arrives from the leader", () => {
     const leading = { term: 5, prevLogIndex: 1, prevLogTerm: 0, leaderCommit: 9, round: 1, isQuiet: false };
     expect(machine.begun?.deref()).toBeDefined();
     peer.deliver("b", { type: "AppendEntries", ...leading, batches });
-    while (peer.driver.lastApplied < 9) peer.driver.turn();
+    while (peer.driver.lastApplied < 9) peer.driver.iterate();
     setFlagsFromString("--expose-gc");
     // What deref() returned stays alive until this turn of the event loop ends.
     await sleep(0);
@@ -153,11 +153,11 @@ describe("a snapshot that arrives from the leader", () => {
 it("a peer does not restore its machine from the snapshots it takes itself", () => {
   const machine = new Text();
   const { driver } = onePeer(machine, ["a"]);
-  driver.turn();
+  driver.iterate();
   driver.request(CLIENT, propose(1, "x"));
-  driver.turn();
-  driver.wantSnapshot();
-  while (driver.isBusy || driver.raft.snapshot === undefined) driver.turn();
+  driver.iterate();
+  driver.requestSnapshot();
+  while (driver.isBusy || driver.raft.snapshot === undefined) driver.iterate();
   expect(machine.steps).toEqual([]);
 });
 

@@ -21,7 +21,7 @@ function machineOf(mib: number): StateMachine<string> {
 
 function setUp(machine: StateMachine<string> | DurableStateMachine, { snapshotEvery = 10_000, peers = ["a"] } = {}) {
   const peer = onePeer(machine, peers, new MemoryDisk(), snapshotEvery, 8 * MIB);
-  peer.driver.turn();
+  peer.driver.iterate();
   let id = 0;
   return {
     ...peer,
@@ -31,7 +31,7 @@ function setUp(machine: StateMachine<string> | DurableStateMachine, { snapshotEv
       let largest = 0;
       for (let count = 0; count < mib; count++) {
         peer.driver.request(CLIENT, propose(++id, PUT));
-        peer.driver.turn();
+        peer.driver.iterate();
         afterEach();
         largest = Math.max(largest, peer.driver.raft.log.bytes / MIB);
         peer.saves.length = 0;
@@ -57,8 +57,8 @@ describe("a log of few large entries", () => {
 
   it("may grow to four times the size of the snapshot", () => {
     const peer = setUp(machineOf(24));
-    peer.driver.wantSnapshot();
-    while (peer.snapshots() === 0) peer.driver.turn();
+    peer.driver.requestSnapshot();
+    while (peer.snapshots() === 0) peer.driver.iterate();
     const attempts = () => new Set(peer.calls.filter((call) => call.startsWith("snapshot"))).size;
     peer.write(90);
     expect(attempts()).toBe(1);
@@ -91,17 +91,17 @@ describe("a log of few large entries", () => {
     const { raft } = peer.driver;
     const acknowledge = () => {
       peer.acknowledge("b");
-      peer.driver.turn();
+      peer.driver.iterate();
       peer.packets.length = 0;
     };
-    peer.driver.wantSnapshot();
+    peer.driver.requestSnapshot();
     peer.time.now += 200;
     peer.write(1, acknowledge);
     peer.time.now += 200;
     peer.write(70, acknowledge);
     const refusal = { success: false, prevLogIndex: 1, matchIndex: 0, conflictIndex: 1, conflictTerm: -1 };
     peer.deliver("c", { type: "AppendEntriesReply", term: raft.currentTerm, round: 0, ...refusal });
-    peer.driver.turn();
+    peer.driver.iterate();
 
     const largest = peer.write(200, acknowledge);
     expect(largest).toBeGreaterThan(190);

@@ -1,12 +1,12 @@
 import { MessageChannel } from "node:worker_threads";
 import { expect, it, onTestFinished } from "vitest";
-import { Mailbox, messagesOf } from "../../../src/actors/transport/inbox.ts";
+import { Inbox, messagesOf } from "../../../src/actors/transport/inbox.ts";
 
 /** An inbox of two ports that logs what it delivers, and their other ends. */
 function setUp() {
   const [first, second] = [new MessageChannel(), new MessageChannel()];
   const log: unknown[] = [];
-  const inbox = new Mailbox([
+  const inbox = new Inbox([
     { next: messagesOf(first.port1), receive: (message) => log.push(message) },
     { next: messagesOf(second.port1), receive: (message) => log.push(message) },
   ]);
@@ -32,7 +32,7 @@ it("stops at the byte limit, and continues with the next drain", () => {
   onTestFinished(() => port1.close());
   const log: unknown[] = [];
   const weigh = (message: unknown) => (message as number) << 20;
-  const inbox = new Mailbox([{ next: messagesOf(port1), receive: (message) => log.push(message), weigh }]);
+  const inbox = new Inbox([{ next: messagesOf(port1), receive: (message) => log.push(message), weigh }]);
   for (const mebibytes of [1, 3, 5, 20, 1]) port2.postMessage(mebibytes);
   expect([inbox.drain(), ...log]).toEqual([false, 1, 3, 5]);
   expect([inbox.drain(), ...log]).toEqual([false, 1, 3, 5, 20]);

@@ -1,7 +1,7 @@
 import { MessageChannel } from "node:worker_threads";
 import { expect, it, onTestFinished } from "vitest";
 import { FaultTable } from "../../../src/actors/transport/faults.ts";
-import { deliverySources, Mailbox, messagesOf } from "../../../src/actors/transport/inbox.ts";
+import { deliverySources, Inbox, messagesOf } from "../../../src/actors/transport/inbox.ts";
 import { createLinks, LinkTable } from "../../../src/actors/transport/link-memory.ts";
 import { Network } from "../../../src/actors/transport/network.ts";
 import { ThreadLinks } from "../../../src/actors/transport/outbox.ts";
@@ -31,7 +31,7 @@ function setUp() {
     const endpoint = { memory, peers: PEERS, id, incarnation, port };
     const links = new ThreadLinks({ ...endpoint, wakeups, now: () => clock.now });
     const deliveries: Delivery[] = [];
-    const inbox = new Mailbox(deliverySources(endpoint, (delivery) => deliveries.push(delivery)));
+    const inbox = new Inbox(deliverySources(endpoint, (delivery) => deliveries.push(delivery)));
     return {
       supervisor,
       send: (bundles: readonly Bundle[]) => links.send(bundles),
@@ -45,7 +45,7 @@ function setUp() {
   };
   const change = (edit: (faults: FaultTable) => void) => {
     edit(faults);
-    network.switchLinks();
+    network.updateLinks();
   };
   return { network, clock, change, wakeups, start, a: start("a", 1), b: start("b", 1) };
 }

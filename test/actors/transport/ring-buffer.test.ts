@@ -1,10 +1,10 @@
 import { Worker } from "node:worker_threads";
 import { expect, it, onTestFinished } from "vitest";
-import { queueBytes, RingReader, RingWriter } from "../../../src/actors/transport/ring-buffer.ts";
+import { RingReader, RingWriter, ringBufferBytes } from "../../../src/actors/transport/ring-buffer.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 
 function ends(ringBytes: number) {
-  const memory = new SharedArrayBuffer(8 + queueBytes(ringBytes));
+  const memory = new SharedArrayBuffer(8 + ringBufferBytes(ringBytes));
   const [sent, received] = [new Uint8Array(4), new Uint8Array(4)];
   const writer = () => new RingWriter(memory, 8, ringBytes, sent);
   const reader = () => new RingReader(memory, 8, ringBytes, received);
@@ -65,7 +65,7 @@ it("continues after its writer or its reader was replaced", () => {
 
 it("delivers every message intact from one thread to another", async () => {
   const ringBytes = 1 << 12;
-  const memory = new SharedArrayBuffer(queueBytes(ringBytes));
+  const memory = new SharedArrayBuffer(ringBufferBytes(ringBytes));
   const module = new URL("../../../src/actors/transport/ring-buffer.ts", import.meta.url).href;
   const program = `
     const { workerData: memory } = require("node:worker_threads");

@@ -4,7 +4,7 @@ import type { Role } from "../../../src/raft/state.ts";
 import { CRASH_POINTS, type CrashPoint, rolesAt } from "../../../src/testing/simulator/crash-points.ts";
 import { Draw } from "../../../src/testing/simulator/draw.ts";
 import { drawPlan } from "../../../src/testing/simulator/plan.ts";
-import { Ambush } from "../../../src/testing/simulator/rare-crashes.ts";
+import { RareCrashes } from "../../../src/testing/simulator/rare-crashes.ts";
 import { runPlan } from "../../../src/testing/simulator/run.ts";
 
 const MAP = { createMachine: () => new KeyValueMap(), workload: undefined };
@@ -12,10 +12,10 @@ const MAP = { createMachine: () => new KeyValueMap(), workload: undefined };
 const MAX_SEEDS = 300;
 
 /** Records which peers reach which crash points, and crashes none of them. */
-class Lookout extends Ambush {
+class Lookout extends RareCrashes {
   readonly seen = new Set<string>();
 
-  override get isLaid(): boolean {
+  override get isActive(): boolean {
     return true;
   }
 
@@ -34,7 +34,7 @@ it("peers reach each crash point in exactly the roles that rolesAt names", { tim
     const plan = drawPlan(seed, { forMs: 10_000 });
     // Only plans with that fault bring peers to the rarer places.
     if (!plan.faults.some(({ kind }) => kind === "ambush")) continue;
-    await runPlan(plan, MAP, { ambush: lookout });
+    await runPlan(plan, MAP, { rareCrashes: lookout });
   }
   expect([...lookout.seen].sort()).toEqual(places);
 });

@@ -180,7 +180,7 @@ class Stage {
         else process.arm({ point: pointNamed(statement.point), role: undefined, skip: 0 } satisfies ArmedCrash);
         break;
       case "snapshot":
-        process.driver.wantSnapshot();
+        process.driver.requestSnapshot();
         this.#turn(player);
         this.#turn(player);
         break;

@@ -1,6 +1,6 @@
 import { performance } from "node:perf_hooks";
 import type { Port } from "../../../actors/threads/task.ts";
-import { Mailbox, messagesOf } from "../../../actors/transport/inbox.ts";
+import { Inbox, messagesOf } from "../../../actors/transport/inbox.ts";
 import { sleep, wake, wakeupCount } from "../../../actors/transport/wakeup.ts";
 import { Latencies } from "../latencies.ts";
 
@@ -64,7 +64,7 @@ function receiveByWakeup(
 ): void {
   const words = new Int32Array(wakeups);
   const own = role === "ping" ? 0 : 1;
-  const mailbox = new Mailbox([{ next: messagesOf(port), receive }]);
+  const mailbox = new Inbox([{ next: messagesOf(port), receive }]);
   while (!isOver()) {
     const seen = wakeupCount(words, own);
     mailbox.drain();

@@ -1,4 +1,4 @@
-import { Mailbox, messagesOf } from "../../../actors/transport/inbox.ts";
+import { Inbox, messagesOf } from "../../../actors/transport/inbox.ts";
 import { sleep, wake, wakeupCount } from "../../../actors/transport/wakeup.ts";
 import { type Batch, parseBatches, stampBatch } from "../../../raft/entry.ts";
 import { noGate } from "../../../storage/gate.ts";
@@ -86,7 +86,7 @@ function lead({ position, peers, router, client, wakeups }: PeerTask, records: R
       },
     });
   }
-  const mailbox = new Mailbox(slots);
+  const mailbox = new Inbox(slots);
   reply("ready");
   while (!isOver(words)) {
     const seen = wakeupCount(words, position);
@@ -116,7 +116,7 @@ function follow({ position, router, wakeups }: PeerTask, records: Records): void
     lastIndex = message.lastIndex;
     unwritten.push(...parseBatches(message.batches));
   };
-  const mailbox = new Mailbox([{ next: messagesOf(router), receive }]);
+  const mailbox = new Inbox([{ next: messagesOf(router), receive }]);
   while (!isOver(words)) {
     const seen = wakeupCount(words, position);
     mailbox.drain();

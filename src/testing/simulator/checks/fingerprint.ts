@@ -1,5 +1,5 @@
 import { crc32 } from "node:zlib";
-import { packBriefly } from "../../../machine/codec.ts";
+import { packTransient } from "../../../machine/codec.ts";
 
 /** The longest string that is hashed in JavaScript. For longer ones, a native call is faster. */
 const MAX_TEXT_LENGTH = 128;
@@ -35,7 +35,7 @@ function add(hash: number, value: unknown): number {
       if (Array.isArray(value)) return addItems(mix(hash, 7), value);
       if (isPlain(Object.getPrototypeOf(value))) return addFields(mix(hash, 8), value);
   }
-  return mix(mix(hash, 9), crc32(packBriefly(value)));
+  return mix(mix(hash, 9), crc32(packTransient(value)));
 }
 
 function isPlain(prototype: unknown): boolean {

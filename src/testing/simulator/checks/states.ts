@@ -1,8 +1,8 @@
 import { inspect, types } from "node:util";
 import { crc32 } from "node:zlib";
-import { decodeWithin, packBriefly } from "../../../machine/codec.ts";
+import { decodeWithin, packTransient } from "../../../machine/codec.ts";
 import { isDurable } from "../../../machine/load.ts";
-import { type EncodedMachine, restoresGradually, takesEncoded } from "../../../machine/offers.ts";
+import { acceptsEncoded, type EncodedMachine, restoresGradually } from "../../../machine/offers.ts";
 import type {
   AnyStateMachine,
   ApplyContext,
@@ -209,7 +209,7 @@ class WatchedInMemory extends Watched implements StateMachine {
   constructor(inner: StateMachine, who: string, states: States, decodes: boolean) {
     super(who, states);
     this.#inner = inner;
-    this.#encoded = !decodes && takesEncoded(inner) ? inner : undefined;
+    this.#encoded = !decodes && acceptsEncoded(inner) ? inner : undefined;
     if (restoresGradually(inner)) this.beginRestore = () => inner.beginRestore();
   }
 
@@ -279,7 +279,7 @@ class WatchedDurable extends Watched implements DurableStateMachine {
 
   hash(): number {
     let hash = 0;
-    for (const entry of this.#state?.entries() ?? []) hash = crc32(packBriefly(entry), hash);
+    for (const entry of this.#state?.entries() ?? []) hash = crc32(packTransient(entry), hash);
     return hash;
   }
 }
