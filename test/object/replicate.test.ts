@@ -215,7 +215,7 @@ test("a second replicate of a directory replaces an object that was given by its
   await expect(replicate(Stock, options)).rejects.toMatchObject({ code: "ERR_DIRECTORY_IN_USE" });
 });
 
-it.each([null, 5])("refuses %s in the place of the options", async (options) => {
+test.each([null, 5])("refuses %s in the place of the options", async (options) => {
   const started = replicate(class {}, options as never);
   await expect(started).rejects.toMatchObject({ code: "ERR_INVALID_OPTION" });
 });

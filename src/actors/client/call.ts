@@ -25,7 +25,7 @@ export interface CallOptions {
   readonly route: Route;
   /** Milliseconds from {@link Call.startedAt} to the deadline. */
   readonly timeoutMs: number;
-  /** Milliseconds without a reply after which the call is first resent. Undefined: it is not resent on a timer. */
+  /** Milliseconds after which the call is resent if a fault has dropped it or its reply. Undefined: never. */
   readonly retryMs: number | undefined;
   readonly signal: AbortSignal | undefined;
 }
@@ -92,8 +92,6 @@ export class Call {
   indeterminate = 0;
   /** When it is resent, unless it is answered first. */
   resendAt: number | undefined = undefined;
-  /** The number of attempts that have timed out. */
-  timeouts = 0;
   /** The number of peers that died while they had it. */
   deaths = 0;
   /** Why the latest attempt was refused, while the call backs off. */

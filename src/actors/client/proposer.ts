@@ -17,8 +17,6 @@ import type { Trouble } from "./troubles.ts";
 
 /** A query fails after this many peers have died while they had it, since it may be the cause. */
 const MAX_DEATHS = { plain: 3, inSession: 9 } as const;
-/** The wait for a reply doubles with each timeout, up to this many times `retryMs`. */
-const MAX_RETRY_FACTOR = 8;
 /** The pause before a session's commands are resent after a refusal, in milliseconds. It doubles with each round. */
 const BACKOFF_MS = { first: 5, longest: 250 } as const;
 /** The refusals of a session's command that another attempt would meet again. */
@@ -47,10 +45,11 @@ export interface ProposerEvents {
  *     a call is resent when              plain command   query   a session's query   a session's command
  *     the peer is not the leader               yes        yes           yes                  yes
  *     the peer dies, or another leads                     yes           yes                  yes
- *     no reply comes within `retryMs`                                   yes                  yes
+ *     a fault drops it or its reply                                     yes                  yes
  *     it is refused for a transient cause                                                    yes
  *
- * So a plain command is never applied twice. The first result counts, whichever attempt it answers. A session's commands
+ * A channel is reliable, so a call is never resent merely because its peer is slow: that would add to the peer's load.
+ * A plain command is never applied twice. The first result counts, whichever attempt it answers. A session's commands
  * are resent together and in order (go-back-N), since the cluster refuses one whose predecessor is missing.
  */
 export class Proposer implements ChannelOwner {
@@ -105,7 +104,7 @@ export class Proposer implements ChannelOwner {
 
   /** Admits a call and sends it. */
   submit(call: Call): void {
-    if (this.admit(call)) this.send(call, call.startedAt);
+    if (this.admit(call)) this.send(call);
   }
 
   /** Starts the deadline of a call, and holds it until {@link send}. @returns false if it was rejected instead. */
@@ -124,9 +123,9 @@ export class Proposer implements ChannelOwner {
   }
 
   /** Makes an attempt. Without a suitable peer, the call waits for {@link reroute}. */
-  send(call: Call, now = this.scheduler.now()): void {
+  send(call: Call): void {
     if (this.#ended !== undefined) return;
-    const { route, retryMs } = call.options;
+    const { route } = call.options;
     const channel = this.#channelFor(call);
     call.channel?.withdraw(call);
     call.refusal = call.resendAt = undefined;
@@ -136,20 +135,24 @@ export class Proposer implements ChannelOwner {
       return;
     }
     call.state = "sent";
-    if (retryMs !== undefined) this.#resendAt(call, now + retryMs * Math.min(MAX_RETRY_FACTOR, 2 ** call.timeouts));
     const delayMs = this.#network.delay(route.client, channel.peer);
     if (delayMs === 0) this.#enqueue(call, channel);
-    else if (delayMs === undefined) call.indeterminate++;
-    else this.#enqueueLater(call, channel, delayMs);
+    else if (delayMs !== undefined) this.#enqueueLater(call, channel, delayMs);
+    else {
+      // The client could not know that the request, and not the reply, was lost.
+      call.indeterminate++;
+      this.#lost(call);
+    }
   }
 
-  /** Sends the calls that wait for a suitable peer. With a new leader, it also moves idempotent calls there. */
-  reroute(leader?: Leader<Channel>): void {
-    if (leader !== undefined) this.#events.onLeader?.(leader.peer, leader.term);
+  /** Sends the calls that wait for a suitable peer, and moves idempotent ones to the leader: their peer may hang. */
+  reroute(): void {
+    const leader = this.#leaders.current;
     for (const call of this.pending.all()) {
-      // The former leader may hang.
-      const isStale = leader !== undefined && call.state === "sent" && call.channel !== leader.channel;
-      if (call.state === "unrouted" || (isStale && mayMove(call) && this.#reaches(call, leader.peer))) this.send(call);
+      const isElsewhere = leader !== undefined && call.state === "sent" && call.channel !== leader.channel;
+      if (call.state === "unrouted" || (isElsewhere && mayMove(call) && this.#reaches(call, leader.peer))) {
+        this.send(call);
+      }
     }
   }
 
@@ -173,7 +176,7 @@ export class Proposer implements ChannelOwner {
     if (this.#ended !== undefined) return;
     if (report.kind === "applied") this.#events.onApplied?.(channel.peer, report.incarnation, report.entries);
     else if (report.kind === "trace") this.#events.onTrace?.(channel.peer, report.incarnation, report.steps);
-    else this.reroute(this.#leaders.onView(channel, report.term, report.leader));
+    else this.#follow(this.#leaders.onView(channel, report.term, report.leader));
   }
 
   onFirstAnswer(index: number): void {
@@ -188,8 +191,8 @@ export class Proposer implements ChannelOwner {
     else if (takeReply(channel, call, id) || call.isCommand) {
       const delayMs = this.#network.delay(call.options.route.client, channel.peer);
       if (delayMs === 0) this.#complete(call, applied, index, term);
-      else if (delayMs !== undefined)
-        this.scheduler.after(delayMs, this.#complete.bind(this, call, applied, index, term));
+      else if (delayMs === undefined) this.#lost(call);
+      else this.scheduler.after(delayMs, this.#complete.bind(this, call, applied, index, term));
     }
   }
 
@@ -202,6 +205,7 @@ export class Proposer implements ChannelOwner {
     const delayMs = this.#network.delay(call.options.route.client, channel.peer);
     if (delayMs === 0) receive();
     else if (delayMs !== undefined) this.scheduler.after(delayMs, receive);
+    else if (isLatest) this.#lost(call);
   }
 
   onClosed(channel: Channel): void {
@@ -218,7 +222,7 @@ export class Proposer implements ChannelOwner {
       else if (call.isCommand || ++call.deaths >= maxDeaths) this.fail(call, abandoned(call, cause));
       else call.state = "unrouted";
     }
-    this.reroute(leader);
+    this.#follow(leader);
   }
 
   // The closures of rare cases have methods of their own: V8 allocates a closure's context even if it is not created.
@@ -247,6 +251,12 @@ export class Proposer implements ChannelOwner {
     const { peer, inFlightBytes } = channel;
     if (inFlightBytes === 0 || inFlightBytes + call.bytes <= this.#maxPendingBytes) channel.add(call);
     else this.#refused(call, callError("ERR_OVERLOADED", `${peer} has not answered ${inFlightBytes} bytes of calls`));
+  }
+
+  /** @param leader undefined unless it is new. */
+  #follow(leader: Leader<Channel> | undefined): void {
+    if (leader !== undefined) this.#events.onLeader?.(leader.peer, leader.term);
+    this.reroute();
   }
 
   #channelFor(call: Call): Channel | undefined {
@@ -280,6 +290,12 @@ export class Proposer implements ChannelOwner {
     }
   }
 
+  /** An injected fault has dropped a call or its reply. The client notices that as a real one would, by a timeout. */
+  #lost(call: Call): void {
+    const { retryMs } = call.options;
+    if (retryMs !== undefined) this.#resendAt(call, this.scheduler.now() + retryMs);
+  }
+
   #resendAt(call: Call, at: number): void {
     call.resendAt = at;
     this.#alarm.set(at);
@@ -293,13 +309,12 @@ export class Proposer implements ChannelOwner {
       const { pipeline, kind } = call.options;
       if (call.deadline <= now) this.#abandon(call, timedOut(call, this.trouble(kind)));
       if (call.state !== "sent" || call.resendAt === undefined || call.resendAt > now) continue;
-      if (call.refusal === undefined) call.timeouts++;
-      else if (pipeline !== undefined && !due.has(pipeline)) pipeline.refusals++;
+      if (call.refusal !== undefined && pipeline !== undefined && !due.has(pipeline)) pipeline.refusals++;
       due.add(pipeline ?? call);
     }
     let next = Number.POSITIVE_INFINITY;
     for (const call of calls) {
-      if (call.state === "sent" && due.has(call.options.pipeline ?? call)) this.send(call, now);
+      if (call.state === "sent" && due.has(call.options.pipeline ?? call)) this.send(call);
       next = Math.min(next, call.deadline, (call.state === "sent" && call.resendAt) || next);
     }
     return next;

@@ -21,7 +21,7 @@ export interface SessionOptions {
 export interface SessionHost {
   readonly proposer: Proposer;
   readonly maxCommandBytes: number;
-  /** Milliseconds without a reply after which a session's call is first resent. */
+  /** Milliseconds after which a session's call is resent if a fault has dropped it or its reply. */
   readonly retryMs: number;
   /** Those of a host's replica. Undefined under a supervisor, whose log never loses a committed entry. */
   readonly restarts: Restarts | undefined;

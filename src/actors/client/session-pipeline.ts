@@ -59,7 +59,7 @@ export class SessionPipeline implements Pipeline {
     this.#touch();
     const current = this.#current;
     if (current !== undefined && this.#held.size === 0 && hasCapacity(current)) {
-      this.#release(current, call, call.startedAt);
+      this.#release(current, call);
     } else {
       call.sequence = this.#held.add(call);
       this.#advance();
@@ -110,7 +110,7 @@ export class SessionPipeline implements Pipeline {
   }
 
   /** Gives a command the next sequence number, and sends it. */
-  #release(current: Registration, call: Call, now?: number): void {
+  #release(current: Registration, call: Call): void {
     const { id: session, owner, window } = current;
     const { proposer } = this.#host;
     const sequence = current.nextSequence++;
@@ -120,7 +120,7 @@ export class SessionPipeline implements Pipeline {
     call.sequence = sequence;
     window.push(call);
     current.windowBytes += call.bytes;
-    proposer.send(call, now);
+    proposer.send(call);
   }
 
   /** Notes a use of the session. Drops it if it was idle for so long that the cluster may have done so. */

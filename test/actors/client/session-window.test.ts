@@ -25,10 +25,11 @@ interface Attempt {
 }
 
 /** A session in virtual time, and a leader with a real table of sessions. Its `handle` decides the fate of attempts. */
-function setUp({ maxPendingBytes = 1 << 30, expireMs = 3_600_000, isHost = false } = {}) {
+function setUp({ maxPendingBytes = 1 << 30, expireMs = 3_600_000, isHost = false, seed = 1 } = {}) {
   const queue = new EventQueue(seededRandom(1));
   const restarts = new Restarts();
-  const network = new ClientNetwork(new FaultTable(["p1"]), () => 0);
+  const faults = new FaultTable(["p1"]);
+  const network = new ClientNetwork(faults, seededRandom(seed));
   const leader = {
     table: new Sessions(),
     index: 0,
@@ -45,7 +46,10 @@ function setUp({ maxPendingBytes = 1 << 30, expireMs = 3_600_000, isHost = false
   const events = { onFirstAnswer: (index: number) => restarts.add(index) };
   const proposer = new Proposer(maxPendingBytes, network, events, scheduler);
   const limits = { maxCommandBytes: 2 << 20, retryMs: 100 };
-  const session = new Calls({ proposer, ...limits, ...(isHost && { restarts }), checkPeer() {} }).session({ expireMs });
+  const session = new Calls({ proposer, ...limits, ...(isHost && { restarts }), checkPeer() {} }).session({
+    expireMs,
+    client: "c",
+  });
 
   const execute = (bytes: Uint8Array, start: number, end: number) => {
     return { result: leader.applied.push(decode(bytes.subarray(start, end))), threw: undefined };
@@ -103,7 +107,7 @@ function setUp({ maxPendingBytes = 1 << 30, expireMs = 3_600_000, isHost = false
     run(10);
     Object.assign(leader, { handle, applied: [], attempts: [], messages: 0 });
   };
-  return { leader, proposer, session, restart, run, propose, register };
+  return { leader, faults, proposer, session, restart, run, propose, register };
 }
 
 const ending = ({ error }: { error?: RaftError }) => `${error?.code} ${error?.outcome}`;
@@ -118,13 +122,14 @@ describe("a session's commands", () => {
     expect(leader.attempts).toEqual(upTo(60_001));
   });
 
-  it("take the answer to an earlier attempt, however late it is", () => {
+  it("are not resent to a leader that is merely slow", () => {
     const { leader, run, propose, register } = setUp();
     const attempts: Attempt[] = [];
-    register((attempt) => attempts.push(attempt) === 3 && attempts[0]?.apply());
-    const call = propose("a");
-    run(5_000);
-    expect([call, leader.attempts]).toEqual([{ result: 1 }, [2, 2, 2]]);
+    register((attempt) => attempts.push(attempt));
+    const call = propose("a", LONG);
+    run(60_000);
+    attempts[0]?.apply();
+    expect([call, leader.attempts]).toEqual([{ result: 1 }, [2]]);
   });
 
   it("are resent together, in one message, after a refusal", () => {
@@ -151,7 +156,7 @@ describe("a session's commands", () => {
 
   it("are not applied after they were reported as such, though their predecessor arrives", () => {
     const { leader, run, propose, register } = setUp();
-    register((attempt) => attempt.sequence === 2 || attempt.apply());
+    register((attempt) => (attempt.sequence === 2 ? attempt.refuse(OVERLOADED) : attempt.apply()));
     propose("lost", LONG);
     const second = propose("second", { timeoutMs: 30 });
     run(40);
@@ -198,12 +203,13 @@ describe("a session's commands", () => {
   });
 
   it("continue after a whole window has timed out", () => {
-    const { leader, run, propose, register } = setUp();
+    const { leader, restart, run, propose, register } = setUp();
     register(() => {});
     const outage = upTo(MAX_RESULTS).map((at) => propose(at, { timeoutMs: 50 }));
     run(60);
     expect(new Set(outage.map(ending))).toEqual(new Set(["ERR_UNKNOWN_OUTCOME unknown"]));
     leader.handle = (attempt) => attempt.apply();
+    restart();
     propose("later");
     run(1_000);
     expect(leader.applied).toEqual(["later"]);
@@ -221,13 +227,10 @@ describe("a session's commands", () => {
   });
 
   it.each(upTo(40))("have true outcomes and keep their order under random faults, seed %i", (seed) => {
-    const { leader, proposer, restart, run, propose } = setUp({ isHost: seed % 2 === 0 });
+    const { leader, faults, proposer, restart, run, propose } = setUp({ seed });
     const random = seededRandom(seed);
-    leader.handle = ({ apply, refuse }) => {
-      const fate = random();
-      if (fate < 0.05) refuse(OVERLOADED);
-      else if (fate > 0.1) apply(fate < 0.15);
-    };
+    faults.client("c", { drop: 0.1, delayMs: [0, seed % 3] });
+    leader.handle = ({ apply, refuse }) => (random() < 0.05 ? refuse(OVERLOADED) : apply());
     const calls = upTo(300).map((at) => {
       if (random() < 0.3) run(random() * 30);
       if (random() < 0.01) restart();
@@ -256,11 +259,12 @@ describe("a session that expires", () => {
   });
 
   it("rejects its commands, each with its own outcome, and later ones go to the next session", () => {
-    const { leader, run, propose, register } = setUp();
+    const { leader, restart, run, propose, register } = setUp();
     register((attempt) => attempt.apply(true));
     const applied = propose("applied");
     run(2);
     Object.assign(leader, { table: new Sessions(), handle: (attempt: Attempt) => attempt.apply() });
+    restart();
     const refused = propose("refused");
     run(2);
     const later = propose("later");
@@ -300,16 +304,19 @@ describe("a session that expires", () => {
   });
 });
 
-it("resends a session's query at doubling intervals, up to a limit, until its deadline", () => {
-  const { leader, session, run } = setUp();
+it("resends a session's query that a fault has dropped, and reports its whole timeout", () => {
+  const { leader, faults, session, run } = setUp();
   const errors: string[] = [];
+  faults.client("c", { drop: 1 });
   session.submitQuery(
     "q",
     { timeoutMs: 3_000 },
     () => {},
     ({ message }) => errors.push(message),
   );
+  run(250);
+  faults.heal();
   run(4_000);
-  expect(leader.queries).toEqual([0, 100, 300, 700, 1_500, 2_300]);
+  expect(leader.queries).toEqual([300]);
   expect(errors).toEqual(["no answer from p1 within 3000 ms"]);
 });
