@@ -54,7 +54,7 @@ test("the table of errors has every code, and no other", async () => {
 test.each([
   ["guides/etcd.md", ["etcd.ts"]],
   ["guides/hosts.md", ["hosts.ts"]],
-  ["internals/lab.md", ["lab-rejoin.ts"]],
+  ["guides/lab.md", ["lab-rejoin.ts"]],
   ["guides/page.md", ["live-page.ts"]],
   ["internals/architecture.md", ["one-command.ts"]],
   ["guides/state-machines.md", ["counter-machine.ts", "inventory-machine.ts", "ledger-machine.ts"]],

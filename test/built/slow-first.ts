@@ -7,6 +7,7 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
  */
 export const SLOW: readonly string[] = [
   "test/compatibility/stored.test.ts",
+  "test/compatibility/states.test.ts",
   "test/package/package.test.ts",
   "test/lab/snapshots.test.ts",
   "test/actors/supervision/verification.test.ts",
@@ -75,6 +76,22 @@ export const SLOW: readonly string[] = [
   "test/cli/main.test.ts",
   "test/cli/bench/load-thread.test.ts",
   "test/actors/bad-input.test.ts",
+  "test/kv/map/change-history.test.ts",
+  "test/etcd/large.test.ts",
+  "test/hosts/move-timeout.test.ts",
+  "test/actors/reads.test.ts",
+  "test/object/simulate.test.ts",
+  "test/actors/lifecycle.test.ts",
+  "test/hosts/snapshot.test.ts",
+  "test/etcd/snapshot.test.ts",
+  "test/cli/etcd.test.ts",
+  "test/object/plain-instance.test.ts",
+  "test/etcd/maintenance.test.ts",
+  "test/etcd/permissions.test.ts",
+  "test/testing/linearizability/twin.test.ts",
+  "test/object/caller.test.ts",
+  "test/testing/simulator/rare-crashes.test.ts",
+  "test/actors/directory/file-watchers.test.ts",
 ];
 
 /** Runs the slow files first, and the others in vitest's order. */

@@ -54,7 +54,9 @@ describe.each(["bundle.mjs", "bundle.cjs"])("%s", (bundle) => {
     const elsewhere = await mkdtemp(join(tmpdir(), "flotilla-bundle-"));
     try {
       await cp(join(project.folder, bundle), join(elsewhere, bundle));
-      expect(await node(join(elsewhere, bundle))).toMatch(/^ERR_BUNDLED: .* is not installed .*docs\/installing\.md/);
+      expect(await node(join(elsewhere, bundle))).toMatch(
+        /^ERR_BUNDLED: .* is not installed .*docs\/guides\/installing\.md/,
+      );
     } finally {
       await rm(elsewhere, { recursive: true });
     }

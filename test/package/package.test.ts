@@ -19,7 +19,7 @@ beforeAll(async () => {
   project = join(temporary, "project");
   const staged = join(temporary, "staged");
   await mkdir(staged);
-  for (const file of ["package.json", "README.md", "CHANGELOG.md", "LICENSE", "docs"])
+  for (const file of ["package.json", "README.md", "CHANGELOG.md", "LICENSE", "docs", "bench"])
     await cp(join(ROOT, file), join(staged, file), { recursive: true });
   const tsc = join(ROOT, "node_modules/.bin/tsc");
   await run(tsc, ["-p", join(ROOT, "tsconfig.build.json"), "--outDir", join(staged, "dist")], { cwd: ROOT });
@@ -64,6 +64,7 @@ describe("the package", { timeout: LONG_MS }, () => {
     expect(files.filter((file) => /\.\w+$/.test(file) && !/\.(js|d\.ts|js\.map)$/.test(file))).toEqual([]);
     // Threads start from these.
     expect(files.filter((file) => file.endsWith(".bundled.js"))).toHaveLength(5);
+    expect(await readdir(join(packed, "bench"))).toEqual(["rivals"]);
     expect((await readdir(join(packed, "docs"))).sort()).toEqual(["guides", "reference"]);
     expect(JSON.parse(await readFile(join(packed, "dist/home.js.map"), "utf8"))).not.toHaveProperty("sourcesContent");
   });

@@ -48,7 +48,7 @@ it("is closed if there is another file in its place, as in some copies", async (
 
 it("is closed after the death of the node:cluster worker that opened it, although the primary process lives", async () => {
   const path = folder();
-  const module = new URL("src/storage/lock/door.js", inject("built")).href;
+  const module = new URL("src/storage/lock/liveness-socket.js", inject("built")).href;
   const program = join(path, "program.mjs");
   writeFileSync(
     program,
@@ -57,8 +57,8 @@ it("is closed after the death of the node:cluster worker that opened it, althoug
       cluster.fork().on("message", (pid) => process.stdout.write(String(pid)));
       setInterval(() => {}, 1e6);
     } else {
-      const { openDoor } = await import(${JSON.stringify(module)});
-      openDoor(${JSON.stringify(path)}, "door");
+      const { openLivenessSocket } = await import(${JSON.stringify(module)});
+      openLivenessSocket(${JSON.stringify(path)}, "door");
       process.send(process.pid);
     }`,
   );

@@ -69,7 +69,7 @@ describe("simulate", { timeout: 300_000 }, () => {
     const machine = { module: TALLY, options: { flaw: "lean snapshot" } };
     const options = { machine, forMs: 8_000, threads: 0 };
     // The first two keep faults that a plan for a shorter time would not have, or would have in another place.
-    for (const seed of [7, 35, 4]) {
+    for (const seed of [7, 9, 8]) {
       const [failure] = (await simulate({ ...options, seeds: [seed, seed] })).failures;
       if (failure === undefined) throw new Error(`expected seed ${seed} to fail`);
       const { reduction, result, replay, trace } = failure;

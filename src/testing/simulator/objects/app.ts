@@ -24,7 +24,15 @@ import type { Scheduler } from "./scheduler.ts";
 import { WatchedRunner } from "./watched-runner.ts";
 
 /** The errors that faults explain. */
-const EXPECTED: readonly RaftErrorCode[] = ["ERR_TIMEOUT", "ERR_UNKNOWN_OUTCOME", "ERR_ABORTED", "ERR_SESSION_EXPIRED"];
+const EXPECTED: readonly RaftErrorCode[] = [
+  "ERR_TIMEOUT",
+  "ERR_UNKNOWN_OUTCOME",
+  "ERR_ABORTED",
+  "ERR_SESSION_EXPIRED",
+  "ERR_OVERLOADED",
+  "ERR_NOT_LEADER",
+  "ERR_PEER_DOWN",
+];
 const UNLIMITED = Number.POSITIVE_INFINITY;
 
 /** What all apps of a run share. */
