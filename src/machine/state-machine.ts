@@ -35,7 +35,7 @@ export interface StateMachine<Command = unknown, Result = unknown, Query = unkno
    * Applies a command without decoding it: the command is the MessagePack in `bytes` from `start` to `end`. The peer
    * calls this first, and `apply` only if it returns undefined. Both must produce the same result and the same state.
    *
-   * The bytes belong to the log. Do not write to them, and copy what you keep.
+   * The bytes belong to the log, which frees them. Do not write to them, and copy what you keep.
    *
    * A subclass that overrides `apply` must override this method too. Otherwise the peer calls only `apply`.
    * @returns the result; or undefined to fall back to `apply`, in which case the state must be unchanged.

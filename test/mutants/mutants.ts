@@ -435,9 +435,9 @@ const APPLYING: readonly Mutant[] = [
     ],
     ["Math.min(batch.lastIndex, this.#fetchedTo), until", "Math.min(batch.lastIndex, commitIndex), until"],
     [
-      "if (isInTime) this.#fetched = [];",
+      "if (isInTime) this.#releaseFetched();",
       "",
-      "if (!isInTime || batch.lastIndex >= this.#fetchedTo) break; } } if (isInTime) this.#fetched = [];",
+      "if (!isInTime || batch.lastIndex >= this.#fetchedTo) break; } } if (isInTime) this.#releaseFetched();",
     ],
     [
       "if (!isInTime || batch.lastIndex >= this.#fetchedTo) break;",
@@ -453,9 +453,47 @@ const APPLYING: readonly Mutant[] = [
     "this.#pending.coveredBySnapshot(snapshot, this.#replies.ready);",
     "",
   ]),
+  mutant("actors/peer/unused-buffers.ts", "a buffer is freed before its entries are applied", [
+    "if (lastIndex <= lastApplied && isLast",
+    "if (isLast",
+    "if (lastIndex <= lastApplied && isLast) this.#free(bytes);",
+  ]),
+  mutant("actors/peer/unused-buffers.ts", "a packet is freed with its first batch", [
+    "if (lastIndex <= lastApplied && isLast)",
+    "if (lastIndex <= lastApplied)",
+    "if (lastIndex <= lastApplied && isLast) this.#free(bytes);",
+  ]),
+  mutant("actors/peer/unused-buffers.ts", "buffers are freed before messages that contain them have been sent", [
+    "this.#evicted.push(batch);",
+    "this.#evicted.push(batch); if (batch.lastIndex % 2 === 0) this.release(batch.lastIndex);",
+    "evicted(batch: Batch): void { this.#evicted.push(batch);",
+  ]),
+  mutant("actors/peer/driver.ts", "chunks of a snapshot are freed before they are saved", [
+    "this.#unused.consumed(delivery.bytes);",
+    "this.#options.release?.(delivery.bytes.buffer);",
+    'if (messages.every(({ type }) => type === "InstallSnapshot")) this.#unused.consumed(delivery.bytes);',
+  ]),
+  mutant("actors/peer/driver.ts", "chunks of a snapshot are freed before they are sent", [
+    "this.#outbox.send(this.#chunkRequests.keep(before));",
+    'for (const { message } of before) if (message.type === "InstallSnapshot") this.#options.release?.(message.data.buffer as ArrayBuffer); this.#outbox.send(this.#chunkRequests.keep(before));',
+  ]),
+  mutant("actors/peer/replica.ts", "an arriving state is not copied out of its packets, which are then freed", [
+    "incoming.add(data.slice());",
+    "incoming.add(data);",
+  ]),
   mutant("actors/peer/incoming-state.ts", "the leader's snapshot is installed without its sessions", [
     "const restored = Sessions.restore(sessions);",
     "const restored = Sessions.restore([]);",
+  ]),
+  mutant("actors/peer/applier.ts", "entries in the log's cache are freed when they are applied", [
+    "if (this.#isStored) for (const { bytes } of this.#fetched)",
+    "for (const { bytes } of this.#fetched)",
+    "if (this.#isStored) for (const { bytes } of this.#fetched) this.#options.consumed(bytes);",
+  ]),
+  mutant("raft/log.ts", "entries that are cached for the next message are freed", [
+    "for (const batch of this.#held) this.#onEvicted(batch);",
+    "for (const batch of batches) this.#onEvicted(batch);",
+    "for (const batch of this.#held) this.#onEvicted(batch); this.#held = batches;",
   ]),
 ];
 

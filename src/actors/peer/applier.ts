@@ -38,6 +38,8 @@ export interface ApplierOptions {
   readonly now: () => number;
   /** Sends the accumulated replies. */
   readonly flushReplies: () => void;
+  /** Called with the bytes of a batch from the store once it is applied. Nothing else refers to them. */
+  readonly consumed: (bytes: Uint8Array) => void;
   /** The listener for the next portion, if any. */
   readonly listener: () => AppliedListener | undefined;
 }
@@ -52,6 +54,8 @@ export class Applier {
    */
   #fetched: readonly Batch[] = [];
   #fetchedTo = 0;
+  /** Whether the fetched batches came from the store. Otherwise the log's cache refers to them as well. */
+  #isStored = false;
   /** How many entries are applied before the clock is read again. */
   #entriesPerPortion = MAX_ENTRIES_PER_PORTION;
   /** The time of the last clock read. */
@@ -74,7 +78,7 @@ export class Applier {
         if (!isInTime || batch.lastIndex >= this.#fetchedTo) break;
       }
     }
-    if (isInTime) this.#fetched = [];
+    if (isInTime) this.#releaseFetched();
     return isInTime;
   }
 
@@ -86,9 +90,16 @@ export class Applier {
       const rest = this.#fetched.filter((batch) => batch.lastIndex >= next);
       if (rest.length > 0) return rest;
     }
+    this.#releaseFetched();
+    this.#isStored = !raft.log.isCached(next);
     this.#fetched = raft.log.batchesFrom(next, BYTES_PER_FETCH);
     this.#fetchedTo = Math.min(this.#fetched.at(-1)?.lastIndex ?? 0, raft.commitIndex);
     return this.#fetched;
+  }
+
+  #releaseFetched(): void {
+    if (this.#isStored) for (const { bytes } of this.#fetched) this.#options.consumed(bytes);
+    this.#fetched = [];
   }
 
   /** Applies the rest of a batch, up to the entry `last`. @returns false if time ran out, possibly before all was applied. */

@@ -4,7 +4,7 @@ import { encodeResults } from "../../machine/codec.ts";
 import { isDurable } from "../../machine/load.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import { type Effects, EMPTY_SAVE, type Save } from "../../raft/effects.ts";
-import { BATCH_HEADER_BYTES, ENTRY_HEADER_BYTES } from "../../raft/entry.ts";
+import { BATCH_HEADER_BYTES, type Batch, ENTRY_HEADER_BYTES } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { RaftOptions } from "../../raft/options.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -37,6 +37,7 @@ import { PendingCommands } from "./pending.ts";
 import { Queries, type QueryBatch } from "./queries.ts";
 import { Replica } from "./replica.ts";
 import { Replies } from "./replies.ts";
+import { type ReleaseBuffer, UnusedBuffers } from "./unused-buffers.ts";
 
 /**
  * Every save deletes some obsolete records. A write only for that purpose waits until there has been no save for this
@@ -66,6 +67,8 @@ export interface DriverOptions {
    * the same clock. Default: never, so that each needs a round of heartbeats.
    */
   readonly trustsLease?: () => boolean;
+  /** Frees a buffer in which entries or chunks arrived. Default: the garbage collector does. */
+  readonly release?: ReleaseBuffer;
   /** Sends replies to a client. */
   readonly reply: (client: number, replies: readonly ChannelReply[]) => void;
   /** Records entry to and exit from the state machine, so that a call that never returns can be identified. */
@@ -114,6 +117,7 @@ export class Driver {
   /** When the store should delete obsolete records without waiting for a save. Infinity if it has none. */
   #sweepAt = Number.NEGATIVE_INFINITY;
   readonly #queries = new Queries();
+  readonly #unused: UnusedBuffers;
   readonly #chunkRequests: ChunkRequests;
   #announced: { readonly term: number; readonly leader: PeerId | undefined } | undefined;
   /** The last published values of what can change without a save. Undefined after a save or a change of leader. */
@@ -138,7 +142,9 @@ export class Driver {
       readChunk: (index: number, chunk: number) => store.readChunk(index, chunk),
     };
     const onStep = trace === true ? (step: TraceStep) => this.#steps.push(step) : undefined;
-    this.#raft = createRaft(raft, store.state, reader, clock, onStep);
+    this.#unused = new UnusedBuffers(options.release ?? (() => {}));
+    const evicting = { ...raft, onEvicted: (batch: Batch) => this.#unused.evicted(batch) };
+    this.#raft = createRaft(evicting, store.state, reader, clock, onStep);
     this.#driven = this.#raft;
     const serving = { replica: this.#replica, replies: this.#replies, now: this.#now };
     const onApplied: AppliedListener["notify"] = (...applied) => this.#traceApplied(...applied);
@@ -149,6 +155,7 @@ export class Driver {
       raft: this.#raft,
       pending: this.#pending,
       flushReplies: () => this.#flushReplies(),
+      consumed: (bytes) => this.#unused.consumed(bytes),
       listener: () => {
         if (trace !== false) return tracing;
         return this.#watch?.thinning.isPassing ? watching : undefined;
@@ -243,10 +250,13 @@ export class Driver {
         this.#outbox.receivedFrom(delivery.from, delivery.fromIncarnation);
         // The election timer restarts from a heartbeat's arrival, not from when it is handled (§5.2).
         const at = delivery.arrivedAt ?? now;
-        for (const message of decodeFrames(delivery.bytes)) {
+        const messages = decodeFrames(delivery.bytes);
+        for (const message of messages) {
           if (message.type === "AppendEntries") message.batches.forEach(trustChecksum);
           this.#driven.step(delivery.from, delivery.fromIncarnation, message, at);
         }
+        // The log keeps the buffer of entries. Chunks of a snapshot are saved in this iteration, and their buffer can be freed then.
+        if (messages.every(({ type }) => type === "InstallSnapshot")) this.#unused.consumed(delivery.bytes);
         break;
       }
       case "down":
@@ -303,6 +313,7 @@ export class Driver {
       }
       this.#outbox.send(effects.after);
     }
+    this.#unused.release(this.#replica.lastApplied);
     this.#replies.saved();
     if (!isLate) this.#serve();
     this.#flushState();
@@ -321,6 +332,7 @@ export class Driver {
       if (message.type === "AppendEntries") for (const batch of message.batches) sealBatch(trustChecksum(batch));
     }
     this.#outbox.send(this.#chunkRequests.keep(before));
+    for (const { message } of before) if (message.type === "InstallSnapshot") this.#unused.consumed(message.data);
   }
 
   #settleReads({ reads, refusedReads }: Effects): void {

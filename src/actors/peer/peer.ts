@@ -23,6 +23,7 @@ import { ThreadLinks } from "../transport/outbox.ts";
 import { sleep, spin, wakeupCount } from "../transport/wakeup.ts";
 import { Driver } from "./driver.ts";
 import { fencedStore } from "./fenced-store.ts";
+import { freeBuffer } from "./free-buffer.ts";
 import { timingOf } from "./timing.ts";
 
 // A peer's thread: opens the store, loads the state machine, and then runs the driver in a loop.
@@ -100,6 +101,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     // The threads of a process share a clock. Without a reachable majority the lease is not used, so that queries feel
     // the injected faults.
     trustsLease: () => links.reachesMajority((other) => !isFrozen(pauses, other)),
+    release: freeBuffer,
     reply: (_client, replies) => {
       pass();
       channel.send(replies);

@@ -216,7 +216,7 @@ export class Replica {
     if (incoming === undefined) return;
     this.#calls.enter("restore", incoming.info.index);
     try {
-      // A copy, since the state machine may keep it, and a view would retain the whole packet.
+      // A copy, since the state machine may keep it, and the packet's buffer is freed.
       incoming.add(data.slice());
     } catch {
       this.#abandonIncoming();

@@ -103,6 +103,8 @@ export class Process implements Subject {
       machine: plan.ownBytes ? withSnapshotPrefix(machine, share) : machine,
       clock,
       links: { send: (bundles) => this.#send(bundles.map(packetOf)) },
+      // A thread frees this memory. Here it is overwritten, to expose code that still reads from it.
+      release: (buffer) => new Uint8Array(buffer).fill(0xee),
       reply: (client, replies) => {
         options.checker.observe(this);
         options.reply(client, replies);

@@ -76,6 +76,8 @@ function setUp(machine = new Text()) {
     if (chunk === undefined) throw new Error("no such chunk");
     peer.deliver(from, chunk);
     peer.driver.iterate();
+    // A released buffer is used for something else, so whoever still reads it would notice.
+    for (const buffer of peer.released.splice(0)) Buffer.from(buffer).fill("?");
   };
   return { peer, machine, receive };
 }
