@@ -1,7 +1,7 @@
 import type { Scheduler } from "./scheduler.ts";
 
-/** After a run of the task, the next one waits at least this many times as long as it took. */
-const PAUSE_FACTOR = 8;
+/** After a run of the task, the next one waits `factor` times as long as it took, but at most `longestMs`. */
+const PAUSE = { factor: 8, longestMs: 100 } as const;
 
 /**
  * One timer for any number of deadlines. The task checks them all, so it is throttled: each of 100,000 calls may have
@@ -43,6 +43,6 @@ export class Alarm {
     const began = this.#scheduler.now();
     const next = this.#task(began);
     const now = this.#scheduler.now();
-    this.set(Math.max(next, now + PAUSE_FACTOR * (now - began)));
+    this.set(Math.max(next, now + Math.min(PAUSE.longestMs, PAUSE.factor * (now - began))));
   }
 }

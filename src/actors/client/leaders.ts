@@ -36,6 +36,11 @@ export class Leaders<Route extends Pick<Channel, "peer">> {
     return this.#views.get(channel)?.leader !== undefined;
   }
 
+  /** The latest term that the peer of a channel has reported. */
+  termOf(channel: Route): number {
+    return this.#views.get(channel)?.term ?? 0;
+  }
+
   /** The peer of a channel reports its leader. @returns the leader, if it has changed. */
   onView(channel: Route, term: number, leader: PeerId | undefined): Leader<Route> | undefined {
     this.#views.set(channel, { term, leader });

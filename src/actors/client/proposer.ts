@@ -61,6 +61,8 @@ export class Proposer implements ChannelOwner {
   readonly #network: ClientNetwork;
   readonly #events: ProposerEvents;
   readonly #alarm: Alarm;
+  /** Cancels the delayed messages. */
+  readonly #delays = new Set<() => void>();
   #ended: RaftError | undefined;
 
   constructor(maxPendingBytes: number, network: ClientNetwork, events: ProposerEvents, scheduler = NODE_SCHEDULER) {
@@ -145,14 +147,11 @@ export class Proposer implements ChannelOwner {
     }
   }
 
-  /** Sends the calls that wait for a suitable peer, and moves idempotent ones to the leader: their peer may hang. */
+  /** Sends the calls that wait for a suitable peer, and moves idempotent ones to a better peer: theirs may hang. */
   reroute(): void {
-    const leader = this.#leaders.current;
     for (const call of this.pending.all()) {
-      const isElsewhere = leader !== undefined && call.state === "sent" && call.channel !== leader.channel;
-      if (call.state === "unrouted" || (isElsewhere && mayMove(call) && this.#reaches(call, leader.peer))) {
-        this.send(call);
-      }
+      const best = call.state === "sent" && mayMove(call) ? this.#channelFor(call) : undefined;
+      if (call.state === "unrouted" || (best !== undefined && best !== call.channel)) this.send(call);
     }
   }
 
@@ -167,6 +166,7 @@ export class Proposer implements ChannelOwner {
     if (this.#ended !== undefined) return;
     this.#ended = error;
     this.#alarm.stop();
+    for (const cancel of this.#delays) cancel();
     for (const call of this.pending.all()) this.fail(call, abandoned(call, error));
     this.#leaders.end(error);
     for (const channel of [...this.#channels.values()]) channel.end();
@@ -192,7 +192,7 @@ export class Proposer implements ChannelOwner {
       const delayMs = this.#network.delay(call.options.route.client, channel.peer);
       if (delayMs === 0) this.#complete(call, applied, index, term);
       else if (delayMs === undefined) this.#lost(call);
-      else this.scheduler.after(delayMs, this.#complete.bind(this, call, applied, index, term));
+      else this.#delay(delayMs, this.#complete.bind(this, call, applied, index, term));
     }
   }
 
@@ -204,7 +204,7 @@ export class Proposer implements ChannelOwner {
     };
     const delayMs = this.#network.delay(call.options.route.client, channel.peer);
     if (delayMs === 0) receive();
-    else if (delayMs !== undefined) this.scheduler.after(delayMs, receive);
+    else if (delayMs !== undefined) this.#delay(delayMs, receive);
     else if (isLatest) this.#lost(call);
   }
 
@@ -239,12 +239,22 @@ export class Proposer implements ChannelOwner {
   }
 
   #enqueueLater(call: Call, channel: Channel, delayMs: number): void {
-    this.scheduler.after(delayMs, () => {
-      if (call.state !== "sent") return;
-      call.channel?.withdraw(call);
-      if (this.#channels.get(channel.peer) === channel) this.#enqueue(call, channel);
+    this.#delay(delayMs, () => {
+      // A later attempt may have overtaken this one, or the best peer may have changed.
+      if (call.state !== "sent" || call.channel !== undefined) return;
+      if (this.#channelFor(call) === channel) this.#enqueue(call, channel);
       else this.send(call);
     });
+  }
+
+  /** Delays a message, for an injected fault. */
+  #delay(ms: number, arrive: () => void): void {
+    if (this.#ended !== undefined) return;
+    const cancel = this.scheduler.after(ms, () => {
+      this.#delays.delete(cancel);
+      arrive();
+    });
+    this.#delays.add(cancel);
   }
 
   #enqueue(call: Call, channel: Channel): void {
@@ -265,11 +275,13 @@ export class Proposer implements ChannelOwner {
     const { current } = this.#leaders;
     if (current !== undefined && this.#reaches(call, current.peer)) return current.channel;
     if (kind === "propose") return undefined;
-    // Any peer can serve a query: from its own state, or with a read index from its leader.
+    // Any peer can serve a query: from its own state, or with a read index from its leader. One with an old term may hang.
+    let best: Channel | undefined;
     for (const [peer, channel] of this.#channels) {
-      if ((kind === "local" || this.#leaders.hasLeader(channel)) && this.#reaches(call, peer)) return channel;
+      if ((kind !== "local" && !this.#leaders.hasLeader(channel)) || !this.#reaches(call, peer)) continue;
+      if (best === undefined || this.#leaders.termOf(channel) > this.#leaders.termOf(best)) best = channel;
     }
-    return undefined;
+    return best;
   }
 
   #reaches({ options }: Call, peer: PeerId): boolean {

@@ -10,6 +10,8 @@ import type { SessionHost } from "./session-options.ts";
 
 /** The most bytes of commands in the window, but at least one command. All of them are resent to each new leader. */
 const WINDOW_BYTES = 8 << 20;
+/** After this long, an unanswered registration is dropped, and repeated only if a command still waits for it. */
+const REGISTER_TIMEOUT_MS = 60_000;
 
 /** A session that is registered in the cluster. The pipeline registers another when this one has expired. */
 interface Registration {
@@ -40,7 +42,8 @@ export class SessionPipeline implements Pipeline {
   /** The commands without sequence numbers: the session is being registered, or its window is full. */
   readonly #held = new Numbered<Call>();
   #current: Registration | undefined;
-  #isRegistering = false;
+  /** The command that registers the next session, until it is done. */
+  #registering: Call | undefined;
   /** By the wall clock, as are the leader's time stamps by which the session expires. */
   #lastUsed = 0;
 
@@ -88,8 +91,10 @@ export class SessionPipeline implements Pipeline {
 
   onDone(call: Call, index: number): void {
     if (index > 0) this.#onIndex(index);
-    if (this.#held.size > 0 && this.#isHeld(call)) this.#held.take(call.sequence);
-    else this.#advance();
+    if (this.#held.size > 0 && this.#isHeld(call)) {
+      this.#held.take(call.sequence);
+      if (this.#held.size === 0) this.#dropRegistering();
+    } else this.#advance();
   }
 
   #isHeld(call: Call): boolean {
@@ -135,12 +140,11 @@ export class SessionPipeline implements Pipeline {
 
   /** Registers a session in the cluster. If several attempts succeed, the other sessions are never used, and expire. */
   #register(): void {
-    if (this.#isRegistering) return;
-    this.#isRegistering = true;
+    if (this.#registering !== undefined) return;
     const { proposer, drawOwner, restarts } = this.#host;
     const owner = drawOwner();
     const registered = ({ result }: Proposed<number>) => {
-      this.#isRegistering = false;
+      this.#registering = undefined;
       this.#lastUsed = proposer.scheduler.wall();
       const window = new Fifo<Call>();
       const counters = { windowBytes: 0, nextSequence: 1, isBroken: false };
@@ -150,12 +154,22 @@ export class SessionPipeline implements Pipeline {
     const failed = (error: RaftError) => {
       // Whatever became of the registration, no held command was sent.
       const cause = causeOf(error);
-      for (const call of this.#held.values()) proposer.fail(call, cause);
-      this.#isRegistering = false;
+      const isLate = cause.code === "ERR_TIMEOUT" || cause.code === "ERR_NOT_LEADER";
+      if (!isLate) for (const call of this.#held.values()) proposer.fail(call, cause);
+      this.#registering = undefined;
+      this.#advance();
     };
     const data = wholeOf(packOpenSession(owner, this.#expireMs));
-    const options = { ...this.options, timeoutMs: Number.POSITIVE_INFINITY };
-    proposer.submit(new Call(data, options, proposer.scheduler.now(), registered, failed, 0));
+    const options = { ...this.options, timeoutMs: REGISTER_TIMEOUT_MS };
+    this.#registering = new Call(data, options, proposer.scheduler.now(), registered, failed, 0);
+    proposer.submit(this.#registering);
+  }
+
+  /** No command waits any more. A registration that a peer has is kept, or short timeouts could never succeed. */
+  #dropRegistering(): void {
+    const call = this.#registering;
+    if (call?.state !== "unrouted" && call?.refusal === undefined) return;
+    this.#host.proposer.fail(call, callError("ERR_ABORTED", "no command waits for the session"));
   }
 
   /**

@@ -3,27 +3,27 @@ import type { Session } from "../../actors/client/session.ts";
 import type { RaftError } from "../../base/errors.ts";
 import { queueMicrotask } from "../../timers.ts";
 
-/** The options of a call that may travel with others. */
+/** The options of a call that may be batched. */
 export type BatchOptions = Pick<WaitOptions, "signal" | "timeoutMs">;
 
-/** The most calls that travel together. A peer handles no message while it carries them out. */
+/** The most calls in a batch. A peer handles no message while it applies one. */
 const MAX_CALLS = 64;
 
-/** Those that a call has by default. */
+/** The default options. */
 const NONE: BatchOptions = {};
 
-/** A call, and who waits for it. */
+/** A call, and its caller. */
 export interface Call {
-  /** The command that it is when it travels alone. Nobody else may change it. */
+  /** Its command when it is not batched. It must not be changed afterwards. */
   readonly command: readonly unknown[];
-  /** Is given what the state machine returns for the call. */
+  /** Receives what the state machine returns for the call. */
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: RaftError) => void;
 }
 
 /**
- * Proposes calls in a session, in their order. Calls that are made one right after the other travel as one command, since a command costs
- * more than a call. It is an array of theirs, for which the state machine must return an array of their results.
+ * Proposes etcd's requests in a session, in order. Consecutive calls become one command, which gains a quarter more puts. That
+ * command is an array of theirs, and the state machine returns an array of their results.
  */
 export class RequestBatcher {
   readonly session: Session;
@@ -35,7 +35,7 @@ export class RequestBatcher {
     this.session = session;
   }
 
-  /** Proposes a call, at the latest when what runs now has come to its end. */
+  /** Proposes a call, at the latest in the next microtask. */
   add(call: Call, options: BatchOptions = NONE): void {
     if (options !== this.#options) this.flush();
     if (this.#calls.length === 0) queueMicrotask(() => this.flush());
@@ -52,7 +52,7 @@ export class RequestBatcher {
     if (calls.length === 1 || !this.#propose(calls)) for (const call of calls) this.#proposeAlone(call);
   }
 
-  /** @returns false if the calls cannot go together. Then the one that is at fault is to be refused alone. */
+  /** @returns false if the batch cannot be encoded. The calls are then proposed singly, so that only the invalid one fails. */
   #propose(calls: readonly Call[]): boolean {
     const resolve = (results: unknown) => {
       for (const [at, result] of (results as readonly unknown[]).entries()) calls[at]?.resolve(result);

@@ -1,10 +1,11 @@
 import { MessageChannel, type MessagePort } from "node:worker_threads";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { Call, type CallOptions, DEFAULT_OPTIONS, type Route } from "../../../src/actors/client/call.ts";
 import { Calls } from "../../../src/actors/client/calls.ts";
 import { ClientNetwork } from "../../../src/actors/client/client-network.ts";
 import { CALL_OVERHEAD_BYTES } from "../../../src/actors/client/pending-calls.ts";
 import { Proposer } from "../../../src/actors/client/proposer.ts";
+import { NODE_SCHEDULER } from "../../../src/actors/client/scheduler.ts";
 import { AppEnd } from "../../../src/actors/shared/channel-ends.ts";
 import type { ChannelReply, ChannelRequest, Consistency } from "../../../src/actors/shared/protocol.ts";
 import { FaultTable } from "../../../src/actors/transport/faults.ts";
@@ -80,7 +81,7 @@ function submitTo(proposer: Proposer, data: ByteRange, options: CallOptions): Pr
 
 function setUp({ maxPendingBytes = 1_000_000 } = {}) {
   const leaders: [string, number][] = [];
-  const faults = new FaultTable(["p1", "p2"]);
+  const faults = new FaultTable(["p1", "p2", "p3"]);
   const network = new ClientNetwork(faults, () => 0.5);
   const proposer = new Proposer(maxPendingBytes, network, {
     onLeader: (peer, term) => leaders.push([peer, term]),
@@ -197,6 +198,51 @@ describe("a proposer", () => {
     await turns();
     p2.applies(2, 2, "done");
     expect((await command).result).toBe("done");
+  });
+
+  it("moves a query from a hung leader to a follower, if it may not go to the new leader", async () => {
+    const { start, submit } = setUp();
+    const [p1, p2, p3] = [start("p1"), start("p2"), start("p3")];
+    p1.leads(1, "p1");
+    await turns();
+    const query = submit("linearizable", { via: ["p1", "p3"] });
+    await turns();
+    p2.leads(2, "p2");
+    p3.leads(2, "p2");
+    await vi.waitUntil(() => p3.requests.length > 0, 60_000);
+    p3.answers(1, 42);
+    expect((await query).result).toBe(42);
+  });
+
+  it("does not deliver a delayed query to a former leader", async () => {
+    const { proposer, start, submit, faults } = setUp();
+    const [p1, p2] = [start("p1"), start("p2")];
+    p1.leads(1, "p1");
+    await proposer.waitForLeader(undefined);
+    const after = vi.spyOn(NODE_SCHEDULER, "after").mockReturnValue(() => {});
+    onTestFinished(() => after.mockRestore());
+    faults.client("c", { delayMs: [7, 7] });
+    const query = submit("linearizable", { client: "c" });
+    faults.heal();
+    p2.leads(2, "p2");
+    await vi.waitUntil(() => p2.requests.length > 0, 60_000);
+    after.mock.calls.find(([ms]) => ms === 7)?.[1]();
+    p2.answers(1, 42);
+    expect([(await query).result, p1.requests]).toEqual([42, []]);
+  });
+
+  it("cancels its timers when it ends, also those of delayed messages", async () => {
+    const { proposer, start, submit, faults } = setUp();
+    start("p1").leads(1, "p1");
+    await proposer.waitForLeader(undefined);
+    const cancel = vi.fn();
+    const after = vi.spyOn(NODE_SCHEDULER, "after").mockReturnValue(cancel);
+    onTestFinished(() => after.mockRestore());
+    faults.client("c", { delayMs: [3_000, 3_000] });
+    const call = raftError(submit("propose", { client: "c" }));
+    proposer.end(new RaftError("ERR_STOPPED", "over"));
+    await call;
+    expect([after.mock.calls.length, cancel.mock.calls.length]).toEqual([2, 2]);
   });
 
   it("gives up a query after three peers died while they had it", async () => {

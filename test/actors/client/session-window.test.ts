@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { Alarm } from "../../../src/actors/client/alarm.ts";
 import type { Proposed, WaitOptions } from "../../../src/actors/client/call-options.ts";
 import { Calls } from "../../../src/actors/client/calls.ts";
 import { ClientNetwork } from "../../../src/actors/client/client-network.ts";
@@ -202,6 +203,24 @@ describe("a session's commands", () => {
     expect(calls.map(ending)).toEqual(calls.map((_, at) => `${at % 2 ? "ERR_TIMEOUT" : "ERR_ABORTED"} not-applied`));
   });
 
+  it("leave no registration behind when they time out without a leader", () => {
+    const { proposer, run, propose } = setUp();
+    proposer.endChannel("p1");
+    const call = propose("a", { timeoutMs: 50 });
+    run(60);
+    expect([ending(call), proposer.pending.all()]).toEqual(["ERR_TIMEOUT not-applied", []]);
+  });
+
+  it("wait for a leader for longer than one registration does", () => {
+    const { proposer, restart, run, propose } = setUp();
+    proposer.endChannel("p1");
+    const call = propose("a", LONG);
+    run(200_000);
+    restart();
+    run(10);
+    expect(call).toEqual({ result: 1 });
+  });
+
   it("continue after a whole window has timed out", () => {
     const { leader, restart, run, propose, register } = setUp();
     register(() => {});
@@ -319,4 +338,17 @@ it("resends a session's query that a fault has dropped, and reports its whole ti
   run(4_000);
   expect(leader.queries).toEqual([300]);
   expect(errors).toEqual(["no answer from p1 within 3000 ms"]);
+});
+
+it("a slow run of the alarm delays the next by at most 100 ms", () => {
+  let now = 0;
+  const timers: { ms: number; task: () => void }[] = [];
+  const after = (ms: number, task: () => void) => {
+    timers.push({ ms, task });
+    return () => {};
+  };
+  const alarm = new Alarm({ ...virtualTime(new EventQueue(() => 0)), now: () => now, after }, () => (now += 200));
+  alarm.set(10);
+  timers[0]?.task();
+  expect(timers.map(({ ms }) => ms)).toEqual([10, 100]);
 });
