@@ -23,7 +23,7 @@ export default class Inventory implements StateMachine<Command, number, Query, n
     const before = this.query({ item });
     if (op === "ship" && count > before) throw new Error(`there are ${before} of ${item}, not ${count}`);
     const after = op === "ship" ? before - count : before + count;
-    // `time` is the leader's and equal on all peers. Date.now() would differ.
+    // `time` is the leader's and equal on all peers.
     this.#stocks.set(item, { item, count: after, changedAt: time });
     return after;
   }

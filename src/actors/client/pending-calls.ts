@@ -30,9 +30,9 @@ export class PendingCalls {
     return this.#bytes + CALL_OVERHEAD_BYTES * this.#count;
   }
 
-  /** The error for a call that would exceed the limit; undefined if it fits. */
+  /** The error for a call that would exceed the limit; undefined if it fits, or is alone: a session's header adds to its size. */
   overloaded(call: Call): RaftError | undefined {
-    if (call.weight === 0 || this.bytes + call.bytes <= this.#maxBytes) return undefined;
+    if (call.weight === 0 || this.#count === 0 || this.bytes + call.bytes <= this.#maxBytes) return undefined;
     const message = `${this.bytes} bytes of calls are waiting already, of ${this.#maxBytes} allowed`;
     return callError("ERR_OVERLOADED", message);
   }

@@ -180,6 +180,13 @@ describe("a session's commands", () => {
     expect(proposer.pending.bytes).toBe(0);
   });
 
+  it("are admitted when they are alone, even if their header exceeds maxPendingBytes", () => {
+    const { run, propose } = setUp({ maxPendingBytes: 1_000 });
+    const call = propose("x".repeat(990));
+    run(10);
+    expect(call).toEqual({ result: 1 });
+  });
+
   it("fill a window of 8 MiB, which slides with each answer", () => {
     const { run, propose, register } = setUp();
     const attempts: Attempt[] = [];
