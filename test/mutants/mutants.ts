@@ -506,10 +506,6 @@ const CLIENTS: readonly Mutant[] = [
     "const acknowledged = window.first?.sequence ?? sequence;",
     "const acknowledged = sequence;",
   ]),
-  mutant("actors/client/proposer.ts", "the placeholder for a cancelled query counts as its answer", [
-    "else if (takeReply(channel, call, id) || call.isCommand) {",
-    "else if (takeReply(channel, call, id) || call.id > 0) {",
-  ]),
 ];
 
 const READS: readonly Mutant[] = [

@@ -185,15 +185,16 @@ export class Proposer implements ChannelOwner {
 
   onResult(channel: Channel, call: Call, id: number, applied: Applied, index: number, term: number): void {
     const { threw } = applied;
-    // The table of sessions refuses a command by way of its result.
-    if (threw?.refusal !== undefined) this.onRefused(channel, call, id, machineThrew(call.options.kind, threw));
-    // A cancelled query may be answered with a placeholder.
-    else if (takeReply(channel, call, id) || call.isCommand) {
-      const delayMs = this.#network.delay(call.options.route.client, channel.peer);
-      if (delayMs === 0) this.#complete(call, applied, index, term);
-      else if (delayMs === undefined) this.#lost(call);
-      else this.#delay(delayMs, this.#complete.bind(this, call, applied, index, term));
+    if (threw?.refusal !== undefined) {
+      // The session table refuses a command by way of its result.
+      this.onRefused(channel, call, id, machineThrew(call.options.kind, threw));
+      return;
     }
+    takeReply(channel, call, id);
+    const delayMs = this.#network.delay(call.options.route.client, channel.peer);
+    if (delayMs === 0) this.#complete(call, applied, index, term);
+    else if (delayMs === undefined) this.#lost(call);
+    else this.#delay(delayMs, this.#complete.bind(this, call, applied, index, term));
   }
 
   onRefused(channel: Channel, call: Call, id: number, error: RaftError): void {

@@ -5,7 +5,7 @@ import type { RaftError } from "../../base/errors.ts";
 import { pack } from "../../machine/codec.ts";
 import { EntryKind, packEntries, wholeOf } from "../../raft/entry.ts";
 import type { Completion, History } from "../history.ts";
-import { Violation } from "./checks/violation.ts";
+import { type CheckName, Violation } from "./checks/violation.ts";
 import type { Draw } from "./draw.ts";
 import type { EventQueue } from "./event-queue.ts";
 import type { Plan } from "./plan.ts";
@@ -195,7 +195,8 @@ class Client {
       this.#shared.finished(index);
       end({ outcome: "ok", output });
     };
-    const fail = ({ outcome, code }: RaftError) => {
+    const fail = ({ outcome, code, message }: RaftError) => {
+      if (code === "ERR_SESSION_CONFLICT") this.#violate("replies are true", `client ${this.#id}: ${message}`);
       if (code === "ERR_MACHINE_THREW") this.#shared.completed++;
       end({ outcome: outcome === "not-applied" ? "failed" : "unknown" });
     };
@@ -212,10 +213,12 @@ class Client {
   /** A command must follow every entry that finished before it began, and a query must reflect all of these. */
   #checkOrder(what: string, index: number, floor: number, isInOrder: boolean): void {
     if (isInOrder) return;
-    const violation = new Violation(
-      "real-time order",
-      `client ${this.#id}: ${what} reflects entry ${index}, and began when another had seen entry ${floor}`,
-    );
+    const message = `client ${this.#id}: ${what} reflects entry ${index}, and began when another had seen entry ${floor}`;
+    this.#violate("real-time order", message);
+  }
+
+  #violate(check: CheckName, message: string): never {
+    const violation = new Violation(check, message);
     this.#options.report(violation);
     throw violation;
   }
