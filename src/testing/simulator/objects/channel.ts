@@ -32,7 +32,8 @@ export class SimChannel implements Channel {
 
   read(query: Query, options: QueryOptions): Promise<{ answer: unknown; index: number }> {
     const { world, draw } = this.#scheduler;
-    const running = world.peers.filter(({ isUp }) => isUp);
+    // The final check of liveness must not depend on a peer that is still catching up.
+    const running = world.clients.isStopped ? [] : world.peers.filter(({ isUp }) => isUp);
     const isPinned = options.consistency === "local" && running.length > 0 && draw.chance(PINNED_QUERIES);
     const route = isPinned && { via: [(draw.shuffled(running)[0] as SimPeer).id] };
     return this.#request((signal, resolve, reject) => {
