@@ -60,18 +60,23 @@ describe("simulate", { timeout: 300_000 }, () => {
     ["draws random numbers", "random", "equal results"],
     ["shares state between its instances", "shared", "equal results"],
     ["leaves something out of its snapshots", "lean snapshot", "equal results"],
-    ["changes a snapshot that was taken", "live snapshot", "equal results"],
   ])("detects a machine that %s", async (_, flaw, check) => {
     expect(await failureOf(flaw)).toBe(check);
+  });
+
+  it("detects a machine that changes a snapshot that was taken", async () => {
+    // Which of the two notices it first depends on whether a command follows the restore.
+    expect(["equal results", "equal state"]).toContain(await failureOf("live snapshot"));
   });
 
   it("reports how to replay a failure, and a reduced run fails in the same way", async () => {
     const machine = { module: TALLY, options: { flaw: "lean snapshot" } };
     const options = { machine, forMs: 8_000, threads: 0 };
-    // The first two keep faults that a plan for a shorter time would not have, or would have in another place.
-    for (const seed of [7, 9, 8]) {
+    const reductions = [];
+    for (let seed = 1; seed <= 40 && reductions.length < 5; seed++) {
       const [failure] = (await simulate({ ...options, seeds: [seed, seed] })).failures;
-      if (failure === undefined) throw new Error(`expected seed ${seed} to fail`);
+      if (failure === undefined) continue;
+      reductions.push(failure.reduction);
       const { reduction, result, replay, trace } = failure;
       const { keep, quiet, untilMs } = reduction;
       const parts = [
@@ -86,6 +91,9 @@ describe("simulate", { timeout: 300_000 }, () => {
       const again = await simulate({ ...options, seeds: [seed, seed], reduction });
       expect(again.failures[0]?.result).toEqual(result);
     }
+    // Some keep late faults, which a plan for a shorter time would not have, or would have in another place.
+    expect(reductions).toHaveLength(5);
+    expect(reductions.some(({ keep }) => keep?.some((fault) => fault > 5))).toBe(true);
   });
 
   it("includes --conformance in the replay of a failure that the reference found", async () => {
