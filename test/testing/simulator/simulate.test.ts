@@ -84,7 +84,7 @@ describe("simulate", { timeout: 300_000 }, () => {
         "--for 8000ms",
         `--keep ${keep}`,
         quiet && "--quiet",
-        `--until ${untilMs}ms`,
+        untilMs < options.forMs && `--until ${untilMs}ms`,
       ];
       expect(replay).toBe(parts.filter(Boolean).join(" "));
       expect(trace.join("\n")).toContain(result.violation?.message);
