@@ -19,7 +19,7 @@ import { checkHome } from "../home.ts";
 import { type HostOptions, parseHostOptions } from "./options.ts";
 import { ReplicaRunner } from "./replica-runner.ts";
 
-/** How long a session waits before resending a command. etcd needs about a second to elect a new leader. */
+/** See `SessionHost.retryMs`. A host injects no faults, so this timer never runs. */
 const RETRY_MS = 3_000;
 
 /** The reason for a timeout while no request to etcd has failed. */
