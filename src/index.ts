@@ -1,5 +1,6 @@
 /** `flotilla`: a cluster of Raft peers inside this process, each an actor on a dedicated thread. */
 
+export { SharedCluster } from "./actors/attach/shared-cluster.ts";
 export type { BackupOptions, BackupResult } from "./actors/backup/make-backup.ts";
 export type { RestoreResult } from "./actors/backup/make-cluster.ts";
 export { backup, type RestoreOptions, restore } from "./actors/backups.ts";

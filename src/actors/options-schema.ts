@@ -7,7 +7,8 @@ import type { Logger } from "./logger.ts";
 import type { RestartSettings, Trace, Verify } from "./shared/settings.ts";
 
 const MAX_PEERS = 64;
-const MAX_COMMAND_BYTES = 64 << 20;
+/** The upper limit of `maxCommandBytes`. */
+export const MAX_COMMAND_BYTES = 64 << 20;
 /** The longest delay that Node's timers accept. */
 const MAX_MS = 2 ** 31 - 1;
 
@@ -135,6 +136,7 @@ export const optionsSchema = v.strictObject(
       3,
     ),
     directory: v.optional(path),
+    attach: v.optional(v.boolean("true or false"), false),
     machine: v.optional(
       v.lazy(
         (input): v.GenericSchema<unknown, MachineSpec> =>

@@ -46,6 +46,12 @@ export interface SupervisorOptions {
    */
   readonly directory?: string | undefined;
   /**
+   * Whether several processes or threads of this machine share `directory`. The first becomes its owner and runs the
+   * peers; the others attach to it, and one takes over when it ends. All must pass this option, and `Supervisor.start`
+   * then resolves with a `SharedCluster`. It requires `directory`, and is not available on Windows. Default false.
+   */
+  readonly attach?: boolean | undefined;
+  /**
    * The state machine: a module whose default export is a `StateMachineClass`, given as a `file:` or `data:` URL
    * or as a path. A relative path is resolved against the working directory. It is a module rather than a class because
    * each peer's thread loads it separately. Default: the key-value map.
@@ -173,13 +179,21 @@ export interface ParsedOptions extends Settings {
   readonly peers: readonly string[];
   /** An absolute path. Undefined: a temporary directory. */
   readonly directory: string | undefined;
+  readonly attach: boolean;
   readonly maxCommandBytes: number;
   readonly logger: Logger | undefined;
 }
 
 /** The part of the options that the cluster's threads need. The logger cannot be sent to a thread. */
 export function settingsOf(options: ParsedOptions): Settings {
-  const { peers: _peers, directory: _directory, maxCommandBytes: _bytes, logger: _logger, ...settings } = options;
+  const {
+    peers: _peers,
+    directory: _directory,
+    attach: _attach,
+    maxCommandBytes: _bytes,
+    logger: _logger,
+    ...settings
+  } = options;
   return settings;
 }
 
@@ -197,6 +211,10 @@ export function parseOptions(options: unknown = {}): ParsedOptions {
   if (maxPendingBytes < maxCommandBytes) {
     throw invalidOption("maxPendingBytes", `at least maxCommandBytes, ${maxCommandBytes}`, maxPendingBytes);
   }
+  if (output.attach && output.directory === undefined) {
+    throw invalidOption("directory", "a path, since attach is true", output.directory);
+  }
+  if (output.attach && process.platform === "win32") throw invalidOption("attach", "false on Windows", true);
   return {
     ...output,
     directory: output.directory,

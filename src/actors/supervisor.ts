@@ -5,6 +5,9 @@ import { hashSeed, seededRandom } from "../base/random.ts";
 import { checkHome } from "../home.ts";
 import type { AnswerOf, AnyStateMachine, CommandOf, QueryOf, ResultOf } from "../machine/state-machine.ts";
 import type { PeerId } from "../raft/message.ts";
+import { Exchange } from "./attach/exchange.ts";
+// biome-ignore lint/suspicious/noImportCycles: that module imports only the type of this one.
+import { type SharedCluster, startShared } from "./attach/shared-cluster.ts";
 import type { BackupOptions, BackupResult } from "./backup/make-backup.ts";
 import type { Proposed, ProposeOptions, QueryOptions, WaitOptions } from "./client/call-options.ts";
 import { Calls } from "./client/calls.ts";
@@ -63,6 +66,8 @@ export class Supervisor implements Engine {
   readonly peers: readonly Peer[];
   /** Injects faults into the network, for tests. */
   readonly faults: Faults;
+  /** @internal Lets other processes use the channels to the peers. */
+  readonly exchange = new Exchange();
   readonly #options: ParsedOptions;
   readonly #directory: ClusterDirectory;
   readonly #worker: Worker;
@@ -81,6 +86,13 @@ export class Supervisor implements Engine {
   #stopped: Promise<void> | undefined;
 
   /**
+   * Shares the cluster in `directory` with other processes: starts it, or attaches to the process that has. Resolves
+   * once the owner has started, however long that takes.
+   * @throws RaftError as without `attach`. `ERR_DIRECTORY_IN_USE` means that the owner was started without `attach` or
+   * has another protocol version; `ERR_INVALID_OPTION` also that it runs another state machine.
+   */
+  static start(options: SupervisorOptions & { readonly attach: true }): Promise<SharedCluster>;
+  /**
    * Starts a new cluster, or resumes the one in `directory`. Resolves once a majority of the peers is up. If it
    * rejects, nothing is left running.
    * @throws RaftError `ERR_INVALID_OPTION`, `ERR_DIRECTORY_IN_USE`, `ERR_MACHINE_MODULE`, `ERR_BUNDLED`, or the error
@@ -88,8 +100,10 @@ export class Supervisor implements Engine {
    * @typeParam Class the state machine's class. `Supervisor.start<typeof Counter>(...)` gives `propose` and `query` its
    * types.
    */
-  static async start<Class = unknown>(options: SupervisorOptions = {}): Promise<SupervisorFor<Class>> {
-    return (await Supervisor.startPrepared(options, undefined)) as SupervisorFor<Class>;
+  static start<Class = unknown>(options?: SupervisorOptions): Promise<SupervisorFor<Class>>;
+  static async start(options: SupervisorOptions = {}): Promise<Supervisor | SharedCluster> {
+    const startOwner = (own: SupervisorOptions) => Supervisor.startPrepared(own, undefined);
+    return options?.attach === true ? startShared({ ...options, attach: true }, startOwner) : startOwner(options);
   }
 
   /** @internal Like `start`, with a step that prepares the locked directory. */
@@ -366,10 +380,8 @@ export class Supervisor implements Engine {
     switch (notification.kind) {
       case "channel": {
         const position = this.#directory.peers.findIndex(({ id }) => id === notification.peer);
-        this.#proposer.addChannel(
-          notification.peer,
-          new AppEnd(notification.port, notification.memory, () => wake(this.#wakeups, position)),
-        );
+        const port = new AppEnd(notification.port, notification.memory, () => wake(this.#wakeups, position));
+        this.#proposer.addChannel(notification.peer, this.exchange.share(notification.peer, port));
         break;
       }
       case "event":

@@ -34,6 +34,7 @@ describe("parseOptions", () => {
       stuckMs: 10_000,
       verify: "full",
       trace: false,
+      attach: false,
       cacheBytes: 16 << 20,
       record: undefined,
       logger: undefined,
@@ -143,6 +144,8 @@ describe("parseOptions", () => {
     ],
     [{ maxPendingBytes: 1_000 }, "maxPendingBytes: expected at least maxCommandBytes, 1048576, got 1000"],
     [{ trace: 1 }, 'trace: expected true, "applied" or false, got 1'],
+    [{ attach: "yes" }, "attach: expected true or false, got 'yes'"],
+    [{ attach: true }, "directory: expected a path, since attach is true, got undefined"],
     [{ cacheBytes: -1 }, "cacheBytes: expected a whole number of bytes, got -1"],
     [
       { machine: { module: "m.js", options: { f: Math.max } } },

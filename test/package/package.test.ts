@@ -84,6 +84,7 @@ describe("the package", { timeout: LONG_MS }, () => {
       "Peer",
       "RaftError",
       "Session",
+      "SharedCluster",
       "Supervisor",
       "backup",
       "durableKeyValueMap",

@@ -362,7 +362,7 @@ async function syncStore(folder: string): Promise<void> {
 }
 
 /** Runs `attempt`, and wraps a file system error in a RaftError that says what was being attempted. */
-async function explainErrors<Result>(what: string, attempt: () => Promise<Result>): Promise<Result> {
+export async function explainErrors<Result>(what: string, attempt: () => Promise<Result>): Promise<Result> {
   try {
     return await attempt();
   } catch (cause) {

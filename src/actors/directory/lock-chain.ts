@@ -39,7 +39,8 @@ const POLL_MS = 100;
 const MAX_ATTEMPTS = 100;
 
 const PREFIX = ".lock-";
-const SOCKET_PREFIX = `${PREFIX}door-`;
+/** How the names of sockets begin. The next holder removes every such file on which nobody listens. */
+export const SOCKET_PREFIX = `${PREFIX}door-`;
 const SUCCESSOR_PREFIX = `${PREFIX}after-`;
 /** The token that precedes the first holder, on file systems without hard links. */
 const NOBODY = "nobody";

@@ -1,4 +1,5 @@
 import { chmodSync, closeSync, openSync, renameSync, rmSync } from "node:fs";
+import type { Socket } from "node:net";
 import { join } from "node:path";
 
 /*
@@ -30,13 +31,18 @@ const net = () => process.getBuiltinModule("node:net");
  * Opens a liveness socket in a folder. It stays open until it is closed or this thread exits, and does not keep the
  * thread alive.
  * @param name the socket's file name, which must never have been used in this folder before.
+ * @param onConnection receives each connection, which anybody may make. Default: it is closed.
  * @returns undefined if the file system does not support sockets or the path is too long.
  */
-export function openLivenessSocket(folder: string, name: string): LivenessSocket | undefined {
+export function openLivenessSocket(
+  folder: string,
+  name: string,
+  onConnection: (socket: Socket) => void = (socket) => socket.destroy(),
+): LivenessSocket | undefined {
   // When the thread exits, Node unlinks the path that the socket was bound to. The file is renamed below so that it
   // survives, and the kernel then refuses connections to it.
   const bound = isWindows ? name : `${name}.new`;
-  const server = net().createServer((socket) => socket.destroy());
+  const server = net().createServer(onConnection);
   // Whether the socket is listening is checked below. An error while accepting a connection is harmless, since the
   // kernel has already answered the probe.
   server.on("error", () => {});
@@ -100,18 +106,21 @@ export async function probe(folder: string, name: string): Promise<Liveness> {
   }
 }
 
+/** Connects to a socket in a folder, however long its path is. @throws if the folder cannot be opened. */
+export function connectSocket(folder: string, name: string): Socket {
+  return withAddress(folder, name, (path) => net().connect({ path }));
+}
+
 /** @returns the error's code, or undefined if the connection was accepted. */
 async function connectTo(folder: string, name: string): Promise<string | undefined> {
   return new Promise((resolve) => {
     try {
-      withAddress(folder, name, (address) => {
-        const socket = net().connect({ path: address });
-        socket.once("connect", () => {
-          resolve(undefined);
-          socket.destroy();
-        });
-        socket.on("error", (error: NodeJS.ErrnoException) => resolve(error.code));
+      const socket = connectSocket(folder, name);
+      socket.once("connect", () => {
+        resolve(undefined);
+        socket.destroy();
       });
+      socket.on("error", (error: NodeJS.ErrnoException) => resolve(error.code));
     } catch (error) {
       resolve((error as NodeJS.ErrnoException).code ?? "unknown");
     }
@@ -119,20 +128,14 @@ async function connectTo(folder: string, name: string): Promise<string | undefin
 }
 
 /** Calls `use` with an address of the file that is short enough for a socket. `use` must be synchronous. */
-function withAddress(folder: string, name: string, use: (address: string) => void): void {
-  if (isWindows) {
-    use(`\\\\.\\pipe\\flotilla-${name}`);
-    return;
-  }
+function withAddress<Result>(folder: string, name: string, use: (address: string) => Result): Result {
+  if (isWindows) return use(`\\\\.\\pipe\\flotilla-${name}`);
   const file = join(folder, name);
-  if (Buffer.byteLength(file) <= MAX_ADDRESS_BYTES) {
-    use(file);
-    return;
-  }
+  if (Buffer.byteLength(file) <= MAX_ADDRESS_BYTES) return use(file);
   // On Linux, an open folder has a short path under /proc. Other systems lack that path, so `use` fails there.
   const descriptor = openSync(folder, "r");
   try {
-    use(`/proc/self/fd/${descriptor}/${name}`);
+    return use(`/proc/self/fd/${descriptor}/${name}`);
   } finally {
     closeSync(descriptor);
   }

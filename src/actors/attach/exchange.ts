@@ -1,0 +1,152 @@
+import { decodeResults } from "../../machine/codec.ts";
+import type { PeerId } from "../../raft/message.ts";
+import type { Port } from "../client/channel.ts";
+import { type ChannelReply, type ChannelRequest, QUERY_OVERHEAD_BYTES } from "../shared/protocol.ts";
+import type { ChannelMessage } from "./messages.ts";
+
+/** A further client of a supervisor's channels. */
+export interface Guest {
+  /** The size of its unanswered requests. The exchange maintains it. */
+  pendingBytes: number;
+  receive(message: ChannelMessage): void;
+}
+
+/**
+ * Lets guests use a supervisor's channels to its peers. A peer sees a single client: the supervisor's own calls have
+ * positive ids and pass unchanged, and the guests' calls get negative ones.
+ */
+export class Exchange {
+  readonly #channels = new Map<number, SharedChannel>();
+  readonly #guests = new Set<Guest>();
+  #nextChannel = 1;
+
+  /** Shares the channel to a new incarnation of a peer. @returns the port for the supervisor's own calls. */
+  share(peer: PeerId, port: Port): Port {
+    const channel = this.#nextChannel++;
+    const shared = new SharedChannel(channel, peer, port);
+    this.#channels.set(channel, shared);
+    this.#broadcast({ kind: "opened", channel, peer });
+    return {
+      listen: (onReply, onClose) =>
+        port.listen((reply) => {
+          if ("firstId" in reply && reply.firstId < 0) return shared.route(reply);
+          if (reply.kind === "leader") {
+            shared.view = reply;
+            this.#broadcast({ kind: "reply", channel, reply });
+          }
+          onReply(reply);
+        }, onClose),
+      send: (request) => port.send(request),
+      drain: () => port.drain(),
+      close: () => {
+        port.close();
+        this.#channels.delete(channel);
+        shared.forgetAll();
+        this.#broadcast({ kind: "closed", channel });
+      },
+    };
+  }
+
+  /** Adds a guest, which at once receives the open channels and the leaders that their peers know. */
+  join(guest: Guest): void {
+    this.#guests.add(guest);
+    for (const [channel, { peer, view }] of this.#channels) {
+      guest.receive({ kind: "opened", channel, peer });
+      if (view !== undefined) guest.receive({ kind: "reply", channel, reply: view });
+    }
+  }
+
+  /** Forwards a request, unless its channel has closed: the guest is about to learn that. */
+  send(guest: Guest, channel: number, request: ChannelRequest): void {
+    this.#channels.get(channel)?.send(guest, request);
+  }
+
+  /** Removes a guest, and cancels its queries, which might otherwise wait at a peer forever. */
+  leave(guest: Guest): void {
+    this.#guests.delete(guest);
+    for (const shared of this.#channels.values()) shared.cancel(guest, () => true);
+  }
+
+  #broadcast(message: ChannelMessage): void {
+    for (const guest of this.#guests) guest.receive(message);
+  }
+}
+
+/** A guest's request that is not fully answered. */
+interface Forwarded {
+  readonly guest: Guest;
+  /** The id of a call at the peer, minus its id at the guest. */
+  readonly shift: number;
+  readonly isQuery: boolean;
+  readonly bytes: number;
+  unanswered: number;
+}
+
+/** Translates the ids of the guests' calls on one channel. */
+class SharedChannel {
+  readonly peer: PeerId;
+  /** The peer's latest report of its leader. */
+  view: ChannelReply | undefined;
+  readonly #channel: number;
+  readonly #port: Port;
+  /** The request of each unanswered call, by the call's id at the peer. */
+  readonly #calls = new Map<number, Forwarded>();
+  #lowestId = 0;
+
+  constructor(channel: number, peer: PeerId, port: Port) {
+    this.#channel = channel;
+    this.peer = peer;
+    this.#port = port;
+  }
+
+  send(guest: Guest, request: ChannelRequest): void {
+    if (request.kind === "cancel") {
+      const ids = new Set(request.ids);
+      this.cancel(guest, (id) => ids.has(id));
+      return;
+    }
+    const { count } = request;
+    // One id is left out, so that no reply can span two requests.
+    this.#lowestId -= count + 1;
+    const firstId = this.#lowestId;
+    const bytes = request.packed.length + count * QUERY_OVERHEAD_BYTES;
+    const isQuery = request.kind === "query";
+    const forwarded = { guest, shift: firstId - request.firstId, isQuery, bytes, unanswered: count };
+    for (let id = firstId; id < firstId + count; id++) this.#calls.set(id, forwarded);
+    guest.pendingBytes += bytes;
+    this.#port.send({ ...request, firstId });
+  }
+
+  /** Cancels some queries of a guest. @param isMeant receives the id at the guest. */
+  cancel(guest: Guest, isMeant: (id: number) => boolean): void {
+    const ids: number[] = [];
+    for (const [id, call] of this.#calls)
+      if (call.guest === guest && call.isQuery && isMeant(id - call.shift)) ids.push(id);
+    if (ids.length > 0) this.#port.send({ kind: "cancel", ids });
+  }
+
+  /** Delivers a reply to the guest that it is for. */
+  route(reply: Extract<ChannelReply, { firstId: number }>): void {
+    const { firstId } = reply;
+    const count = reply.kind === "answers" ? decodeResults(reply.answers, true).length : reply.count;
+    let forwarded: Forwarded | undefined;
+    for (let id = firstId; id < firstId + count; id++) {
+      // A cancelled query may get a second reply.
+      const found = this.#calls.get(id);
+      forwarded ??= found;
+      if (found !== undefined && reply.kind !== "appended") this.#forget(id, found);
+    }
+    if (forwarded === undefined) return;
+    const { guest, shift } = forwarded;
+    guest.receive({ kind: "reply", channel: this.#channel, reply: { ...reply, firstId: firstId - shift } });
+  }
+
+  forgetAll(): void {
+    for (const [id, forwarded] of this.#calls) this.#forget(id, forwarded);
+  }
+
+  #forget(id: number, forwarded: Forwarded): void {
+    this.#calls.delete(id);
+    if (--forwarded.unanswered === 0) forwarded.guest.pendingBytes -= forwarded.bytes;
+  }
+}

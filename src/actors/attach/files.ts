@@ -1,0 +1,33 @@
+import { randomBytes } from "node:crypto";
+import { readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { SOCKET_PREFIX } from "../directory/lock-chain.ts";
+
+// The files through which processes attach. They are named like liveness sockets, so everything that ignores those
+// ignores these too, and the directory's next holder removes the ones that a killed process has left.
+
+const SOCKET_SUFFIX = "-a";
+
+/** A new name for the socket of a process that may become the owner. */
+export function newSocketName(): string {
+  return `${SOCKET_PREFIX}${randomBytes(4).toString("hex")}${SOCKET_SUFFIX}`;
+}
+
+/** The names of all such sockets in a directory. */
+export function socketNames(directory: string): string[] {
+  return readdirSync(directory).filter((name) => name.startsWith(SOCKET_PREFIX) && name.endsWith(SOCKET_SUFFIX));
+}
+
+/** The path of the file by whose creation a process proves that it may write the directory. */
+export function proofFile(directory: string, challenge: string): string {
+  return join(directory, `${SOCKET_PREFIX}${encodeURIComponent(challenge)}`);
+}
+
+/** Removes a proof, if it exists. */
+export function removeProof(file: string): void {
+  try {
+    rmSync(file, { force: true });
+  } catch {
+    // The file is empty and harmless, and both sides try to remove it.
+  }
+}

@@ -1,0 +1,34 @@
+import type { Proposer } from "../client/proposer.ts";
+import type { ChannelReply, ChannelRequest } from "../shared/protocol.ts";
+import type { ChannelMessage } from "./messages.ts";
+
+/** Gives a proposer a port for each channel of one owner, which may be this process. */
+export class GuestPorts {
+  readonly #proposer: Proposer;
+  readonly #send: (channel: number, request: ChannelRequest) => void;
+  readonly #open = new Map<number, { onReply(reply: ChannelReply): void; onClose(): void }>();
+
+  constructor(proposer: Proposer, send: (channel: number, request: ChannelRequest) => void) {
+    this.#proposer = proposer;
+    this.#send = send;
+  }
+
+  receive(message: ChannelMessage): void {
+    const { channel } = message;
+    if (message.kind === "reply") this.#open.get(channel)?.onReply(message.reply);
+    else if (message.kind === "closed") this.#open.get(channel)?.onClose();
+    else {
+      this.#proposer.addChannel(message.peer, {
+        listen: (onReply, onClose) => this.#open.set(channel, { onReply, onClose }),
+        send: (request) => this.#send(channel, request),
+        drain: () => {},
+        close: () => this.#open.delete(channel),
+      });
+    }
+  }
+
+  /** The owner is gone. The proposer keeps the calls that it can resend. */
+  close(): void {
+    for (const { onClose } of [...this.#open.values()]) onClose();
+  }
+}

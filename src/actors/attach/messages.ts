@@ -1,0 +1,56 @@
+import type { PeerId } from "../../raft/message.ts";
+import type { ChannelReply, ChannelRequest, EventData } from "../shared/protocol.ts";
+
+/*
+ * The messages between the owner of a directory and an attached process:
+ *
+ *     owner ─▶ greeting     once its cluster has started
+ *           ◀─ proof        the other side has created the file that the greeting names, so it may write the directory
+ *           ─▶ welcome
+ *           ◀▶ the messages of the channels to the peers, and events
+ */
+
+/**
+ * Increase it with every incompatible change of these messages, including `ChannelRequest`, `ChannelReply` and the
+ * encoding of their bytes. The framing and the field `protocol` of the greeting never change.
+ */
+export const PROTOCOL = 1;
+
+/** A message about the channels to the peers. A number names a channel to one incarnation, and is never reused. */
+export type ChannelMessage =
+  | { readonly kind: "opened"; readonly channel: number; readonly peer: PeerId }
+  | { readonly kind: "reply"; readonly channel: number; readonly reply: ChannelReply }
+  | { readonly kind: "closed"; readonly channel: number };
+
+/** The cluster that an owner runs. */
+export interface Welcome {
+  readonly kind: "welcome";
+  readonly cluster: string;
+  readonly peers: readonly PeerId[];
+}
+
+export interface Greeting {
+  readonly kind: "greeting";
+  readonly protocol: number;
+  /** See `machineKind`. */
+  readonly machine: string;
+  /** See `proofFile`. */
+  readonly challenge: string;
+}
+
+export type OwnerMessage = Greeting | Welcome | ChannelMessage | { readonly kind: "event"; readonly event: EventData };
+
+export type GuestMessage =
+  | { readonly kind: "proof" }
+  | { readonly kind: "request"; readonly channel: number; readonly request: ChannelRequest };
+
+/**
+ * Names a state machine by its module's file name, without folder and extension, since each release of an app may be
+ * installed at another path.
+ */
+export function machineKind(module: string | undefined): string {
+  if (module === undefined) return "the key-value map";
+  if (module.startsWith("data:")) return "a data: URL";
+  const { pathname } = new URL(module);
+  return `the module "${pathname.slice(pathname.lastIndexOf("/") + 1).replace(/\.\w+$/, "")}"`;
+}

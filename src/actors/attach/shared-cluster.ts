@@ -1,0 +1,301 @@
+import { RaftError } from "../../base/errors.ts";
+import type { PeerId } from "../../raft/message.ts";
+import type { Proposed, ProposeOptions, QueryOptions } from "../client/call-options.ts";
+import { Calls } from "../client/calls.ts";
+import { ClientNetwork } from "../client/client-network.ts";
+import { Proposer } from "../client/proposer.ts";
+import type { Session } from "../client/session.ts";
+import type { SessionOptions } from "../client/session-options.ts";
+import { FullDisks } from "../client/troubles.ts";
+import { withoutStack } from "../client/without-stack.ts";
+import { explainErrors, findIdentity } from "../directory/directory.ts";
+import { makeDirectorySynced } from "../directory/durable-files.ts";
+import type { Engine } from "../engine.ts";
+import { type ClusterEvents, EventFeed, type EventsOptions } from "../event-feed.ts";
+import { logEnd } from "../logger.ts";
+import { appMetrics, type Metric } from "../metrics.ts";
+import { type ParsedOptions, parseOptions, type SupervisorOptions } from "../options.ts";
+import { forgetAbort, whenAborted } from "../shared/abort.ts";
+import { type ClusterEvent, type EventData, errorData, eventOf } from "../shared/protocol.ts";
+// biome-ignore lint/suspicious/noImportCycles: only the type, so there is no cycle at run time.
+import type { Supervisor } from "../supervisor.ts";
+import { FaultTable } from "../transport/faults.ts";
+import type { Attachment } from "./connect.ts";
+import type { Guest } from "./exchange.ts";
+import { writeFrame } from "./frames.ts";
+import { GuestPorts } from "./guest-ports.ts";
+import { machineKind, type Welcome } from "./messages.ts";
+import { type Ownership, ownOrAttach } from "./own-or-attach.ts";
+
+/** Starts the supervisor of a process that becomes the owner. It receives the options without `attach`. */
+type StartOwner = (options: SupervisorOptions) => Promise<Supervisor>;
+
+type Role = Ownership<Supervisor> | Attachment;
+
+/** The reason for a timeout during a takeover. */
+const NO_OWNER = withoutStack(() => new RaftError("ERR_TIMEOUT", "the directory's next owner has not started yet"));
+
+/**
+ * Becomes the owner of `options.directory`, or attaches to its owner.
+ * @param startOwner called whenever this process tries to become the owner. It must reject with `ERR_DIRECTORY_IN_USE`
+ * if another one is.
+ * @throws RaftError as `Supervisor.start` does.
+ */
+export async function startShared(
+  options: SupervisorOptions & { readonly attach: true },
+  startOwner: StartOwner,
+): Promise<SharedCluster> {
+  const parsed = parseOptions(options);
+  const { attach: _attach, ...given } = options;
+  const { directory, record, machine } = parsed;
+  // Paths are resolved now, since the working directory may change before a takeover.
+  const { module } = machine;
+  const resolved = { ...given, directory, record, machine: module === undefined ? undefined : { ...machine, module } };
+  return SharedCluster.start(parsed, () => startOwner(resolved));
+}
+
+/**
+ * A cluster that the processes of one machine share; see `SupervisorOptions.attach`. One of them, the owner, runs the
+ * peers, and the others send it their calls through a socket in the directory. When the owner ends, another process
+ * takes over, and all sessions continue.
+ *
+ * If this process can neither take over nor attach again, all its calls fail with `ERR_STOPPED`, whose `cause` is the
+ * reason. `events()` then reports each peer as `given-up` with that error, and ends.
+ */
+export class SharedCluster implements Engine {
+  /** The absolute path of the cluster's folder. */
+  readonly directory: string;
+  readonly #options: ParsedOptions;
+  readonly #machine: string;
+  readonly #startOwner: () => Promise<Supervisor>;
+  /** Outlives the owners, so its sessions resend their commands to the next one as they would to a new leader. */
+  readonly #proposer: Proposer;
+  readonly #calls: Calls;
+  readonly #events: EventFeed;
+  readonly #stopping = new AbortController();
+  #fullDisks = new FullDisks();
+  #cluster = "";
+  #peers: readonly { readonly id: PeerId }[] = [];
+  #supervisor: Supervisor | undefined;
+  #hasOwner = false;
+  /** Settles when this process has left the cluster for good. */
+  #ended: Promise<void> | undefined;
+
+  /** @internal Use `Supervisor.start`. */
+  static async start(options: ParsedOptions, startOwner: () => Promise<Supervisor>): Promise<SharedCluster> {
+    const shared = new SharedCluster(options, startOwner);
+    const { directory } = shared;
+    await explainErrors(`cannot open the directory ${directory}`, async () => makeDirectorySynced(directory));
+    shared.#ended = shared.#run(await shared.#join());
+    // `stop()` reports a failure to close. Without this handler it would also be an unhandled rejection.
+    shared.#ended.catch(() => {});
+    return shared;
+  }
+
+  private constructor(options: ParsedOptions, startOwner: () => Promise<Supervisor>) {
+    this.directory = options.directory as string;
+    this.#options = options;
+    this.#machine = machineKind(options.machine.module);
+    this.#startOwner = startOwner;
+    this.#events = new EventFeed(options.peers);
+    const network = new ClientNetwork(new FaultTable(options.peers), Math.random);
+    this.#proposer = new Proposer(options.maxPendingBytes, network, {
+      trouble: () =>
+        this.#hasOwner ? this.#fullDisks.trouble(this.#peers.length, this.#proposer.leader !== undefined) : NO_OWNER,
+      onLeader: (peer, term) => this.#events.push({ type: "leader", peer, term }),
+    });
+    this.#calls = new Calls({
+      proposer: this.#proposer,
+      maxCommandBytes: options.maxCommandBytes,
+      retryMs: options.electionMs[1] * 2,
+      checkPeer: (id) => this.#checkPeer(id),
+    });
+  }
+
+  /** The cluster's id; see `Supervisor.cluster`. */
+  get cluster(): string {
+    return this.#cluster;
+  }
+
+  /** The peers that the owner runs. */
+  get peers(): readonly { readonly id: PeerId }[] {
+    return this.#supervisor?.peers ?? this.#peers;
+  }
+
+  /** The supervisor while this process is the owner, and otherwise undefined. Stopping it causes a takeover. */
+  get supervisor(): Supervisor | undefined {
+    return this.#supervisor;
+  }
+
+  /** Like `Supervisor.propose`. If the owner ends before it answers, the outcome is unknown; a session would resend. */
+  propose<Result = unknown>(command: unknown, options?: ProposeOptions): Promise<Proposed<Result>> {
+    return this.#calls.propose(command, options) as Promise<Proposed<Result>>;
+  }
+
+  /** Like `Supervisor.query`. */
+  query<Answer = unknown>(query: unknown, options?: QueryOptions): Promise<Answer> {
+    return this.#calls.query(query, options);
+  }
+
+  /** Like `Supervisor.session`. The session continues when the owner changes. */
+  session(options: SessionOptions = {}): Session {
+    return this.#calls.session(options);
+  }
+
+  /** Like `Supervisor.events`, across all owners, but without the types `applied` and `trace`. */
+  events(options: EventsOptions = {}): ClusterEvents {
+    return this.#events.read(options, this.#stopping.signal.aborted);
+  }
+
+  /** Counts of this process's calls and of the events that it has seen; see `Supervisor.metrics`. */
+  async metrics(): Promise<readonly Metric[]> {
+    const { meter: calls, count: waitingCalls, bytes: waitingBytes } = this.#proposer.pending;
+    return appMetrics({ calls, events: this.#events.meter, waitingCalls, waitingBytes });
+  }
+
+  /**
+   * Settles this process's pending calls and leaves the cluster. If it is the owner, an attached process takes over.
+   * Further calls return the same promise.
+   * @throws RaftError as `Supervisor.stop` does.
+   */
+  stop(): Promise<void> {
+    this.#end(new RaftError("ERR_STOPPED", "the cluster was stopped in this process"));
+    return this.#ended as Promise<void>;
+  }
+
+  /** Calls {@link SharedCluster.stop}, for `await using`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  #end(reason: RaftError): void {
+    this.#proposer.end(reason);
+    this.#stopping.abort();
+  }
+
+  /** Follows one owner after the other. The first role is taken synchronously. */
+  async #run(first: Role | undefined): Promise<void> {
+    const { signal } = this.#stopping;
+    try {
+      for (let role = first; role !== undefined; role = signal.aborted ? undefined : await this.#rejoin()) {
+        const leave = "socket" in role ? () => role.socket.destroy() : () => role.supervisor.stop().catch(() => {});
+        this.#hasOwner = true;
+        this.#fullDisks = new FullDisks();
+        const over = "socket" in role ? this.#follow(role) : this.#own(role);
+        if (signal.aborted) leave();
+        else whenAborted(signal, leave);
+        await over;
+        forgetAbort(signal, leave);
+        this.#hasOwner = false;
+      }
+    } finally {
+      this.#events.end();
+    }
+  }
+
+  #join(): Promise<Role | undefined> {
+    const search = { directory: this.directory, machine: this.#machine, signal: this.#stopping.signal };
+    const start = () => {
+      // A start would create a new cluster in a directory that was emptied.
+      if (this.#cluster !== "") this.#checkCluster(findIdentity(this.directory)?.cluster);
+      return this.#startOwner();
+    };
+    return explainErrors(`cannot attach to ${this.directory}`, () => ownOrAttach(search, start));
+  }
+
+  /** Like `#join`, after the owner has ended. A failure ends this cluster. */
+  async #rejoin(): Promise<Role | undefined> {
+    let role: Role | undefined;
+    try {
+      role = await this.#join();
+      if (role !== undefined && "socket" in role) this.#checkCluster(role.welcome.cluster);
+      return role;
+    } catch (cause) {
+      if (role !== undefined && "socket" in role) role.socket.destroy();
+      if (!this.#stopping.signal.aborted) this.#fail(cause as Error);
+      return undefined;
+    }
+  }
+
+  #fail(cause: Error): void {
+    const message = `the owner has ended, and this process can neither take over nor attach: ${cause.message}`;
+    const error = new RaftError("ERR_STOPPED", message, { cause });
+    if (this.#options.logger !== undefined) logEnd(this.#options.logger, error);
+    for (const { id } of this.#peers) this.#events.push({ type: "given-up", peer: id, error });
+    this.#end(error);
+  }
+
+  /** Serves this process and the attached ones until the supervisor has stopped. */
+  async #own({ supervisor, listener }: Ownership<Supervisor>): Promise<void> {
+    const { exchange } = supervisor;
+    const welcome = (): Welcome => ({
+      kind: "welcome",
+      cluster: supervisor.cluster,
+      peers: supervisor.peers.map(({ id }) => id),
+    });
+    const ports = new GuestPorts(this.#proposer, (channel, request) => exchange.send(guest, channel, request));
+    const guest: Guest = { pendingBytes: 0, receive: (message) => ports.receive(message) };
+    this.#supervisor = supervisor;
+    this.#adopt(welcome());
+    exchange.join(guest);
+    listener.serve({ exchange, machine: this.#machine, maxPendingBytes: this.#options.maxPendingBytes, welcome });
+    for await (const event of supervisor.events()) {
+      // Each process learns the leader from its channels.
+      if (event.type === "leader" || event.type === "applied" || event.type === "trace") continue;
+      this.#publish(event);
+      listener.publish(dataOf(event));
+    }
+    this.#supervisor = undefined;
+    exchange.leave(guest);
+    ports.close();
+    try {
+      await supervisor.stop();
+    } catch (error) {
+      // Otherwise the next start meets the same trouble, or overcomes it.
+      if (this.#stopping.signal.aborted) throw error;
+    } finally {
+      listener.close();
+    }
+  }
+
+  /** Uses another process's peers until the connection has closed. */
+  async #follow({ socket, welcome, closed, listen }: Attachment): Promise<void> {
+    const ports = new GuestPorts(this.#proposer, (channel, request) => {
+      writeFrame(socket, { kind: "request", channel, request });
+    });
+    this.#adopt(welcome);
+    listen((message) => {
+      if (message.kind === "event") this.#publish(eventOf(message.event));
+      else if ("channel" in message) ports.receive(message);
+    });
+    await closed;
+    ports.close();
+  }
+
+  #adopt({ cluster, peers }: Welcome): void {
+    this.#cluster = cluster;
+    this.#peers = peers.map((id) => ({ id }));
+  }
+
+  #publish(event: ClusterEvent): void {
+    this.#fullDisks.note(event);
+    this.#events.push(event);
+  }
+
+  #checkCluster(found: string | undefined): void {
+    if (found === this.#cluster) return;
+    throw new RaftError("ERR_STORAGE_LOST", `${this.directory} no longer holds the cluster ${this.#cluster}`);
+  }
+
+  #checkPeer(id: PeerId): void {
+    const ids = this.peers.map((peer) => peer.id);
+    if (ids.includes(id)) return;
+    throw new RaftError("ERR_UNKNOWN_PEER", `no peer is named "${id}"; there are ${ids.join(", ")}`);
+  }
+}
+
+/** The inverse of `eventOf`. */
+function dataOf(event: ClusterEvent): EventData {
+  const error = "error" in event ? event.error : undefined;
+  return (error === undefined ? event : { ...event, error: errorData(error, error.code) }) as EventData;
+}

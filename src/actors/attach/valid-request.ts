@@ -1,0 +1,38 @@
+import { BATCH_HEADER_BYTES, ENTRY_HEADER_BYTES, EntryKind, parseBatch } from "../../raft/entry.ts";
+import type { ChannelRequest } from "../shared/protocol.ts";
+
+const CONSISTENCIES: readonly unknown[] = ["linearizable", "lease", "local"];
+
+/** Whether a request from another process is well-formed. A peer trusts its channel, and would crash on any other. */
+export function isValidRequest(request: ChannelRequest | undefined): boolean {
+  switch (request?.kind) {
+    case "cancel":
+      return Array.isArray(request.ids);
+    case "propose":
+      return typeof request.notifyAppended === "boolean" && isValidBatch(request);
+    case "query":
+      return CONSISTENCIES.includes(request.consistency) && isIndex(request.minIndex) && isValidBatch(request);
+    default:
+      return false;
+  }
+}
+
+const isIndex = (value: number) => Number.isSafeInteger(value) && value >= 0;
+
+function isValidBatch({ firstId, count, packed }: Exclude<ChannelRequest, { kind: "cancel" }>): boolean {
+  try {
+    const { firstIndex, lastIndex, bytes } = parseBatch(packed);
+    if (!isIndex(firstId) || firstIndex !== 0 || lastIndex + 1 !== count || bytes !== packed) return false;
+    const view = new DataView(packed.buffer, packed.byteOffset, packed.length);
+    let offset = BATCH_HEADER_BYTES;
+    for (let entry = 0; entry < count; entry++) {
+      const kind = view.getUint32(offset + 4, true);
+      if (kind !== EntryKind.command && kind !== EntryKind.sessionCommand) return false;
+      offset += ENTRY_HEADER_BYTES + view.getUint32(offset, true);
+    }
+    return offset === packed.length;
+  } catch {
+    // The header is invalid, or an entry reaches beyond the end.
+    return false;
+  }
+}

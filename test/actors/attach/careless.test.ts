@@ -1,0 +1,99 @@
+import { once } from "node:events";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { type Attachment, findOwner } from "../../../src/actors/attach/connect.ts";
+import { socketNames } from "../../../src/actors/attach/files.ts";
+import { encodeFrame } from "../../../src/actors/attach/frames.ts";
+import { machineKind, type OwnerMessage } from "../../../src/actors/attach/messages.ts";
+import { packQueries } from "../../../src/actors/peer/queries.ts";
+import type { ChannelRequest } from "../../../src/actors/shared/protocol.ts";
+import { KvClient } from "../../../src/kv.ts";
+import { encodeRange } from "../../../src/machine/codec.ts";
+import { connectSocket } from "../../../src/storage/lock/liveness-socket.ts";
+import { newDirectory, share } from "./shared.ts";
+
+/** An owner, and a bare connection that it has admitted. */
+async function setUp() {
+  const directory = await newDirectory();
+  const owner = await share(directory, { peers: 1, maxPendingBytes: 1 << 20, restart: false });
+  const kv = new KvClient(owner);
+  await kv.put("large", "x".repeat(100_000));
+  const search = { directory, machine: machineKind(undefined), signal: new AbortController().signal };
+  const guest = (await findOwner(search, 100_000)) as Attachment;
+  onTestFinished(() => void guest.socket.destroy());
+  return { directory, owner, kv, guest };
+}
+
+const frameOf = (request: ChannelRequest) => encodeFrame({ kind: "request", channel: 1, request });
+
+function reads(firstId: number, count: number, minIndex = 0) {
+  const packed = packQueries(Array(count).fill(encodeRange({ op: "entry", key: "large" }, "query", 1_000)));
+  return { kind: "query", firstId, count, packed, consistency: "local", minIndex } as const;
+}
+
+test("a connection that has not created its file is closed", async () => {
+  const { directory } = await setUp();
+  for (const frame of [encodeFrame({ kind: "proof" }), frameOf(reads(1, 1))]) {
+    const socket = connectSocket(directory, socketNames(directory)[0] as string).on("error", () => {});
+    let received = "";
+    socket.on("data", (chunk) => {
+      received += chunk;
+    });
+    await once(socket, "data");
+    socket.write(frame);
+    await once(socket, "close");
+    expect(received).not.toContain("welcome");
+  }
+});
+
+test.each([
+  ["text", () => Buffer.from("GET / HTTP/1.1\r\n\r\n")],
+  ["a wrong count", () => frameOf({ ...reads(1, 2), count: 3 })],
+  [
+    "a damaged batch",
+    () => frameOf({ ...reads(1, 1), kind: "propose", notifyAppended: false, packed: new Uint8Array(60) }),
+  ],
+])("a process that sends %s is disconnected, and the owner goes on", async (_, frame) => {
+  const { kv, guest } = await setUp();
+  guest.socket.write(frame());
+  await guest.closed;
+  await kv.put("a", 1);
+});
+
+test("half a message holds up nobody, and is answered once it is complete", async () => {
+  const { kv, guest } = await setUp();
+  const received: OwnerMessage[] = [];
+  guest.listen((message) => received.push(message));
+  const frame = frameOf(reads(7, 1));
+  guest.socket.write(frame.subarray(0, 20));
+  await kv.put("a", 1);
+  guest.socket.write(frame.subarray(20));
+  await vi.waitFor(() => expect(received.at(-1)).toMatchObject({ reply: { kind: "answers", firstId: 7 } }), 100_000);
+});
+
+test("the queries of a process that has left do not stay at the peer", async () => {
+  const { kv, guest } = await setUp();
+  const isFull = () =>
+    kv.get("a", { consistency: "local" }).then(
+      () => false,
+      () => true,
+    );
+  guest.socket.write(frameOf(reads(1, 4_000, 1e9)));
+  await vi.waitUntil(isFull, 100_000);
+  guest.socket.destroy();
+  await vi.waitUntil(async () => !(await isFull()), 100_000);
+});
+
+test("a process that never reads is no longer read, and is then disconnected", async () => {
+  const { kv, guest } = await setUp();
+  const { socket } = guest;
+  socket.pause();
+  let rounds = 0;
+  // Only a write reveals the end to a socket that is not read.
+  for (; !socket.destroyed; rounds++) {
+    socket.write(frameOf(reads(1 + 32 * rounds, 32)));
+    await kv.put("a", rounds);
+    // Each round asks for 3 MB.
+    expect(process.memoryUsage().arrayBuffers).toBeLessThan(200e6);
+  }
+  expect(rounds).toBeGreaterThan(1);
+});

@@ -1,0 +1,94 @@
+import { fork } from "node:child_process";
+import { once } from "node:events";
+import { readdirSync } from "node:fs";
+import { expect, inject, onTestFinished, test, vi } from "vitest";
+import { Supervisor } from "../../../src/index.ts";
+import { KvClient } from "../../../src/kv.ts";
+import type { Report } from "../../fixtures/attached-app.ts";
+import { newDirectory } from "./shared.ts";
+
+type App = Awaited<ReturnType<typeof load>>;
+
+async function load(directory: string, name: string) {
+  const child = fork(new URL("test/fixtures/attached-app.js", inject("built")), [directory, name], { execArgv: [] });
+  const exited = once(child, "close");
+  onTestFinished(async () => {
+    child.kill("SIGKILL");
+    await exited;
+  });
+  await once(child, "message");
+  const app = { name, child, exited, report: { isOwner: false, appended: 0 } as Report };
+  child.on("message", (report: Report) => {
+    app.report = report;
+  });
+  return app;
+}
+
+/** Starts processes at the same instant. */
+async function startAll(directory: string, count: number): Promise<App[]> {
+  const apps = await Promise.all(Array.from({ length: count }, (_, at) => load(directory, `app${at}`)));
+  for (const { child } of apps) child.send("start");
+  return apps;
+}
+
+/** Waits until all have made progress. @returns the only owner. */
+async function working(apps: readonly App[]): Promise<App> {
+  // The first report may have been on its way.
+  for (let round = 0; round < 2; round++) {
+    const before = apps.map(({ report }) => report);
+    await vi.waitUntil(() => apps.every(({ report }, at) => report !== before[at]), { timeout: 100_000, interval: 5 });
+  }
+  const owners = apps.filter(({ report }) => report.isOwner);
+  expect(owners).toHaveLength(1);
+  return owners[0] as App;
+}
+
+async function finish(apps: readonly App[]): Promise<void> {
+  for (const { child } of apps) child.send("finish");
+  for (const { exited } of apps) expect(await exited).toEqual([0, null]);
+}
+
+/** Checks that each process's appends are there once and in order, including all that it has reported. */
+async function audit(directory: string, apps: readonly App[]): Promise<void> {
+  await using supervisor = await Supervisor.start({ directory, verify: false });
+  const log = String((await new KvClient(supervisor).get("log"))?.value).split(" ");
+  for (const { name, report, child } of apps) {
+    const own = log.filter((entry) => entry.startsWith(`${name}:`));
+    expect(own).toEqual(own.map((_, at) => `${name}:${at}`));
+    if (child.signalCode === null) expect(own.length).toBe(report.appended);
+    else expect(own.length).toBeGreaterThanOrEqual(report.appended);
+  }
+}
+
+test("processes that start at once get one owner, and their appends survive its deaths exactly once", async () => {
+  const directory = await newDirectory();
+  const apps = await startAll(directory, 6);
+  let alive = apps;
+  for (const end of ["kill", "kill", "stop", "kill"]) {
+    const owner = await working(alive);
+    if (end === "kill") owner.child.kill("SIGKILL");
+    else await finish([owner]);
+    await owner.exited;
+    alive = alive.filter((app) => app !== owner);
+  }
+  await working(alive);
+  await finish(alive);
+  expect(readdirSync(directory).sort()).toEqual(["cluster.json", "p1", "p2", "p3"]);
+  await audit(directory, apps);
+});
+
+test("an attached process that is stopped by a signal holds up neither the others nor a takeover", async () => {
+  const directory = await newDirectory();
+  const apps = await startAll(directory, 3);
+  const owner = await working(apps);
+  const [stopped, other] = apps.filter((app) => app !== owner) as [App, App];
+  stopped.child.kill("SIGSTOP");
+  await working([owner, other]);
+  owner.child.kill("SIGKILL");
+  await owner.exited;
+  await working([other]);
+  stopped.child.kill("SIGCONT");
+  await working([stopped, other]);
+  await finish([stopped, other]);
+  await audit(directory, apps);
+});
