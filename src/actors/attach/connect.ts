@@ -1,5 +1,6 @@
-import { writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import type { Socket } from "node:net";
+import { join } from "node:path";
 import { RaftError } from "../../base/errors.ts";
 import { codeOf } from "../../storage/files/sync.ts";
 import { connectSocket } from "../../storage/lock/liveness-socket.ts";
@@ -21,8 +22,8 @@ export interface Attachment {
 
 /**
  * Why no owner was found.
- * - "nobody": each socket was removed, or closed the connection without a word.
- * - "dead": the same, but one has refused the connection. Its process is dying, is dead, or is on another machine.
+ * - "nobody": there was no socket, or each has been removed.
+ * - "dead": a socket remains that refused or closed the connection. Its process is dying, dead or on another machine.
  * - "unsure": a socket is still silent, or has broken off the handshake.
  */
 export type Absence = "nobody" | "dead" | "unsure";
@@ -51,10 +52,12 @@ export async function findOwner(search: Search, patienceMs: number): Promise<Att
   try {
     found = await new Promise<Attachment | Absence>((resolve, reject) => {
       giveUp = () => resolve("unsure");
-      for (const name of socketNames(search.directory)) sockets.push(connectSocket(search.directory, name));
-      const absences = sockets.map((socket) => shakeHands(socket, search, resolve, reject));
-      void Promise.all(absences).then((all) => {
-        resolve(all.includes("unsure") ? "unsure" : all.includes("dead") ? "dead" : "nobody");
+      const names = socketNames(search.directory);
+      for (const name of names) sockets.push(connectSocket(search.directory, name));
+      const closed = sockets.map((socket) => shakeHands(socket, search, resolve, reject));
+      void Promise.all(closed).then((wasAlive) => {
+        const isLeft = names.some((name) => existsSync(join(search.directory, name)));
+        resolve(wasAlive.includes(true) ? "unsure" : isLeft ? "dead" : "nobody");
       });
     });
     return found;
@@ -65,14 +68,14 @@ export async function findOwner(search: Search, patienceMs: number): Promise<Att
   }
 }
 
-/** Resolves when the socket has closed. */
+/** Resolves when the socket has closed, with whether its process gave a sign of life. */
 function shakeHands(
   socket: Socket,
   { directory, machine }: Search,
   onAttached: (attachment: Attachment) => void,
   onRefused: (error: unknown) => void,
-): Promise<Absence> {
-  let absence: Absence = "nobody";
+): Promise<boolean> {
+  let wasAlive = false;
   let proof: string | undefined;
   const early: OwnerMessage[] = [];
   let deliver = (message: OwnerMessage): void => void early.push(message);
@@ -82,13 +85,12 @@ function shakeHands(
   };
   const closed = new Promise<void>((resolve) => socket.once("close", () => resolve()));
   socket.on("error", (error) => {
-    if (codeOf(error) === "ECONNREFUSED") absence = "dead";
     // The listen backlog is full.
-    else if (codeOf(error) === "EAGAIN") absence = "unsure";
-    else if (!["ENOENT", "ECONNRESET", "EPIPE"].includes(codeOf(error) ?? "")) onRefused(error);
+    if (codeOf(error) === "EAGAIN") wasAlive = true;
+    else if (!["ENOENT", "ECONNREFUSED", "ECONNRESET", "EPIPE"].includes(codeOf(error) ?? "")) onRefused(error);
   });
   const onGreeting = (greeting: Greeting) => {
-    absence = "unsure";
+    wasAlive = true;
     try {
       checkGreeting(greeting, directory, machine);
       proof = proofFile(directory, greeting.challenge);
@@ -109,7 +111,7 @@ function shakeHands(
   );
   return closed.then(() => {
     if (proof !== undefined) removeProof(proof);
-    return absence;
+    return wasAlive;
   });
 }
 

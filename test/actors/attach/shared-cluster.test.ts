@@ -74,6 +74,23 @@ test("another protocol is refused", async () => {
   await expect(share(directory)).rejects.toMatchObject(refusal);
 });
 
+test("a dying owner, whose connections close before its lock ends, is not taken for one without the option", async () => {
+  const directory = await newDirectory();
+  const dying = await Supervisor.start({ ...ONE, directory });
+  onTestFinished(() => dying.stop());
+  const socket = openLivenessSocket(directory, newSocketName());
+  onTestFinished(() => socket?.close());
+  const next = await startShared({ ...ONE, directory, attach: true, verify: false }, (options) =>
+    Supervisor.start(options).catch((error) => {
+      // The lock file still names the holder when the refusal is judged.
+      setImmediate(() => void dying.stop());
+      throw error;
+    }),
+  );
+  onTestFinished(() => next.stop());
+  expect(next.supervisor).toBeInstanceOf(Supervisor);
+});
+
 test.skipIf(process.getuid?.() === 0)("a process that may not write the directory is refused", async () => {
   const directory = await newDirectory();
   await share(directory, ONE);
