@@ -54,13 +54,18 @@ export type {
   StateReader,
   StateWriter,
 } from "./machine/state-machine.ts";
-export { emit } from "./object/emit.ts";
-export type { ObjectEvent, ObjectEventsOptions } from "./object/events.ts";
+export type { ClassObjects, IdPage, ListOptions } from "./object/class-objects.ts";
+export type { ConsumeOptions, EventConsumer, EventHandler } from "./object/events/consumer.ts";
+export type { AddressedEvent, ObjectEvent, ObjectEventsOptions } from "./object/events/read-events.ts";
 export type { ObjectCallOptions, ObjectReadOptions } from "./object/executor/call-queue.ts";
+export type { ObjectHandle } from "./object/handle.ts";
+export { deleteObject, emit, idOf, objectOf, type ScheduleOptions, schedule, unschedule } from "./object/in-methods.ts";
 export type { UpgradeOptions } from "./object/legacy/options.ts";
-export type { ReplicatedOnHosts } from "./object/on-hosts.ts";
+export type { AllObjects, Objects } from "./object/objects.ts";
+export { type OpenOnHostsOptions, type OpenOptions, open } from "./object/open.ts";
 export { type ReplicateOnHostsOptions, type ReplicateOptions, replicate } from "./object/replicate.ts";
-export type { Replicated, ReplicatedObject } from "./object/replicated.ts";
+export type { Replicated, ReplicatedObject, ReplicatedOnHosts, ReplicatedShared } from "./object/replicated.ts";
+export type { TimerAddress, TimerInfo } from "./object/timer-info.ts";
 export type { MessageType, PeerId } from "./raft/message.ts";
 export type { Role } from "./raft/state.ts";
 export type { BackupHeader } from "./storage/backup/backup-format.ts";

@@ -33,6 +33,10 @@ export type RaftErrorCode =
   | "ERR_ABORTED"
   /** The command or query cannot be encoded, or is larger than the limit. */
   | "ERR_INVALID_COMMAND"
+  /** A call to an object exceeds a stated limit, such as an object's size. It has changed nothing. */
+  | "ERR_LIMIT_EXCEEDED"
+  /** The idempotency key was used for the same method of the same object, with other arguments. */
+  | "ERR_IDEMPOTENCY_CONFLICT"
   /** An option is misspelt or out of range; the message quotes it. */
   | "ERR_INVALID_OPTION"
   /** The cluster has no peer of this name. */

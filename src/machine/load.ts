@@ -91,8 +91,21 @@ export async function importClass(href: string, leftOut: readonly string[]): Pro
 export async function importDefaultClass(
   href: string,
   leftOut: readonly string[],
-  load: () => Promise<{ default?: unknown }> = () => import(/* @vite-ignore */ href),
+  load?: Load,
 ): Promise<StateMachineClass> {
+  const found = await importDefault(href, leftOut, load);
+  if (typeof found !== "function") throw failed(`${href} has no default export that is a class`);
+  return found as StateMachineClass;
+}
+
+type Load = () => Promise<{ default?: unknown }>;
+
+/** The default export of a module. @throws RaftError `ERR_MACHINE_MODULE` if it cannot be loaded. */
+export async function importDefault(
+  href: string,
+  leftOut: readonly string[],
+  load: Load = () => import(/* @vite-ignore */ href),
+): Promise<unknown> {
   const withoutTsx = needsTsx(href, leftOut) ? await registerTsx(href, leftOut) : undefined;
   let exports: { default?: unknown };
   try {
@@ -107,9 +120,7 @@ export async function importDefaultClass(
   }
   // The default export of a module that was compiled to CommonJS is an object that wraps the real one.
   const outer = exports.default;
-  const found = typeof outer === "object" && outer !== null ? (outer as { default?: unknown }).default : outer;
-  if (typeof found !== "function") throw failed(`${href} has no default export that is a class`);
-  return found as StateMachineClass;
+  return typeof outer === "object" && outer !== null && "default" in outer ? outer.default : outer;
 }
 
 /**

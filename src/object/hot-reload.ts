@@ -4,20 +4,23 @@ import { perThread } from "./per-thread.ts";
 import { type Served, stopServing } from "./serve.ts";
 
 /**
- * Opens the object in a directory, first stopping the one that this thread opened there in the same way. A hot reload
+ * Opens the objects in a directory, first stopping those that this thread opened there in the same way. A hot reload
  * re-evaluates a module without stopping what it started.
  */
-export function replacing<Opened extends Served>(directory: string, open: () => Promise<Opened>): Promise<Opened> {
+export function replacing<Opened extends { readonly served: Served }>(
+  directory: string,
+  open: () => Promise<Opened>,
+): Promise<Opened> {
   const { opened } = perThread();
   const path = realPathOf(directory);
   const opening = (opened.get(path)?.() ?? Promise.resolve()).then(open);
-  const reason = `a later replicate() of ${directory} has replaced this object`;
+  const reason = `a later replicate() or open() of ${directory} has replaced this object`;
   // Its errors are reported to the caller that opened it.
-  const stop = () => opening.then((served) => stopServing(served, reason)).catch(() => {});
+  const stop = () => opening.then(({ served }) => stopServing(served, reason)).catch(() => {});
   const forget = () => opened.get(path) === stop && opened.delete(path);
   opened.set(path, stop);
   // The engine's `stop` resolves when the directory is free again.
-  opening.then((served) => served.ended.then(() => served.engine.stop())).then(forget, forget);
+  opening.then(({ served: { backend } }) => backend.ended.then(backend.stop)).then(forget, forget);
   return opening;
 }
 

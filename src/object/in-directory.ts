@@ -1,36 +1,36 @@
+import { type SharedCluster, startShared } from "../actors/attach/shared-cluster.ts";
 import { parseOptions, type SupervisorOptions } from "../actors/options.ts";
 import { ownsDirectory, Supervisor } from "../actors/supervisor.ts";
 import { replacing } from "./hot-reload.ts";
 import type { Upgrade } from "./legacy/options.ts";
 import { startUpgraded } from "./legacy/upgrade-directory.ts";
-import { Replicated } from "./replicated.ts";
-import { loadClass, type Served, serve } from "./serve.ts";
+import { type Code, loadClasses } from "./load-classes.ts";
+import type { ObjectSettings } from "./options.ts";
+import { backendOf, type Served, serve } from "./serve.ts";
 import { withObjectStore } from "./store/engine-options.ts";
-import type { ClassSource, Replicable } from "./types.ts";
 
-/** @throws RaftError as `replicate` does. */
-export async function replicateInDirectory<Class extends Replicable>(
-  { source, argument }: ClassSource,
+/** Starts or attaches to a cluster that runs the object store, and opens its objects. @throws RaftError as `replicate` does. */
+export async function serveInDirectory(
+  code: Code,
   options: SupervisorOptions,
+  settings: ObjectSettings,
   upgrade: Upgrade,
-): Promise<Replicated<Class>> {
-  const settings = parseOptions(options);
-  const { directory, stuckMs } = settings;
-  const loaded = await loadClass(source, argument, settings);
-  const open = async (): Promise<Served<Supervisor>> => {
-    let supervisor: Supervisor | undefined;
+): Promise<{ readonly served: Served; readonly engine: Supervisor | SharedCluster }> {
+  const parsed = parseOptions(options);
+  const { directory, stuckMs, attach } = parsed;
+  const loaded = await loadClasses(code, settings.cacheBytes, parsed);
+  const storeOptions = withObjectStore(options, stuckMs, { isShared: attach });
+  const start = (own: SupervisorOptions) =>
+    directory === undefined ? Supervisor.start(own) : startUpgraded(directory, { options: own, stuckMs, upgrade });
+  const open = async () => {
     try {
-      const storeOptions = withObjectStore(options, stuckMs, { isShared: false });
-      supervisor = await (directory === undefined
-        ? Supervisor.start(storeOptions)
-        : startUpgraded(directory, { options: storeOptions, stuckMs, upgrade }));
-      return await serve(supervisor, loaded, settings, ownsDirectory);
+      const engine = await (attach ? startShared({ ...storeOptions, attach }, start) : start(storeOptions));
+      const isAlone = engine instanceof Supervisor ? () => ownsDirectory(engine) : undefined;
+      return { served: await serve(backendOf(engine, isAlone), loaded, { ...parsed, ...settings }), engine };
     } catch (error) {
-      await Promise.all([loaded.runner.close(), supervisor?.stop()]);
+      await loaded.runner.close();
       throw error;
     }
   };
-  return new Replicated(
-    await (typeof source === "string" || directory === undefined ? open() : replacing(directory, open)),
-  );
+  return typeof code.source === "string" || directory === undefined ? open() : replacing(directory, open);
 }

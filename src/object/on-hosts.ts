@@ -2,42 +2,30 @@ import type { Host } from "../hosts/host.ts";
 import { type HostOptions, parseHostOptions } from "../hosts/options.ts";
 import type { Upgrade } from "./legacy/options.ts";
 import { startUpgradedHost } from "./legacy/upgrade-prefix.ts";
-import { ReplicatedObject } from "./replicated.ts";
-import { loadClass, type Served, serve } from "./serve.ts";
+import { type Code, loadClasses } from "./load-classes.ts";
+import type { ObjectSettings } from "./options.ts";
+import { backendOf, type Served, serve } from "./serve.ts";
 import { withObjectStore } from "./store/engine-options.ts";
-import type { ClassSource, Replicable } from "./types.ts";
 
-/** A replicated object that several hosts share, through an etcd cluster. */
-export class ReplicatedOnHosts<Class extends Replicable> extends ReplicatedObject<Class> {
-  /** This host, for its events and metrics. */
-  readonly host: Host;
-
-  /** @internal Use `replicate`. */
-  constructor(served: Served<Host>) {
-    super(served);
-    this.host = served.engine;
-  }
-}
-
-/** @throws RaftError as `replicate` does. */
-export async function replicateOnHosts<Class extends Replicable>(
-  { source, argument }: ClassSource,
+/** Starts a host that runs the object store, and opens its objects. @throws RaftError as `replicate` does. */
+export async function serveOnHosts(
+  code: Code,
   options: HostOptions,
+  settings: ObjectSettings,
   upgrade: Upgrade,
-): Promise<ReplicatedOnHosts<Class>> {
-  const settings = parseHostOptions(options);
-  const loaded = await loadClass(source, argument, settings);
-  let host: Host | undefined;
+): Promise<{ readonly served: Served; readonly engine: Host }> {
+  const parsed = parseHostOptions(options);
+  const { stuckMs } = parsed;
+  const loaded = await loadClasses(code, settings.cacheBytes, parsed);
   try {
-    const { stuckMs } = settings;
-    host = await startUpgradedHost({
+    const engine = await startUpgradedHost({
       options: withObjectStore(options, stuckMs, { isShared: true }),
       stuckMs,
       upgrade,
     });
-    return new ReplicatedOnHosts<Class>(await serve(host, loaded, settings));
+    return { served: await serve(backendOf(engine), loaded, { ...parsed, ...settings }), engine };
   } catch (error) {
-    await Promise.all([loaded.runner.close(), host?.stop()]);
+    await loaded.runner.close();
     throw error;
   }
 }

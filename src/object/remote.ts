@@ -1,59 +1,162 @@
+import { createHash } from "node:crypto";
 import { invalidFreshness, invalidTimeout } from "../actors/client/call-options.ts";
 import { RaftError } from "../base/errors.ts";
-import type { ObjectReadOptions } from "./executor/call-queue.ts";
+import type { Call, ObjectReadOptions } from "./executor/call-queue.ts";
 import type { Executor } from "./executor/executor.ts";
-import { isCopied } from "./runner/instance-runner.ts";
-import type { Description } from "./runner/runner.ts";
-import { serializeSized } from "./values/copy.ts";
+import { checkName, MAX_KEY_BYTES, quote } from "./limits.ts";
+import { isCopied } from "./runner/invoke.ts";
+import type { Builtin, Description, Idempotency, Invocation } from "./runner/runner.ts";
+import { SINGLETON } from "./store/protocol.ts";
+import { type Classes, NO_CLASSES } from "./values/classes.ts";
+import { serialize, serializeSized } from "./values/copy.ts";
+import { isObject } from "./values/format.ts";
 
-/** What the calls of an object go through. */
+// Turns what the app calls into calls of an executor. No function here is async: that would add two promises to each.
+
+/** What the calls of objects go through. */
 export interface Target {
   readonly executor: Executor;
-  readonly description: Description;
+  /** By class name. */
+  readonly descriptions: ReadonlyMap<string, Description>;
   /** The limit on the arguments of a call. */
   readonly maxCommandBytes: number;
+  readonly idempotencyMs: number;
 }
 
-/** The app-side stubs for a replicated object's methods. Each copies its arguments immediately. */
-export function remoteMethods(
-  target: Target,
-  options: ObjectReadOptions = {},
-): Record<string, (...given: unknown[]) => Promise<unknown>> {
-  const { executor, description } = target;
-  const { timeoutMs = 0 } = options;
-  const invalid = invalidTimeout(timeoutMs) ?? invalidFreshness(options);
+type Stubs = Record<string, (...given: unknown[]) => Promise<unknown>>;
+
+/** The object and the options behind a result of `get`. */
+const ADDRESS = Symbol("address");
+
+interface Addressed {
+  [ADDRESS]: readonly [object: string, options: ObjectReadOptions];
+}
+
+const NO_OPTIONS: ObjectReadOptions = {};
+const OPTIONS: readonly string[] = ["timeoutMs", "signal", "consistency", "idempotencyKey"];
+
+/** The app-side stubs for the methods of the object of `replicate`. Each copies its arguments immediately. */
+export function remoteMethods(target: Target, options: ObjectReadOptions = NO_OPTIONS): Stubs {
+  const description = target.descriptions.get(SINGLETON) as Description;
   const remote = (method: string) => {
-    const isRead = description.reads.includes(method);
-    // Not an async function: that would add two promises to every call.
-    return (...values: unknown[]) =>
-      new Promise((resolve, reject) => {
-        if (invalid !== undefined) throw invalid;
-        const { given, bytes } = copyArguments(method, values, target);
-        executor.submit({
-          method,
-          given,
-          isRead,
-          options,
-          bytes,
-          resolve,
-          reject,
-          number: 0,
-          submittedAt: 0,
-          isSettled: false,
-          onAbort: undefined,
-        });
-      });
+    const call = callerOf(target, description, method);
+    return (...values: unknown[]) => call(SINGLETON, options, values);
   };
   return Object.fromEntries(description.methods.map((method) => [method, remote(method)]));
 }
 
+/** A function that returns the stubs of an object of this class. They share a prototype, since each request makes some. */
+export function stubMaker(
+  target: Target,
+  description: Description,
+): (object: string, options?: ObjectReadOptions) => Stubs {
+  const prototype = {};
+  for (const method of description.methods) {
+    const call = callerOf(target, description, method);
+    Object.defineProperty(prototype, method, {
+      get(this: Addressed) {
+        const [object, options] = this[ADDRESS];
+        return (...values: unknown[]) => call(object, options, values);
+      },
+    });
+  }
+  return (object, options = NO_OPTIONS) => {
+    if (options !== NO_OPTIONS) checkOptionNames(options);
+    const stubs: Stubs & Addressed = Object.create(prototype);
+    stubs[ADDRESS] = [object, options];
+    return stubs;
+  };
+}
+
+/** Submits an operation that is ordered with the calls. */
+export function callBuiltin<Result>(
+  { executor }: Target,
+  method: Builtin,
+  object: string,
+  options: Call["options"] = NO_OPTIONS,
+  given: readonly string[] = [],
+): Promise<Result> {
+  return new Promise<unknown>((resolve, reject) => {
+    checkOptions(options);
+    const isRead = method === "exists" || method === "position";
+    const idempotency = undefined;
+    executor.submit(
+      callOf({ object, method, isBuiltin: true, given, isRead, idempotency }, options, NO_CLASSES, 0, resolve, reject),
+    );
+  }) as Promise<Result>;
+}
+
+function callerOf(target: Target, { reads, classes }: Description, method: string) {
+  const isRead = reads.includes(method);
+  return (object: string, options: ObjectReadOptions, values: readonly unknown[]) =>
+    new Promise((resolve, reject) => {
+      if (options !== NO_OPTIONS) checkOptions(options);
+      const { given, bytes } = copyArguments(method, values, classes, target.maxCommandBytes);
+      const { idempotencyKey: key } = options;
+      const idempotency: Idempotency | undefined =
+        key === undefined || isRead
+          ? undefined
+          : [
+              hashOf(JSON.stringify([object, method, checkName("idempotencyKey", key, MAX_KEY_BYTES)])),
+              hashOf(typeof given === "string" ? given : serialize(given, "", classes)),
+              target.idempotencyMs,
+            ];
+      const invocation = { object, method, isBuiltin: false, given, isRead, idempotency };
+      target.executor.submit(callOf(invocation, options, classes, bytes, resolve, reject));
+    });
+}
+
+function callOf(
+  { object, method, isBuiltin, given, isRead, idempotency }: Invocation,
+  options: Call["options"],
+  classes: Classes,
+  bytes: number,
+  resolve: Call["resolve"],
+  reject: Call["reject"],
+): Call {
+  return {
+    object,
+    method,
+    isBuiltin,
+    given,
+    isRead,
+    idempotency,
+    options,
+    classes,
+    bytes,
+    resolve,
+    reject,
+    number: 0,
+    submittedAt: 0,
+    isSettled: false,
+    onAbort: undefined,
+  };
+}
+
+function checkOptions(options: ObjectReadOptions): void {
+  const { timeoutMs = 0 } = options;
+  const invalid = invalidTimeout(timeoutMs) ?? invalidFreshness(options);
+  if (invalid !== undefined) throw invalid;
+}
+
+/** A misspelt `idempotencyKey` would otherwise go unnoticed until a request is repeated. */
+function checkOptionNames(options: unknown): void {
+  if (isObject(options) && Object.keys(options).every((name) => OPTIONS.includes(name))) return;
+  throw new RaftError("ERR_INVALID_OPTION", `options: expected only ${OPTIONS.join(", ")}, got ${quote(options)}`);
+}
+
+/** 132 bits of SHA-256. */
+function hashOf(text: string): string {
+  return createHash("sha256").update(text).digest("base64url").slice(0, 22);
+}
+
 /** @throws RaftError `ERR_INVALID_COMMAND` for arguments that are too large, or cannot be copied. */
-function copyArguments(method: string, values: readonly unknown[], { description, maxCommandBytes }: Target) {
+function copyArguments(method: string, values: readonly unknown[], classes: Classes, maxCommandBytes: number) {
   let given: string | readonly unknown[] = values;
   let bytes = 0;
   if (values.some(isCopied)) {
     try {
-      ({ text: given, bytes } = serializeSized(values, `${method}: arguments`, description.classes));
+      ({ text: given, bytes } = serializeSized(values, `${method}: arguments`, classes));
     } catch (cause) {
       throw new RaftError("ERR_INVALID_COMMAND", (cause as Error).message, { cause });
     }

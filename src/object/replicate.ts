@@ -1,15 +1,16 @@
 import { parseOptions, type SupervisorOptions } from "../actors/options.ts";
 import { invalidOption } from "../actors/parse-strictly.ts";
+import { Supervisor } from "../actors/supervisor.ts";
 import { checkHome } from "../home.ts";
 import type { HostOptions } from "../hosts/options.ts";
-import { replicateInDirectory } from "./in-directory.ts";
+import { serveInDirectory } from "./in-directory.ts";
 import { parseUpgrade, type UpgradeOptions } from "./legacy/options.ts";
-import type { ReplicatedOnHosts } from "./on-hosts.ts";
-import type { Replicated } from "./replicated.ts";
+import { type CommonObjectOptions, parseObjectOptions } from "./options.ts";
+import { Replicated, type ReplicatedObject, ReplicatedOnHosts, ReplicatedShared } from "./replicated.ts";
 import type { ClassSource, Replicable, WithReads } from "./types.ts";
 
 /** The options of {@link replicate} that concern the class. */
-interface ClassOptions<Class extends Replicable> {
+interface ClassOptions<Class extends Replicable> extends CommonObjectOptions {
   /**
    * The constructor's argument, copied as by `structuredClone`. An object that is already stored keeps its fields,
    * whatever the argument is. Default undefined.
@@ -48,20 +49,31 @@ export async function replicate<Class extends Replicable & WithReads<Class>>(
 ): Promise<ReplicatedOnHosts<Class>>;
 export async function replicate<Class extends Replicable & WithReads<Class>>(
   source: Class | URL | string,
+  options: ReplicateOptions<Class> & { readonly attach: true },
+): Promise<ReplicatedShared<Class>>;
+export async function replicate<Class extends Replicable & WithReads<Class>>(
+  source: Class | URL | string,
   options?: ReplicateOptions<Class>,
 ): Promise<Replicated<Class>>;
 export async function replicate<Class extends Replicable & WithReads<Class>>(
   source: Class | URL | string,
   all: ReplicateOptions<Class> | ReplicateOnHostsOptions<Class> = {},
-): Promise<Replicated<Class> | ReplicatedOnHosts<Class>> {
+): Promise<ReplicatedObject<Class>> {
   checkHome();
   if (typeof all !== "object" || all === null) throw invalidOption("", "an object", all);
-  const { argument, upgrade: upgradeOptions, ...options } = all;
+  const { argument, upgrade: upgradeOptions, idempotencyMs, runTimers, ...options } = all;
   const given = parseSource(source, argument);
   const upgrade = parseUpgrade(upgradeOptions, given);
-  if (!("etcd" in options)) return replicateInDirectory<Class>(given, options, upgrade);
-  const { replicateOnHosts } = await import("./on-hosts.ts");
-  return replicateOnHosts<Class>(given, options, upgrade);
+  const code = { ...given, isMany: false };
+  const settings = parseObjectOptions({ idempotencyMs, runTimers, cacheBytes: Number.POSITIVE_INFINITY });
+  if ("etcd" in options) {
+    const { served, engine } = await (await import("./on-hosts.ts")).serveOnHosts(code, options, settings, upgrade);
+    return new ReplicatedOnHosts<Class>(served, engine);
+  }
+  const { served, engine } = await serveInDirectory(code, options, settings, upgrade);
+  return engine instanceof Supervisor
+    ? new Replicated<Class>(served, engine)
+    : new ReplicatedShared<Class>(served, engine);
 }
 
 /** @throws RaftError `ERR_INVALID_OPTION` */

@@ -1,12 +1,17 @@
+import type { SharedCluster } from "../actors/attach/shared-cluster.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
-import { type ObjectEvent, type ObjectEventsOptions, readEvents } from "./events.ts";
+import type { Host } from "../hosts/host.ts";
+import { type ObjectEvent, type ObjectEventsOptions, readEvents } from "./events/read-events.ts";
 import type { ObjectCallOptions, ObjectReadOptions } from "./executor/call-queue.ts";
+import { ObjectHandle } from "./handle.ts";
 import { remoteMethods } from "./remote.ts";
-import { type Served, stopServing } from "./serve.ts";
+import type { Served } from "./serve.ts";
+import { SINGLETON } from "./store/protocol.ts";
+import { readTimers, type TimerInfo } from "./timer-info.ts";
 import type { EventOf, Methods, ReadName, Replicable } from "./types.ts";
 
 /** A replicated object, wherever it is stored; see `replicate`. */
-export class ReplicatedObject<Class extends Replicable> {
+export class ReplicatedObject<Class extends Replicable> extends ObjectHandle<EventOf<InstanceType<Class>>> {
   /**
    * The object's methods. A call resolves with a copy of what the method returns, or rejects with what it throws. By
    * then its changes, and everything that it could have seen, are on a majority's disks. Calls take effect exactly
@@ -17,10 +22,10 @@ export class ReplicatedObject<Class extends Replicable> {
    */
   readonly object: Methods<InstanceType<Class>>;
   readonly #served: Served;
-  #stopped: Promise<void> | undefined;
 
   /** @internal Use `replicate`. */
   constructor(served: Served) {
+    super(served);
     this.#served = served;
     this.object = this.with({});
   }
@@ -40,23 +45,20 @@ export class ReplicatedObject<Class extends Replicable> {
    * @throws RaftError `ERR_INVALID_OPTION`; `ERR_UNKNOWN_POSITION` if the position belongs to another cluster;
    * `ERR_COMPACTED` if more than 10,000 events, or about 32 MiB of them, came after the position; `ERR_STOPPED`.
    */
-  events<Event = EventOf<InstanceType<Class>>>(
+  async *events<Event = EventOf<InstanceType<Class>>>(
     options: ObjectEventsOptions = {},
   ): AsyncGenerator<ObjectEvent<Event>, void, undefined> {
-    const { session, description } = this.#served;
-    return readEvents(session, description.classes, options, session.restarts);
+    const { session, descriptions } = this.#served;
+    for await (const { event, position } of readEvents<Event>(session, descriptions, options))
+      yield { event, position };
   }
 
   /**
-   * Finishes the calls already made, then stops the cluster or host. Idempotent: later calls return the same promise.
+   * The calls that are scheduled, in the order of their keys.
+   * @throws RaftError as `Session.query` does.
    */
-  stop(): Promise<void> {
-    this.#stopped ??= stopServing(this.#served, "the replicated object was stopped");
-    return this.#stopped;
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.stop();
+  timers(): AsyncGenerator<TimerInfo, void, undefined> {
+    return readTimers(this.#served, SINGLETON);
   }
 }
 
@@ -66,8 +68,32 @@ export class Replicated<Class extends Replicable> extends ReplicatedObject<Class
   readonly supervisor: Supervisor;
 
   /** @internal Use `replicate`. */
-  constructor(served: Served<Supervisor>) {
+  constructor(served: Served, supervisor: Supervisor) {
     super(served);
-    this.supervisor = served.engine;
+    this.supervisor = supervisor;
+  }
+}
+
+/** A replicated object in a directory that several processes share. */
+export class ReplicatedShared<Class extends Replicable> extends ReplicatedObject<Class> {
+  /** The cluster, for its events and metrics. */
+  readonly cluster: SharedCluster;
+
+  /** @internal Use `replicate`. */
+  constructor(served: Served, cluster: SharedCluster) {
+    super(served);
+    this.cluster = cluster;
+  }
+}
+
+/** A replicated object that several hosts share, through an etcd cluster. */
+export class ReplicatedOnHosts<Class extends Replicable> extends ReplicatedObject<Class> {
+  /** This host, for its events and metrics. */
+  readonly host: Host;
+
+  /** @internal Use `replicate`. */
+  constructor(served: Served, host: Host) {
+    super(served);
+    this.host = host;
   }
 }

@@ -1,96 +1,129 @@
 import { randomBytes } from "node:crypto";
 import type { Session } from "../actors/client/session.ts";
 import type { Engine } from "../actors/engine.ts";
-import { logWarning } from "../actors/logger.ts";
+import { type Logger, logWarning } from "../actors/logger.ts";
 import type { ParsedOptions } from "../actors/options.ts";
 import { RaftError } from "../base/errors.ts";
-import { REAL_CLOCK } from "./executor/clock.ts";
-import { Executor } from "./executor/executor.ts";
+import type { ConsumerHost, EventConsumer } from "./events/consumer.ts";
+import type { EventSource } from "./events/read-events.ts";
+import { type Clock, REAL_CLOCK } from "./executor/clock.ts";
+import { Executor, OPEN_MS } from "./executor/executor.ts";
 import { StoreClient } from "./executor/store-client.ts";
-import { readClass } from "./object-class.ts";
-import type { Target } from "./remote.ts";
-import { describeModule, withSource } from "./runner/class-module.ts";
-import { InstanceRunner } from "./runner/instance-runner.ts";
-import type { Description, Runner } from "./runner/runner.ts";
-import { ThreadRunner } from "./runner/thread-runner.ts";
+import { quote } from "./limits.ts";
+import type { LoadedClasses } from "./load-classes.ts";
+import type { ObjectSettings } from "./options.ts";
+import { callBuiltin, type Target } from "./remote.ts";
+import { type KeyedTimer, type Query, SINGLETON } from "./store/protocol.ts";
 
 /** The bounds on the size of a command. Larger commands would hold up others, and exceed etcd's default limit. */
 const MIN_COMMAND_BYTES = 1 << 10;
 const MAX_COMMAND_BYTES = 512 << 10;
+/** Without a logger, at most one warning is printed in this many milliseconds. */
+const WARNING_MS = 1_000;
 
 /** The options of an engine that concern calls. */
-export type CallSettings = Pick<ParsedOptions, "maxCommandBytes" | "maxPendingBytes" | "stuckMs" | "logger">;
+export type CallSettings = Pick<ParsedOptions, "maxCommandBytes" | "maxPendingBytes" | "logger">;
 
-/** A class that is ready to be run. */
-export interface LoadedClass {
-  readonly runner: Runner;
-  readonly description: Description;
+/** The object store, wherever it runs. */
+export interface Backend {
+  readonly session: EventSource & Pick<Session, "propose"> & Partial<Pick<Session, "trouble">>;
+  readonly clock: Clock;
+  /** See `ExecutorOptions.isAlone`. */
+  readonly isAlone: (() => boolean) | undefined;
+  /** Resolves when the store has stopped, for whatever reason. */
+  readonly ended: Promise<void>;
+  stop(): Promise<void>;
 }
 
-/** An object that serves calls. */
-export interface Served<Of extends Engine = Engine> extends Target {
-  readonly engine: Of;
-  readonly session: Session;
-  /** Resolves when the engine has stopped, and with it the executor. */
-  readonly ended: Promise<void>;
+/** Objects that serve calls. */
+export interface Served extends Target, ConsumerHost {
+  readonly session: Backend["session"];
+  readonly backend: Backend;
+  /** The consumers that run in this process, by name. */
+  readonly consumers: Map<string, EventConsumer>;
+}
+
+export function backendOf(engine: Engine, isAlone?: () => boolean): Backend {
+  return { session: engine.session(), clock: REAL_CLOCK, isAlone, ended: endOf(engine), stop: () => engine.stop() };
 }
 
 /**
- * Validates a class, or starts a thread that loads it.
- * @param source the class, or the URL of its module.
- * @throws RaftError `ERR_MACHINE_MODULE`, in which case nothing is left running.
+ * Opens the objects in a store, and creates or migrates that of `replicate`. They stop when the store does. If this
+ * rejects, both have stopped.
+ * @throws RaftError `ERR_MACHINE_MODULE` if the class is incompatible with the stored state; `ERR_INVALID_OPTION` if
+ * the store belongs to the other one of `open` and `replicate`; the errors of `Session`.
  */
-export async function loadClass(source: unknown, argument: unknown, settings: CallSettings): Promise<LoadedClass> {
-  if (typeof source !== "string") {
-    const loaded = readClass(source);
-    const description = { methods: [...loaded.methods.keys()], reads: loaded.reads, classes: loaded.classes };
-    return { runner: new InstanceRunner({ class: loaded, argument, now: REAL_CLOCK.now }), description };
-  }
-  const { stuckMs, logger } = settings;
-  const module = withSource(source);
-  const runner = new ThreadRunner({
-    module,
-    argument,
-    stuckMs,
-    onLost: (error) => logger && logWarning(logger, error),
+export async function serve(
+  backend: Backend,
+  { runner, descriptions }: LoadedClasses,
+  { maxCommandBytes, maxPendingBytes, logger, idempotencyMs, runTimers }: CallSettings & ObjectSettings,
+): Promise<Served> {
+  const { session, clock, isAlone } = backend;
+  const commandBytes = Math.min(MAX_COMMAND_BYTES, Math.max(MIN_COMMAND_BYTES, maxCommandBytes));
+  const warn = warnerOf(logger, clock);
+  const executor = new Executor({
+    ...{ runner, clock, maxPendingBytes, isAlone },
+    store: new StoreClient(session, randomBytes(9).toString("base64url"), commandBytes),
+    timerClasses: runTimers ? [...descriptions.keys()] : [],
+    onTimerFailure: (timer) => warn(failureOf(timer)),
+    trouble: () => session.trouble,
   });
+  const served: Served = {
+    ...{ executor, descriptions, maxCommandBytes, idempotencyMs, session, backend, warn },
+    isAlone: () => isAlone?.() === true,
+    consumers: new Map(),
+  };
+  void backend.ended.then(() => stopExecutor(served, "the object's cluster has stopped"));
   try {
-    return { runner, description: await describeModule(module, await runner.start()) };
+    await checkKind(served);
+    await executor.open();
+    if (descriptions.has(SINGLETON)) await callBuiltin(served, "create", SINGLETON, { patienceMs: OPEN_MS });
+    return served;
   } catch (error) {
-    await runner.close();
+    await stopServing(served, "the objects could not be opened");
     throw error;
   }
 }
 
-/**
- * Opens the object in an engine that runs the object store. It stops when the engine does.
- * @param ownsStore see `ExecutorOptions.isAlone`.
- * @throws RaftError as `Executor.open` does.
- */
-export async function serve<Of extends Engine>(
-  engine: Of,
-  { runner, description }: LoadedClass,
-  { maxCommandBytes, maxPendingBytes }: CallSettings,
-  ownsStore?: (engine: Of) => boolean,
-): Promise<Served<Of>> {
-  const isAlone = ownsStore && (() => ownsStore(engine));
-  const session = engine.session();
-  const commandBytes = Math.min(MAX_COMMAND_BYTES, Math.max(MIN_COMMAND_BYTES, maxCommandBytes));
-  const store = new StoreClient(session, randomBytes(9).toString("base64url"), commandBytes);
-  const { classes } = description;
-  const trouble = () => session.trouble;
-  const executor = new Executor({ runner, store, clock: REAL_CLOCK, classes, maxPendingBytes, isAlone, trouble });
-  await executor.open();
-  const ended = endOf(engine).then(() =>
-    executor.stop(new RaftError("ERR_STOPPED", "the object's cluster has stopped")),
-  );
-  return { executor, description, maxCommandBytes, engine, session, ended };
+/** Finishes the calls that were made, and stops the store. @param reason the message for later calls. */
+export async function stopServing(served: Served, reason: string): Promise<void> {
+  await stopExecutor(served, reason);
+  await served.backend.stop();
 }
 
-/** Finishes the calls that were made, and stops the engine. @param reason the message for later calls. */
-export async function stopServing({ executor, engine }: Served, reason: string): Promise<void> {
+/** Consumers stop first, since their handlers may make calls. */
+async function stopExecutor({ executor, consumers }: Served, reason: string): Promise<void> {
+  if (consumers.size > 0) await Promise.all(Array.from(consumers.values(), (consumer) => consumer.stop()));
   await executor.stop(new RaftError("ERR_STOPPED", reason));
-  await engine.stop();
+}
+
+/** The data of the other function would be invisible, and seem lost. */
+async function checkKind({ session, descriptions }: Served): Promise<void> {
+  const query: Query = { ask: "objects", prefix: "", after: undefined, limit: 1 };
+  const [first] = (await session.read<string[]>(query, { timeoutMs: OPEN_MS })).answer;
+  if (first === undefined || (first === SINGLETON) === descriptions.has(SINGLETON)) return;
+  const message =
+    first === SINGLETON
+      ? "the data is that of replicate(). To use it with open(), export it with `flotilla objects`, give its lines a class and an id, and import them"
+      : `the data is that of open(), such as the object ${quote(first)}: use open(), or give replicate() a place of its own`;
+  throw new RaftError("ERR_INVALID_OPTION", message);
+}
+
+function failureOf([object, key, { method, failures, due, error }]: KeyedTimer): RaftError {
+  const timer = `the timer ${quote(key)} for ${method}()${object === SINGLETON ? "" : ` of ${quote(object)}`}`;
+  const next = due === null ? "is kept among the failedTimers()" : "is retried";
+  return new RaftError("ERR_MACHINE_THREW", `${timer} has failed in attempt ${failures}, and ${next}: ${error}`);
+}
+
+/** Nobody awaits a timer or a consumer, so without a logger their errors become warnings of the process. */
+function warnerOf(logger: Logger | undefined, clock: Clock): (error: RaftError) => void {
+  if (logger !== undefined) return (error) => logWarning(logger, error);
+  let quietUntil = 0;
+  return ({ message, code }) => {
+    if (clock.now() < quietUntil) return;
+    quietUntil = clock.now() + WARNING_MS;
+    process.emitWarning(message, { type: "FlotillaWarning", code });
+  };
 }
 
 async function endOf(engine: Engine): Promise<void> {

@@ -43,3 +43,26 @@ type Yielded<Instance> = {
     ? Event
     : never;
 }[MethodName<Instance>];
+
+/** Classes by the names under which their objects are stored. */
+export type ClassesByName = Readonly<Record<string, Replicable>>;
+
+/** Classes whose constructors accept an id, and whose `reads` list only their own methods. */
+export type Openable<Classes extends ClassesByName> = {
+  readonly [Name in keyof Classes]: (new (id: string) => object) & WithReads<Classes[Name]>;
+};
+
+/** The methods of an object as another object's methods call them. */
+export type InnerMethods<Instance> = {
+  readonly [Name in MethodName<Instance>]: Instance[Name] extends (...given: infer Given) => infer Result
+    ? (...given: Given) => Returned<Result>
+    : never;
+};
+
+/** The names that `schedule` accepts. Within a class, TypeScript cannot tell the methods of `this` from its fields. */
+export type ScheduledName<Target> = keyof Target & string;
+
+/** The parameters of a method. */
+export type ArgumentsOf<Target, Name extends keyof Target> = Parameters<
+  Extract<Target[Name], (...given: never[]) => unknown>
+>;

@@ -41,6 +41,7 @@ export { type Model, type ModelOperation, type OrUnknown, UNKNOWN } from "./line
 export type { Exhausted } from "./linearizability/partition.ts";
 export { drawHistory } from "./linearizability/picture.ts";
 export { type RegisterInput, type RegisterOutput, registerModel } from "./linearizability/register.ts";
+export { type InMemoryOptions, openInMemory, type TestClock } from "./memory/open-in-memory.ts";
 export { MemoryRecord } from "./memory-record.ts";
 export {
   drawNemesis,

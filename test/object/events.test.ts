@@ -1,8 +1,7 @@
 import { expect, test } from "vitest";
 import type { Session } from "../../src/actors/client/session.ts";
 import { RaftError } from "../../src/base/errors.ts";
-import { readEvents } from "../../src/object/events.ts";
-import { Classes } from "../../src/object/values/classes.ts";
+import { readEvents } from "../../src/object/events/read-events.ts";
 
 /** Reads from a session that gives these answers and errors, one for each query. */
 function readFrom(...replies: (RaftError | object)[]) {
@@ -11,15 +10,15 @@ function readFrom(...replies: (RaftError | object)[]) {
     if (reply instanceof RaftError) throw reply;
     return { answer: reply, index: 1 };
   };
-  return readEvents({ read } as Pick<Session, "read">, new Classes(), { after: 1 });
+  return readEvents({ read } as Pick<Session, "read">, new Map(), { after: 1 });
 }
 
 const NONE = { first: 2, events: [], last: 1 };
 
 test("a reader waits while the cluster is away", async () => {
   const away = (["ERR_TIMEOUT", "ERR_TIMEOUT", "ERR_NOT_LEADER"] as const).map((code) => new RaftError(code, "away"));
-  const events = readFrom(NONE, ...away, { first: 2, events: ['["back"]'], last: 2 });
-  expect((await events.next()).value).toEqual({ event: "back", position: 2 });
+  const events = readFrom(NONE, ...away, { first: 2, events: ['["back"]'], objects: ["Show/a"], last: 2 });
+  expect((await events.next()).value).toEqual({ event: "back", position: 2, class: "Show", id: "a" });
 });
 
 test("a reader whose position was lost with a restored backup gets an error, and skips nothing", async () => {

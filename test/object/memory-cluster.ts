@@ -1,86 +1,97 @@
 import { RaftError } from "../../src/base/errors.ts";
-import { decode, pack } from "../../src/machine/codec.ts";
-import { Overlay } from "../../src/machine/overlay.ts";
+import { pack } from "../../src/machine/codec.ts";
+import { readCatalog } from "../../src/object/catalog.ts";
 import { REAL_CLOCK } from "../../src/object/executor/clock.ts";
-import { Executor } from "../../src/object/executor/executor.ts";
-import { type Channel, StoreClient } from "../../src/object/executor/store-client.ts";
-import { readClass } from "../../src/object/object-class.ts";
+import { describe } from "../../src/object/load-classes.ts";
+import { objectsOf } from "../../src/object/objects.ts";
 import { remoteMethods } from "../../src/object/remote.ts";
 import { InstanceRunner } from "../../src/object/runner/instance-runner.ts";
+import { type Backend, serve, stopServing } from "../../src/object/serve.ts";
+import { readEventPage } from "../../src/object/store/event-log.ts";
 import { rowPrefix } from "../../src/object/store/keys.ts";
-import ObjectStore from "../../src/object/store/object-store.ts";
-import { type Command, type EventPage, type Query, SINGLETON } from "../../src/object/store/protocol.ts";
-import type { Methods, Replicable } from "../../src/object/types.ts";
+import { type EventPage, SINGLETON } from "../../src/object/store/protocol.ts";
+import type { ClassesByName, Methods, Replicable } from "../../src/object/types.ts";
+import { MemoryStore } from "../../src/testing/memory/memory-store.ts";
 
-/** The object store with one replica in this thread, for tests of executors that need no peers. */
+/** The object store with one replica in this thread, for tests of several executors that need no peers. */
 export class MemoryCluster {
-  readonly #store = new ObjectStore({ isShared: true });
-  readonly #overlay = new Overlay({ get: () => undefined, page: () => [] });
-  #index = 0;
-  #executors = 0;
-  #waiting: (() => void)[] = [];
+  /** The wall clock of all executors. */
+  time = Date.now();
+  readonly store = new MemoryStore(() => this.time);
   /** The bytes of all commands. */
   logBytes = 0;
   /** Takes the place of the next command's way to the store and back. */
-  fault: ((apply: () => boolean) => Promise<boolean>) | undefined;
+  fault: ((apply: () => Promise<unknown>) => Promise<unknown>) | undefined;
+  /** What the executors have warned of. */
+  readonly warnings: string[] = [];
 
-  /** The stored rows by key. */
+  /** The stored rows of the object of `replicate`, by key. */
   get rows(): Map<string, unknown> {
     const prefix = rowPrefix(SINGLETON);
-    return new Map(
-      Array.from(this.#overlay.reader.entries({ prefix }), ([key, text]) => [key.slice(prefix.length), text]),
-    );
+    return new Map(Array.from(this.store.state.entries({ prefix }), ([key, text]) => [key.slice(prefix.length), text]));
   }
 
   /** The events that are kept after a position. */
   events(after = 0): EventPage {
-    return this.#store.query({ ask: "events", after }, this.#overlay.reader) as EventPage;
+    return readEventPage(this.store.state, after);
   }
 
-  /** Starts another executor. */
-  async open<Class extends Replicable>(Class: Class, { commandBytes = 1 << 20, isAlone = false } = {}) {
-    const loaded = readClass(Class);
-    const runner = new InstanceRunner({ class: loaded, argument: undefined, now: () => 0 });
-    const store = new StoreClient(this.#channel, `executor ${++this.#executors}`, commandBytes);
-    const { classes, reads } = loaded;
-    const executor = new Executor({
-      ...{ runner, store, classes, clock: REAL_CLOCK, maxPendingBytes: 64 << 20 },
+  /** Starts another executor, as `replicate` does. */
+  async open<Class extends Replicable>(Class: Class, options = {}) {
+    const served = await this.#serve(Class, false, options);
+    const methods = (given = {}) => remoteMethods(served, given) as Methods<InstanceType<Class>>;
+    return { object: methods(), with: methods, stop: () => stopServing(served, "stopped") };
+  }
+
+  /** Starts another executor, as `open` does. */
+  async openMany<Classes extends ClassesByName>(classes: Classes, options = {}) {
+    return objectsOf<Classes, object>(await this.#serve(classes, true, options), {});
+  }
+
+  #serve(
+    source: unknown,
+    isMany: boolean,
+    { commandBytes = 1 << 20, isAlone = false, cacheBytes = 1 << 30, runTimers = true },
+  ) {
+    const catalog = readCatalog(source, isMany);
+    const wallNow = () => this.time;
+    const runner = new InstanceRunner({ catalog, argument: undefined, cacheBytes, now: () => 0, wallNow });
+    const backend: Backend = {
+      session: this.#session as Backend["session"],
+      clock: { ...REAL_CLOCK, wallNow },
       isAlone: isAlone ? () => true : undefined,
-    });
-    await executor.open();
-    const description = { methods: [...loaded.methods.keys()], reads, classes };
-    const target = { executor, description, maxCommandBytes: 1 << 20 };
-    const methods = (options = {}) => remoteMethods(target, options) as Methods<InstanceType<Class>>;
-    return { object: methods(), with: methods, stop: () => executor.stop(new RaftError("ERR_STOPPED", "stopped")) };
+      ended: this.store.ended,
+      stop: async () => {},
+    };
+    const warn = (message: string) => void this.warnings.push(message);
+    const logger = { debug: warn, info: warn, warn, error: warn };
+    const settings = { maxCommandBytes: commandBytes, maxPendingBytes: 64 << 20, idempotencyMs: 60_000 };
+    return serve(backend, { runner, descriptions: describe(catalog) }, { ...settings, logger, cacheBytes, runTimers });
   }
 
-  #apply(command: Command): boolean {
-    const bytes = pack(command);
-    this.logBytes += bytes.length;
-    const context = { index: ++this.#index, term: 1, time: Date.now() };
-    for (const wake of this.#waiting.splice(0)) wake();
-    return this.#overlay.change(
-      (state) => this.#store.apply(decode(bytes) as Command, context, state),
-      () => true,
-    );
-  }
-
-  readonly #channel: Channel = {
-    propose: async (command) => {
+  readonly #session = {
+    propose: async (command: unknown) => {
       const { fault } = this;
       this.fault = undefined;
       await undefined;
-      return { result: await (fault?.(() => this.#apply(command)) ?? this.#apply(command)) };
+      const apply = () => {
+        this.logBytes += pack(command).length;
+        return this.store.propose(command);
+      };
+      return fault?.(apply) ?? apply();
     },
-    read: async (query: Query, { minIndex = 0, timeoutMs = 0 }) => {
+    read: async (query: unknown, { minIndex = 0, timeoutMs = 5_000, signal = new AbortController().signal } = {}) => {
       await undefined;
-      if (this.#index < minIndex) {
-        await new Promise<void>((resolve, reject) => {
-          const timer = setTimeout(() => reject(new RaftError("ERR_TIMEOUT", "no entry")), timeoutMs);
-          this.#waiting.push(() => resolve(clearTimeout(timer)));
-        });
+      if (minIndex === 0) return this.store.read(query, { signal });
+      const late = new AbortController();
+      const timer = setTimeout(() => late.abort(), timeoutMs);
+      try {
+        return await this.store.read(query, { minIndex, signal: AbortSignal.any([signal, late.signal]) });
+      } catch (error) {
+        throw late.signal.aborted ? new RaftError("ERR_TIMEOUT", "no entry") : error;
+      } finally {
+        clearTimeout(timer);
       }
-      return { answer: decode(pack(this.#store.query(query, this.#overlay.reader))), index: this.#index };
     },
   };
 }

@@ -13,7 +13,7 @@ import { hashCode } from "../../src/object/legacy/code.ts";
 import { readMarker, writeMarker } from "../../src/object/legacy/format-marker.ts";
 import { replayMachine } from "../../src/object/legacy/options.ts";
 import { send } from "../../src/object/legacy/sent.ts";
-import { ABSENT, type Changes, SINGLETON } from "../../src/object/store/protocol.ts";
+import type { Head } from "../../src/object/store/protocol.ts";
 import { PATIENT } from "../actors/fixtures/cluster.ts";
 import { checkLedger, expectLedger, unpackAside } from "../compatibility/open-states.ts";
 import { ARGUMENT, LEDGER, type Ledger, OBJECT_PREFIXES, SPINNER, type Spinner } from "../compatibility/states.ts";
@@ -81,11 +81,11 @@ async function stateOf(module: string, directory: string, upgrade?: UpgradeOptio
 }
 
 async function expectEqualPeers(supervisor: Supervisor): Promise<void> {
-  const query = { ask: "changes", object: SINGLETON, since: ABSENT };
-  const { answer, index } = await supervisor.session().read<Changes>(query, PATIENT);
+  const query = { ask: "head", classes: [] };
+  const { answer, index } = await supervisor.session().read<Head>(query, PATIENT);
   for (const peer of supervisor.peers) {
     await peer.start();
-    const { version } = await peer.query<Changes>(query, { consistency: "local", minIndex: index, ...PATIENT });
+    const { version } = await peer.query<Head>(query, { consistency: "local", minIndex: index, ...PATIENT });
     expect(version).toBe(answer.version);
   }
 }

@@ -5,13 +5,21 @@ import type { Trouble } from "../../actors/client/troubles.ts";
 import { forgetAbort, whenAborted } from "../../actors/shared/abort.ts";
 import { RaftError } from "../../base/errors.ts";
 import type { Invocation } from "../runner/runner.ts";
+import type { Classes } from "../values/classes.ts";
 import type { Clock } from "./clock.ts";
 
 /**
  * The options of a method call. Without `timeoutMs`, a call fails once the cluster has made no progress for 5 seconds;
  * time spent running methods does not count.
  */
-export type ObjectCallOptions = Pick<WaitOptions, "signal" | "timeoutMs">;
+export interface ObjectCallOptions extends Pick<WaitOptions, "signal" | "timeoutMs"> {
+  /**
+   * Names the request, in up to 256 bytes. If a call to the same method of the same object has succeeded with this key
+   * within `idempotencyMs`, in any process, this one has no effect and resolves with the same result. If its arguments
+   * differ, it fails with `ERR_IDEMPOTENCY_CONFLICT`. Methods in `reads` ignore it.
+   */
+  readonly idempotencyKey?: string | undefined;
+}
 
 /** The options of a call to a method listed in `reads`. */
 export type ObjectReadOptions = ObjectCallOptions & Pick<QueryOptions, "consistency">;
@@ -28,7 +36,10 @@ const SLACK_MS = 100;
 
 /** A call, from its submission until its promise is settled. */
 export interface Call extends Invocation {
-  readonly options: ObjectReadOptions;
+  /** `patienceMs` replaces the default time that the cluster may make no progress. */
+  readonly options: ObjectReadOptions & { readonly patienceMs?: number };
+  /** The classes for decoding its result. */
+  readonly classes: Classes;
   readonly bytes: number;
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: unknown) => void;
@@ -166,10 +177,8 @@ export class CallQueue {
     this.#timer = undefined;
   }
 
-  #deadlineOf({ submittedAt, options: { timeoutMs } }: Call): number {
-    return timeoutMs === undefined
-      ? Math.max(submittedAt, this.#progressAt) + DEFAULT_OPTIONS.timeoutMs
-      : submittedAt + timeoutMs;
+  #deadlineOf({ submittedAt, options: { timeoutMs, patienceMs = DEFAULT_OPTIONS.timeoutMs } }: Call): number {
+    return timeoutMs === undefined ? Math.max(submittedAt, this.#progressAt) + patienceMs : submittedAt + timeoutMs;
   }
 
   #settle(call: Call): boolean {
@@ -212,7 +221,7 @@ export class CallQueue {
 }
 
 function timeoutOf({ options }: Call): number {
-  return options.timeoutMs ?? DEFAULT_OPTIONS.timeoutMs;
+  return options.timeoutMs ?? options.patienceMs ?? DEFAULT_OPTIONS.timeoutMs;
 }
 
 function isOpen({ isSettled }: Call): boolean {

@@ -1,9 +1,11 @@
-import { clearTimeout, nextTurn, performance, setTimeout } from "../../timers.ts";
+import { clearTimeout, nextTurn, performance, setTimeout, wallNow } from "../../timers.ts";
 
 /** An executor's clock. The simulator supplies its own. */
 export interface Clock {
   /** Monotonic time in milliseconds. */
   now(): number;
+  /** Milliseconds since 1970. Timers and receipts go by it. */
+  wallNow(): number;
   /**
    * Calls `task` after `ms` milliseconds.
    * @returns a function that cancels the timer.
@@ -18,6 +20,7 @@ const MAX_MS = 2 ** 31 - 1;
 
 export const REAL_CLOCK: Clock = {
   now: performance.now,
+  wallNow,
   after(ms, task) {
     const timer = setTimeout(task, Math.min(MAX_MS, Math.max(1, Math.ceil(ms))));
     return () => clearTimeout(timer);

@@ -2,14 +2,13 @@ import { DEFAULT_OPTIONS } from "../../actors/client/call.ts";
 import type { Trouble } from "../../actors/client/troubles.ts";
 import type { Consistency } from "../../actors/shared/protocol.ts";
 import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
-import { type Batch, type Outcome, type Runner, RunnerLost } from "../runner/runner.ts";
-import type { Changes } from "../store/protocol.ts";
-import type { Classes } from "../values/classes.ts";
-import { deserialize } from "../values/copy.ts";
-import { isObject } from "../values/format.ts";
+import { hasThrown, resultOf } from "../runner/invoke.ts";
+import { type Batch, type Outcome, type Runner, RunnerLost, timerName, type Work } from "../runner/runner.ts";
+import type { Cursor, KeyedTimer, Needs, View } from "../store/protocol.ts";
 import { type Call, CallQueue } from "./call-queue.ts";
 import type { Clock } from "./clock.ts";
 import { notApplied, type StoreClient, type Timeouts } from "./store-client.ts";
+import { TimerWatch } from "./timer-watch.ts";
 
 /** The maximum number of calls in a batch. */
 const BATCH_CALLS = 1_024;
@@ -22,7 +21,9 @@ const TURN_MS = 250;
 /** The delay before retrying a failed request. */
 const RETRY_MS = 10;
 /** The timeout of each request while opening; the peers may have a long log to apply first. */
-const OPEN_MS = 60_000;
+export const OPEN_MS = 60_000;
+/** The timeout of a poll for timers, which holds up the calls that arrive meanwhile. */
+const POLL_TIMEOUT_MS = 100;
 
 /** Calls fail once the runner's thread has died this many times in a row before it could run them. */
 const MAX_LOSSES = 3;
@@ -36,29 +37,34 @@ const TRANSIENT: ReadonlySet<RaftErrorCode> = new Set([
   "ERR_SESSION_EXPIRED",
 ]);
 
+const NOT_RUN: Batch = { outcomes: [], effects: [], missing: [] };
+const NOTHING_READ: Pick<View, "timers" | "receipts"> = { timers: [], receipts: [] };
+
 /** The dependencies and limits of an {@link Executor}. */
 export interface ExecutorOptions {
   readonly runner: Runner;
   readonly store: StoreClient;
   readonly clock: Clock;
-  /** The classes for decoding results. */
-  readonly classes: Classes;
+  /** The classes whose timers this executor runs. */
+  readonly timerClasses: readonly string[];
+  /** Called with each timer that has thrown, once its failure is committed. */
+  readonly onTimerFailure?: (timer: KeyedTimer) => void;
   readonly maxPendingBytes: number;
-  /** Whether no other executor can commit right now. Undefined if the object is shared. */
+  /** Whether no other executor can commit right now. Undefined if the store is shared. */
   readonly isAlone: (() => boolean) | undefined;
   /** Why the cluster is currently not responding, for the errors of calls that time out. */
   readonly trouble?: () => Trouble;
 }
 
 /**
- * Runs an app's calls on an instance and commits their changes. It repeats one cycle: bring the instance up to date,
- * run the queued calls as a batch, commit the batch, release the outcomes.
+ * Runs an app's calls and the timers that are due, and commits their effects. It repeats one cycle: bring the cached
+ * objects up to date and read what the work needs, run it as a batch, commit the batch, release the outcomes.
  *
  * Invariants:
- * - At most one commit is in flight. Apart from that commit, the instance is the committed state at `store.version`.
- * - A commit applies only if the object still has that version. After a conflict, its calls run again.
+ * - At most one commit is in flight. Apart from that commit, the runner has the committed state at `store.version`.
+ * - A commit applies only if the store still has that version. After a conflict, its calls and timers run again.
  * - An outcome is released once the state that the call saw is committed, and was the latest at some point after the
- *   call was made. Calls are therefore linearizable.
+ *   call was made. Calls are therefore strictly serializable.
  */
 export class Executor {
   readonly #options: ExecutorOptions;
@@ -66,13 +72,14 @@ export class Executor {
   readonly #store: StoreClient;
   readonly #clock: Clock;
   readonly #queue: CallQueue;
-  /** Whether the instance is loaded and the changes from `adopt` are committed. */
-  #isAdopted = false;
+  readonly #timers: TimerWatch;
+  /** What the last batch lacked. */
+  #missing: readonly Cursor[] = [];
   /** Whether a commit may be applied without this executor's knowledge. */
   #isIndeterminate: boolean;
   /** Whether this executor is in the store's queue for a turn. */
   #isQueued = false;
-  /** The calls up to this number were made before the instance was last known to be the latest state. */
+  /** The calls up to this number were made before the runner was last known to have the latest state. */
   #current = 0;
   /** The time from the start of the last batch to the end of its commit, if that commit had a conflict. */
   #attemptMs = 0;
@@ -91,26 +98,19 @@ export class Executor {
     this.#store = options.store;
     this.#clock = options.clock;
     this.#queue = new CallQueue(options.clock, options.maxPendingBytes, options.trouble);
+    const { timerClasses, clock, isAlone, onTimerFailure = () => {} } = options;
+    this.#timers = new TimerWatch(timerClasses, clock, isAlone === undefined, onTimerFailure);
     // The directory's last owner may have left a turn or staged parts.
     this.#isIndeterminate = options.isAlone !== undefined;
   }
 
-  /**
-   * Loads the object, creates or migrates it if necessary, and starts serving calls.
-   * @throws RaftError `ERR_MACHINE_MODULE` if the class is incompatible with the stored state; the errors of `Session`.
-   */
+  /** Finds the store's version, and starts serving calls and timers. @throws RaftError as `Session` does. */
   async open(): Promise<void> {
-    let timeoutMs = OPEN_MS;
-    const progress = (extraMs = 0) => {
-      timeoutMs = OPEN_MS + extraMs;
-    };
-    const timeouts = { timeoutMs: () => timeoutMs, progress };
-    try {
-      do await this.#prepare("linearizable", timeouts);
-      while (!this.#isReady);
-    } catch (error) {
-      throw error instanceof RunnerLost ? error.error : error;
-    }
+    if (this.#isIndeterminate) await this.#leaveQueue(OPEN_MS);
+    const head = await this.#store.head(this.#timers.classes, { consistency: "linearizable", timeoutMs: OPEN_MS });
+    this.#isIndeterminate = false;
+    this.#store.moveTo(head);
+    this.#timers.read(head);
     void this.#serve();
   }
 
@@ -119,7 +119,6 @@ export class Executor {
     if (this.#stopReason !== undefined) throw this.#stopReason;
     this.#queue.add(call);
     this.#wake?.();
-    this.#wake = undefined;
     if (isLocal(call)) this.#peekSoon();
   }
 
@@ -138,22 +137,43 @@ export class Executor {
     await this.#runner.close();
   }
 
-  get #isReady(): boolean {
-    return this.#isAdopted && this.#runner.isLoaded;
+  /** The time up to which timers are to run now; undefined if none is. */
+  get #dueBy(): number | undefined {
+    return this.#stopReason === undefined ? this.#timers.dueBy : undefined;
+  }
+
+  get #isIdle(): boolean {
+    return this.#queue.isEmpty && this.#dueBy === undefined;
   }
 
   async #serve(): Promise<void> {
-    const queue = this.#queue;
-    for (;;) {
-      if (queue.isEmpty && this.#stopReason === undefined) await new Promise<void>((wake) => (this.#wake = wake));
-      if (queue.isEmpty && this.#stopReason !== undefined) return;
+    while (!this.#queue.isEmpty || this.#stopReason === undefined) {
       try {
+        if (this.#isIdle) await this.#sleep();
         if (this.#clock.now() - this.#yieldedAt > YIELD_MS) await this.#yield();
-        await this.#cycle();
+        if (!this.#isIdle) await this.#cycle();
       } catch (error) {
         await this.#recover(error);
       }
     }
+  }
+
+  /** Waits for a call or a timer. If none comes, it looks for timers that other executors have set. */
+  async #sleep(): Promise<void> {
+    const timers = this.#timers;
+    const { sleepMs } = timers;
+    let cancel: (() => void) | undefined;
+    await new Promise<void>((wake) => {
+      this.#wake = wake;
+      if (sleepMs !== undefined) cancel = this.#clock.after(sleepMs, wake);
+    });
+    this.#wake = undefined;
+    cancel?.();
+    if (!timers.isPolling || !this.#isIdle || this.#stopReason !== undefined) return;
+    const options = { consistency: "local", timeoutMs: POLL_TIMEOUT_MS } as const;
+    // The next poll follows soon, and calls report what is wrong with the cluster.
+    const head = await this.#store.head(timers.classes, options).catch(() => undefined);
+    if (head !== undefined) timers.read(head);
   }
 
   async #yield(): Promise<void> {
@@ -163,89 +183,89 @@ export class Executor {
 
   async #cycle(): Promise<void> {
     const queue = this.#queue;
-    const { isAlone } = this.#options;
-    if (queue.isEmpty) return;
+    const store = this.#store;
+    const needs = this.#needs();
     // A commit checks the version anyway, so before a write a local read suffices. It avoids most conflicts.
-    const isExact = isAlone !== undefined || queue.waiting.every((call) => call.isRead && !isLocal(call));
-    if (this.#isReady && !this.#isIndeterminate && !this.#isQueued && isAlone?.()) this.#current = queue.last;
-    else await this.#prepare(isExact ? "linearizable" : "local", this.#timeoutsOf(queue.waiting));
-    if (!this.#isReady) return;
+    const isExact = this.#options.isAlone !== undefined || queue.waiting.every((call) => call.isRead && !isLocal(call));
+    const isCertain = !this.#isIndeterminate && !this.#isQueued && this.#options.isAlone?.() === true;
+    if (isCertain) this.#current = queue.last;
+    const consistency = isExact && !isCertain && !queue.isEmpty ? "linearizable" : "local";
+    const hasTimers = needs.dueBy !== undefined;
+    const { timers, receipts } =
+      isCertain && !hasTimers && needs.objects.length + needs.receipts.length === 0
+        ? NOTHING_READ
+        : await this.#catchUp(needs, consistency, this.#timeoutsOf(queue.waiting, hasTimers));
+    if (this.#stopReason !== undefined && queue.isEmpty) return;
 
     const taken = queue.take(BATCH_CALLS, isExact ? this.#current : queue.last);
+    const work: Work = {
+      ...{ id: store.nextId, timers, crashed: this.#timers.crashed, calls: taken, lastEvent: store.lastEvent },
+      receipts: new Map(receipts.map((receipt, at) => [needs.receipts[at] as string, receipt])),
+    };
     const began = this.#clock.now();
-    const batch = await this.#paused(() => this.#run(taken));
+    const batch = await this.#paused(() => this.#run(work, taken));
     const calls = taken.slice(0, batch.outcomes.length);
+    const isEmpty = batch.effects.length === 0;
+    this.#missing = batch.missing;
     queue.putBack(calls.length);
-    if (isEmpty(batch)) await this.#releaseUnchanged(calls, batch.outcomes);
-    else if (await this.#commitCalls(batch, calls, began)) this.#release(calls, batch.outcomes);
+    if (isEmpty) await this.#releaseUnchanged(calls, batch.outcomes);
+    else if (await this.#commitCalls(batch, calls, began, this.#timeoutsOf(taken, timers.length > 0))) {
+      this.#release(calls, batch.outcomes);
+    }
     queue.putBack();
-    if (this.#isQueued && (isEmpty(batch) || queue.isEmpty)) await this.#leaveQueue(DEFAULT_OPTIONS.timeoutMs);
+    const needsTurn = !this.#isIdle && (!isEmpty || batch.missing.length > 0);
+    if (this.#isQueued && !needsTurn) await this.#leaveQueue(DEFAULT_OPTIONS.timeoutMs);
   }
 
-  async #run(calls: readonly Call[]): Promise<Batch> {
+  #needs(): Needs {
+    const { waiting } = this.#queue;
+    const receipts: string[] = [];
+    for (let at = 0; at < waiting.length && receipts.length < BATCH_CALLS && at < 2 * BATCH_CALLS; at++) {
+      const { idempotency, isSettled } = waiting[at] as Call;
+      if (idempotency !== undefined && !isSettled) receipts.push(idempotency[0]);
+    }
+    return { objects: this.#missing, receipts, classes: this.#timers.classes, dueBy: this.#dueBy };
+  }
+
+  async #run(work: Work, calls: readonly Call[]): Promise<Batch> {
     try {
-      const batch = await this.#runner.run(calls);
+      const batch = await this.#runner.run(work);
       this.#losses = 0;
       return batch;
     } catch (error) {
-      if (!this.#blame(error, calls)) throw error;
-      return { outcomes: [], rows: "", events: [] };
+      if (!this.#blame(error, work.timers, calls)) throw error;
+      return NOT_RUN;
     }
-  }
-
-  /** Brings the instance up to date. It is not ready afterwards if a conflict or a lost instance needs another attempt. */
-  async #prepare(consistency: Consistency, timeouts: Timeouts): Promise<void> {
-    if (this.#isIndeterminate) await this.#leaveQueue(timeouts.timeoutMs());
-    if (this.#runner.isLoaded) await this.#catchUp(consistency, timeouts);
-    else await this.#load(timeouts);
-    this.#isIndeterminate = false;
-    if (this.#isAdopted || !this.#runner.isLoaded) return;
-    const began = this.#clock.now();
-    const batch = await this.#paused(() => this.#runner.adopt());
-    if (isEmpty(batch)) this.#runner.keep();
-    this.#isAdopted = isEmpty(batch) || (await this.#commit(batch, began, timeouts));
-    if (this.#isAdopted && this.#isQueued) await this.#leaveQueue(timeouts.timeoutMs());
-  }
-
-  async #load({ timeoutMs, progress }: Timeouts): Promise<void> {
-    const last = this.#queue.last;
-    // Loading continues after the calls have timed out; otherwise calls with short timeouts could never succeed.
-    const stored = await this.#store.readAll({
-      timeoutMs: () => Math.max(timeoutMs(), DEFAULT_OPTIONS.timeoutMs),
-      progress,
-    });
-    this.#isAdopted = false;
-    await this.#paused(() => this.#runner.load(stored.rows, stored.mayRepeat));
-    this.#store.version = stored.version;
-    this.#current = last;
-  }
-
-  /** Applies what others have committed to the instance, or loads a new one. */
-  async #follow({ rows, version }: Changes, timeouts: Timeouts): Promise<void> {
-    if (rows === undefined || !this.#runner.isLoaded) return this.#load(timeouts);
-    if (rows !== "") await this.#paused(() => this.#runner.patch(rows));
-    this.#store.version = version;
   }
 
   /** Follows what others have committed. If this executor is queued, it keeps following until it has the turn. */
-  async #catchUp(consistency: Consistency, timeouts: Timeouts): Promise<void> {
+  async #catchUp(needs: Needs, consistency: Consistency, timeouts: Timeouts): Promise<View> {
     const store = this.#store;
+    if (this.#isIndeterminate) await this.#leaveQueue(timeouts.timeoutMs());
     const last = this.#queue.last;
-    let changes = await store.changes({ consistency, timeoutMs: timeouts.timeoutMs() });
+    let view = await store.view(needs, { consistency, timeoutMs: timeouts.timeoutMs() });
+    this.#isIndeterminate = false;
     for (let holder = "", until = 0; ; ) {
-      const { turn, index } = changes;
-      await this.#follow(changes, timeouts);
+      const { turn, index } = view;
+      await this.#follow(view);
       if (consistency !== "local") this.#current = Math.max(this.#current, last);
-      if (!this.#isQueued || !this.#runner.isLoaded || turn === undefined || turn[0] === store.id) return;
+      if (!this.#isQueued || turn === undefined || turn[0] === store.id) return view;
       if (turn[0] !== holder) [holder, until] = [turn[0], this.#clock.now() + turn[1]];
       const timeoutMs = Math.max(0, until - this.#clock.now());
       timeouts.progress(timeoutMs);
-      const next = await store.changes({ consistency: "local", minIndex: index + 1, timeoutMs }).catch(unlessTransient);
+      const options = { consistency: "local", minIndex: index + 1, timeoutMs } as const;
+      const next = await store.view({ ...needs, objects: [] }, options).catch(unlessTransient);
       timeouts.progress();
       // The holder may have died. The next commit ends its turn.
-      if (next === undefined) return;
-      changes = next;
+      if (next === undefined) return view;
+      view = next;
     }
+  }
+
+  async #follow(view: View): Promise<void> {
+    this.#store.moveTo(view);
+    this.#timers.read(view);
+    if (view.changes?.length !== 0 || view.pages.length > 0) await this.#paused(() => this.#runner.update(view));
   }
 
   /** Releases the outcomes of calls that changed nothing, provided that they saw the latest state. */
@@ -254,17 +274,20 @@ export class Executor {
     this.#release(calls, stale < 0 ? outcomes : outcomes.slice(0, stale));
     if (stale < 0) return;
     const last = this.#queue.last;
-    const timeouts = this.#timeoutsOf(calls);
-    const changes = await this.#store.changes({ consistency: "linearizable", timeoutMs: timeouts.timeoutMs() });
-    if (changes.version === this.#store.version) this.#release(calls, outcomes);
-    else await this.#follow(changes, timeouts);
+    const needs = { objects: [], receipts: [], classes: this.#timers.classes, dueBy: undefined };
+    const view = await this.#store.view(needs, {
+      consistency: "linearizable",
+      timeoutMs: this.#queue.timeoutFor(calls),
+    });
+    if (view.version === this.#store.version) this.#release(calls, outcomes);
+    else await this.#follow(view);
     this.#current = Math.max(this.#current, last);
   }
 
   /** @returns false if the calls that were not rejected must run again. */
-  async #commitCalls(batch: Batch, calls: readonly Call[], began: number): Promise<boolean> {
+  async #commitCalls(batch: Batch, calls: readonly Call[], began: number, timeouts: Timeouts): Promise<boolean> {
     try {
-      return await this.#commit(batch, began, this.#timeoutsOf(calls));
+      return await this.#commit(batch, began, timeouts);
     } catch (error) {
       const { code, outcome } = error as RaftError;
       if (code === "ERR_SESSION_EXPIRED" && outcome === "not-applied") return false;
@@ -274,12 +297,12 @@ export class Executor {
   }
 
   /** Commits a batch, or rolls it back. @param began when the batch began to run. @returns false after a conflict. */
-  async #commit(batch: Batch, began: number, timeouts: Timeouts): Promise<boolean> {
+  async #commit({ effects }: Batch, began: number, timeouts: Timeouts): Promise<boolean> {
     const last = this.#queue.last;
     const turnMs = Math.ceil(TURN_MS + 2 * Math.max(this.#attemptMs, this.#clock.now() - began));
     let isApplied = false;
     try {
-      isApplied = await this.#store.commit(batch, turnMs, timeouts);
+      isApplied = await this.#store.commit(effects, turnMs, this.#clock.wallNow(), timeouts);
       timeouts.progress();
       this.#isQueued = !isApplied;
       // A turn must also cover staging, which this attempt has measured.
@@ -292,8 +315,10 @@ export class Executor {
       if (isApplied) this.#runner.keep();
       else await this.#runner.rollBack();
     }
-    if (isApplied) this.#current = last;
-    return isApplied;
+    if (!isApplied) return false;
+    this.#current = last;
+    this.#timers.committed(effects);
+    return true;
   }
 
   async #leaveQueue(timeoutMs: number): Promise<void> {
@@ -309,9 +334,10 @@ export class Executor {
     const error = thrown instanceof RunnerLost ? thrown.error : thrown;
     if (error instanceof RaftError && TRANSIENT.has(error.code)) {
       queue.expire(notApplied(error));
-      if (!queue.isEmpty) await new Promise<void>((resolve) => this.#clock.after(RETRY_MS, resolve));
+      if (!this.#isIdle) await new Promise<void>((resolve) => this.#clock.after(RETRY_MS, resolve));
     } else {
       queue.rejectWaiting(error instanceof RaftError ? notApplied(error) : error);
+      this.#timers.postpone();
     }
   }
 
@@ -322,11 +348,11 @@ export class Executor {
   /** Answers the local reads that are held up by a request to the cluster. */
   async #peek(): Promise<void> {
     const reads = () => this.#queue.unsettled().filter(isLocal);
-    const calls = this.#isReady ? reads() : [];
+    const calls = reads();
     try {
       if (calls.length > 0) this.#release(calls, await this.#runner.peek(calls));
     } catch (error) {
-      this.#blame(error, calls);
+      this.#blame(error, [], calls);
     }
     this.#cancelPeek = undefined;
     if (reads().length > 0) this.#peekSoon();
@@ -337,26 +363,42 @@ export class Executor {
     for (let at = 0; at < outcomes.length; at++) {
       const call = calls[at] as Call;
       const outcome = outcomes[at];
-      if (!isObject(outcome)) queue.resolve(call, outcome);
-      else if ("thrown" in outcome) queue.reject(call, outcome.thrown);
-      else queue.resolve(call, deserialize(outcome.serialized, this.#options.classes));
+      if (hasThrown(outcome)) queue.reject(call, outcome.thrown);
+      else queue.resolve(call, resultOf(outcome, call.classes));
     }
   }
 
   /**
-   * Rejects the call that killed the runner's thread; the others run again.
-   * @returns whether a call was to blame.
+   * Fails the timer or the call that killed the runner's thread; the others run again.
+   * @returns whether one was to blame.
    */
-  #blame(lost: unknown, calls: readonly Call[]): boolean {
-    const call = lost instanceof RunnerLost ? calls[lost.culprit ?? -1] : undefined;
-    if (call === undefined) return false;
-    const { code, message, cause } = (lost as RunnerLost).error;
-    this.#queue.reject(call, new RaftError(code, `${call.method}(): ${message}`, cause === undefined ? {} : { cause }));
+  #blame(lost: unknown, timers: readonly KeyedTimer[], calls: readonly Call[]): boolean {
+    if (!(lost instanceof RunnerLost) || lost.culprit === undefined) return false;
+    const { code, message, cause } = lost.error;
+    const timer = timers[lost.culprit];
+    const call = calls[lost.culprit - timers.length];
+    if (timer !== undefined) this.#timers.crashed.set(timerName(timer[0], timer[1]), message);
+    else if (call?.isBuiltin) this.#queue.reject(call, lost.error);
+    else if (call === undefined) return false;
+    else
+      this.#queue.reject(
+        call,
+        new RaftError(code, `${call.method}(): ${message}`, cause === undefined ? {} : { cause }),
+      );
     return true;
   }
 
-  #timeoutsOf(calls: readonly Call[]): Timeouts {
-    return { timeoutMs: () => this.#queue.timeoutFor(calls), progress: (ms) => this.#queue.progress(ms) };
+  /** @param hasTimers whether the requests are also for timers, which have no deadline of their own. */
+  #timeoutsOf(calls: readonly Call[], hasTimers: boolean): Timeouts {
+    const queue = this.#queue;
+    let extraMs = 0;
+    return {
+      timeoutMs: () => Math.max(queue.timeoutFor(calls), hasTimers ? DEFAULT_OPTIONS.timeoutMs + extraMs : 0),
+      progress: (ms = 0) => {
+        extraMs = ms;
+        queue.progress(ms);
+      },
+    };
   }
 
   async #paused<Result>(work: () => Result | Promise<Result>): Promise<Result> {
@@ -371,10 +413,6 @@ export class Executor {
 
 function isLocal({ isRead, options }: Call): boolean {
   return isRead && options.consistency === "local";
-}
-
-function isEmpty({ rows, events }: Batch): boolean {
-  return rows === "" && events.length === 0;
 }
 
 function unlessTransient(error: unknown): undefined {

@@ -2,28 +2,28 @@ import { callError, causeOf } from "../../actors/client/call-errors.ts";
 import type { Proposed, QueryOptions } from "../../actors/client/call-options.ts";
 import type { RaftError } from "../../base/errors.ts";
 import { pack } from "../../machine/codec.ts";
-import type { Batch } from "../runner/runner.ts";
 import {
   ABSENT,
-  type Changes,
   COMMIT,
   type Command,
   type Commit,
+  type Effect,
+  EVENT,
   FINISH,
-  type Lines,
+  type Head,
+  type Needs,
   type Query,
   RELEASE,
-  type RowPage,
-  SINGLETON,
   STAGE,
   type Version,
+  type View,
 } from "../store/protocol.ts";
 
 /** How much longer the last command of a staged commit may take for each MiB, in milliseconds. */
 const FINISH_MS_PER_MIB = 1_000;
-/** Upper bounds on the encoding overhead of a command and of an event, in bytes. */
+/** Upper bounds in bytes: the encoding overhead of a command, and a number or the header of another value. */
 const COMMAND_OVERHEAD = 192;
-const EVENT_OVERHEAD = 5;
+const VALUE_OVERHEAD = 9;
 
 /** What an executor uses of a `Session`. It makes one request at a time. */
 export interface Channel {
@@ -46,8 +46,10 @@ export class StoreClient {
   #commits = 0;
   /** Unique among all executors, past and present. */
   readonly id: string;
-  /** The version of the object that the executor's instance has, without the batch in flight. */
+  /** The version that the executor's objects have, without the batch in flight. */
   version: Version = ABSENT;
+  /** The position of the latest event in that version. */
+  lastEvent = 0;
 
   /** @param commandBytes the size of the largest command. */
   constructor(channel: Channel, id: string, commandBytes: number) {
@@ -56,51 +58,43 @@ export class StoreClient {
     this.#partBytes = commandBytes - COMMAND_OVERHEAD;
   }
 
-  /** What was committed since `version`, and the log index that the answer reflects. */
-  async changes(options: QueryOptions, since = this.version): Promise<Changes & { readonly index: number }> {
-    const { answer, index } = await this.#channel.read({ ask: "changes", object: SINGLETON, since }, options);
-    return { ...(answer as Changes), index };
+  /** The id of the next commit. */
+  get nextId(): Version {
+    return `${this.id}.${(this.#commits + 1).toString(36)}`;
+  }
+
+  async head(classes: readonly string[], options: QueryOptions): Promise<Head> {
+    return (await this.#channel.read({ ask: "head", classes }, options)).answer as Head;
+  }
+
+  /** What was committed since `version`, what the executor needs, and the log index that the answer reflects. */
+  async view(needs: Needs, options: QueryOptions): Promise<View & { readonly index: number }> {
+    const { answer, index } = await this.#channel.read({ ask: "view", since: this.version, ...needs }, options);
+    return { ...(answer as View), index };
+  }
+
+  /** Notes that the executor's objects now have this version. */
+  moveTo({ version, lastEvent }: Head): void {
+    this.version = version;
+    this.lastEvent = lastEvent;
   }
 
   /**
-   * Reads all rows, linearizably. If the object is written to during the read, the changes since the first page are
-   * appended.
-   */
-  async readAll(timeouts: Timeouts): Promise<{ rows: Lines[]; mayRepeat: boolean; version: Version }> {
-    const rows: Lines[] = [];
-    const versions = new Set<Version>();
-    for (let from: string | undefined = ""; from !== undefined; ) {
-      // Within a session, later pages reflect at least what the first one does.
-      const options = {
-        consistency: rows.length === 0 ? "linearizable" : "local",
-        timeoutMs: timeouts.timeoutMs(),
-      } as const;
-      const page = (await this.#channel.read({ ask: "rows", object: SINGLETON, from }, options)).answer as RowPage;
-      timeouts.progress();
-      rows.push(page.rows);
-      versions.add(page.version);
-      from = page.next;
-    }
-    const [first = ABSENT] = versions;
-    if (versions.size === 1) return { rows, mayRepeat: false, version: first };
-    const later = await this.changes({ consistency: "local", timeoutMs: timeouts.timeoutMs() }, first);
-    if (later.rows === undefined) return this.readAll(timeouts);
-    return { rows: [...rows, later.rows], mayRepeat: true, version: later.version };
-  }
-
-  /**
-   * Commits a batch, in parts if it is large.
+   * Commits the effects of a batch, in parts if they are large.
    * @param turnMs how long others are to wait for this executor after a conflict.
+   * @param now milliseconds since 1970.
    * @returns false after a conflict.
    */
-  async commit({ rows, events }: Batch, turnMs: number, timeouts: Timeouts): Promise<boolean> {
-    const id = `${this.id}.${(++this.#commits).toString(36)}`;
-    const commit: Commit = [COMMIT, this.id, id, turnMs, [[SINGLETON, this.version, rows, events]]];
-    const bytes = events.reduce((sum, text) => sum + Buffer.byteLength(text) + EVENT_OVERHEAD, Buffer.byteLength(rows));
-    const last = bytes <= this.#partBytes ? commit : await this.#stage(id, pack(commit), timeouts);
+  async commit(effects: readonly Effect[], turnMs: number, now: number, timeouts: Timeouts): Promise<boolean> {
+    const id = this.nextId;
+    this.#commits++;
+    const commit: Commit = [COMMIT, this.id, id, turnMs, this.version, now, effects];
+    const last = sizeOf(effects) <= this.#partBytes ? commit : await this.#stage(id, pack(commit), timeouts);
     const { result } = await this.#channel.propose(last, { timeoutMs: timeouts.timeoutMs() });
-    if (result === true) this.version = id;
-    return result === true;
+    if (result !== true) return false;
+    this.version = id;
+    for (const [op] of effects) if (op === EVENT) this.lastEvent++;
+    return true;
   }
 
   /** Releases this executor's turn. Once this resolves, no earlier commit of this session can still be applied. */
@@ -123,6 +117,15 @@ export class StoreClient {
     timeouts.progress((bytes.length / (1 << 20)) * FINISH_MS_PER_MIB);
     return [FINISH, this.id, id, parts];
   }
+}
+
+/** An upper bound on the encoded size of a part of a commit, in bytes. */
+function sizeOf(value: unknown): number {
+  if (typeof value === "string") return VALUE_OVERHEAD + Buffer.byteLength(value);
+  if (typeof value !== "object" || value === null) return VALUE_OVERHEAD;
+  let bytes = VALUE_OVERHEAD;
+  for (const part of Array.isArray(value) ? value : Object.entries(value)) bytes += sizeOf(part);
+  return bytes;
 }
 
 /** The error of a request, for a caller whose own changes are certainly not applied. */

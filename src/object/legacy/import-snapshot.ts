@@ -12,17 +12,15 @@ import {
   tableText,
 } from "../state/rows.ts";
 import type { KeptEvents, StoredEvent } from "../store/event-log.ts";
-import { EVENTS, eventKey, FORMAT, rowPrefix, versionKey } from "../store/keys.ts";
+import { EVENTS, eventKey, FORMAT, rowPrefix, VERSION } from "../store/keys.ts";
 import { SINGLETON } from "../store/protocol.ts";
-import { Classes } from "../values/classes.ts";
+import { NO_CLASSES } from "../values/classes.ts";
 import { serialize } from "../values/copy.ts";
 import { Encoder } from "../values/encoder.ts";
 import { EVENTS_FIELD, type Head, readRecord, type StateBuilder } from "./state-format.ts";
 
 /** The prefix of an imported object's version. A hash of the snapshot follows. */
 export const IMPORTED = "imported ";
-
-const NO_CLASSES = new Classes();
 
 /** Values of format 1 are trees, and not so deep that a part must be encoded by reference. */
 class TreeEncoder extends Encoder {
@@ -61,7 +59,7 @@ export class ObjectImport implements SnapshotImport, StateBuilder {
     this.#addRow(ROOT_KEY, JSON.stringify({ version, fields, declared: fields.map(([name]) => name) } satisfies Shape));
     this.#addRow(NEXT_KEY, String(this.#nextId));
     const kept: KeptEvents = [lastEvent - this.#eventCount + 1, lastEvent, this.#eventLength];
-    return [...this.#records, [EVENTS, kept], [versionKey(SINGLETON), IMPORTED + this.#hash.digest("base64url")]];
+    return [...this.#records, [EVENTS, kept], [VERSION, IMPORTED + this.#hash.digest("base64url")]];
   }
 
   head(head: Head): void {

@@ -5,14 +5,14 @@ import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { majority } from "../../raft/quorum.ts";
 import { delay } from "../../timers.ts";
-import { ABSENT, type Changes, type Query, SINGLETON, type Version } from "../store/protocol.ts";
+import type { Head, Query, Version } from "../store/protocol.ts";
 
 const POLL_MS = 5;
 /** After this time a request is repeated, unless its peers have failed. */
 const REQUEST_MS = 250;
 
 /** The old machine answers any query with undefined. */
-const VERSION: Query = { ask: "changes", object: SINGLETON, since: ABSENT };
+const VERSION: Query = { ask: "head", classes: [] };
 
 /**
  * Drives the peers of a cluster without clients to the end of their logs. The work grows with the data, so there is no
@@ -51,7 +51,7 @@ export class PeerWatch {
   /** After `catchUp`: the version of the object on each peer of the object store. */
   versions(): Promise<Map<PeerId, Version>> {
     const options = { consistency: "local", minIndex: this.#index, timeoutMs: REQUEST_MS } as const;
-    return this.#onEach(async (peer) => (await peer.query<Changes>(VERSION, options)).version);
+    return this.#onEach(async (peer) => (await peer.query<Head>(VERSION, options)).version);
   }
 
   /** After `catchUp`: makes each peer store a snapshot of all those entries. */

@@ -5,7 +5,7 @@ import { type Code, decodeJson, type Guard } from "../../hosts/layout.ts";
 import { at } from "../../hosts/move.ts";
 import type { EtcdOptions, HostOptions } from "../../hosts/options.ts";
 import { delay, performance } from "../../timers.ts";
-import { ABSENT, type Changes, type Command, type Query, RELEASE, SINGLETON } from "../store/protocol.ts";
+import { type Command, type Head, type Query, RELEASE } from "../store/protocol.ts";
 import { IMPORTED } from "./import-snapshot.ts";
 import { replayMachine, type Upgrade } from "./options.ts";
 import { explainReplay, IS_UPGRADED, NEEDS_REPLAY, SEE_MANUAL, says } from "./refusals.ts";
@@ -64,8 +64,8 @@ export async function startUpgradedHost(upgrading: Upgrading): Promise<Host> {
 async function startStore(options: HostOptions): Promise<Host> {
   const host = await Host.start(options);
   try {
-    const query: Query = { ask: "changes", object: SINGLETON, since: ABSENT };
-    const { version } = await host.query<Changes>(query, { consistency: "local" });
+    const query: Query = { ask: "head", classes: [] };
+    const { version } = await host.query<Head>(query, { consistency: "local" });
     // The first command of format 2 tells the store that no calls of format 1 follow.
     if (version.startsWith(IMPORTED)) await host.session().propose([RELEASE, "", false] satisfies Command);
     return host;

@@ -1,10 +1,10 @@
 import { existsSync } from "node:fs";
 import { RaftError } from "../../base/errors.ts";
-import { importDefaultClass } from "../../machine/load.ts";
-import { readClass } from "../object-class.ts";
+import { importDefault, importDefaultClass } from "../../machine/load.ts";
+import { type Catalog, readCatalog } from "../catalog.ts";
 import { Classes } from "../values/classes.ts";
 import type { Description } from "./runner.ts";
-import type { SentDescription } from "./thread-protocol.ts";
+import type { SentDescriptions } from "./thread-protocol.ts";
 
 const JAVASCRIPT = /\.([cm]?)js$/;
 
@@ -15,17 +15,32 @@ export function withSource(href: string): string {
   return [source, `${source}x`].find((candidate) => existsSync(new URL(candidate))) ?? href;
 }
 
+/** The classes that a module exports by default. @throws RaftError `ERR_MACHINE_MODULE` */
+export async function importCatalog(href: string, isMany: boolean, leftOut: readonly string[]): Promise<Catalog> {
+  return readCatalog(await (isMany ? importDefault : importDefaultClass)(href, leftOut), isMany);
+}
+
 /**
- * Completes the description that the class's thread sent. Arguments and results may be instances of the classes that it
- * lists, so if there are any, the app's thread imports the module too.
+ * Completes the descriptions that the module's thread sent. Arguments and results may be instances of the classes in
+ * `static classes`, so if there are any, the app's thread imports the module too.
  * @throws RaftError `ERR_MACHINE_MODULE`
  */
-export async function describeModule(href: string, { hasClasses, ...sent }: SentDescription): Promise<Description> {
-  if (!hasClasses) return { ...sent, classes: new Classes() };
+export async function describeModule(
+  href: string,
+  isMany: boolean,
+  sent: SentDescriptions,
+): Promise<ReadonlyMap<string, Description>> {
+  let catalog: Catalog | undefined;
   try {
-    return { ...sent, classes: readClass(await importDefaultClass(href, [])).classes };
+    if ([...sent.values()].some(({ hasClasses }) => hasClasses)) catalog = await importCatalog(href, isMany, []);
   } catch (cause) {
     const message = `the class lists \`classes\`, so the app's thread needs its module too: ${(cause as Error).message}`;
     throw new RaftError("ERR_MACHINE_MODULE", message, { cause });
   }
+  return new Map(
+    Array.from(sent, ([name, { methods, reads }]) => [
+      name,
+      { methods, reads, classes: catalog?.get(name)?.classes ?? new Classes() },
+    ]),
+  );
 }

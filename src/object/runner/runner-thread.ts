@@ -1,34 +1,36 @@
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { MachineCalls } from "../../actors/shared/machine-calls.ts";
 import { beginCommand, endCommand } from "../../machine/command-clock.ts";
-import { importDefaultClass, mayNeedPreloads } from "../../machine/load.ts";
+import { mayNeedPreloads } from "../../machine/load.ts";
 import { replaceTime } from "../../machine/replace-clocks.ts";
 import { performance, wallNow } from "../../timers.ts";
-import { type ObjectClass, readClass } from "../object-class.ts";
-import { isObject } from "../values/format.ts";
+import type { Catalog } from "../catalog.ts";
+import { importCatalog } from "./class-module.ts";
 import { InstanceRunner } from "./instance-runner.ts";
+import { hasThrown } from "./invoke.ts";
 import type { Outcome } from "./runner.ts";
 import {
   NO_CALL,
   type RunnerData,
   type RunnerReply,
   type RunnerRequest,
-  type SentDescription,
+  type SentDescriptions,
 } from "./thread-protocol.ts";
 import { sendThrown } from "./thrown.ts";
 
-// The thread for a class that was passed as a module: loads the class, then serves a `ThreadRunner`.
+// The thread for classes that were passed as a module: loads them, then serves a `ThreadRunner`.
 
-async function main({ module, argument, calls: memory, leftOut }: RunnerData, app: MessagePort): Promise<void> {
+async function main(data: RunnerData, app: MessagePort): Promise<void> {
+  const { module, isMany, argument, cacheBytes, calls: memory, leftOut } = data;
   const calls = new MachineCalls(memory, 0);
   const reply = (message: RunnerReply) => app.postMessage(message);
-  let loaded: ObjectClass;
+  let catalog: Catalog;
   try {
     replaceTime();
     calls.enter("load", NO_CALL);
-    loaded = readClass(await importDefaultClass(module, leftOut));
+    catalog = await importCatalog(module, isMany, leftOut);
   } catch (error) {
-    reply({ isLoaded: false, failure: sendThrown(error), mayNeedPreloads: mayNeedPreloads(error) });
+    reply({ failure: sendThrown(error), mayNeedPreloads: mayNeedPreloads(error) });
     return;
   } finally {
     calls.leave();
@@ -45,26 +47,29 @@ async function main({ module, argument, calls: memory, leftOut }: RunnerData, ap
       calls.leave();
     }
   };
-  const runner = new InstanceRunner({ class: loaded, argument, now: performance.now, enter });
+  const runner = new InstanceRunner({ catalog, argument, cacheBytes, now: performance.now, wallNow, enter });
   app.on("message", (request: RunnerRequest) => {
     try {
-      const result = serve(runner, loaded, request);
+      const result = serve(runner, catalog, request);
       calls.enter("none", NO_CALL);
-      reply({ isLoaded: runner.isLoaded, result });
+      reply({ result });
     } catch (error) {
-      reply({ isLoaded: runner.isLoaded, failure: sendThrown(error), mayNeedPreloads: false });
+      reply({ failure: sendThrown(error), mayNeedPreloads: false });
     }
   });
 }
 
-function serve(runner: InstanceRunner, { methods, reads, classes }: ObjectClass, request: RunnerRequest): unknown {
+function serve(runner: InstanceRunner, catalog: Catalog, request: RunnerRequest): unknown {
   switch (request[0]) {
     case "describe":
-      return { methods: [...methods.keys()], reads, hasClasses: classes.size > 0 } satisfies SentDescription;
-    case "load":
-      return runner.load(request[1], request[2]);
-    case "patch":
-      return runner.patch(request[1]);
+      return new Map(
+        Array.from(catalog, ([name, { methods, reads, classes }]) => [
+          name,
+          { methods: [...methods.keys()], reads, hasClasses: classes.size > 0 },
+        ]),
+      ) satisfies SentDescriptions;
+    case "update":
+      return runner.update(request[1]);
     case "run": {
       const batch = runner.run(request[1]);
       return { ...batch, outcomes: batch.outcomes.map(sendOutcome) };
@@ -77,7 +82,7 @@ function serve(runner: InstanceRunner, { methods, reads, classes }: ObjectClass,
 }
 
 function sendOutcome(outcome: Outcome): Outcome {
-  return isObject(outcome) && "thrown" in outcome ? { thrown: sendThrown(outcome.thrown) } : outcome;
+  return hasThrown(outcome) ? { thrown: sendThrown(outcome.thrown) } : outcome;
 }
 
 if (parentPort !== null) await main(workerData as RunnerData, parentPort);

@@ -1,14 +1,31 @@
 import type { RaftError } from "../../base/errors.ts";
-import type { Lines } from "../store/protocol.ts";
+import type { Cursor, Effect, KeyedTimer, Receipt, View } from "../store/protocol.ts";
 import type { Classes } from "../values/classes.ts";
+
+/**
+ * The operations that are ordered with calls, but run no method:
+ * - `create` stores the object as its constructor makes it, unless it exists.
+ * - `exists` and `delete` result in whether it exists, or existed.
+ * - `cancel` and `retry` take the key of one of its timers.
+ * - `position` results in the position of the latest event.
+ */
+export type Builtin = "create" | "exists" | "delete" | "cancel" | "retry" | "position";
+
+/** An idempotency key as it is stored, a hash of the call's arguments, and for how many milliseconds to keep the result. */
+export type Idempotency = readonly [key: string, fingerprint: string, retentionMs: number];
 
 /** A call of a method. */
 export interface Invocation {
+  /** The object's name in the store. */
+  readonly object: string;
   readonly method: string;
+  /** Whether `method` is a {@link Builtin}. */
+  readonly isBuiltin: boolean;
   /** The arguments: as they are if all are primitives, otherwise serialized. */
   readonly given: readonly unknown[] | string;
   /** Whether the method is listed in `reads`. */
   readonly isRead: boolean;
+  readonly idempotency: Idempotency | undefined;
 }
 
 /** The outcome of a call: a primitive result, a serialized result, or an error. */
@@ -22,44 +39,55 @@ export type Outcome =
   | { readonly serialized: string }
   | { readonly thrown: unknown };
 
+/** What a batch is to run, timers first. All of it reflects the version that the runner has. */
+export interface Work {
+  /** Unique among all batches. The keys of new timers are derived from it. */
+  readonly id: string;
+  readonly timers: readonly KeyedTimer[];
+  /** By `timerName`, the errors of timers that have killed the runner's thread. They fail without running. */
+  readonly crashed: ReadonlyMap<string, string>;
+  readonly calls: readonly Invocation[];
+  /** By key. The batch ends before a call whose key is not in here. */
+  readonly receipts: ReadonlyMap<string, Receipt | null>;
+  readonly lastEvent: number;
+}
+
+export function timerName(object: string, key: string): string {
+  return `${object}\0${key}`;
+}
+
 /** The effects of running a batch of calls. */
 export interface Batch {
   /**
-   * The outcomes of a prefix of the calls. A batch ends early when it gets large or slow, and the rest have not run.
+   * The outcomes of a prefix of the calls. A batch ends early when it gets large or slow, or needs an object that is
+   * not loaded. The other calls have had no effect.
    */
   readonly outcomes: readonly Outcome[];
-  readonly rows: Lines;
-  readonly events: readonly string[];
+  readonly effects: readonly Effect[];
+  /** What must be loaded for the remaining work, the most urgent first. */
+  readonly missing: readonly Cursor[];
 }
 
-/** What an app knows of the class. */
+/** What an app knows of a class. */
 export interface Description {
   readonly methods: readonly string[];
   readonly reads: readonly string[];
   readonly classes: Classes;
 }
 
+/** What a runner takes from a view of the store. */
+export type Update = Pick<View, "changes" | "pages">;
+
 /**
- * Holds the instance and runs its methods, in this thread or another. Operations take effect in the order in which they
- * are called. A batch with changes is followed by `keep` or `rollBack`, and until then only by `peek`.
+ * Caches objects and runs their methods, in this thread or another. Operations take effect in the order in which they
+ * are called. A batch with effects is followed by `keep` or `rollBack`, and until then only by `peek`.
+ *
+ * Invariant: apart from that batch, all cached objects have the same version of the store.
  */
 export interface Runner {
-  /** False before `load`, and after the instance was lost. Then only `load` may be called. */
-  readonly isLoaded: boolean;
-  /**
-   * Creates a new instance with the stored rows, of which later ones replace earlier ones if `mayRepeat`.
-   * @throws RaftError `ERR_MACHINE_MODULE`
-   */
-  load(rows: readonly Lines[], mayRepeat: boolean): void | Promise<void>;
-  /** Applies what other executors have committed. If one has migrated the object, the instance is lost. */
-  patch(rows: Lines): void | Promise<void>;
-  /**
-   * Adapts the stored object to this class: adds the constructor's new fields, and migrates. The result must be
-   * committed before the instance's first `run`.
-   * @throws RaftError `ERR_MACHINE_MODULE`
-   */
-  adopt(): Batch | Promise<Batch>;
-  run(calls: readonly Invocation[]): Batch | Promise<Batch>;
+  /** Applies what other executors have committed, or forgets all objects if that is unknown. Then adds the pages. */
+  update(update: Update): void | Promise<void>;
+  run(work: Work): Batch | Promise<Batch>;
   /**
    * Runs reads on the committed state while a batch is in flight.
    * @returns the outcomes of a prefix of them.
@@ -72,9 +100,9 @@ export interface Runner {
   close(): void | Promise<void>;
 }
 
-/** Thrown by a runner whose thread has died. The operation had no effect. */
+/** Thrown by a runner whose thread has died. The operation had no effect, and the cache is empty. */
 export class RunnerLost {
-  /** The position of the running call among those of the operation. */
+  /** The position of what was running among the timers and then the calls of the operation. */
   readonly culprit: number | undefined;
   readonly error: RaftError;
 

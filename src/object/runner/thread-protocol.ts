@@ -1,12 +1,13 @@
-import type { Lines } from "../store/protocol.ts";
-import type { Invocation } from "./runner.ts";
+import type { Invocation, Update, Work } from "./runner.ts";
 import type { SentThrown } from "./thrown.ts";
 
-/** What the thread of a class is started with. */
+/** What the thread of a module is started with. */
 export interface RunnerData {
-  /** The URL of the module whose default export is the class. */
+  /** The URL of the module whose default export is the class or, with `isMany`, the classes by name. */
   readonly module: string;
+  readonly isMany: boolean;
   readonly argument: unknown;
+  readonly cacheBytes: number;
   /** The memory of a `MachineCalls`, which says whether the user's code is running, and for which call. */
   readonly calls: SharedArrayBuffer;
   /** The app's flags whose preloads do not run in this thread. */
@@ -15,22 +16,21 @@ export interface RunnerData {
 
 /** An operation of `Runner` with its arguments. Each gets a reply, in order. */
 export type RunnerRequest =
-  | readonly ["describe" | "adopt" | "keep" | "rollBack"]
-  | readonly ["load", readonly Lines[], boolean]
-  | readonly ["patch", Lines]
-  | readonly ["run" | "peek", readonly Invocation[]];
+  | readonly ["describe" | "keep" | "rollBack"]
+  | readonly ["update", Update]
+  | readonly ["run", Work]
+  | readonly ["peek", readonly Invocation[]];
 
-/** The answer to "describe". */
-export interface SentDescription {
-  readonly methods: readonly string[];
-  readonly reads: readonly string[];
-  readonly hasClasses: boolean;
-}
+/** The answer to "describe", by class name. */
+export type SentDescriptions = ReadonlyMap<
+  string,
+  { readonly methods: readonly string[]; readonly reads: readonly string[]; readonly hasClasses: boolean }
+>;
 
 /** In a result, what a call has thrown is a `SentThrown`. */
 export type RunnerReply =
-  | { readonly isLoaded: boolean; readonly result: unknown }
-  | { readonly isLoaded: boolean; readonly failure: SentThrown; readonly mayNeedPreloads: boolean };
+  | { readonly result: unknown }
+  | { readonly failure: SentThrown; readonly mayNeedPreloads: boolean };
 
 /** The index of a `MachineCalls` while no call of a batch is running. */
 export const NO_CALL = -1;

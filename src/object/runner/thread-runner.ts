@@ -5,15 +5,22 @@ import { appFlags } from "../../actors/threads/app-flags.ts";
 import { Preloads } from "../../actors/threads/preloads.ts";
 import { spawnThread } from "../../actors/threads/thread.ts";
 import { RaftError } from "../../base/errors.ts";
-import type { Lines } from "../store/protocol.ts";
-import { isObject } from "../values/format.ts";
-import { type Batch, type Invocation, type Outcome, type Runner, RunnerLost } from "./runner.ts";
+import { hasThrown } from "./invoke.ts";
+import {
+  type Batch,
+  type Invocation,
+  type Outcome,
+  type Runner,
+  RunnerLost,
+  type Update,
+  type Work,
+} from "./runner.ts";
 import {
   NO_CALL,
   type RunnerData,
   type RunnerReply,
   type RunnerRequest,
-  type SentDescription,
+  type SentDescriptions,
 } from "./thread-protocol.ts";
 import { receiveThrown, type SentThrown } from "./thrown.ts";
 
@@ -21,7 +28,7 @@ import { receiveThrown, type SentThrown } from "./thrown.ts";
 const STOPPING_STUCK_MS = 10_000;
 
 /** The options of a {@link ThreadRunner}. */
-export interface ThreadRunnerOptions extends Pick<RunnerData, "module" | "argument"> {
+export interface ThreadRunnerOptions extends Pick<RunnerData, "module" | "isMany" | "argument" | "cacheBytes"> {
   /** How long the user's code may run at a time; 0 for no limit. */
   readonly stuckMs: number;
   /** Called when the thread exits unexpectedly. */
@@ -39,14 +46,13 @@ interface Thread {
   error: RaftError | undefined;
 }
 
-/** Runs methods in a dedicated thread. If a method hangs or kills the thread, the next `load` starts a new one. */
+/** Runs methods in a dedicated thread. If a method hangs or kills the thread, the next `run` starts a new one. */
 export class ThreadRunner implements Runner {
   readonly #options: ThreadRunnerOptions;
   readonly #preloads = new Preloads(appFlags().preloads);
   #stuckMs: number;
   #thread: Thread | undefined;
   #isClosed = false;
-  isLoaded = false;
 
   constructor(options: ThreadRunnerOptions) {
     this.#options = options;
@@ -54,7 +60,7 @@ export class ThreadRunner implements Runner {
   }
 
   /** Starts the thread. @throws RaftError `ERR_MACHINE_MODULE` if the class cannot be loaded or replicated. */
-  async start(): Promise<SentDescription> {
+  async start(): Promise<SentDescriptions> {
     if (this.#isClosed) throw stopped();
     this.#spawn();
     const reply = await this.#send(["describe"]).catch((lost: RunnerLost) => {
@@ -65,7 +71,7 @@ export class ThreadRunner implements Runner {
     });
     if ("result" in reply) {
       this.#preloads.haveWorked();
-      return reply.result as SentDescription;
+      return reply.result as SentDescriptions;
     }
     await this.#terminate();
     const error = receiveThrown(reply.failure) as RaftError;
@@ -74,30 +80,23 @@ export class ThreadRunner implements Runner {
     return this.start();
   }
 
-  async load(rows: readonly Lines[], mayRepeat: boolean): Promise<void> {
+  async update({ changes, pages }: Update): Promise<void> {
+    if (this.#thread !== undefined) await this.#request(["update", { changes, pages }]);
+  }
+
+  async run(work: Work): Promise<Batch> {
     if (this.#thread === undefined) await this.start();
-    await this.#request(["load", rows, mayRepeat]);
-  }
-
-  patch(rows: Lines): Promise<void> {
-    return this.#request(["patch", rows]);
-  }
-
-  adopt(): Promise<Batch> {
-    return this.#request(["adopt"]);
-  }
-
-  async run(calls: readonly Invocation[]): Promise<Batch> {
-    const batch = await this.#request<Batch>(["run", calls.map(invocationOf)]);
+    const batch = await this.#request<Batch>(["run", { ...work, calls: work.calls.map(invocationOf) }]);
     return { ...batch, outcomes: batch.outcomes.map(receiveOutcome) };
   }
 
   async peek(calls: readonly Invocation[]): Promise<readonly Outcome[]> {
+    if (this.#thread === undefined) return [];
     return (await this.#request<Outcome[]>(["peek", calls.map(invocationOf)])).map(receiveOutcome);
   }
 
   keep(): void {
-    // If the thread has died, the next instance is loaded from the committed state.
+    // If the thread has died, the next one loads the committed state.
     this.#request(["keep"]).catch(() => {});
   }
 
@@ -139,9 +138,9 @@ export class ThreadRunner implements Runner {
   }
 
   #spawn(): void {
-    const { module, argument } = this.#options;
+    const { module, isMany, argument, cacheBytes } = this.#options;
     const memory = createMachineCalls(1);
-    const data: RunnerData = { module, argument, calls: memory, leftOut: this.#preloads.leftOut };
+    const data: RunnerData = { module, isMany, argument, cacheBytes, calls: memory, leftOut: this.#preloads.leftOut };
     const options = { name: "flotilla object", workerData: data };
     let worker: Worker;
     try {
@@ -155,10 +154,7 @@ export class ThreadRunner implements Runner {
     thread.calls.enter("none", NO_CALL);
     this.#thread = thread;
     this.#watch(thread);
-    worker.on("message", (reply: RunnerReply) => {
-      this.isLoaded = reply.isLoaded;
-      thread.waiting.shift()?.resolve(reply);
-    });
+    worker.on("message", (reply: RunnerReply) => thread.waiting.shift()?.resolve(reply));
     worker.on("error", (cause: unknown) => {
       const message = `the object's thread crashed: ${cause instanceof Error ? cause.message : String(cause)}`;
       thread.error ??= new RaftError("ERR_MACHINE_THREW", message, { cause });
@@ -178,7 +174,6 @@ export class ThreadRunner implements Runner {
   #onExit({ calls, waiting, unwatch, error: known }: Thread, code: number): void {
     unwatch();
     this.#thread = undefined;
-    this.isLoaded = false;
     const error = known ?? new RaftError("ERR_MACHINE_THREW", `the object's thread exited with code ${code}`);
     const { index } = calls.current;
     const lost = new RunnerLost(index === NO_CALL ? undefined : index, error);
@@ -187,12 +182,12 @@ export class ThreadRunner implements Runner {
   }
 }
 
-function invocationOf({ method, given, isRead }: Invocation): Invocation {
-  return { method, given, isRead };
+function invocationOf({ object, method, isBuiltin, given, isRead, idempotency }: Invocation): Invocation {
+  return { object, method, isBuiltin, given, isRead, idempotency };
 }
 
 function receiveOutcome(outcome: Outcome): Outcome {
-  return isObject(outcome) && "thrown" in outcome ? { thrown: receiveThrown(outcome.thrown as SentThrown) } : outcome;
+  return hasThrown(outcome) ? { thrown: receiveThrown(outcome.thrown as SentThrown) } : outcome;
 }
 
 function stopped(): RaftError {

@@ -1,11 +1,19 @@
 import { Misuse } from "../values/refusal.ts";
 import { type Field, Root } from "./fields.ts";
-import { INSTANCE_ID, NO_REFS, type Node, type Row, type Tracker } from "./rows.ts";
+import { type Encoding, INSTANCE_ID, NO_REFS, type Node, type Row, type Tracker } from "./rows.ts";
 import { Table } from "./table.ts";
 
 const OUTSIDE =
   "the state of a replicated object was changed after its method had returned: " +
   "do asynchronous work in the app, and pass the result to a method";
+
+/** About how many characters the key of a row takes. */
+const KEY_LENGTH = 16;
+
+/** What a row counts towards the size of its object, in characters. */
+export function lengthOf(encoding: Encoding | undefined): number {
+  return encoding === undefined ? 0 : encoding.text.length + KEY_LENGTH;
+}
 
 /** The rows of one instance, and which of them the running call has touched. */
 export class Graph implements Tracker {
@@ -21,6 +29,8 @@ export class Graph implements Tracker {
   accessed: Table[] = [];
   isOpen = false;
   nextId = INSTANCE_ID + 1;
+  /** The total {@link lengthOf} of the stored rows. */
+  length = 0;
 
   constructor(instance: object) {
     this.root = new Root(this, instance);
@@ -28,6 +38,12 @@ export class Graph implements Tracker {
 
   newId(): number {
     return this.nextId++;
+  }
+
+  /** Replaces the encoding of a row. */
+  store(row: Row, encoding: Encoding | undefined): void {
+    this.length += lengthOf(encoding) - lengthOf(row.stored);
+    row.store(encoding);
   }
 
   touch(row: Row): void {

@@ -1,15 +1,16 @@
+import { RaftError } from "../../base/errors.ts";
 import { type Lines, lineOf } from "../store/protocol.ts";
 import type { Classes } from "../values/classes.ts";
 import { Misuse, Refusal } from "../values/refusal.ts";
 import { Capture } from "./capture.ts";
 import { Field, type Root } from "./fields.ts";
-import { Graph } from "./graph.ts";
+import { Graph, lengthOf } from "./graph.ts";
 import { Pages } from "./pages.ts";
 import { Patch, removalOf } from "./patch.ts";
 import { type Encoding, NEXT_KEY, Node, type Row, type RowSource } from "./rows.ts";
 import { Entry, Table } from "./table.ts";
 
-const READ_ONLY = "a method that is listed in `reads` must not change the state";
+export const READ_ONLY = "a method that is listed in `reads` must not change the state";
 
 /** A batch's change to a row. Either text may be a removal. */
 interface Change {
@@ -22,14 +23,17 @@ interface Change {
  * An instance of the user's class, and the rows that it is stored as.
  *
  * Calls run in transactions, and the transactions since the last `seal` form a batch. A sealed batch is then either kept
- * or rolled back, before the next transaction begins.
+ * or rolled back, before the next transaction begins. Within the open batch, `rewind` undoes the latest transactions.
  */
 export class ObjectState {
   readonly #graph: Graph;
   readonly #classes: Classes;
   readonly #capture: Capture;
   readonly #pages = new Pages();
-  /** The rows that the open batch has changed, with their previous encodings. */
+  readonly #maxLength: number;
+  /** The changes of the open batch up to the last `mark`, in order. A row may occur several times. */
+  #marked: Change[] = [];
+  /** The rows that have changed since then, with their previous encodings. */
   #dirty: { readonly row: Row; readonly before: Encoding | undefined }[] = [];
   #sealed: readonly Change[] = [];
   /** `Graph.nextId` as it is committed, and as the sealed batch has it. */
@@ -42,8 +46,12 @@ export class ObjectState {
    */
   isSound = true;
 
-  /** @param instance loses its properties; the fields come from `patch` and from transactions. */
-  constructor(instance: object, classes: Classes) {
+  /**
+   * @param instance loses its properties; the fields come from `patch` and from transactions.
+   * @param maxLength the `length` beyond which a transaction may not grow the object.
+   */
+  constructor(instance: object, classes: Classes, maxLength: number) {
+    this.#maxLength = maxLength;
     this.#graph = new Graph(instance);
     this.#classes = classes;
     this.#capture = new Capture(this.#graph, classes);
@@ -55,9 +63,14 @@ export class ObjectState {
     return this.#graph.root;
   }
 
+  /** About how many characters its rows have. */
+  get length(): number {
+    return this.#graph.length;
+  }
+
   /**
    * Runs `work`, and adds what it has changed to the batch. If anything throws, nothing has changed.
-   * @throws what `work` throws; TypeError with the path of a value that cannot be stored.
+   * @throws what `work` throws; TypeError with the path of a value that cannot be stored; RaftError `ERR_LIMIT_EXCEEDED`.
    */
   transact<Result>(work: () => Result, isReadOnly: boolean): Result {
     const graph = this.#graph;
@@ -89,27 +102,56 @@ export class ObjectState {
     this.#graph.touchUnreachable();
   }
 
-  /** Ends the batch. @returns the lines that commit it; none if it has changed nothing. */
-  seal(): Lines {
-    if (this.#dirty.length === 0) return "";
-    const changes: Change[] = [];
-    let lines = "";
+  /**
+   * Within a transaction: describes what it has changed so far. Two descriptions are equal only if nothing has changed
+   * in between.
+   * @returns undefined if the state cannot be stored as it is.
+   */
+  describeChanges(): string | undefined {
+    try {
+      const encodings = this.#encodeTouched(true);
+      const alive = new Set(encodings.map(({ row }) => row));
+      const removed = this.#graph.touched.filter((row) => row.stored !== undefined && !alive.has(row));
+      const changed = encodings.filter(({ row, text }) => text !== row.stored?.text);
+      return [...removed.map(({ key }) => key), ...changed.map(({ row, text }) => lineOf(row.key, text))].sort().join();
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** Between transactions: a savepoint for `rewind`. It is greater than an earlier one if rows have changed since. */
+  mark(): number {
+    if (this.#dirty.length === 0) return this.#marked.length;
     for (const { row, before } of this.#dirty) {
       const after = row.stored;
       row.isDirty = false;
       if (row instanceof Entry) row.table.compact(row);
       const either = before ?? after;
       if (either === undefined || before?.text === after?.text) continue;
-      const change = {
+      this.#marked.push({
         key: row.key,
         before: before?.text ?? removalOf(either),
         after: after?.text ?? removalOf(either),
-      };
-      changes.push(change);
-      lines += this.#pages.write(change.key, change.after);
+      });
     }
     this.#dirty = [];
-    this.#sealed = changes;
+    return this.#marked.length;
+  }
+
+  /** Undoes the transactions since a `mark`. */
+  rewind(mark: number): void {
+    this.mark();
+    this.#move(netOf(this.#marked.splice(mark)), "before");
+  }
+
+  /** Ends the batch. @returns the lines that commit it; none if it has changed nothing. */
+  seal(): Lines {
+    const mayRepeat = this.#marked.length > 0;
+    if (this.mark() === 0) return "";
+    this.#sealed = mayRepeat ? netOf(this.#marked) : this.#marked;
+    this.#marked = [];
+    let lines = "";
+    for (const { key, after } of this.#sealed) lines += this.#pages.write(key, after);
     this.changedLength = 0;
     if (lines === "") return lines;
     this.#sealedNextId = this.#graph.nextId;
@@ -131,12 +173,9 @@ export class ObjectState {
     this.#sealed = [];
   }
 
-  /** Runs read-only transactions on the state as it was before the sealed batch. @returns undefined if that is impossible. */
-  beforeBatch<Result>(read: () => Result): Result | undefined {
-    this.#move(this.#sealed, "before");
-    const result = this.isSound ? read() : undefined;
-    this.#move(this.#sealed, "after");
-    return result;
+  /** Gives the instance the state from before the sealed batch, for read-only transactions, or from after it again. */
+  show(side: "before" | "after"): void {
+    this.#move(this.#sealed, side);
   }
 
   /** Applies committed rows. Each key must occur only once. */
@@ -162,23 +201,39 @@ export class ObjectState {
   /** Finds the running call's changes. No row's `stored` is modified until nothing can fail any more. */
   #record(isReadOnly: boolean): void {
     const graph = this.#graph;
+    const encodings = this.#encodeTouched(isReadOnly);
+    if (graph.touched.length === 0) return;
+    const isAnyRemoved = encodings.length < graph.touched.length;
+    if (isReadOnly && (isAnyRemoved || encodings.some(({ row, text }) => text !== row.stored?.text))) {
+      throw new Misuse(READ_ONLY);
+    }
+    this.#checkLength(encodings);
+    if (isAnyRemoved) {
+      const alive = new Set(encodings.map(({ row }) => row));
+      for (const row of graph.touched) if (!alive.has(row)) this.#store(row, undefined);
+    }
+    for (const encoding of encodings) this.#store(encoding.row, encoding);
+  }
+
+  #encodeTouched(isReadOnly: boolean): readonly Encoding[] {
+    const graph = this.#graph;
     graph.isOpen = false;
     const { isIntact } = this.root;
     graph.isOpen = true;
     if (!isIntact) this.root.reconcile();
     const refusal = this.#inspectTables();
     if (refusal !== undefined) throw refusal;
-    if (graph.touched.length === 0) return;
-    const encodings = this.#capture.run(isReadOnly);
-    const isAnyRemoved = encodings.length < graph.touched.length;
-    if (isReadOnly && (isAnyRemoved || encodings.some(({ row, text }) => text !== row.stored?.text))) {
-      throw new Misuse(READ_ONLY);
-    }
-    if (isAnyRemoved) {
-      const alive = new Set(encodings.map(({ row }) => row));
-      for (const row of graph.touched) if (!alive.has(row)) this.#store(row, undefined);
-    }
-    for (const encoding of encodings) this.#store(encoding.row, encoding);
+    return graph.touched.length === 0 ? [] : this.#capture.run(isReadOnly);
+  }
+
+  #checkLength(encodings: readonly Encoding[]): void {
+    const { length: before, touched } = this.#graph;
+    let after = before;
+    for (const encoding of encodings) after += lengthOf(encoding);
+    for (const row of touched) after -= lengthOf(row.stored);
+    if (after <= this.#maxLength || after <= before) return;
+    const message = `the object would have ${after} characters when stored, and the limit is ${this.#maxLength}`;
+    throw new RaftError("ERR_LIMIT_EXCEEDED", `${message}: divide its data among several objects`);
   }
 
   /** Detects changes to the call's tables that bypassed their methods, and reverts them as far as possible. */
@@ -203,7 +258,7 @@ export class ObjectState {
 
   #store(row: Row, encoding: Encoding | undefined): void {
     const before = row.stored;
-    row.store(encoding);
+    this.#graph.store(row, encoding);
     if (row instanceof Node && encoding === undefined) this.#graph.remove(row);
     if (row instanceof Field) {
       if (encoding === undefined) this.#graph.fields.delete(row.id);
@@ -227,4 +282,15 @@ export class ObjectState {
     }
     graph.touched = [];
   }
+}
+
+/** One change for each row, from its first text to its last. */
+function netOf(changes: readonly Change[]): readonly Change[] {
+  if (changes.length < 2) return changes;
+  const net = new Map<string, Change>();
+  for (const change of changes) {
+    const first = net.get(change.key);
+    net.set(change.key, first === undefined ? change : { ...change, before: first.before });
+  }
+  return [...net.values()].filter(({ before, after }) => before !== after);
 }

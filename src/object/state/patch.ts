@@ -141,7 +141,7 @@ export class Patch {
   }
 
   #removeNode(node: Node): void {
-    node.store(undefined);
+    this.#graph.store(node, undefined);
     this.#graph.remove(node);
   }
 
@@ -152,7 +152,7 @@ export class Patch {
     const own = row.stored?.text === text ? row.stored.text : JSON.stringify(json);
     this.#refs = [];
     decode(json);
-    row.store({ row, text: own, refs: this.#refs.length > 0 ? this.#refs : NO_REFS });
+    this.#graph.store(row, { row, text: own, refs: this.#refs.length > 0 ? this.#refs : NO_REFS });
   }
 
   #writeNode(node: Node, text: string): void {
@@ -166,7 +166,7 @@ export class Patch {
 
   #writeField(field: Field, text: string): void {
     if (text.startsWith(REMOVED)) {
-      field.store(undefined);
+      this.#graph.store(field, undefined);
       this.#graph.fields.delete(field.id);
       return;
     }
@@ -180,7 +180,7 @@ export class Patch {
     const { root, fields } = this.#graph;
     const isRemoved = text.startsWith(REMOVED);
     const shape: Shape = isRemoved ? { version: 0, fields: [], declared: [] } : JSON.parse(text);
-    root.store(isRemoved ? undefined : { row: root, text: JSON.stringify(shape), refs: NO_REFS });
+    this.#graph.store(root, isRemoved ? undefined : { row: root, text: JSON.stringify(shape), refs: NO_REFS });
     root.version = shape.version;
     root.declared = shape.declared;
     if (!root.install(shape.fields.map(([name, id]) => [name, fields.get(id) as Field]))) this.#isComplete = false;
@@ -192,7 +192,7 @@ export class Patch {
     this.#refs = [];
     const [item, value] = this.#decoder.decode(json) as unknown[];
     const entry = known ?? table.entryOf(item) ?? new Entry(table, id, item);
-    entry.store({ row: entry, text: own, refs: this.#refs.length > 0 ? this.#refs : NO_REFS });
+    this.#graph.store(entry, { row: entry, text: own, refs: this.#refs.length > 0 ? this.#refs : NO_REFS });
     const isAppended = table.put(entry, value);
     table.compact(entry);
     if (!isAppended) return;
@@ -208,7 +208,7 @@ export class Patch {
     if (isRef && tagOf(json).of !== INSTANCE_ID && !this.#graph.nodes.has(tagOf(json).of as number)) return;
     const entry = table.entryOf(this.#decoder.decode(json));
     if (entry?.id !== id) return;
-    entry.store(undefined);
+    this.#graph.store(entry, undefined);
     // A collection that leaves the state keeps its contents: the constructor's are used again after a conflict.
     if (!removed.has(table)) table.remove(entry);
   }

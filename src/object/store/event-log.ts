@@ -1,10 +1,13 @@
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
+import { consumersIn } from "./consumers.ts";
 import { EVENTS, eventKey } from "./keys.ts";
 import type { EventPage } from "./protocol.ts";
 
 /** The maximum number of events retained for lagging readers, and their maximum total length in characters. */
-const MAX_EVENTS = 10_000;
-const MAX_LENGTH = 32 << 20;
+export const MAX_EVENTS = 10_000;
+export const MAX_LENGTH = 32 << 20;
+/** How many more events than it appends a command may drop. A consumer that is removed may leave millions. */
+const EXTRA_DROPS = 4_096;
 /** The limits of one answer. It has at least one event. */
 const PAGE_EVENTS = 256;
 const PAGE_LENGTH = 1 << 20;
@@ -17,17 +20,23 @@ export type StoredEvent = readonly [object: string, text: string];
 
 const NONE: KeptEvents = [1, 0, 0];
 
-/** Appends events, and drops the oldest ones beyond the limits. The size limit never drops the events being appended. */
-export function appendEvents(state: StateWriter, object: string, texts: readonly string[]): void {
-  if (texts.length === 0) return;
+/**
+ * Appends events, and drops the oldest ones that are beyond the limits and that all consumers have handled. The size
+ * limit never drops the events being appended.
+ */
+export function appendEvents(state: StateWriter, events: readonly StoredEvent[]): void {
   let [first, last, length] = keptIn(state);
   const before = last;
-  for (const text of texts) {
-    state.put(eventKey(++last), [object, text] satisfies StoredEvent);
-    length += text.length;
+  for (const event of events) {
+    state.put(eventKey(++last), event);
+    length += event[1].length;
   }
-  while (last - first >= MAX_EVENTS || (length > MAX_LENGTH && first <= before)) {
-    length -= textAt(state, first).length;
+  const droppable = Math.min(
+    first + events.length + EXTRA_DROPS,
+    ...consumersIn(state).map(({ position }) => position),
+  );
+  while (first <= droppable && (last - first >= MAX_EVENTS || (length > MAX_LENGTH && first <= before))) {
+    length -= eventAt(state, first)[1].length;
     state.delete(eventKey(first++));
   }
   state.put(EVENTS, [first, last, length] satisfies KeptEvents);
@@ -38,18 +47,20 @@ export function readEventPage(state: StateReader, after: number | undefined): Ev
   const [oldest, last] = keptIn(state);
   const first = Math.max((after ?? last) + 1, oldest);
   const events: string[] = [];
+  const objects: string[] = [];
   for (let length = 0; first + events.length <= last && events.length < PAGE_EVENTS && length < PAGE_LENGTH; ) {
-    const text = textAt(state, first + events.length);
+    const [object, text] = eventAt(state, first + events.length);
     events.push(text);
+    objects.push(object);
     length += text.length;
   }
-  return { first, events, last };
+  return { first, events, objects, last };
 }
 
-function keptIn(state: StateReader): KeptEvents {
+export function keptIn(state: StateReader): KeptEvents {
   return (state.get(EVENTS) as KeptEvents | undefined) ?? NONE;
 }
 
-function textAt(state: StateReader, position: number): string {
-  return (state.get(eventKey(position)) as StoredEvent)[1];
+function eventAt(state: StateReader, position: number): StoredEvent {
+  return state.get(eventKey(position)) as StoredEvent;
 }

@@ -2,33 +2,54 @@
  * The keys of the object store, format 2. The name of an object contains no NUL.
  *
  *     format                     1 after a snapshot of that format was imported; 2 from the first command of format 2 on
- *     v/<object>                 its version; listing these lists the objects
+ *     v/                         the version
  *     r/<object>\0<row>          the text of a row; see state/rows.ts
  *     e/<position>               an event: [object, text]
  *     events                     which events are kept: see `KeptEvents`
+ *     consumers                  the consumers of events, if there are any
+ *     t/<object>\0<key>          a timer: [number, timer]
+ *     timers                     the number of the latest timer. It orders those that are due at the same time
+ *     d/<class>/<due><number>    the timers of a class in the order in which they are due: <object>\0<key>
+ *     f/<object>\0<key>          the timers that have failed for good: <object>\0<key>
+ *     i/<key>                    the receipt of an idempotency key
+ *     x/<expires><key>           the receipts in the order in which they expire: <key>
  *     turns                      the executors that wait after a conflict, if any do
  *     staged                     the commits that are being staged, if any are
  *     s/<commit>/<part>          a part of one
  */
 
 export const FORMAT = "format";
+export const VERSION = "v/";
+export const ROW_PREFIX = "r/";
 export const EVENTS = "events";
+export const CONSUMERS = "consumers";
+export const TIMER_PREFIX = "t/";
+export const TIMERS = "timers";
+export const FAILED_PREFIX = "f/";
+export const RECEIPT_PREFIX = "i/";
+export const EXPIRY_PREFIX = "x/";
 export const TURNS = "turns";
 export const STAGED = "staged";
 
-export function versionKey(object: string): string {
-  return `v/${object}`;
-}
-
 /** The key prefix of an object's rows. */
 export function rowPrefix(object: string): string {
-  return `r/${object}\0`;
+  return `${ROW_PREFIX}${object}\0`;
 }
 
 export function eventKey(position: number): string {
   return `e/${position}`;
 }
 
+/** The key prefix of the timers of a class that will be due. */
+export function duePrefix(className: string): string {
+  return `d/${className}/`;
+}
+
 export function partKey(commit: string, part: number): string {
   return `s/${commit}/${part}`;
+}
+
+/** A safe integer, 0 or more, as text that sorts as the number does. */
+export function sortable(integer: number): string {
+  return integer.toString(36).padStart(11, "0");
 }

@@ -1,39 +1,43 @@
 import { inspect } from "node:util";
 import { CannotApply } from "../../machine/apply.ts";
 import { decode } from "../../machine/codec.ts";
-import { beginStep } from "../../machine/command-clock.ts";
 import { IMPORT_SNAPSHOT, OBJECT_VERSIONS, type SnapshotImport } from "../../machine/offers.ts";
 import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { ObjectImport } from "../legacy/import-snapshot.ts";
 import { NEEDS_REPLAY, SEE_MANUAL } from "../legacy/refusals.ts";
-import { appendEvents, readEventPage } from "./event-log.ts";
-import { FORMAT, rowPrefix, versionKey } from "./keys.ts";
+import { changeConsumer, consumersIn } from "./consumers.ts";
+import { applyEffects } from "./effects.ts";
+import { keptIn, readEventPage } from "./event-log.ts";
+import { FORMAT, VERSION } from "./keys.ts";
+import { listObjects, readPages } from "./object-rows.ts";
 import {
   ABSENT,
-  type Changes,
+  type Change,
   COMMIT,
+  CONSUME,
   type Command,
   type Commit,
-  type EventPage,
+  type Consumer,
+  DELETE,
+  type Effect,
+  EVENT,
   FINISH,
-  forEachLine,
-  type Lines,
-  lineOf,
+  type Head,
+  type Needs,
   type Query,
   RELEASE,
-  REMOVED,
-  type RowPage,
+  ROWS,
+  SINGLE_COMMIT,
+  type SingleCommit,
   STAGE,
   type Version,
+  type View,
 } from "./protocol.ts";
+import { readReceipts } from "./receipts.ts";
 import { RecentChanges } from "./recent-changes.ts";
 import { dropStaged, stage, takeStaged } from "./staging.ts";
+import { dueTimers, listTimers, nextDue } from "./timers.ts";
 import { currentTurn, leaveQueue, takeTurn } from "./turns.ts";
-
-/** About how many characters a page of rows has. A replica answers it within a few milliseconds. */
-const PAGE_LENGTH = 128 << 10;
-/** The replica reports progress after this many rows of a commit, so that a large commit does not count as stuck. */
-const ROWS_PER_STEP = 4_096;
 
 /** The options of {@link ObjectStore}. */
 export interface ObjectStoreOptions {
@@ -42,9 +46,10 @@ export interface ObjectStoreOptions {
 }
 
 /**
- * The state machine behind replicated objects: rows of text and a version for each object. It runs no application code.
+ * The state machine behind replicated objects: their rows of text, timers, events and receipts. One version covers all
+ * of it, so commits are serial. It runs no application code.
  */
-export default class ObjectStore implements DurableStateMachine<Command, boolean, Query> {
+export default class ObjectStore implements DurableStateMachine<Command, boolean | Consumer | null, Query> {
   readonly durable = true;
   /** Format 2. In format 1 this number was the `version` of the user's class, so it must exceed all of those. */
   readonly version = OBJECT_VERSIONS + 2;
@@ -68,7 +73,7 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
     if (state.get(FORMAT) === undefined) throw new Error("it is not that of a replicated object");
   }
 
-  apply(command: Command, { index, time }: ApplyContext, state: StateWriter): boolean {
+  apply(command: Command, { index, time }: ApplyContext, state: StateWriter): boolean | Consumer | null {
     if (state.get(FORMAT) !== 2) {
       if (typeof command?.[0] !== "number")
         throw new CannotApply(`${NEEDS_REPLAY} from entry ${index} on. ${SEE_MANUAL}`);
@@ -76,13 +81,14 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
     }
     switch (command?.[0]) {
       case COMMIT:
+      case SINGLE_COMMIT:
         return this.#commit(command, time, state);
       case STAGE:
         stage(state, command, time);
         return true;
       case FINISH: {
         const bytes = takeStaged(state, command, time);
-        return bytes !== undefined && this.#commit(decode(bytes) as Commit, time, state);
+        return bytes !== undefined && this.#commit(decode(bytes) as Commit | SingleCommit, time, state);
       }
       case RELEASE: {
         const [, executor, isAlone] = command;
@@ -91,62 +97,67 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
         dropStaged(state, leaves, time);
         return true;
       }
+      case CONSUME:
+        return changeConsumer(state, command, keptIn(state)[0] - 1);
       default:
         throw new TypeError(`${inspect(command)} is not a command of the object store: call the object's methods`);
     }
   }
 
-  query(query: Query, state: StateReader): Changes | RowPage | EventPage {
+  query(query: Query, state: StateReader): unknown {
     switch (query.ask) {
-      case "changes": {
-        const version = versionOf(state, query.object);
-        return { version, rows: this.#recent.between(query.object, query.since, version), turn: currentTurn(state) };
-      }
-      case "rows":
-        return readRows(state, query.object, query.from);
+      case "view":
+        return this.#view(query.since, query, state);
+      case "head":
+        return headOf(state, query.classes);
+      case "objects":
+        return listObjects(state, query.prefix, query.after, query.limit);
+      case "timers":
+        return listTimers(state, query.object, query.from);
       case "events":
         return readEventPage(state, query.after);
+      case "consumers":
+        return consumersIn(state);
       default:
         throw new TypeError(`${inspect(query)} is not a query of the object store: call the object's methods`);
     }
   }
 
-  #commit([, executor, id, turnMs, writes]: Commit, time: number, state: StateWriter): boolean {
-    const isCurrent = writes.every(([object, expected]) => versionOf(state, object) === expected);
-    if (!takeTurn(state, [executor, turnMs], isCurrent, time)) return false;
-    for (const [object, expected, rows, events] of writes) {
-      if (rows === "" && events.length === 0) continue;
-      writeRows(state, object, rows);
-      appendEvents(state, object, events);
-      state.put(versionKey(object), id);
-      if (this.#isShared) this.#recent.add(object, expected, id, rows);
-    }
+  #view(since: Version, { objects, receipts, classes, dueBy }: Needs, state: StateReader): View {
+    const head = headOf(state, classes);
+    return {
+      ...head,
+      changes: this.#recent.between(since, head.version),
+      turn: currentTurn(state),
+      pages: readPages(state, objects),
+      receipts: readReceipts(state, receipts),
+      timers: dueBy === undefined ? [] : dueTimers(state, classes, dueBy),
+    };
+  }
+
+  #commit(command: Commit | SingleCommit, time: number, state: StateWriter): boolean {
+    const [, executor, id, turnMs, expected, now, effects] = command[0] === COMMIT ? command : widened(command, time);
+    if (!takeTurn(state, [executor, turnMs], versionOf(state) === expected, time)) return false;
+    applyEffects(state, effects, now);
+    state.put(VERSION, id);
+    if (this.#isShared) this.#recent.add(expected, id, effects.filter(isChange));
     return true;
   }
 }
 
-function versionOf(state: StateReader, object: string): Version {
-  return (state.get(versionKey(object)) as Version | undefined) ?? ABSENT;
+function versionOf(state: StateReader): Version {
+  return (state.get(VERSION) as Version | undefined) ?? ABSENT;
 }
 
-function writeRows(state: StateWriter, object: string, rows: Lines): void {
-  const prefix = rowPrefix(object);
-  let count = 0;
-  forEachLine(rows, (key, text) => {
-    if (++count % ROWS_PER_STEP === 0) beginStep();
-    if (text.startsWith(REMOVED)) state.delete(prefix + key);
-    else state.put(prefix + key, text);
-  });
+function headOf(state: StateReader, classes: readonly string[]): Head {
+  return { version: versionOf(state), nextDue: nextDue(state, classes), lastEvent: keptIn(state)[1] };
 }
 
-function readRows(state: StateReader, object: string, from: string): RowPage {
-  const prefix = rowPrefix(object);
-  const version = versionOf(state, object);
-  let rows = "";
-  for (const [storedKey, text] of state.entries({ prefix, from: prefix + from })) {
-    const key = storedKey.slice(prefix.length);
-    if (rows.length >= PAGE_LENGTH) return { version, rows, next: key };
-    rows += lineOf(key, text as string);
-  }
-  return { version, rows, next: undefined };
+function isChange(effect: Effect): effect is Change {
+  return effect[0] === ROWS || effect[0] === DELETE;
+}
+
+function widened([, executor, id, turnMs, [[object, expected, rows, events]]]: SingleCommit, time: number): Commit {
+  const effects: Effect[] = [[ROWS, object, rows], ...events.map((text) => [EVENT, object, text] as const)];
+  return [COMMIT, executor, id, turnMs, expected, time, effects];
 }

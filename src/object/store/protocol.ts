@@ -23,23 +23,92 @@ export function forEachLine(lines: Lines, visit: (key: string, text: string) => 
   }
 }
 
-/** Names one state of an object. It is the id of the commit that produced it, so it is never reused. */
+/** Names one state of all objects. It is the id of the commit that produced it, so it is never reused. */
 export type Version = string;
 
-/** The version of an object that does not exist. */
+/** The version of an empty store. */
 export const ABSENT: Version = "";
 
-/** The name of the object of `replicate`. */
+/** The name of the object of `replicate`, and of its class. Any other object is named by {@link nameOf}. */
 export const SINGLETON = "";
 
-/** What a commit expects of one object, and what it changes there. */
-export type Write = readonly [object: string, expected: Version, rows: Lines, events: readonly string[]];
+/** The name of an object in the store. A class name contains no slash, and an id no NUL. */
+export function nameOf(className: string, id: string): string {
+  return className === SINGLETON ? SINGLETON : `${className}/${id}`;
+}
+
+export function classIn(object: string): string {
+  return object.slice(0, Math.max(0, object.indexOf("/")));
+}
+
+export function idIn(object: string): string {
+  return object.slice(object.indexOf("/") + 1);
+}
+
+/** A scheduled call. Times are milliseconds since 1970. */
+export interface Timer {
+  readonly method: string;
+  /** The serialized arguments. */
+  readonly given: string;
+  /** The time for which it was scheduled. Intervals count from here, so they do not drift. */
+  readonly at: number;
+  /** The time of its next attempt; null once it has failed for good. */
+  readonly due: number | null;
+  readonly everyMs?: number;
+  /** Whether it runs only once for all intervals that have passed. */
+  readonly skipsMissed?: boolean;
+  /** How many attempts have failed in a row, and the error of the last one. */
+  readonly failures?: number;
+  readonly error?: string;
+}
+
+export type KeyedTimer = readonly [object: string, key: string, timer: Timer];
+
+/** What is stored for an idempotency key: until when, a hash of the call's arguments, and its serialized result. */
+export type Receipt = readonly [expires: number, fingerprint: string, result: string];
+
+export const ROWS = 0;
+export const DELETE = 1;
+export const EVENT = 2;
+export const TIMER = 3;
+export const RETRY = 4;
+export const RECEIPT = 5;
+
+/** A change to an object's rows, or the removal of all its rows and timers. */
+export type Change = readonly [op: 0, object: string, rows: Lines] | readonly [op: 1, object: string];
+
+/** A part of a commit. */
+export type Effect =
+  | Change
+  | readonly [op: 2, object: string, event: string]
+  /** Sets, replaces or, with null, cancels a timer. */
+  | readonly [op: 3, object: string, key: string, timer: Timer | null]
+  /** Makes a timer that has failed for good due again. */
+  | readonly [op: 4, object: string, key: string]
+  | readonly [op: 5, key: string, receipt: Receipt];
 
 /**
- * Applies all writes if every object has the expected version and it is this executor's turn. The result says whether it
- * did. After a conflict the executor gets a turn of `turnMs`.
+ * Applies the effects in order, if the store has the expected version and it is this executor's turn. The result says
+ * whether it did. After a conflict the executor gets a turn of `turnMs`. `now` is the executor's wall clock.
  */
-export type Commit = readonly [op: 0, executor: string, id: Version, turnMs: number, writes: readonly Write[]];
+export type Commit = readonly [
+  op: 4,
+  executor: string,
+  id: Version,
+  turnMs: number,
+  expected: Version,
+  now: number,
+  effects: readonly Effect[],
+];
+
+/** A commit to the object of `replicate` alone. Logs may hold it, but executors no longer send it. */
+export type SingleCommit = readonly [
+  op: 0,
+  executor: string,
+  id: Version,
+  turnMs: number,
+  writes: readonly [readonly [object: string, expected: Version, rows: Lines, events: readonly string[]]],
+];
 
 /** Stores a part of an encoded commit that is too large for one command. Parts are numbered from 0. */
 export type Stage = readonly [op: 1, executor: string, id: Version, part: number, bytes: Uint8Array];
@@ -50,43 +119,97 @@ export type Finish = readonly [op: 2, executor: string, id: Version, parts: numb
 /** Releases the executor's turn and its staged parts; with `isAlone`, those of all executors. */
 export type Release = readonly [op: 3, executor: string, isAlone: boolean];
 
-export type Command = Commit | Stage | Finish | Release;
+/** A named reader of events. */
+export interface Consumer {
+  readonly name: string;
+  /** The last event that it has handled. All later ones are retained. */
+  readonly position: number;
+  /** Who may run it; empty if anyone may. */
+  readonly holder: string;
+  /** Counts the changes to this record. Another process takes over when it has stood still for a while. */
+  readonly beat: number;
+}
 
-export const COMMIT = 0;
+/** Changes a consumer; see consumers.ts. `seen` is the record as the sender last saw it, with its own position. */
+export type Consume = readonly [op: 5, action: "register" | "claim" | "release" | "remove", by: string, seen: Consumer];
+
+export type Command = Commit | SingleCommit | Stage | Finish | Release | Consume;
+
+export const SINGLE_COMMIT = 0;
 export const STAGE = 1;
 export const FINISH = 2;
 export const RELEASE = 3;
+export const COMMIT = 4;
+export const CONSUME = 5;
 
 /** An executor that has lost a conflict, and how long the others wait for it, in milliseconds. */
 export type Turn = readonly [executor: string, ms: number];
 
-export type Query =
-  | { readonly ask: "changes"; readonly object: string; readonly since: Version }
-  | { readonly ask: "rows"; readonly object: string; readonly from: string }
-  | { readonly ask: "events"; readonly after: number | undefined };
+/** An object, and the row from which on it is to be read; empty for the first. */
+export type Cursor = readonly [object: string, from: string];
 
-/** The answer to "changes". */
-export interface Changes {
-  readonly version: Version;
-  /** The changes from the requested version to this one; undefined if the replica no longer has them. */
-  readonly rows: Lines | undefined;
-  /** Whose turn it is, if any executor waits. */
-  readonly turn: Turn | undefined;
+/** What an executor needs for its next batch. */
+export interface Needs {
+  readonly objects: readonly Cursor[];
+  /** The keys of receipts. */
+  readonly receipts: readonly string[];
+  /** The classes whose timers it runs. */
+  readonly classes: readonly string[];
+  /** The time up to which timers are wanted; undefined for none. */
+  readonly dueBy: number | undefined;
 }
 
-/** The answer to "rows". */
-export interface RowPage {
+export type Query =
+  /** Answered with a {@link View}. */
+  | ({ readonly ask: "view"; readonly since: Version } & Needs)
+  /** Answered with a {@link Head}. */
+  | { readonly ask: "head"; readonly classes: readonly string[] }
+  /** Answered with the names of up to `limit` objects, in order. */
+  | { readonly ask: "objects"; readonly prefix: string; readonly after: string | undefined; readonly limit: number }
+  /** Answered with a {@link TimerPage}: the timers of one object, or all that have failed for good. */
+  | { readonly ask: "timers"; readonly object: string | undefined; readonly from: string }
+  /** Answered with an {@link EventPage}. */
+  | { readonly ask: "events"; readonly after: number | undefined }
+  /** Answered with all {@link Consumer}s. */
+  | { readonly ask: "consumers" };
+
+/** Where the store stands. */
+export interface Head {
   readonly version: Version;
-  readonly rows: Lines;
-  /** The key at which the next page begins; undefined after the last one. */
+  /** When the first timer of the requested classes is due; null if they have none. */
+  readonly nextDue: number | null;
+  /** The position of the latest event. */
+  readonly lastEvent: number;
+}
+
+/** Rows of an object. `next` is the row at which the following page begins; null after the last one. */
+export type RowPage = readonly [object: string, from: string, rows: Lines, next: string | null];
+
+/** A part of the store at one version. The size of an answer is limited, so each list may be a prefix of the request. */
+export interface View extends Head {
+  /** The changes from the requested version to this one; undefined if the replica no longer has them. */
+  readonly changes: readonly Change[] | undefined;
+  /** Whose turn it is, if any executor waits. */
+  readonly turn: Turn | undefined;
+  readonly pages: readonly RowPage[];
+  /** Null for a key that has none. */
+  readonly receipts: readonly (Receipt | null)[];
+  /** The timers that are due, earliest first. */
+  readonly timers: readonly KeyedTimer[];
+}
+
+export interface TimerPage {
+  readonly timers: readonly KeyedTimer[];
+  /** The `from` of the next page; undefined after the last one. */
   readonly next: string | undefined;
 }
 
-/** The answer to "events". */
 export interface EventPage {
   /** The position of the first of them; the others follow. */
   readonly first: number;
   readonly events: readonly string[];
+  /** The object that has emitted each of them. */
+  readonly objects: readonly string[];
   /** The position of the latest event. */
   readonly last: number;
 }

@@ -59,3 +59,6 @@ function placeholderOf(name: string): object {
 export function classNameOf(prototype: { readonly constructor?: { readonly name?: unknown } }): string {
   return Object.hasOwn(prototype, "constructor") ? String(prototype.constructor?.name) : "";
 }
+
+/** For values that hold no instances of the user's classes. */
+export const NO_CLASSES = new Classes();

@@ -2,17 +2,19 @@ import { inspect } from "node:util";
 import { RaftError, type RaftErrorCode } from "../../../base/errors.ts";
 import type { ObjectReadOptions } from "../../../object/executor/call-queue.ts";
 import type { Clock } from "../../../object/executor/clock.ts";
-import { Executor } from "../../../object/executor/executor.ts";
+import { Executor, OPEN_MS } from "../../../object/executor/executor.ts";
 import { type Channel, StoreClient } from "../../../object/executor/store-client.ts";
+import { describe } from "../../../object/load-classes.ts";
 import type { ObjectClass } from "../../../object/object-class.ts";
-import { remoteMethods, type Target } from "../../../object/remote.ts";
-import { RELEASE } from "../../../object/store/protocol.ts";
+import { callBuiltin, remoteMethods, type Target } from "../../../object/remote.ts";
+import { RELEASE, SINGLETON } from "../../../object/store/protocol.ts";
 import type { Classes } from "../../../object/values/classes.ts";
 import { deserialize, serialize } from "../../../object/values/copy.ts";
 import { isObject } from "../../../object/values/format.ts";
 import type { Completion } from "../../history.ts";
 import { Violation } from "../checks/violation.ts";
 import type { AnyCall, ObjectOutput } from "../object-workload.ts";
+import { BEGIN_MS } from "../sim-clock.ts";
 import type { CallChecks, Execution, TracedCall } from "./call-checks.ts";
 import type { CallHistory } from "./call-history.ts";
 import type { SimChannel } from "./channel.ts";
@@ -81,11 +83,18 @@ export class App {
       version: () => store.version,
     });
     this.#runner = runner;
-    const { classes, reads, methods } = loaded;
     const isAlone = plan.isAlone ? () => true : undefined;
     this.#target = {
-      executor: new Executor({ runner, store, clock: this.#clock(), classes, maxPendingBytes: UNLIMITED, isAlone }),
-      description: { methods: [...methods.keys()], reads, classes },
+      executor: new Executor({
+        runner,
+        store,
+        clock: this.#clock(),
+        timerClasses: [],
+        maxPendingBytes: UNLIMITED,
+        isAlone,
+      }),
+      descriptions: describe(new Map([[SINGLETON, loaded]])),
+      idempotencyMs: UNLIMITED,
       maxCommandBytes: UNLIMITED,
     };
   }
@@ -100,6 +109,7 @@ export class App {
     this.#shared.scheduler.wake();
     try {
       await this.#target.executor.open();
+      await callBuiltin(this.#target, "create", SINGLETON, { patienceMs: OPEN_MS });
       this.isOpen = true;
     } catch (error) {
       this.#expect(error, "opening");
@@ -191,6 +201,7 @@ export class App {
     };
     return {
       now: () => scheduler.world.queue.now,
+      wallNow: () => Math.floor(BEGIN_MS + scheduler.world.queue.now),
       after: (ms, task) => after(Math.max(1, Math.ceil(ms)), task),
       nextIteration: () => new Promise((resolve) => after(scheduler.draw.skewed([0.01, 2]), resolve)),
     };

@@ -1,6 +1,9 @@
 import { inspect } from "node:util";
+import { NO_WORK } from "../../../object/runner/instance-runner.ts";
+import { hasThrown } from "../../../object/runner/invoke.ts";
 import type { Version } from "../../../object/store/protocol.ts";
 import { expectThat, Violation } from "../checks/violation.ts";
+import { CREATE } from "./inspected-runner.ts";
 import type { Ledger } from "./ledger.ts";
 import { plainRunner, type SimulatedObject } from "./load.ts";
 
@@ -37,18 +40,15 @@ export class InstanceCheck {
 
   /** Compares, if the instance has the latest version. The instance must have no uncommitted changes. @throws Violation */
   compare(instance: unknown, version: Version): void {
-    if (version !== this.#ledger.latest) return;
+    if (instance === undefined || version !== this.#ledger.latest) return;
     const rows = this.#ledger.rows();
     this.#debt = rows.length;
-    let stored: unknown;
-    const runner = plainRunner(this.#object.class, this.#object.argument, (made) => {
-      stored = made;
-    });
-    try {
-      runner.load([rows], false);
-    } catch (error) {
-      throw new Violation("instance equals its rows", `the stored rows cannot be loaded: ${inspect(error)}`);
+    const runner = plainRunner(this.#object.class, this.#object.argument, rows);
+    const [outcome] = runner.run({ ...NO_WORK, calls: [CREATE] }).outcomes;
+    if (hasThrown(outcome)) {
+      throw new Violation("instance equals its rows", `the stored rows cannot be loaded: ${inspect(outcome.thrown)}`);
     }
+    const stored = runner.instance;
     const [actual, expected] = [print(instance), print(stored)];
     runner.close();
     expectThat(actual === expected, "instance equals its rows", () => {

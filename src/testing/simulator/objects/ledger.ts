@@ -1,5 +1,5 @@
 import type { ApplyContext, StateReader, StateWriter } from "../../../machine/state-machine.ts";
-import { rowPrefix, versionKey } from "../../../object/store/keys.ts";
+import { rowPrefix, VERSION } from "../../../object/store/keys.ts";
 import ObjectStore from "../../../object/store/object-store.ts";
 import { ABSENT, type Command, type Lines, lineOf, SINGLETON, type Version } from "../../../object/store/protocol.ts";
 
@@ -15,10 +15,10 @@ export class Ledger extends ObjectStore {
     this.#now = now;
   }
 
-  override apply(command: Command, context: ApplyContext, state: StateWriter): boolean {
+  override apply(command: Command, context: ApplyContext, state: StateWriter): ReturnType<ObjectStore["apply"]> {
     const result = super.apply(command, context, state);
     this.#state = state;
-    this.latest = (state.get(versionKey(SINGLETON)) as Version | undefined) ?? ABSENT;
+    this.latest = (state.get(VERSION) as Version | undefined) ?? ABSENT;
     if (!this.#versions.has(this.latest)) {
       this.#versions.set(this.latest, { position: this.#versions.size, time: this.#now() });
     }

@@ -2,8 +2,10 @@ import { RaftError } from "../../../base/errors.ts";
 import { construct } from "../../../machine/command-clock.ts";
 import { importClass, type MachineSpec } from "../../../machine/load.ts";
 import { type ObjectClass, readClass } from "../../../object/object-class.ts";
-import { InstanceRunner } from "../../../object/runner/instance-runner.ts";
+import { NO_WORK } from "../../../object/runner/instance-runner.ts";
+import { type Lines, ROWS, SINGLETON } from "../../../object/store/protocol.ts";
 import type { AnyObjectWorkload } from "../object-workload.ts";
+import { CREATE, InspectedRunner } from "./inspected-runner.ts";
 import { MAX_APPS } from "./plan.ts";
 
 /** A class that is ready to be simulated. */
@@ -33,19 +35,17 @@ export async function loadSimulatedObject(
   }
   const copies: ObjectClass[] = [];
   for (let at = 0; at < MAX_APPS; at++) copies.push(readClass(await importClass(`${module}#app-${at}`, leftOut)));
-  const runner = plainRunner(loaded, argument);
-  runner.load([], false);
-  const initialBytes = Buffer.byteLength(runner.adopt().rows);
+  const runner = plainRunner(loaded, argument, "");
+  const [created] = runner.run({ ...NO_WORK, calls: [CREATE] }).effects.filter((effect) => effect[0] === ROWS);
+  const initialBytes = Buffer.byteLength(created?.[2] ?? "");
   runner.close();
   return { workload, methods: [first, ...others], class: loaded, copies, argument, initialBytes };
 }
 
-/** A runner that only loads instances. @param onInstance receives each new instance, before its state is loaded. */
-export function plainRunner(loaded: ObjectClass, argument: unknown, onInstance?: (instance: unknown) => void) {
-  const enter = <Result>(_place: number, code: () => Result): Result => {
-    const result = construct(code);
-    onInstance?.(result);
-    return result;
-  };
-  return new InstanceRunner({ class: loaded, argument, now: () => 0, enter });
+/** A runner that has the object with these rows, and is only used to instantiate it. */
+export function plainRunner(loaded: ObjectClass, argument: unknown, rows: Lines): InspectedRunner {
+  const enter = <Result>(_place: number, code: () => Result): Result => construct(code);
+  const runner = new InspectedRunner(loaded, { argument, now: () => 0, wallNow: () => 0, enter });
+  runner.update({ changes: [], pages: [[SINGLETON, "", rows, null]] });
+  return runner;
 }

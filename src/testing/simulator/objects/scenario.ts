@@ -1,5 +1,5 @@
 import ObjectStore from "../../../object/store/object-store.ts";
-import { ABSENT, type Command, type Query, RELEASE } from "../../../object/store/protocol.ts";
+import { type Command, type Query, RELEASE } from "../../../object/store/protocol.ts";
 import { Misuse } from "../../../object/values/refusal.ts";
 import { checkHistory } from "../checks/history.ts";
 import { Violation } from "../checks/violation.ts";
@@ -20,7 +20,7 @@ const BACKGROUND_PER_SECOND = 5;
 
 /** The steps of the world's own clients, probes and bursts. None of them affects the object. */
 const backgroundSteps: NextStep = (_draw, wanted) => {
-  if (wanted === "query") return { query: { ask: "changes", object: "-", since: ABSENT } satisfies Query };
+  if (wanted === "query") return { query: { ask: "head", classes: [] } satisfies Query };
   return { command: [RELEASE, "-".repeat(wanted === "command" ? 1 : wanted.bytes), false] satisfies Command };
 };
 

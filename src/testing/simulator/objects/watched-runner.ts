@@ -1,14 +1,14 @@
 import { beginCommand, endCommand } from "../../../machine/command-clock.ts";
 import type { Call } from "../../../object/executor/call-queue.ts";
 import type { ObjectClass } from "../../../object/object-class.ts";
-import { InstanceRunner } from "../../../object/runner/instance-runner.ts";
-import type { Batch, Invocation, Outcome } from "../../../object/runner/runner.ts";
-import type { Lines, Version } from "../../../object/store/protocol.ts";
+import type { Batch, Invocation, Outcome, Work } from "../../../object/runner/runner.ts";
+import type { Version } from "../../../object/store/protocol.ts";
 import { isObject } from "../../../object/values/format.ts";
 import { Misuse } from "../../../object/values/refusal.ts";
 import { Violation } from "../checks/violation.ts";
 import { BEGIN_MS } from "../sim-clock.ts";
 import type { Execution, TracedCall } from "./call-checks.ts";
+import { InspectedRunner } from "./inspected-runner.ts";
 import type { InstanceCheck } from "./instance-check.ts";
 import type { Scheduler } from "./scheduler.ts";
 
@@ -32,15 +32,14 @@ export interface WatchedRunnerOptions {
 }
 
 interface Hook {
-  /** Called with each value that the user's code returns. */
-  onReturn: ((result: unknown) => void) | undefined;
+  /** Called whenever the user's code has returned. */
+  onReturn: (() => void) | undefined;
 }
 
 /** The real runner. Its methods see virtual time and seeded random numbers, and their executions are recorded. */
-export class WatchedRunner extends InstanceRunner {
+export class WatchedRunner extends InspectedRunner {
   readonly #options: WatchedRunnerOptions;
   readonly #hook: Hook;
-  #instance: unknown;
   /** The executions of the batch that ran last. */
   #batch: readonly Execution[] = [];
 
@@ -48,40 +47,29 @@ export class WatchedRunner extends InstanceRunner {
     const { world, draw } = options.scheduler;
     const hook: Hook = { onReturn: undefined };
     let spentMs = 0;
+    const wallNow = () => Math.floor(BEGIN_MS + world.queue.now);
     const enter = <Result>(_place: number, code: () => Result): Result => {
       if (draw.chance(options.slow)) spentMs += SLOW_MS;
       // The index selects the random numbers.
       const index = draw.integer(0, 2 ** 20) * 2 ** 32 + draw.integer(0, 2 ** 32 - 1);
-      beginCommand({ index, time: Math.floor(BEGIN_MS + world.queue.now) });
+      beginCommand({ index, time: wallNow() });
       try {
         const result = code();
-        hook.onReturn?.(result);
+        hook.onReturn?.();
         return result;
       } finally {
         endCommand();
       }
     };
-    super({ class: options.class, argument: options.argument, now: () => spentMs, enter });
+    super(options.class, { argument: options.argument, now: () => spentMs, wallNow, enter });
     this.#options = options;
     this.#hook = hook;
   }
 
-  override load(rows: readonly Lines[], mayRepeat: boolean): void {
-    const keepInstance = (instance: unknown) => {
-      this.#instance = instance;
-    };
-    this.#observing(keepInstance, () => super.load(rows, mayRepeat));
-  }
-
-  override adopt(): Batch {
-    this.#batch = [];
-    return super.adopt();
-  }
-
-  override run(calls: readonly Invocation[]): Batch {
+  override run(work: Work): Batch {
     this.#sample();
-    const batch = super.run(calls);
-    this.#batch = this.#record(calls, batch.outcomes, batch.rows !== "" || batch.events.length > 0);
+    const batch = super.run(work);
+    this.#batch = this.#record(work.calls, batch.outcomes, batch.effects.length > 0);
     return batch;
   }
 
@@ -99,12 +87,12 @@ export class WatchedRunner extends InstanceRunner {
 
   /** Compares the instance with the stored rows. The executor must be idle. @throws Violation */
   compare(): void {
-    if (this.isLoaded) this.#options.check.compare(this.#instance, this.#options.version());
+    this.#options.check.compare(this.instance, this.#options.version());
   }
 
   readonly #sample = (): void => {
     const { check, scheduler, version } = this.#options;
-    scheduler.check(() => check.sample(this.#instance, version()));
+    scheduler.check(() => check.sample(this.instance, version()));
   };
 
   #observing<Result>(onReturn: Hook["onReturn"], work: () => Result): Result {

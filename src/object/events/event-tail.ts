@@ -1,0 +1,108 @@
+import { forgetAbort, whenAborted } from "../../actors/shared/abort.ts";
+import { Fifo } from "../../base/fifo.ts";
+import { MAX_EVENTS, MAX_LENGTH } from "../store/event-log.ts";
+import type { EventPage } from "../store/protocol.ts";
+import { compacted, type EventSource, readPages } from "./read-events.ts";
+
+/** An event of the object that a subscriber has asked for. */
+export interface Found {
+  readonly position: number;
+  readonly text: string;
+}
+
+interface Waiter {
+  readonly after: number;
+  readonly settle: (found: Found | undefined, error?: unknown) => void;
+}
+
+/**
+ * The latest events, in this process's memory. One reader follows the store, however many objects have subscribers,
+ * and a subscriber that does not read holds nothing. It follows until the cluster stops.
+ */
+export class EventTail {
+  readonly #events = new Fifo<readonly [object: string, text: string]>();
+  /** By object, the subscribers that have seen all its events. */
+  readonly #waiters = new Map<string, Set<Waiter>>();
+  /** The position of the last event that was read. */
+  #last: number;
+  #length = 0;
+  #failure: { readonly error: unknown } | undefined;
+
+  /** @param last the position of the store's latest event. */
+  constructor(session: EventSource, last: number) {
+    this.#last = Math.max(0, last - MAX_EVENTS);
+    this.#follow(session).catch((error: unknown) => {
+      this.#failure = { error };
+      for (const waiter of this.#allWaiters()) waiter.settle(undefined, error);
+    });
+  }
+
+  get hasFailed(): boolean {
+    return this.#failure !== undefined;
+  }
+
+  /**
+   * The object's first event after a position, as soon as there is one; undefined once the signal is aborted.
+   * @throws RaftError `ERR_COMPACTED`, and as `readPages` does.
+   */
+  async next(object: string, after: number, signal: AbortSignal | undefined): Promise<Found | undefined> {
+    if (signal?.aborted) return undefined;
+    const first = this.#last - this.#events.length + 1;
+    if (after + 1 < first) throw compacted(after, first);
+    for (let position = after + 1; position <= this.#last; position++) {
+      const [emitter, text] = this.#events.at(position - first) as readonly [string, string];
+      if (emitter === object) return { position, text };
+    }
+    if (this.#failure !== undefined) throw this.#failure.error;
+    return new Promise((resolve, reject) => {
+      const waiters = this.#waiters.get(object) ?? new Set();
+      const onAbort = () => waiter.settle(undefined);
+      const waiter: Waiter = {
+        after,
+        settle: (found, error) => {
+          forgetAbort(signal, onAbort);
+          if (waiters.delete(waiter) && waiters.size === 0) this.#waiters.delete(object);
+          if (error === undefined) resolve(found);
+          else reject(error);
+        },
+      };
+      this.#waiters.set(object, waiters.add(waiter));
+      whenAborted(signal, onAbort);
+    });
+  }
+
+  async #follow(session: EventSource): Promise<void> {
+    for await (const { page } of readPages(session, this.#last, undefined)) {
+      if (page.first > this.#last + 1) this.#skipTo(page.first);
+      this.#append(page);
+    }
+  }
+
+  #skipTo(first: number): void {
+    for (const waiter of this.#allWaiters()) {
+      if (waiter.after + 1 < first) waiter.settle(undefined, compacted(Math.max(waiter.after, this.#last), first));
+    }
+    while (this.#events.length > 0) this.#shift();
+    this.#last = first - 1;
+  }
+
+  #append({ events, objects }: EventPage): void {
+    while (this.#events.length > MAX_EVENTS || this.#length > MAX_LENGTH) this.#shift();
+    for (const [at, text] of events.entries()) {
+      const object = objects[at] as string;
+      const position = ++this.#last;
+      this.#events.push([object, text]);
+      this.#length += text.length;
+      for (const waiter of this.#waiters.get(object) ?? [])
+        if (waiter.after < position) waiter.settle({ position, text });
+    }
+  }
+
+  #shift(): void {
+    this.#length -= this.#events.shift()?.[1].length ?? 0;
+  }
+
+  #allWaiters(): Waiter[] {
+    return [...this.#waiters.values()].flatMap((waiters) => [...waiters]);
+  }
+}

@@ -1,0 +1,122 @@
+import { RaftError } from "../base/errors.ts";
+import {
+  type ConsumeOptions,
+  type EventConsumer,
+  type EventHandler,
+  RunningConsumer,
+  sendConsume,
+} from "./events/consumer.ts";
+import { checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES, quote } from "./limits.ts";
+import { callBuiltin } from "./remote.ts";
+import { type Served, stopServing } from "./serve.ts";
+import { type Consumer, nameOf, SINGLETON } from "./store/protocol.ts";
+import { readTimers, type TimerAddress, type TimerInfo } from "./timer-info.ts";
+
+const LEASE_MS = 5_000;
+
+/** What the results of `open` and `replicate` have in common. */
+export class ObjectHandle<Event = unknown> implements AsyncDisposable {
+  readonly #served: Served;
+  #stopped: Promise<void> | undefined;
+
+  /** @internal Use `open` or `replicate`. */
+  constructor(served: Served) {
+    this.#served = served;
+  }
+
+  /**
+   * Runs a named consumer of all events, for side effects such as sending mail. The handler receives each event at least
+   * once, in order, and one at a time. Its position is stored in the cluster. Of all processes that run a consumer of
+   * this name, one delivers at a time.
+   *
+   * A new consumer starts at the oldest retained event. From then on no event is dropped before it has handled it, so
+   * call {@link removeConsumer} when you retire one.
+   * @param name up to 64 bytes.
+   * @returns once the consumer is registered.
+   * @throws RaftError `ERR_INVALID_OPTION`, also if this process runs the consumer already; the errors of `Session`.
+   */
+  async consume<Consumed = Event>(
+    name: string,
+    handler: EventHandler<Consumed>,
+    { leaseMs = LEASE_MS }: ConsumeOptions = {},
+  ): Promise<EventConsumer> {
+    const served = this.#served;
+    if (typeof handler !== "function") throw invalid("handler", "a function", handler);
+    if (!(typeof leaseMs === "number" && leaseMs >= 100 && leaseMs < 2 ** 31)) {
+      throw invalid("leaseMs", "a number of milliseconds, 100 or more", leaseMs);
+    }
+    const registered = (await sendConsume(served.session, "register", "", named(name))) as Consumer;
+    if (this.#stopped !== undefined) throw new RaftError("ERR_STOPPED", STOPPED);
+    if (served.consumers.has(name))
+      throw invalid("name", "that of a consumer which this process does not run yet", name);
+    const consumer = new RunningConsumer(served, registered, handler, leaseMs);
+    served.consumers.set(name, consumer);
+    void consumer.ended.then(() => served.consumers.delete(name));
+    return consumer;
+  }
+
+  /**
+   * Forgets a consumer and its position, so that events are no longer kept for it. Processes that run it stop doing so.
+   * @returns whether it existed.
+   * @throws RaftError `ERR_INVALID_OPTION`; the errors of `Session`.
+   */
+  async removeConsumer(name: string): Promise<boolean> {
+    const { session, consumers } = this.#served;
+    await consumers.get(name)?.stop();
+    return (await sendConsume(session, "remove", "", named(name))) !== null;
+  }
+
+  /**
+   * The timers that have thrown in all their attempts. They stay until they are retried, cancelled or replaced.
+   * @throws RaftError as `Session.query` does.
+   */
+  failedTimers(): AsyncGenerator<TimerInfo, void, undefined> {
+    return readTimers(this.#served, undefined);
+  }
+
+  /**
+   * Gives one of the {@link failedTimers} a new series of attempts, beginning now. Other timers are left as they are.
+   * @throws RaftError as a call does.
+   */
+  async retryTimer(timer: TimerAddress): Promise<void> {
+    await this.#changeTimer("retry", timer);
+  }
+
+  /**
+   * Cancels a timer, if it exists.
+   * @throws RaftError as a call does.
+   */
+  async cancelTimer(timer: TimerAddress): Promise<void> {
+    await this.#changeTimer("cancel", timer);
+  }
+
+  /**
+   * Stops the consumers, finishes the calls already made, then stops the cluster or host. Idempotent: later calls
+   * return the same promise.
+   */
+  stop(): Promise<void> {
+    this.#stopped ??= stopServing(this.#served, STOPPED);
+    return this.#stopped;
+  }
+
+  /** Calls {@link stop}, for `await using`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  #changeTimer(action: "retry" | "cancel", { class: name, id, key }: TimerAddress): Promise<void> {
+    const object =
+      name === SINGLETON ? name : nameOf(checkName("class", name, MAX_NAME_BYTES), checkName("id", id, MAX_ID_BYTES));
+    return callBuiltin(this.#served, action, object, {}, [checkName("key", key, MAX_KEY_BYTES)]);
+  }
+}
+
+const STOPPED = "the replicated object was stopped";
+
+function named(name: string): Consumer {
+  return { name: checkName("name", name, MAX_NAME_BYTES), position: 0, holder: "", beat: 0 };
+}
+
+function invalid(name: string, expected: string, value: unknown): RaftError {
+  return new RaftError("ERR_INVALID_OPTION", `${name}: expected ${expected}, got ${quote(value)}`);
+}

@@ -1,0 +1,99 @@
+import { perThread, type Scope } from "./per-thread.ts";
+import type { ArgumentsOf, InnerMethods, Replicable, ScheduledName } from "./types.ts";
+import { Misuse } from "./values/refusal.ts";
+
+// The functions that methods import. They act on the running call, so any function that a method calls may use them.
+
+/** When a scheduled call runs. It needs one of `in` and `at`, or `every`, or both. */
+export interface ScheduleOptions {
+  /** The delay, in milliseconds. */
+  readonly in?: number | undefined;
+  /** The time, as a date or in milliseconds since 1970. A time in the past means now. */
+  readonly at?: Date | number | undefined;
+  /** Repeats the call at this interval, in milliseconds. Without `in` and `at`, the first call is one interval away. */
+  readonly every?: number | undefined;
+  /** Whether all intervals that have passed, as during downtime, get one call instead of one each. Default false. */
+  readonly skipMissed?: boolean | undefined;
+  /**
+   * Names the timer among those of its object, in up to 256 bytes. It replaces an earlier timer with this key.
+   * Default: with `every` the method's name, otherwise a new key.
+   */
+  readonly key?: string | undefined;
+}
+
+/**
+ * Emits an event from a method of a replicated object, or from any function that the method calls. The event is copied
+ * immediately and committed with the call; if the call throws, its events are discarded. Read them with `events()`.
+ *
+ * Outside a replicated call this does nothing, so the class can be tested as a plain instance.
+ * @throws TypeError with the path of a value that cannot be stored, such as a function.
+ */
+export function emit(event: unknown): void {
+  perThread().scope?.emit(event);
+}
+
+/**
+ * Within a method: another object, whose methods run synchronously as a part of the same transaction. Arguments and
+ * results are copied. A method that throws is undone, even if you catch the error.
+ * @param Class one of the classes that were passed to `open`.
+ * @throws TypeError outside a method, or for another class; RaftError `ERR_INVALID_OPTION` or `ERR_LIMIT_EXCEEDED` for
+ * an invalid id.
+ */
+export function objectOf<Class extends Replicable>(Class: Class, id: string): InnerMethods<InstanceType<Class>> {
+  return scopeOf("objectOf").objectOf(Class, id) as InnerMethods<InstanceType<Class>>;
+}
+
+/**
+ * Within a method or a constructor: the id of an object. It is empty for the object of `replicate`.
+ * @param object `this`, or a result of `objectOf`.
+ * @throws TypeError outside a method.
+ */
+export function idOf(object: object): string {
+  return scopeOf("idOf").idOf(object);
+}
+
+/**
+ * Within a method or a constructor: schedules a call, as a part of the running transaction. The call never runs early,
+ * and takes effect exactly once. If it throws it is retried with backoff, and then kept among the `failedTimers()`.
+ * @param object `this`, or a result of `objectOf`.
+ * @param given the method's arguments. They are copied, and may take up to 1 MiB.
+ * @returns the timer's key.
+ * @throws TypeError outside a method, in a read, for an unknown method or for arguments that cannot be stored;
+ * RaftError `ERR_INVALID_OPTION` or `ERR_LIMIT_EXCEEDED`.
+ */
+export function schedule<Target extends object, Name extends ScheduledName<Target>>(
+  object: Target,
+  method: Name,
+  when: ScheduleOptions,
+  ...given: ArgumentsOf<Target, Name>
+): string {
+  return scopeOf("schedule").schedule(object, method, when, given);
+}
+
+/**
+ * Within a method: cancels the object's timer with this key, if it has one.
+ * @param object `this`, or a result of `objectOf`.
+ * @throws TypeError outside a method, or in a read; RaftError `ERR_INVALID_OPTION` or `ERR_LIMIT_EXCEEDED` for an
+ * invalid key.
+ */
+export function unschedule(object: object, key: string): void {
+  scopeOf("unschedule").unschedule(object, key);
+}
+
+/**
+ * Within a method: deletes an object with its timers, as a part of the running transaction. An object that is running
+ * a method, such as `this`, is deleted when that method returns.
+ * @param object `this`, or a result of `objectOf`.
+ * @throws TypeError outside a method, in a read, or for the object of `replicate`.
+ */
+export function deleteObject(object: object): void {
+  scopeOf("deleteObject").deleteObject(object);
+}
+
+function scopeOf(name: string): Scope {
+  const { scope } = perThread();
+  if (scope !== undefined) return scope;
+  throw new Misuse(
+    `${name}() works only while a method of a replicated object runs; in a test, use openInMemory() from flotilla/testing`,
+  );
+}

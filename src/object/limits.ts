@@ -1,0 +1,39 @@
+import { inspect } from "node:util";
+import { RaftError } from "../base/errors.ts";
+import { isWellFormed } from "../machine/well-formed.ts";
+
+// The stated limits of objects. Together, a class name, an id and a timer's key fit into a key of the store.
+
+/** The length of an id, of a timer's key and of the name of a class or consumer, in UTF-8 bytes. */
+export const MAX_ID_BYTES = 512;
+export const MAX_KEY_BYTES = 256;
+export const MAX_NAME_BYTES = 64;
+/** The stored size of an object of `open`, in characters. */
+export const MAX_OBJECT_LENGTH = 64 << 20;
+/** How many objects a call may use, and how deeply their methods may nest. */
+export const MAX_REACH = 256;
+export const MAX_DEPTH = 64;
+/** The arguments of a scheduled call, in bytes. */
+export const MAX_TIMER_BYTES = 1 << 20;
+
+/** A class name is an identifier, so it has no slash. */
+export const CLASS_NAME = /^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u;
+
+/**
+ * Validates an id, a key or a name.
+ * @throws RaftError `ERR_LIMIT_EXCEEDED` if it is too long; `ERR_INVALID_OPTION` if it is no string, is empty, or
+ * contains NUL or a lone surrogate.
+ */
+export function checkName(what: string, name: unknown, maxBytes: number): string {
+  if (typeof name !== "string" || name === "" || name.includes("\0") || !isWellFormed(name)) {
+    const expected = typeof name === "string" ? "1 character or more, without NUL or lone surrogates" : "a string";
+    throw new RaftError("ERR_INVALID_OPTION", `${what}: expected ${expected}, got ${quote(name)}`);
+  }
+  if (name.length * 3 <= maxBytes || Buffer.byteLength(name) <= maxBytes) return name;
+  const message = `${what}: expected at most ${maxBytes} bytes, got ${Buffer.byteLength(name)}: ${quote(name)}; use its hash`;
+  throw new RaftError("ERR_LIMIT_EXCEEDED", message);
+}
+
+export function quote(value: unknown): string {
+  return inspect(value, { depth: 1, maxStringLength: 60, breakLength: Number.POSITIVE_INFINITY });
+}

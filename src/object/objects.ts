@@ -1,0 +1,59 @@
+import { RaftError } from "../base/errors.ts";
+import { ClassObjects } from "./class-objects.ts";
+import { type AddressedEvent, type ObjectEventsOptions, readEvents } from "./events/read-events.ts";
+import { Subscriptions } from "./events/subscriptions.ts";
+import { ObjectHandle } from "./handle.ts";
+import { type Served, stopServing } from "./serve.ts";
+import type { ClassesByName, EventOf } from "./types.ts";
+
+/** What the methods of any of the classes yield; unknown if one of them has no generator. */
+type AnyEventOf<Classes extends ClassesByName> = {
+  [Name in keyof Classes]: EventOf<InstanceType<Classes[Name]>>;
+}[keyof Classes];
+
+/** What concerns all objects of {@link Objects}. */
+export class AllObjects<Event = unknown> extends ObjectHandle<Event> {
+  readonly #served: Served;
+
+  /** @internal Use `open`. */
+  constructor(served: Served) {
+    super(served);
+    this.#served = served;
+  }
+
+  /**
+   * The events of all objects as they are committed, exactly once and in order. The iteration ends when the signal is
+   * aborted.
+   * @throws RaftError `ERR_INVALID_OPTION`; `ERR_UNKNOWN_POSITION` if the position belongs to another cluster;
+   * `ERR_COMPACTED` if more than 10,000 events, or about 32 MiB of them, came after the position; `ERR_STOPPED`.
+   */
+  events<Read = Event>(options: ObjectEventsOptions = {}): AsyncGenerator<AddressedEvent<Read>, void, undefined> {
+    return readEvents(this.#served.session, this.#served.descriptions, options);
+  }
+}
+
+/** Replicated objects by class and id; see `open`. It has a property for each class. */
+export type Objects<Classes extends ClassesByName> = AllObjects<AnyEventOf<Classes>> & {
+  readonly [Name in keyof Classes]: ClassObjects<Classes[Name]>;
+};
+
+/** The names that any result of `open` may have besides the methods of {@link AllObjects}. */
+const RESERVED: readonly string[] = ["then", "supervisor", "cluster", "host", "clock"];
+
+/** @throws RaftError `ERR_MACHINE_MODULE` if the name of a class is taken, after stopping the objects. */
+export async function objectsOf<Classes extends ClassesByName, Extra extends object>(
+  served: Served,
+  extra: Extra,
+): Promise<Objects<Classes> & Extra> {
+  const all = new AllObjects(served);
+  const names = [...served.descriptions.keys()];
+  const taken = names.find((name) => name in all || RESERVED.includes(name));
+  if (taken !== undefined) {
+    const message = `classes: the result of open() needs the name ${taken} for itself; list the class under another one`;
+    await stopServing(served, message);
+    throw new RaftError("ERR_MACHINE_MODULE", message);
+  }
+  const subscriptions = new Subscriptions(served);
+  const classes = Object.fromEntries(names.map((name) => [name, new ClassObjects(served, name, subscriptions)]));
+  return Object.assign(all, classes, extra) as unknown as Objects<Classes> & Extra;
+}

@@ -1,0 +1,65 @@
+import type { SharedCluster } from "../actors/attach/shared-cluster.ts";
+import { parseOptions, type SupervisorOptions } from "../actors/options.ts";
+import { invalidOption } from "../actors/parse-strictly.ts";
+import { Supervisor } from "../actors/supervisor.ts";
+import { checkHome } from "../home.ts";
+import type { Host } from "../hosts/host.ts";
+import type { HostOptions } from "../hosts/options.ts";
+import { serveInDirectory } from "./in-directory.ts";
+import type { Upgrade } from "./legacy/options.ts";
+import { type Objects, objectsOf } from "./objects.ts";
+import { type ManyObjectOptions, parseObjectOptions } from "./options.ts";
+import type { ClassesByName, Openable } from "./types.ts";
+
+/**
+ * The options of {@link open}: those of `Supervisor.start`, plus those for the objects. `maxCommandBytes` limits the
+ * arguments of a call, and `stuckMs` limits a method that runs in a dedicated thread.
+ */
+export interface OpenOptions extends Omit<SupervisorOptions, "machine">, ManyObjectOptions {}
+
+/** The options of {@link open} for objects that several hosts share: those of `Host.start`, plus those for the objects. */
+export interface OpenOnHostsOptions extends Omit<HostOptions, "machine">, ManyObjectOptions {}
+
+/** Only `replicate` knows the class that wrote data of format 1. */
+const NO_UPGRADE: Upgrade = { class: undefined, argument: undefined, ignoreCodeHash: false, skipEntries: [] };
+
+/**
+ * Opens or creates objects by class and id, all stored in one cluster: in this process, in a directory that several
+ * processes share (`attach`), or on several hosts (`etcd`). A constructor receives its object's id.
+ * @param classes either the classes by the names under which they are stored, whose methods then run in this thread,
+ * or a module whose default export is that, whose methods then run in a dedicated thread. A module is given as a
+ * `file:` or `data:` URL or as a path. If classes are passed and this thread has already opened the directory with
+ * classes, those objects are stopped first.
+ * @throws RaftError as `Supervisor.start` or `Host.start` does; `ERR_MACHINE_MODULE` if a class cannot be replicated;
+ * `ERR_INVALID_OPTION` if the data is that of `replicate`. Nothing is left running after an error.
+ */
+export async function open<Classes extends ClassesByName & Openable<Classes>>(
+  classes: Classes | URL | string,
+  options: OpenOnHostsOptions,
+): Promise<Objects<Classes> & { readonly host: Host }>;
+export async function open<Classes extends ClassesByName & Openable<Classes>>(
+  classes: Classes | URL | string,
+  options: OpenOptions & { readonly attach: true },
+): Promise<Objects<Classes> & { readonly cluster: SharedCluster }>;
+export async function open<Classes extends ClassesByName & Openable<Classes>>(
+  classes: Classes | URL | string,
+  options?: OpenOptions,
+): Promise<Objects<Classes> & { readonly supervisor: Supervisor }>;
+export async function open<Classes extends ClassesByName & Openable<Classes>>(
+  classes: Classes | URL | string,
+  all: OpenOptions | OpenOnHostsOptions = {},
+): Promise<Objects<Classes>> {
+  checkHome();
+  if (typeof all !== "object" || all === null) throw invalidOption("", "an object", all);
+  const { idempotencyMs, runTimers, cacheBytes, ...options } = all;
+  const settings = parseObjectOptions({ idempotencyMs, runTimers, cacheBytes });
+  const isModule = typeof classes === "string" || classes instanceof URL;
+  const source = isModule ? parseOptions({ machine: classes }).machine.module : classes;
+  const code = { source, isMany: true, argument: undefined };
+  if ("etcd" in options) {
+    const { served, engine } = await (await import("./on-hosts.ts")).serveOnHosts(code, options, settings, NO_UPGRADE);
+    return objectsOf(served, { host: engine });
+  }
+  const { served, engine } = await serveInDirectory(code, options, settings, NO_UPGRADE);
+  return objectsOf(served, engine instanceof Supervisor ? { supervisor: engine } : { cluster: engine });
+}

@@ -1,0 +1,49 @@
+import * as v from "valibot";
+import { parseStrictly } from "../actors/parse-strictly.ts";
+
+/** The options that `open` and `replicate` add to those of their cluster. */
+export interface CommonObjectOptions {
+  /** For how long the result of a call with an `idempotencyKey` is kept, in milliseconds. Default one day. */
+  readonly idempotencyMs?: number | undefined;
+  /** Whether this process runs the timers of its classes. Turn it off in a script beside the app. Default true. */
+  readonly runTimers?: boolean | undefined;
+}
+
+/** The options that `open` adds to those of its cluster. */
+export interface ManyObjectOptions extends CommonObjectOptions {
+  /**
+   * About how many bytes the loaded objects may take. Beyond it, the least recently used ones are evicted, except
+   * those of the latest batch of calls. Default 64 MiB.
+   */
+  readonly cacheBytes?: number | undefined;
+}
+
+/** {@link ManyObjectOptions} with their defaults. */
+export interface ObjectSettings {
+  readonly idempotencyMs: number;
+  readonly runTimers: boolean;
+  readonly cacheBytes: number;
+}
+
+const DAY_MS = 86_400_000;
+const MILLISECONDS = "a whole number of milliseconds, from 1 to that of a century";
+const BYTES = "a number of bytes, 0 or more";
+
+const schema = v.strictObject({
+  idempotencyMs: v.optional(
+    v.pipe(
+      v.number(MILLISECONDS),
+      v.integer(MILLISECONDS),
+      v.minValue(1, MILLISECONDS),
+      v.maxValue(36_525 * DAY_MS, MILLISECONDS),
+    ),
+    DAY_MS,
+  ),
+  runTimers: v.optional(v.boolean("true or false"), true),
+  cacheBytes: v.optional(v.pipe(v.number(BYTES), v.minValue(0, BYTES)), 64 << 20),
+});
+
+/** @throws RaftError `ERR_INVALID_OPTION` */
+export function parseObjectOptions(options: ManyObjectOptions): ObjectSettings {
+  return parseStrictly(schema, { "": Object.keys(schema.entries) }, options);
+}

@@ -1,0 +1,47 @@
+import type { Method, ObjectClass } from "../object-class.ts";
+import type { ObjectState } from "../state/object-state.ts";
+
+const NEWER = "deploy that version or a later one, or restore a backup from before the migration";
+
+/** Runs `migrate` on the instance. */
+export type Migrate = (migrate: Method, given: readonly [from: number, old: object]) => void;
+
+/**
+ * Adapts a loaded or new instance to its class, in one transaction: adds the constructor's new fields, and migrates.
+ * @param fields what the constructor has produced.
+ * @returns whether `migrate` has run.
+ * @throws Error if the class is incompatible with the stored state, or `migrate` throws.
+ */
+export function adopt(
+  state: ObjectState,
+  { name, version }: ObjectClass,
+  fields: PropertyDescriptorMap,
+  run: Migrate,
+): boolean {
+  const { instance, stored, version: from } = state.root;
+  const isOlder = stored !== undefined && from < version;
+  const migrate: unknown = Reflect.get(instance, "migrate");
+  if (from > version) {
+    throw new Error(`the state was written by version ${from} of ${name}, and this is version ${version}: ${NEWER}`);
+  }
+  if (isOlder && typeof migrate !== "function") {
+    throw new Error(`the state has version ${from}, but this is version ${version}: write \`migrate(from, old)\``);
+  }
+  state.transact(() => {
+    const old: object = isOlder ? { ...instance } : {};
+    for (const field of Object.keys(old)) if (!Object.hasOwn(fields, field)) Reflect.deleteProperty(instance, field);
+    const declared = state.root.declared.filter((field) => !isOlder || Object.hasOwn(fields, field));
+    for (const field of Reflect.ownKeys(fields) as string[]) {
+      if (declared.includes(field)) continue;
+      declared.push(field);
+      if (!Object.hasOwn(instance, field)) Object.defineProperty(instance, field, fields[field] ?? {});
+    }
+    state.declare(version, declared);
+    try {
+      if (isOlder) run(migrate as Method, [from, old]);
+    } catch (cause) {
+      throw new Error(`migrate() from version ${from} failed, and nothing was changed: ${String(cause)}`, { cause });
+    }
+  }, false);
+  return isOlder;
+}

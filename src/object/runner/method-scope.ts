@@ -1,0 +1,132 @@
+import { RaftError } from "../../base/errors.ts";
+import type { Catalog } from "../catalog.ts";
+import { checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_TIMER_BYTES, quote } from "../limits.ts";
+import type { ObjectClass } from "../object-class.ts";
+import { perThread, type Scope } from "../per-thread.ts";
+import { classIn, idIn, nameOf, SINGLETON, TIMER } from "../store/protocol.ts";
+import type { Replicable } from "../types.ts";
+import { serialize, serializeSized } from "../values/copy.ts";
+import { isObject } from "../values/format.ts";
+import { Misuse } from "../values/refusal.ts";
+import { isCopied, resultOf } from "./invoke.ts";
+import { planTimer } from "./timer-rules.ts";
+import type { Transaction } from "./transaction.ts";
+
+/** The property in which a result of `objectOf` holds its object's name. */
+const NAME = Symbol("the result of objectOf(); store the id instead");
+
+interface Stub {
+  [NAME]: string;
+}
+
+/** What a scope needs of its runner. */
+export interface ScopeHost {
+  /** The running call. */
+  readonly transaction: Transaction;
+  /** Milliseconds since 1970. */
+  wallNow(): number;
+  /** A key that no timer has had. */
+  newKey(): string;
+}
+
+/** Implements the functions of in-methods.ts for the calls of one runner. */
+export class MethodScope implements Scope {
+  readonly #catalog: Catalog;
+  readonly #host: ScopeHost;
+  /** For each class of `open`: its name, and the prototype of the results of `objectOf`. */
+  readonly #stubs = new Map<unknown, readonly [name: string, prototype: object]>();
+
+  constructor(catalog: Catalog, host: ScopeHost) {
+    this.#catalog = catalog;
+    this.#host = host;
+    for (const [name, loaded] of catalog)
+      if (name !== SINGLETON) this.#stubs.set(loaded.Class, [name, this.#prototypeOf(loaded)]);
+  }
+
+  emit(event: unknown): void {
+    this.#host.transaction.emit(event);
+  }
+
+  objectOf(Class: Replicable, id: string): object {
+    const [name, prototype] = this.#stubs.get(Class) ?? [];
+    if (name === undefined || prototype === undefined) {
+      throw new Misuse(`objectOf: ${quote(Class)} is not among the classes that were passed to open()`);
+    }
+    const stub: Stub = Object.create(prototype);
+    stub[NAME] = nameOf(name, checkName("objectOf: id", id, MAX_ID_BYTES));
+    return stub;
+  }
+
+  idOf(target: object): string {
+    return idIn(this.#nameOf(target, "idOf"));
+  }
+
+  schedule(target: object, method: string, when: unknown, given: readonly unknown[]): string {
+    const host = this.#host;
+    const object = this.#nameOf(target, "schedule");
+    const { name, methods, classes } = this.#catalog.get(classIn(object)) as ObjectClass;
+    if (!methods.has(method)) throw new Misuse(`schedule: ${name} has no method ${quote(method)}`);
+    const { text, bytes } = serializeSized(given, `${method}: arguments`, classes);
+    if (bytes > MAX_TIMER_BYTES) {
+      const message = `schedule: the arguments of ${method}() have ${bytes} bytes or more, and the limit is ${MAX_TIMER_BYTES}`;
+      throw new RaftError("ERR_LIMIT_EXCEEDED", `${message}: keep the data in a field, and pass its key`);
+    }
+    const [key = host.newKey(), timer] = planTimer(when, method, text, host.wallNow());
+    host.transaction.add([TIMER, object, key, timer], "schedules a call");
+    return key;
+  }
+
+  unschedule(target: object, key: string): void {
+    const object = this.#nameOf(target, "unschedule");
+    this.#host.transaction.add(
+      [TIMER, object, checkName("unschedule: key", key, MAX_KEY_BYTES), null],
+      "cancels a timer",
+    );
+  }
+
+  deleteObject(target: object): void {
+    const object = this.#nameOf(target, "deleteObject");
+    if (object === SINGLETON)
+      throw new Misuse("deleteObject: the object of replicate() cannot be deleted; clear its fields");
+    const transaction = this.#inMethod("delete an object");
+    transaction.checkWritable("deletes an object");
+    transaction.delete(object);
+  }
+
+  #nameOf(target: unknown, caller: string): string {
+    const { transaction } = this.#host;
+    if (isObject(target)) {
+      if (NAME in target) return (target as Stub)[NAME];
+      // While a constructor runs, its instance is not known yet.
+      const { object, method } = transaction.frame;
+      if (method === undefined && target instanceof object.class.Class) return object.name;
+      const frame = transaction.frameOf(target);
+      if (frame !== undefined) return frame.object.name;
+    }
+    throw new Misuse(`${caller}: expected \`this\` or a result of objectOf(), got ${quote(target)}`);
+  }
+
+  /** A constructor and `migrate` run whenever an object is loaded, so they must not depend on other objects. */
+  #inMethod(action: string): Transaction {
+    if (perThread().scope !== this) throw new Misuse("a result of objectOf() works only while a method runs");
+    const { transaction } = this.#host;
+    if (transaction.frame.method !== undefined) return transaction;
+    throw new Misuse(`a constructor and migrate() cannot ${action}: schedule() a method that does`);
+  }
+
+  #prototypeOf({ methods, classes }: ObjectClass): object {
+    const call = (object: string, method: string, values: unknown[]) => {
+      const given = values.some(isCopied) ? serialize(values, `${method}: arguments`, classes) : values;
+      return resultOf(this.#inMethod("call another object").call(object, method, given), classes);
+    };
+    const prototype = {};
+    for (const method of methods.keys()) {
+      Object.defineProperty(prototype, method, {
+        get(this: Stub) {
+          return (...values: unknown[]) => call(this[NAME], method, values);
+        },
+      });
+    }
+    return prototype;
+  }
+}

@@ -1,0 +1,84 @@
+import { inspect, types } from "node:util";
+import { RaftError } from "../../base/errors.ts";
+import type { ScheduleOptions } from "../in-methods.ts";
+import { checkName, MAX_KEY_BYTES, quote } from "../limits.ts";
+import type { Timer } from "../store/protocol.ts";
+import { isObject } from "../values/format.ts";
+
+/** A timer that throws is attempted this many times. The delay doubles from a second, so they span 8.5 minutes. */
+const MAX_ATTEMPTS = 10;
+const FIRST_RETRY_MS = 1_000;
+/** How many characters of an error are stored. */
+const ERROR_LENGTH = 2_000;
+/** The latest time that a `Date` can hold. */
+const MAX_TIME = 8.64e15;
+const OPTIONS: readonly string[] = ["in", "at", "every", "skipMissed", "key"] satisfies (keyof ScheduleOptions)[];
+
+/**
+ * The timer that `schedule` sets, and its key if that is not to be a new one.
+ * @throws RaftError `ERR_INVALID_OPTION`, `ERR_LIMIT_EXCEEDED`
+ */
+export function planTimer(when: unknown, method: string, given: string, now: number): [string | undefined, Timer] {
+  const options: ScheduleOptions = isObject(when) ? when : {};
+  const {
+    in: delay,
+    at: time,
+    every: everyMs,
+    skipMissed = false,
+    key = everyMs === undefined ? undefined : method,
+  } = options;
+  const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name));
+  if (unknown !== undefined) throw invalid("when", `only ${OPTIONS.join(", ")}`, unknown);
+  if ((delay ?? time ?? everyMs) === undefined || (delay !== undefined && time !== undefined)) {
+    throw invalid("when", "either `in` or `at`, or `every`, such as { in: 1_000 }", when);
+  }
+  if (delay !== undefined && !isTime(delay)) throw invalid("in", "a number of milliseconds", delay);
+  if (everyMs !== undefined && !(isTime(everyMs) && everyMs >= 1)) {
+    throw invalid("every", "a number of milliseconds, 1 or more", everyMs);
+  }
+  const start = types.isDate(time) ? time.getTime() : time;
+  if (start !== undefined && !isTime(start)) throw invalid("at", "a Date, or milliseconds since 1970", time);
+  if (typeof skipMissed !== "boolean") throw invalid("skipMissed", "true or false", skipMissed);
+  const at = Math.max(now, start ?? now + (delay ?? everyMs ?? 0));
+  const repeats = everyMs !== undefined && { everyMs, skipsMissed: skipMissed };
+  return [
+    key === undefined ? key : checkName("schedule: key", key, MAX_KEY_BYTES),
+    { method, given, ...dueAt(at), ...repeats },
+  ];
+}
+
+/** What replaces a timer that has run: its next occurrence, or null. */
+export function successorOf({ method, given, at, everyMs, skipsMissed = false }: Timer, now: number): Timer | null {
+  if (everyMs === undefined) return null;
+  const intervals = skipsMissed ? Math.floor((now - at) / everyMs) + 1 : 1;
+  return { method, given, ...dueAt(at + intervals * everyMs), everyMs, skipsMissed };
+}
+
+/** What replaces a timer whose method has thrown. */
+export function afterFailure(timer: Timer, thrown: unknown, now: number): Timer {
+  const failures = (timer.failures ?? 0) + 1;
+  const due = failures < MAX_ATTEMPTS ? now + FIRST_RETRY_MS * 2 ** (failures - 1) : null;
+  // The round trip through UTF-8 replaces lone surrogates, which cannot be stored.
+  return { ...timer, due, failures, error: Buffer.from(describe(thrown).slice(0, ERROR_LENGTH)).toString() };
+}
+
+function describe(thrown: unknown): string {
+  try {
+    return typeof thrown === "string" ? thrown : inspect(thrown);
+  } catch {
+    return "an error that cannot be printed";
+  }
+}
+
+function dueAt(time: number): Pick<Timer, "at" | "due"> {
+  const at = Math.min(time, MAX_TIME);
+  return { at, due: Math.ceil(at) };
+}
+
+function isTime(value: unknown): value is number {
+  return typeof value === "number" && Math.abs(value) <= MAX_TIME;
+}
+
+function invalid(name: string, expected: string, value: unknown): RaftError {
+  return new RaftError("ERR_INVALID_OPTION", `schedule: ${name}: expected ${expected}, got ${quote(value)}`);
+}

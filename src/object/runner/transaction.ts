@@ -1,0 +1,329 @@
+import { RaftError } from "../../base/errors.ts";
+import { MAX_DEPTH, MAX_REACH } from "../limits.ts";
+import { type ObjectState, READ_ONLY } from "../state/object-state.ts";
+import { DELETE, type Effect, EVENT, idIn, SINGLETON } from "../store/protocol.ts";
+import { serialize } from "../values/copy.ts";
+import { Misuse } from "../values/refusal.ts";
+import type { CachedObject, Loader } from "./cached-object.ts";
+import { argumentsOf, invoke, outcomeOf } from "./invoke.ts";
+import type { ObjectCache } from "./object-cache.ts";
+import type { Invocation, Outcome } from "./runner.ts";
+
+/** Ends a call that needs an object which is not loaded. Such a call has no effect, even if it catches this. */
+export const INTERRUPTED = new Error("an object must be loaded first; this call is undone, and will run again");
+
+/** What a transaction needs of its runner. */
+export interface TransactionHost {
+  readonly cache: ObjectCache;
+  /** The argument of the constructor of `replicate`. */
+  readonly argument: unknown;
+  /** Whether only the committed state may be seen, and nothing may be added to the batch. */
+  readonly isPeeking: boolean;
+  /** Runs the user's code, unless some is running already. */
+  enter<Result>(code: () => Result): Result;
+  /** Adds effects to the batch, whether or not the call succeeds. */
+  addEffects(effects: readonly Effect[]): void;
+}
+
+/** A running method, constructor or `migrate`. */
+export interface Frame {
+  readonly object: CachedObject;
+  /** Undefined for a constructor and for `migrate`. */
+  readonly method: string | undefined;
+  /** The method in `reads` that this one is, or was called by. */
+  readonly read: string | undefined;
+  /** Whether the object is deleted when the method returns. */
+  isDeleting: boolean;
+  /** What the method fails with, whatever it returns; see `#reenter`. */
+  failure: { readonly thrown: unknown } | undefined;
+}
+
+/**
+ * One call, with the calls that it makes to other objects. Each of them is atomic: the undo log reverts what has
+ * happened since it began. Calls run one at a time, so there are no locks.
+ */
+export class Transaction {
+  readonly #host: TransactionHost;
+  readonly #frames: Frame[] = [];
+  readonly #undoLog: ((thrown: unknown) => void)[] = [];
+  readonly #reached: CachedObject[] = [];
+  /** What the whole call fails with, whatever its methods catch. */
+  #abort: Error | undefined;
+  #isProbing = false;
+  /** What the call has emitted, scheduled and deleted. */
+  effects: Effect[] = [];
+  /** The objects that it needs loaded. If there are any, it has had no effect. */
+  readonly missing: CachedObject[] = [];
+  /** How many characters of rows it has changed. */
+  changedLength = 0;
+
+  constructor(host: TransactionHost) {
+    this.#host = host;
+  }
+
+  /** The innermost frame. */
+  get frame(): Frame {
+    return this.#frames.at(-1) as Frame;
+  }
+
+  /** How many objects it has used or asked for. */
+  get reach(): number {
+    return this.#reached.length;
+  }
+
+  /** The frame of the outermost method that is running on this instance. */
+  frameOf(instance: object): Frame | undefined {
+    return this.#frames.find(({ object }) => object.state?.root.instance === instance);
+  }
+
+  /**
+   * Runs a method, as the call itself or from within another method.
+   * @throws what the method throws, after undoing it.
+   */
+  call(name: string, method: string, given: Invocation["given"]): Outcome {
+    const object = this.use(name);
+    const frames = this.#frames;
+    if (frames.length >= MAX_DEPTH) {
+      throw this.#exceed(`calls between objects may nest ${MAX_DEPTH} deep, and ${method}() is deeper`);
+    }
+    const outer = frames.length === 0 ? undefined : frames.find((frame) => frame.object === object);
+    const read = frames.at(-1)?.read ?? (object.class.reads.includes(method) ? method : undefined);
+    const frame: Frame = { object, method, read, isDeleting: false, failure: undefined };
+    const { length: effects } = this.effects;
+    const { length: undoable } = this.#undoLog;
+    try {
+      if (outer !== undefined) return this.#reenter(outer, frame, given);
+      const outcome = object.exists ? this.#callExisting(frame, given) : this.#callAbsent(frame, given);
+      if (frame.isDeleting) this.delete(name);
+      return outcome;
+    } catch (thrown) {
+      this.#undo(effects, undoable, thrown);
+      throw thrown;
+    }
+  }
+
+  /** Stores an object as its constructor makes it, unless it exists. */
+  create(name: string): void {
+    const object = this.use(name);
+    if (object.exists) this.#ready(object);
+    else this.effects.push(...this.#instantiateAbsent(object));
+  }
+
+  /** Deletes an object, now or when its running method returns. @returns whether it exists. */
+  delete(name: string): boolean {
+    const object = this.use(name);
+    const { exists } = object;
+    const running = this.#frames.find((frame) => frame.object === object);
+    if (running === undefined) {
+      object.inBatch = "replaced";
+      this.#undoLog.push(object.clear());
+      this.effects.push([DELETE, name]);
+    } else if (!running.isDeleting) {
+      running.isDeleting = true;
+      this.#undoLog.push(() => {
+        running.isDeleting = false;
+      });
+    }
+    return exists;
+  }
+
+  /** The loaded entry of an object. @throws INTERRUPTED if it is not loaded; RaftError `ERR_LIMIT_EXCEEDED`. */
+  use(name: string): CachedObject {
+    const object = this.#host.cache.use(name);
+    const isFirstUse = !this.#reached.includes(object);
+    if (isFirstUse && this.#reached.push(object) > MAX_REACH) {
+      throw this.#exceed(`a call may use ${MAX_REACH} objects, and ${object.title} is one more`);
+    }
+    if (isFirstUse) object.catchUp();
+    const isSound = object.state?.isSound !== false;
+    if (!isSound && !isFirstUse && !this.missing.includes(object)) {
+      throw this.#fail(
+        new Misuse(`${object.title} has frozen its state and then thrown, so this call cannot use it again`),
+      );
+    }
+    const isCommitted = object.inBatch === "no" ? object.isAdopted || !object.exists : object.inBatch === "changed";
+    if (object.next === null && isSound && (isCommitted || !this.#host.isPeeking)) return object;
+    this.missing.push(object);
+    throw this.#fail(INTERRUPTED);
+  }
+
+  /** Adds an effect of the running method. @param verb what the method does, for the error in a read. */
+  add(effect: Effect, verb: string): void {
+    this.checkWritable(verb);
+    this.effects.push(effect);
+  }
+
+  /** @throws TypeError in a read. */
+  checkWritable(verb: string): void {
+    const { read } = this.frame;
+    if (read !== undefined) throw new Misuse(`${read}() is listed in \`reads\`, and ${verb}`);
+  }
+
+  emit(event: unknown): void {
+    const { name, class: loaded } = this.frame.object;
+    this.add([EVENT, name, serialize(event, "event", loaded.classes)], "emits an event");
+  }
+
+  /** Runs a method only to find out which objects it needs, and undoes it. */
+  probe(name: string, method: string, given: Invocation["given"]): void {
+    this.#isProbing = true;
+    try {
+      this.call(name, method, given);
+      this.#undo(0, 0, INTERRUPTED);
+    } catch {
+      // It runs again in earnest, and its caller then gets the error.
+    }
+  }
+
+  #callExisting(frame: Frame, given: Invocation["given"]): Outcome {
+    const state = this.#ready(frame.object);
+    // Nothing can fail after the outermost method, so it needs no savepoint.
+    if (frame.read !== undefined || (this.#frames.length === 0 && !this.#isProbing))
+      return this.#transact(state, frame, given);
+    const mark = state.mark();
+    const outcome = this.#transact(state, frame, given);
+    this.#undoLog.push(() => state.rewind(mark));
+    return outcome;
+  }
+
+  /** Runs a method on a new instance. It becomes the object if the method changes it, or emits or schedules for it. */
+  #callAbsent(frame: Frame, given: Invocation["given"]): Outcome {
+    const { object } = frame;
+    const { inBatch } = object;
+    const discard = () => {
+      object.state?.close();
+      object.clear();
+      object.inBatch = inBatch;
+    };
+    this.#undoLog.push(discard);
+    const initial = this.#instantiateAbsent(object);
+    const state = object.state as ObjectState;
+    const mark = state.mark();
+    const { length } = this.effects;
+    const outcome = this.#transact(state, frame, given);
+    const isWritten =
+      state.mark() > mark || this.effects.some((effect, at) => at >= length && effect[1] === object.name);
+    if (isWritten) this.effects.splice(length, 0, ...initial);
+    else discard();
+    return outcome;
+  }
+
+  /** @returns the constructor's effects. */
+  #instantiateAbsent(object: CachedObject): Effect[] {
+    object.inBatch = "replaced";
+    try {
+      return this.#instantiate(object);
+    } catch (error) {
+      object.clear();
+      throw error;
+    }
+  }
+
+  /** The instance of an existing object. A migration that this needs stands, even if the call fails. */
+  #ready(object: CachedObject): ObjectState {
+    if (object.failure !== undefined) throw this.#fail(object.failure);
+    try {
+      if (!object.isAdopted) this.#host.addEffects(this.#instantiate(object));
+    } catch (error) {
+      object.failure = error as RaftError;
+      object.inBatch = "replaced";
+      throw error;
+    }
+    if (object.inBatch === "no" && !this.#host.isPeeking) object.inBatch = "changed";
+    return object.state as ObjectState;
+  }
+
+  /** @returns the effects of `migrate` or, for a new object, of the constructor. */
+  #instantiate(object: CachedObject): Effect[] {
+    const host = this.#host;
+    const { effects } = this;
+    const { exists } = object;
+    const loader: Loader = {
+      construct: ({ name, class: { Class } }) => {
+        const instance = host.enter(() => new Class(name === SINGLETON ? structuredClone(host.argument) : idIn(name)));
+        if (exists) this.effects = [];
+        return instance;
+      },
+      migrate: (migrate, given) => {
+        host.enter(() => invoke(migrate, "migrate", (object.state as ObjectState).root.instance, given, this));
+      },
+    };
+    this.effects = [];
+    this.#frames.push({ object, method: undefined, read: undefined, isDeleting: false, failure: undefined });
+    try {
+      object.instantiate(loader);
+      return this.effects;
+    } catch (error) {
+      throw this.#fail(error as RaftError);
+    } finally {
+      this.#frames.pop();
+      this.effects = effects;
+    }
+  }
+
+  #transact(state: ObjectState, frame: Frame, given: Invocation["given"]): Outcome {
+    const outcome = state.transact(() => this.#invoke(state, frame, given), frame.read !== undefined);
+    this.changedLength += state.changedLength;
+    state.changedLength = 0;
+    return outcome;
+  }
+
+  /**
+   * Runs a method of an object whose `outer` method is still running. That one may hold references into the state,
+   * which an undo would detach. So if this method changes the object and must be undone, the outer one fails too.
+   */
+  #reenter(outer: Frame, frame: Frame, given: Invocation["given"]): Outcome {
+    const state = frame.object.state as ObjectState;
+    const before = state.describeChanges();
+    let hasChanged = false;
+    let outcome: Outcome;
+    try {
+      outcome = this.#invoke(state, frame, given);
+    } finally {
+      const after = state.describeChanges();
+      hasChanged = after !== before;
+      if (hasChanged || after === undefined) {
+        this.#undoLog.push((thrown) => {
+          outer.failure ??= { thrown };
+        });
+      }
+    }
+    if (hasChanged && frame.read !== undefined) throw new Misuse(READ_ONLY);
+    return outcome;
+  }
+
+  #invoke({ root: { instance } }: ObjectState, frame: Frame, given: Invocation["given"]): Outcome {
+    const { methods, classes } = frame.object.class;
+    const name = frame.method as string;
+    const method = methods.get(name);
+    if (method === undefined) throw new Misuse(`there is no method ${name}`);
+    const values = argumentsOf(given, classes);
+    this.#frames.push(frame);
+    let result: unknown;
+    try {
+      result = this.#host.enter(() => invoke(method, name, instance, values, this));
+    } catch (thrown) {
+      throw this.#abort ?? thrown;
+    } finally {
+      this.#frames.pop();
+    }
+    if (this.#abort !== undefined) throw this.#abort;
+    if (frame.failure !== undefined) throw frame.failure.thrown;
+    if (result === instance) throw new Misuse(`${name}() returns the object itself: return its data, or nothing`);
+    return outcomeOf(result, name, classes);
+  }
+
+  #undo(effects: number, undoable: number, thrown: unknown): void {
+    this.effects.length = effects;
+    while (this.#undoLog.length > undoable) this.#undoLog.pop()?.(thrown);
+  }
+
+  #exceed(problem: string): Error {
+    return this.#fail(new RaftError("ERR_LIMIT_EXCEEDED", `${problem}: divide the work with schedule()`));
+  }
+
+  #fail(error: Error): Error {
+    this.#abort ??= error;
+    return error;
+  }
+}

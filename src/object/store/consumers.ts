@@ -1,0 +1,42 @@
+import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
+import { CONSUMERS } from "./keys.ts";
+import type { Consume, Consumer } from "./protocol.ts";
+
+// A consumer's lease uses no shared clock. Its holder renews it, which counts up `beat`. Another process takes it by
+// quoting a beat that it has seen standing still for the length of a lease, on its own monotonic clock.
+
+export function consumersIn(state: StateReader): readonly Consumer[] {
+  return (state.get(CONSUMERS) as Consumer[] | undefined) ?? [];
+}
+
+/**
+ * @param oldest the position at which a new consumer starts.
+ * @returns the consumer afterwards, or as it was before its removal; null if there is none.
+ */
+export function changeConsumer(state: StateWriter, command: Consume, oldest: number): Consumer | null {
+  const [, action, , { name }] = command;
+  const all = consumersIn(state);
+  const before = all.find((consumer) => consumer.name === name);
+  const after = before === undefined ? created(command, oldest) : changed(before, command);
+  const others = all.filter((consumer) => consumer !== before);
+  if (after !== undefined) state.put(CONSUMERS, [...others, after]);
+  else if (others.length > 0) state.put(CONSUMERS, others);
+  else state.delete(CONSUMERS);
+  return (action === "remove" ? before : after) ?? null;
+}
+
+function created([, action, , { name }]: Consume, position: number): Consumer | undefined {
+  return action === "register" ? { name, position, holder: "", beat: 0 } : undefined;
+}
+
+function changed(stored: Consumer, [, action, by, seen]: Consume): Consumer | undefined {
+  if (action === "remove") return undefined;
+  const isHolder = stored.holder === by;
+  const isCurrent = stored.beat === seen.beat;
+  const isAllowed =
+    action === "claim" ? isHolder || isCurrent || stored.holder === "" : action === "release" && isHolder;
+  if (!isAllowed) return stored;
+  // After a restore, a position that was based on another beat may refer to events that no longer exist.
+  const position = isHolder && isCurrent ? seen.position : stored.position;
+  return { name: stored.name, position, holder: action === "claim" ? by : "", beat: stored.beat + 1 };
+}

@@ -1,0 +1,48 @@
+import { beginStep } from "../../machine/command-clock.ts";
+import type { StateWriter } from "../../machine/state-machine.ts";
+import { appendEvents, type StoredEvent } from "./event-log.ts";
+import { deleteRows, writeRows } from "./object-rows.ts";
+import { DELETE, type Effect, EVENT, RECEIPT, RETRY, ROWS, TIMER } from "./protocol.ts";
+import { purgeReceipts, putReceipt } from "./receipts.ts";
+import { cancelTimers, retryTimer, setTimer } from "./timers.ts";
+
+/** The replica reports progress after this many effects, so that a large commit does not count as stuck. */
+const EFFECTS_PER_STEP = 1_024;
+/** How many expired receipts are removed for each new one. More than one, so that a backlog shrinks. */
+const PURGES_PER_RECEIPT = 8;
+
+/** Applies the effects of a commit in order. @param now the executor's wall clock. */
+export function applyEffects(state: StateWriter, effects: readonly Effect[], now: number): void {
+  const events: StoredEvent[] = [];
+  let receipts = 0;
+  let count = 0;
+  for (const effect of effects) {
+    if (++count % EFFECTS_PER_STEP === 0) beginStep();
+    switch (effect[0]) {
+      case ROWS:
+        writeRows(state, effect[1], effect[2]);
+        break;
+      case DELETE:
+        deleteRows(state, effect[1]);
+        cancelTimers(state, effect[1]);
+        break;
+      case EVENT:
+        events.push([effect[1], effect[2]]);
+        break;
+      case TIMER:
+        setTimer(state, effect[1], effect[2], effect[3]);
+        break;
+      case RETRY:
+        retryTimer(state, effect[1], effect[2], now);
+        break;
+      case RECEIPT:
+        putReceipt(state, effect[1], effect[2]);
+        receipts++;
+        break;
+      default:
+        throw new TypeError(`${(effect satisfies never)[0]} is not an effect of a commit`);
+    }
+  }
+  if (events.length > 0) appendEvents(state, events);
+  if (receipts > 0) purgeReceipts(state, now, receipts * PURGES_PER_RECEIPT);
+}

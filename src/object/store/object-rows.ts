@@ -1,0 +1,62 @@
+import { beginStep } from "../../machine/command-clock.ts";
+import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
+import { ROW_PREFIX, rowPrefix } from "./keys.ts";
+import { type Cursor, forEachLine, type Lines, lineOf, REMOVED, type RowPage } from "./protocol.ts";
+
+/** About how many characters of rows an answer has. A replica reads them within a few milliseconds. */
+const PAGE_LENGTH = 128 << 10;
+/** The replica reports progress after this many rows, so that a large commit does not count as stuck. */
+const ROWS_PER_STEP = 4_096;
+
+export function writeRows(state: StateWriter, object: string, rows: Lines): void {
+  const prefix = rowPrefix(object);
+  let count = 0;
+  forEachLine(rows, (key, text) => {
+    if (++count % ROWS_PER_STEP === 0) beginStep();
+    if (text.startsWith(REMOVED)) state.delete(prefix + key);
+    else state.put(prefix + key, text);
+  });
+}
+
+export function deleteRows(state: StateWriter, object: string): void {
+  let count = 0;
+  for (const [key] of state.entries({ prefix: rowPrefix(object) })) {
+    if (++count % ROWS_PER_STEP === 0) beginStep();
+    state.delete(key);
+  }
+}
+
+/** Reads objects in the given order until the answer is full. An absent object has one page without rows. */
+export function readPages(state: StateReader, cursors: readonly Cursor[]): RowPage[] {
+  const pages: RowPage[] = [];
+  let room = PAGE_LENGTH;
+  for (const [object, from] of cursors) {
+    if (room <= 0) break;
+    const prefix = rowPrefix(object);
+    let rows = "";
+    let next: string | null = null;
+    for (const [storedKey, text] of state.entries({ prefix, from: prefix + from })) {
+      const key = storedKey.slice(prefix.length);
+      if (rows.length >= PAGE_LENGTH) {
+        next = key;
+        break;
+      }
+      rows += lineOf(key, text as string);
+    }
+    pages.push([object, from, rows, next]);
+    room -= rows.length;
+  }
+  return pages;
+}
+
+/** The names of the objects that begin with `prefix`. It reads one row of each, and seeks past the others. */
+export function listObjects(state: StateReader, prefix: string, after: string | undefined, limit: number): string[] {
+  const objects: string[] = [];
+  for (let last = after; objects.length < limit; objects.push(last)) {
+    const from = last === undefined ? "" : `${ROW_PREFIX}${last}\x01`;
+    const [first] = state.entries({ prefix: ROW_PREFIX + prefix, from });
+    if (first === undefined) break;
+    last = first[0].slice(ROW_PREFIX.length, first[0].indexOf("\0"));
+  }
+  return objects;
+}

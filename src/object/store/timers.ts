@@ -1,0 +1,101 @@
+import { beginStep } from "../../machine/command-clock.ts";
+import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
+import { duePrefix, FAILED_PREFIX, sortable, TIMER_PREFIX, TIMERS } from "./keys.ts";
+import { classIn, type KeyedTimer, type Timer, type TimerPage } from "./protocol.ts";
+
+// Each timer is stored under its object and key, and has one entry in an index: by due time, or among the failed ones.
+// An executor therefore sets and cancels timers without reading them, and holds only those that are due.
+
+/** The limits of one answer: timers, and characters of their arguments. It has at least one timer. */
+const PAGE_TIMERS = 256;
+const PAGE_LENGTH = 256 << 10;
+
+/** What is stored for a timer. */
+export type StoredTimer = readonly [number: number, timer: Timer];
+
+/** Sets, replaces or, with null, cancels a timer. */
+export function setTimer(state: StateWriter, object: string, key: string, timer: Timer | null): void {
+  const name = `${object}\0${key}`;
+  const before = state.get(TIMER_PREFIX + name) as StoredTimer | undefined;
+  if (before !== undefined) state.delete(indexKey(object, name, before));
+  if (timer === null) {
+    state.delete(TIMER_PREFIX + name);
+    return;
+  }
+  const stored: StoredTimer = [((state.get(TIMERS) as number | undefined) ?? 0) + 1, timer];
+  state.put(TIMERS, stored[0]);
+  state.put(TIMER_PREFIX + name, stored);
+  state.put(indexKey(object, name, stored), name);
+}
+
+/** Makes a timer due at `now`, if it has failed for good. */
+export function retryTimer(state: StateWriter, object: string, key: string, now: number): void {
+  const stored = state.get(`${TIMER_PREFIX}${object}\0${key}`) as StoredTimer | undefined;
+  if (stored?.[1].due === null) setTimer(state, object, key, { ...stored[1], due: now, failures: 0 });
+}
+
+export function cancelTimers(state: StateWriter, object: string): void {
+  const prefix = `${TIMER_PREFIX}${object}\0`;
+  for (const [key] of state.entries({ prefix })) {
+    beginStep();
+    setTimer(state, object, key.slice(prefix.length), null);
+  }
+}
+
+/** When the first timer of these classes is due; null if they have none. */
+export function nextDue(state: StateReader, classes: readonly string[]): number | null {
+  // A range costs more than a key, and many apps have no timers.
+  if (state.get(TIMERS) === undefined) return null;
+  const [first] = dueNames(state, classes, undefined, 1);
+  return first === undefined ? null : timerNamed(state, first)[2].due;
+}
+
+/** The first timers of these classes that are due by `time`, earliest first. */
+export function dueTimers(state: StateReader, classes: readonly string[], time: number): KeyedTimer[] {
+  return readTimers(state, dueNames(state, classes, time, PAGE_TIMERS)).timers;
+}
+
+/** The timers of an object in the order of their keys or, without an object, those that have failed for good. */
+export function listTimers(state: StateReader, object: string | undefined, from: string): TimerPage {
+  const index = object === undefined ? FAILED_PREFIX : TIMER_PREFIX;
+  const prefix = object === undefined ? index : `${index}${object}\0`;
+  function* names(): Generator<string> {
+    for (const [key] of state.entries({ prefix, from: index + from })) yield key.slice(index.length);
+  }
+  return readTimers(state, names());
+}
+
+function readTimers(state: StateReader, names: Iterable<string>): { timers: KeyedTimer[]; next: string | undefined } {
+  const timers: KeyedTimer[] = [];
+  let length = 0;
+  for (const name of names) {
+    if (timers.length >= PAGE_TIMERS || length >= PAGE_LENGTH) return { timers, next: name };
+    const timer = timerNamed(state, name);
+    timers.push(timer);
+    length += timer[2].given.length;
+  }
+  return { timers, next: undefined };
+}
+
+/** Merges the first `limit` entries of each class's index. */
+function dueNames(state: StateReader, classes: readonly string[], time: number | undefined, limit: number): string[] {
+  const found: (readonly [order: string, name: string])[] = [];
+  for (const className of classes) {
+    const prefix = duePrefix(className);
+    let count = 0;
+    for (const [key, name] of state.entries({ prefix, to: time === undefined ? time : prefix + sortable(time + 1) })) {
+      found.push([key.slice(prefix.length), name as string]);
+      if (++count === limit) break;
+    }
+  }
+  return found.sort(([one], [other]) => (one < other ? -1 : 1)).map(([, name]) => name);
+}
+
+function timerNamed(state: StateReader, name: string): KeyedTimer {
+  const end = name.indexOf("\0");
+  return [name.slice(0, end), name.slice(end + 1), (state.get(TIMER_PREFIX + name) as StoredTimer)[1]];
+}
+
+function indexKey(object: string, name: string, [number, { due }]: StoredTimer): string {
+  return due === null ? FAILED_PREFIX + name : duePrefix(classIn(object)) + sortable(due) + sortable(number);
+}

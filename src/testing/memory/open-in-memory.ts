@@ -1,0 +1,119 @@
+import { types } from "node:util";
+import { parseOptions } from "../../actors/options.ts";
+import { invalidOption } from "../../actors/parse-strictly.ts";
+import { readCatalog } from "../../object/catalog.ts";
+import { type Clock, REAL_CLOCK } from "../../object/executor/clock.ts";
+import { describe } from "../../object/load-classes.ts";
+import { type Objects, objectsOf } from "../../object/objects.ts";
+import type { OpenOptions } from "../../object/open.ts";
+import { type ManyObjectOptions, parseObjectOptions } from "../../object/options.ts";
+import { callBuiltin } from "../../object/remote.ts";
+import { InstanceRunner } from "../../object/runner/instance-runner.ts";
+import { serve } from "../../object/serve.ts";
+import { SINGLETON } from "../../object/store/protocol.ts";
+import { nextDue } from "../../object/store/timers.ts";
+import type { ClassesByName, Openable } from "../../object/types.ts";
+import { clearTimeout, setTimeout, wallNow } from "../../timers.ts";
+import { MemoryStore } from "./memory-store.ts";
+
+/** A timer that keeps scheduling itself for the same moment would never let `advance` end. */
+const MAX_ROUNDS_AT_ONE_TIME = 10_000;
+
+/** The options of {@link openInMemory}. */
+export interface InMemoryOptions
+  extends Omit<ManyObjectOptions, "runTimers">,
+    Pick<OpenOptions, "logger" | "maxCommandBytes"> {
+  /** Where the clock starts, as a date or in milliseconds since 1970. Default: the present. */
+  readonly now?: Date | number | undefined;
+}
+
+/** The time of objects in memory. It stands still until the test advances it. */
+export interface TestClock {
+  /** Milliseconds since 1970. */
+  now(): number;
+  /**
+   * Finishes the calls made so far, and moves the clock forward. It stops at each timer on the way, and runs it.
+   * @param ms a whole number of milliseconds. With 0 it runs the timers that are due.
+   * @throws RaftError `ERR_INVALID_OPTION`, `ERR_STOPPED`; RangeError if timers keep scheduling each other without delay.
+   */
+  advance(ms: number): Promise<void>;
+}
+
+/**
+ * Like `open`, but without threads or files: the same executor and store run in this thread, and nothing outlives
+ * `stop()`. Timers and idempotency keys go by `clock`, and so do `Date.now()` and `new Date()` within methods.
+ * @throws RaftError `ERR_INVALID_OPTION`; `ERR_MACHINE_MODULE` if a class cannot be replicated.
+ */
+export async function openInMemory<Classes extends ClassesByName & Openable<Classes>>(
+  classes: Classes,
+  { now: start = wallNow(), logger, maxCommandBytes, ...options }: InMemoryOptions = {},
+): Promise<Objects<Classes> & { readonly clock: TestClock }> {
+  let time = types.isDate(start) ? start.getTime() : start;
+  if (!(Number.isSafeInteger(time) && time >= 0))
+    throw invalidOption("now", "a Date, or milliseconds since 1970", start);
+  const now = () => time;
+  const settings = { ...parseOptions({ logger, maxCommandBytes }), ...parseObjectOptions(options) };
+  const catalog = readCatalog(classes, true);
+  const { cacheBytes } = settings;
+  const enter = <Result>(_position: number, code: () => Result) => withDate(now, code);
+  const runner = new InstanceRunner({
+    catalog,
+    argument: undefined,
+    cacheBytes,
+    now: REAL_CLOCK.now,
+    wallNow: now,
+    enter,
+  });
+  const store = new MemoryStore(now);
+  const clock: Clock = { ...REAL_CLOCK, wallNow: now, after: afterUnreferenced };
+  const backend = { session: store, clock, isAlone: () => true, ended: store.ended, stop: () => store.stop() };
+  const served = await serve(backend, { runner, descriptions: describe(catalog) }, settings);
+
+  /** Each cycle of the executor runs due timers before its calls, so a call both wakes it and waits for it. */
+  const cycle = () => callBuiltin(served, "position", SINGLETON);
+  const advance = async (ms: number) => {
+    await cycle();
+    const end = time + ms;
+    for (let rounds = 0; ; rounds++) {
+      const due = nextDue(store.state, [...catalog.keys()]);
+      if (due === null || due > end) break;
+      if (due > time) [time, rounds] = [due, 0];
+      if (rounds > MAX_ROUNDS_AT_ONE_TIME) throw new RangeError("timers keep scheduling each other without a delay");
+      await cycle();
+    }
+    time = end;
+  };
+  let advancing: Promise<unknown> = Promise.resolve();
+  const testClock: TestClock = {
+    now,
+    advance(ms) {
+      if (!(Number.isSafeInteger(ms) && ms >= 0))
+        return Promise.reject(invalidOption("ms", "a whole number, 0 or more", ms));
+      const advanced = advancing.then(() => advance(ms));
+      advancing = advanced.catch(() => {});
+      return advanced;
+    },
+  };
+  return objectsOf(served, { clock: testClock });
+}
+
+/** A test that forgets `stop()` still ends. */
+function afterUnreferenced(ms: number, task: () => void): () => void {
+  const timer = setTimeout(task, Math.max(1, Math.min(ms, 60_000))).unref();
+  return () => clearTimeout(timer);
+}
+
+/** Runs code with a global `Date` that takes the present from `now`. */
+function withDate<Result>(now: () => number, code: () => Result): Result {
+  const Real = Date;
+  globalThis.Date = new Proxy(Real, {
+    get: (_, name) => (name === "now" ? now : Reflect.get(Real, name)),
+    construct: (_, given, Class) => Reflect.construct(Real, given.length === 0 ? [now()] : given, Class),
+    apply: () => new Real(now()).toString(),
+  });
+  try {
+    return code();
+  } finally {
+    globalThis.Date = Real;
+  }
+}
