@@ -1,5 +1,5 @@
 import { perThread, type Scope } from "./per-thread.ts";
-import type { ArgumentsOf, InnerMethods, Replicable, ScheduledName } from "./types.ts";
+import type { ArgumentsOf, InnerMethods, Members, MethodName, Replicable } from "./types.ts";
 import { Misuse } from "./values/refusal.ts";
 
 // The functions that methods import. They act on the running call, so any function that a method calls may use them.
@@ -61,8 +61,8 @@ export function idOf(object: object): string {
  * @throws TypeError outside a method, in a read, for an unknown method or for arguments that cannot be stored;
  * RaftError `ERR_INVALID_OPTION` or `ERR_LIMIT_EXCEEDED`.
  */
-export function schedule<Target extends object, Name extends ScheduledName<Target>>(
-  object: Target,
+export function schedule<Target, Name extends MethodName<Target>>(
+  object: Members<Target>,
   method: Name,
   when: ScheduleOptions,
   ...given: ArgumentsOf<Target, Name>

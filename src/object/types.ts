@@ -59,10 +59,13 @@ export type InnerMethods<Instance> = {
     : never;
 };
 
-/** The names that `schedule` accepts. Within a class, TypeScript cannot tell the methods of `this` from its fields. */
-export type ScheduledName<Target> = keyof Target & string;
+/**
+ * The public members of an object. Within a class the type of `this` is generic, so the types of its methods cannot be
+ * examined. Inference through this mapped type yields concrete ones.
+ */
+export type Members<Target> = { [Name in keyof Target]: Target[Name] };
 
 /** The parameters of a method. */
-export type ArgumentsOf<Target, Name extends keyof Target> = Parameters<
-  Extract<Target[Name], (...given: never[]) => unknown>
->;
+export type ArgumentsOf<Target, Name extends keyof Target> = Target[Name] extends (...given: infer Given) => unknown
+  ? Given
+  : never;

@@ -1,11 +1,11 @@
 import { expect, test, vi } from "vitest";
-import { RaftError } from "../../../src/index.ts";
+import { type Objects, RaftError } from "../../../src/index.ts";
 import { openInMemory } from "../../../src/testing/memory/open-in-memory.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 import { Account, all } from "./classes.ts";
 
 const until = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000, interval: 5 });
-const addMany = (app: any, count: number) =>
+const addMany = (app: Objects<{ Account: typeof Account }>, count: number) =>
   Promise.all(Array.from({ length: count }, (_, at) => app.Account.get(`${at % 500}`).add(1)));
 
 test("a subscription has one object's events, from its place among the calls on", async () => {

@@ -48,7 +48,7 @@ test("in a dedicated thread, a timer that kills it fails alone", async () => {
   await until(async () => expect(await app.Account.get("a").total()).toBe(1));
   const [timer] = await all(app.Alarm.timers("a"));
   expect(timer).toMatchObject({ key: "exit", error: expect.stringContaining("exited with code 3") });
-  await app.cancelTimer(timer!);
+  await app.cancelTimer({ class: "Alarm", id: "a", key: "exit" });
   expect(await all(app.Alarm.timers("a"))).toEqual([]);
 });
 

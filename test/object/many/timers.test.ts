@@ -1,4 +1,5 @@
 import { expect, test, vi } from "vitest";
+import type { TimerInfo } from "../../../src/index.ts";
 import { openInMemory } from "../../../src/testing/memory/open-in-memory.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 import classes, { Account, all } from "./classes.ts";
@@ -70,7 +71,7 @@ test("a timer that throws is undone, retried with backoff, and then kept for the
   expect(app.warn).toHaveBeenCalledTimes(10);
   expect(await app.Account.exists("x")).toBe(false);
   await app.alarm.setBroken(false);
-  await app.retryTimer(failed!);
+  await app.retryTimer(failed as TimerInfo);
   await app.clock.advance(0);
   expect([await app.Account.get("x").total(), await all(app.failedTimers())]).toEqual([1, []]);
 });

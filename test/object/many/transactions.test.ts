@@ -5,15 +5,15 @@ import { MemoryCluster } from "../memory-cluster.ts";
 import { Account, all } from "./classes.ts";
 
 /** Runs whatever code a test gives it as a method. */
-let script: (self: Actor, ...given: any[]) => unknown;
+let script: (self: Actor, ...given: never[]) => unknown;
 class Actor {
   static reads = ["look"] as const;
   notes: unknown[] = [];
   run(...given: unknown[]) {
-    return script(this, ...given);
+    return script(this, ...(given as never[]));
   }
   look(...given: unknown[]) {
-    return script(this, ...given);
+    return script(this, ...(given as never[]));
   }
   note(note: unknown, throws = false) {
     if (note !== undefined) this.notes.push(note);
