@@ -1,29 +1,34 @@
-/** Locks that expire. Each has a fencing token, which is greater than all earlier ones. */
+import { emit, schedule, unschedule } from "flotilla";
+
+/** A lock that expires. Each name has one: `app.FencedLock.get("backup").acquire(10_000)`. */
 export default class FencedLock {
-  locks = new Map<string, { readonly token: number; readonly until: number }>();
-  lastToken = 0;
+  /** The fencing token of the latest holder. It is greater than all earlier ones. */
+  token = 0;
+  isHeld = false;
 
   /**
-   * Takes the lock, or returns undefined if it is held. Send the token along with everything that you do under the lock, and let
-   * the receiver refuse a token that is lower than one it has seen: a holder that was paused does not know that its lock has expired.
+   * Takes the lock, or returns undefined if it is held. Send the token along with everything that you do under the
+   * lock, and let the receiver refuse a lower one than it has seen: a paused holder does not know that it has expired.
    */
-  acquire(name: string, forMs: number): number | undefined {
-    const now = Date.now();
-    if ((this.locks.get(name)?.until ?? 0) > now) return undefined;
-    this.lastToken++;
-    this.locks.set(name, { token: this.lastToken, until: now + forMs });
-    return this.lastToken;
+  acquire(forMs: number): number | undefined {
+    if (this.isHeld) return undefined;
+    this.isHeld = true;
+    this.renew(++this.token, forMs);
+    return this.token;
   }
 
   /** Extends the lock. Returns false if it has expired. */
-  renew(name: string, token: number, forMs: number): boolean {
-    const lock = this.locks.get(name);
-    if (lock?.token !== token || lock.until <= Date.now()) return false;
-    this.locks.set(name, { token, until: Date.now() + forMs });
+  renew(token: number, forMs: number): boolean {
+    if (!this.isHeld || token !== this.token) return false;
+    schedule(this, "release", { in: forMs, key: "expiry" }, token);
     return true;
   }
 
-  release(name: string, token: number): boolean {
-    return this.locks.get(name)?.token === token && this.locks.delete(name);
+  release(token: number): boolean {
+    if (!this.isHeld || token !== this.token) return false;
+    this.isHeld = false;
+    unschedule(this, "expiry");
+    emit("released"); // those who wait subscribe with `app.FencedLock.events(name)`
+    return true;
   }
 }

@@ -1,36 +1,41 @@
-import { emit } from "flotilla";
+import { emit, schedule, unschedule } from "flotilla";
 
-/** A job as a worker gets it. `lease` proves that the worker still holds it. */
-export type Job = { readonly id: number; readonly task: string; readonly lease: number };
+/** A job as a worker gets it. `attempt` proves that the worker still holds it. */
+export type Job = { readonly id: number; readonly task: string; readonly attempt: number };
 
-/** Jobs that are each done once, by a worker that holds a lease. If the lease expires first, another worker gets the job. */
+/** Jobs that are each done by one worker at a time. If its lease expires first, another worker gets the job. */
 export default class JobQueue {
-  jobs = new Map<number, { task: string; lease: number; until: number }>();
+  ready = new Map<number, Job>();
+  leased = new Map<number, Job>();
   lastId = 0;
 
-  add(task: string): number {
-    const id = ++this.lastId;
-    this.jobs.set(id, { task, lease: 0, until: 0 });
-    emit({ added: id }); // workers read events instead of polling
-    return id;
+  add(task: string, delayMs = 0): number {
+    const job = { id: ++this.lastId, task, attempt: 0 };
+    if (delayMs > 0) schedule(this, "offer", { in: delayMs }, job);
+    else this.offer(job);
+    return job.id;
   }
 
-  /** Takes the first job that is not leased. */
+  offer(job: Job): void {
+    this.leased.delete(job.id);
+    this.ready.set(job.id, { ...job, attempt: job.attempt + 1 });
+    emit({ ready: job.id }); // workers subscribe instead of polling
+  }
+
+  /** Leases the first job that is ready. */
   take(leaseMs: number): Job | undefined {
-    for (const [id, job] of this.jobs) {
-      if (job.until > Date.now()) continue;
-      job.until = Date.now() + leaseMs;
-      return { id, task: job.task, lease: ++job.lease };
-    }
-    return undefined;
+    const [job] = this.ready.values();
+    if (job === undefined) return undefined;
+    this.ready.delete(job.id);
+    this.leased.set(job.id, job);
+    schedule(this, "offer", { in: leaseMs, key: `lease ${job.id}` }, job);
+    return job;
   }
 
-  /** Completes a job. Returns false if the lease has expired and another worker has the job. */
-  finish({ id, lease }: Job): boolean {
-    return this.jobs.get(id)?.lease === lease && this.jobs.delete(id);
-  }
-
-  size(): number {
-    return this.jobs.size;
+  /** Completes a job. Returns false if the lease has expired. */
+  finish({ id, attempt }: Job): boolean {
+    if (this.leased.get(id)?.attempt !== attempt) return false;
+    unschedule(this, `lease ${id}`);
+    return this.leased.delete(id);
   }
 }

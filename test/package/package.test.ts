@@ -87,10 +87,16 @@ describe("the package", { timeout: LONG_MS }, () => {
       "SharedCluster",
       "Supervisor",
       "backup",
+      "deleteObject",
       "durableKeyValueMap",
       "emit",
+      "idOf",
+      "objectOf",
+      "open",
       "replicate",
       "restore",
+      "schedule",
+      "unschedule",
     ]);
     expect(raft).toContain("Raft");
     expect(storage).toContain("LmdbStore");
