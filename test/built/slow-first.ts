@@ -15,6 +15,7 @@ export const SLOW: readonly string[] = [
   "test/actors/backup.test.ts",
   "test/lab/persistence.test.ts",
   "test/examples.test.ts",
+  "test/booking-example.test.ts",
   "test/actors/supervisor.test.ts",
   "test/actors/exit.test.ts",
   "test/actors/attach/processes.test.ts",
