@@ -62,7 +62,8 @@ export function idOf(object: object): string {
  * RaftError `ERR_INVALID_OPTION` or `ERR_LIMIT_EXCEEDED`.
  */
 export function schedule<Target, Name extends MethodName<Target>>(
-  object: Members<Target>,
+  // An instance with private members is not assignable to the type that was inferred from it.
+  object: Members<Target> | object,
   method: Name,
   when: ScheduleOptions,
   ...given: ArgumentsOf<Target, Name>

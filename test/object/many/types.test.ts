@@ -4,6 +4,11 @@ import { Account } from "./classes.ts";
 
 class Show {
   sold = 0;
+  private readonly price = 3;
+
+  cost() {
+    return this.price;
+  }
 
   *hold(seat: string, kind: "adult" | "child") {
     schedule(this, "hold", { in: 1 }, seat, "child");
