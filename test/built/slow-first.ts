@@ -85,6 +85,7 @@ export const SLOW: readonly string[] = [
   "test/hosts/move-timeout.test.ts",
   "test/actors/reads.test.ts",
   "test/object/simulate.test.ts",
+  "test/object/many/model.test.ts",
   "test/actors/lifecycle.test.ts",
   "test/hosts/snapshot.test.ts",
   "test/etcd/snapshot.test.ts",
