@@ -50,3 +50,18 @@ test("results that the model does not allow are found, and the failure is shrunk
 test("a class whose constructor throws is refused", async () => {
   await expect(play("flawed", "constructor")).rejects.toMatchObject({ code: "ERR_MACHINE_MODULE" });
 });
+
+test("transactions, timers and idempotency keys of many objects hold under faults, the same way each time", async () => {
+  const { results, violation } = await play("bank", undefined, { seeds: [1, 6] });
+  expect(violation).toBeUndefined();
+  expect(results.reduce((sum, { completed }) => sum + completed, 0)).toBeGreaterThan(200);
+  expect((await play("bank", undefined, { seeds: [1, 6] })).results).toEqual(results);
+});
+
+test("the timers of one object run, and its check finds one that was replaced by mistake", async () => {
+  expect((await play("reminders")).violation).toBeUndefined();
+  expect((await play("reminders", true)).violation).toMatchObject({
+    check: "the machine's own check",
+    message: expect.stringContaining("is overdue"),
+  });
+});

@@ -21,6 +21,11 @@ export interface ObjectWorkload<Instance> {
    * linearizable. Default: none.
    */
   readonly model?: Model<unknown, ObjectCall<Instance>, ObjectOutput>;
+  /**
+   * Throws if the stored state is wrong at the end of a run. All timers that were due by `time`, in milliseconds since
+   * 1970, have run. Default: none.
+   */
+  check?(instance: Instance, time: number): void;
 }
 
 /** A call of a method, as the input of a model. */
@@ -39,10 +44,15 @@ export interface AnyCall {
   readonly args: readonly unknown[];
 }
 
-/** An {@link ObjectWorkload} of any class. */
+/**
+ * An {@link ObjectWorkload} of any class, or of classes by name. Their calls are named like `Account.deposit`, and the
+ * first argument is the object's id.
+ */
 export interface AnyObjectWorkload {
   readonly calls: Readonly<Record<string, ((random: Random, count: number) => readonly unknown[]) | undefined>>;
   readonly model?: Model<unknown, AnyCall, ObjectOutput>;
+  /** With classes by name, `stored` has a Map for each, from ids to instances. */
+  check?(stored: unknown, time: number): void;
 }
 
 export function isObjectWorkload(value: unknown): value is AnyObjectWorkload {

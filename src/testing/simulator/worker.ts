@@ -2,7 +2,7 @@ import { loadFactory } from "../../actors/shared/load-machine.ts";
 import { type MachineSpec, mayNeedPreloads } from "../../machine/load.ts";
 import { loadWorkload } from "./load-workload.ts";
 import { isObjectWorkload } from "./object-workload.ts";
-import { loadSimulatedObject } from "./objects/load.ts";
+import { exportsClasses, loadSimulatedObject } from "./objects/load.ts";
 import { drawPlan, type PlanOptions } from "./plan.ts";
 import type { RunResult, Simulated } from "./run.ts";
 import { runChecked } from "./run-checked.ts";
@@ -22,10 +22,11 @@ export interface Task {
 
 /** Loads the state machine and its workload in this thread. */
 export async function loadSimulated(machine: MachineSpec, leftOut?: readonly string[]): Promise<Simulated> {
-  const createMachine = await loadFactory(machine, leftOut);
+  const isMany = await exportsClasses(machine, leftOut ?? []);
+  const createMachine = isMany ? undefined : await loadFactory(machine, leftOut);
   const workload = await loadWorkload(machine);
   if (isObjectWorkload(workload)) return { object: await loadSimulatedObject(machine, workload, leftOut ?? []) };
-  return { createMachine, workload };
+  return { createMachine: createMachine ?? (await loadFactory(machine, leftOut)), workload };
 }
 
 /**

@@ -15,6 +15,7 @@ export type CheckName =
   | "each entry once"
   | "each call once"
   | "instance equals its rows"
+  | "timers are never early"
   | "equal state"
   | "equal results"
   | "bounded memory"

@@ -1,26 +1,28 @@
 import { inspect } from "node:util";
 import { RaftError, type RaftErrorCode } from "../../../base/errors.ts";
+import type { Catalog } from "../../../object/catalog.ts";
 import type { ObjectReadOptions } from "../../../object/executor/call-queue.ts";
 import type { Clock } from "../../../object/executor/clock.ts";
 import { Executor, OPEN_MS } from "../../../object/executor/executor.ts";
 import { type Channel, StoreClient } from "../../../object/executor/store-client.ts";
 import { describe } from "../../../object/load-classes.ts";
 import type { ObjectClass } from "../../../object/object-class.ts";
-import { callBuiltin, remoteMethods, type Target } from "../../../object/remote.ts";
-import { RELEASE, SINGLETON } from "../../../object/store/protocol.ts";
+import { callBuiltin, stubMaker, type Target } from "../../../object/remote.ts";
+import type { Description } from "../../../object/runner/runner.ts";
+import { nameOf, RELEASE, SINGLETON } from "../../../object/store/protocol.ts";
 import type { Classes } from "../../../object/values/classes.ts";
 import { deserialize, serialize } from "../../../object/values/copy.ts";
 import { isObject } from "../../../object/values/format.ts";
+import { Misuse } from "../../../object/values/refusal.ts";
 import type { Completion } from "../../history.ts";
 import { Violation } from "../checks/violation.ts";
 import type { AnyCall, ObjectOutput } from "../object-workload.ts";
-import { BEGIN_MS } from "../sim-clock.ts";
 import type { CallChecks, Execution, TracedCall } from "./call-checks.ts";
 import type { CallHistory } from "./call-history.ts";
 import type { SimChannel } from "./channel.ts";
 import { InstanceCheck } from "./instance-check.ts";
 import type { Ledger } from "./ledger.ts";
-import type { SimulatedObject } from "./load.ts";
+import { type SimulatedObject, splitCall } from "./load.ts";
 import type { ObjectPlan } from "./plan.ts";
 import type { Scheduler } from "./scheduler.ts";
 import { WatchedRunner } from "./watched-runner.ts";
@@ -36,6 +38,8 @@ const EXPECTED: readonly RaftErrorCode[] = [
   "ERR_PEER_DOWN",
 ];
 const UNLIMITED = Number.POSITIVE_INFINITY;
+/** Longer than any run. */
+const IDEMPOTENCY_MS = 2 ** 40;
 
 /** What all apps of a run share. */
 export interface Shared {
@@ -52,7 +56,7 @@ export interface Shared {
 /** Options of an {@link App}. */
 export interface AppOptions {
   readonly id: string;
-  readonly class: ObjectClass;
+  readonly catalog: Catalog;
   readonly channel: SimChannel;
   /** Called whenever the app proposes a command. */
   readonly onCommand: () => void;
@@ -72,13 +76,14 @@ export class App {
 
   constructor(shared: Shared, options: AppOptions) {
     const { object, plan, scheduler, ledger, onRun } = shared;
-    const { id, class: loaded } = options;
+    const { id, catalog } = options;
     this.id = id;
     this.#shared = shared;
     this.#options = options;
     const store = new StoreClient(this.#channel(), id, plan.commandBytes);
     const runner = new WatchedRunner({
-      ...{ class: loaded, argument: object.argument, scheduler, slow: plan.slow, calls: this.#traced, onRun },
+      ...{ catalog, argument: object.argument, scheduler, slow: plan.slow, calls: this.#traced, onRun },
+      cacheBytes: plan.cacheBytes,
       check: new InstanceCheck(object, ledger, id),
       version: () => store.version,
     });
@@ -89,12 +94,12 @@ export class App {
         runner,
         store,
         clock: this.#clock(),
-        timerClasses: [],
+        timerClasses: [...catalog.keys()],
         maxPendingBytes: UNLIMITED,
         isAlone,
       }),
-      descriptions: describe(new Map([[SINGLETON, loaded]])),
-      idempotencyMs: UNLIMITED,
+      descriptions: describe(catalog),
+      idempotencyMs: IDEMPOTENCY_MS,
       maxCommandBytes: UNLIMITED,
     };
   }
@@ -109,7 +114,8 @@ export class App {
     this.#shared.scheduler.wake();
     try {
       await this.#target.executor.open();
-      await callBuiltin(this.#target, "create", SINGLETON, { patienceMs: OPEN_MS });
+      if (this.#options.catalog.has(SINGLETON))
+        await callBuiltin(this.#target, "create", SINGLETON, { patienceMs: OPEN_MS });
       this.isOpen = true;
     } catch (error) {
       this.#expect(error, "opening");
@@ -127,21 +133,27 @@ export class App {
   }
 
   /** Makes a call and checks its outcome. @returns whether it received its method's result or error. */
-  async call({ method, args }: AnyCall, options: ObjectReadOptions): Promise<boolean> {
+  async call({ method: name, args }: AnyCall, options: ObjectReadOptions): Promise<boolean> {
     const { object, scheduler, checks, history } = this.#shared;
-    const [theirs, ours] = [object.class.classes, this.#options.class.classes];
+    const [className, method] = splitCall(object.catalog, name);
+    const { classes: theirs, reads } = object.catalog.get(className) as ObjectClass;
+    const description = this.#target.descriptions.get(className) as Description;
+    const ours = description.classes;
     scheduler.wake();
-    const isRead = object.class.reads.includes(method);
+    const isRead = reads.includes(method);
     const isLocal = isRead && options.consistency === "local";
-    const call: TracedCall = { method, app: this.id, isRead, floor: checks.floorOf(this.id, isLocal), executions: [] };
-    const given = copy(args, `${method}: arguments`, theirs, ours) as unknown[];
+    const floor = checks.floorOf(this.id, isLocal);
+    const { idempotencyKey } = options;
+    const call: TracedCall = { method: name, app: this.id, isRead, idempotencyKey, floor, executions: [] };
+    const given = copy(args, `${name}: arguments`, theirs, ours) as unknown[];
+    const id = className === SINGLETON ? "" : checkId(name, given.shift());
     this.#traced.set(options, call);
     this.#open.add(call);
     // Local reads may be stale, so they are not in the history.
-    if (!isLocal) history.begin(call, { method, args }, (execution) => outputOf(execution, theirs));
+    if (!isLocal) history.begin(call, { method: name, args }, (execution) => outputOf(execution, theirs));
     let output: ObjectOutput;
     try {
-      const result = await remoteMethods(this.#target, options)[method]?.(...given);
+      const result = await stubMaker(this.#target, description)(nameOf(className, id), options)[method]?.(...given);
       output = { result: copy(result, `${method}()`, ours, theirs) };
     } catch (thrown) {
       const outcome = call.executions.at(-1)?.outcome;
@@ -156,9 +168,9 @@ export class App {
     return true;
   }
 
-  /** Compares the instance of an idle app with the stored rows. @throws Violation */
+  /** Compares the instances of an idle app with the stored rows. @throws Violation */
   compare(): void {
-    this.#runner.compare();
+    this.#runner.compare(this.#shared.ledger.objects());
   }
 
   #end(call: TracedCall, completion: Completion<ObjectOutput>): void {
@@ -201,11 +213,16 @@ export class App {
     };
     return {
       now: () => scheduler.world.queue.now,
-      wallNow: () => Math.floor(BEGIN_MS + scheduler.world.queue.now),
+      wallNow: scheduler.wallNow,
       after: (ms, task) => after(Math.max(1, Math.ceil(ms)), task),
       nextIteration: () => new Promise((resolve) => after(scheduler.draw.skewed([0.01, 2]), resolve)),
     };
   }
+}
+
+function checkId(call: string, id: unknown): string {
+  if (typeof id === "string" && id !== "") return id;
+  throw new Misuse(`simulation.calls["${call}"]: expected an id before the arguments, got ${inspect(id)}`);
 }
 
 /** The output of an execution, whether or not its caller received it. */

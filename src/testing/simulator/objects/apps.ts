@@ -1,8 +1,9 @@
+import type { Catalog } from "../../../object/catalog.ts";
 import type { ObjectReadOptions } from "../../../object/executor/call-queue.ts";
-import type { ObjectClass } from "../../../object/object-class.ts";
 import { Misuse } from "../../../object/values/refusal.ts";
 import { expectThat, Violation } from "../checks/violation.ts";
 import { Draw } from "../draw.ts";
+import type { AnyCall } from "../object-workload.ts";
 import { App, type Shared } from "./app.ts";
 import { SimChannel } from "./channel.ts";
 
@@ -10,6 +11,10 @@ import { SimChannel } from "./channel.ts";
 const DOWN_MS = [1, 500] as const;
 /** The range of short call timeouts. */
 const IMPATIENT_MS = [0, 300] as const;
+/** How many of the latest calls with an idempotency key may be repeated. */
+const REPEATABLE = 8;
+/** How many calls in a row a healed cluster may refuse. */
+const FINAL_TRIES = 8;
 
 /** The apps that share an object, and their callers. Apps are killed and replaced until the world's clients stop. */
 export class Apps {
@@ -18,6 +23,7 @@ export class Apps {
   readonly #apps: App[] = [];
   /** A separate random sequence, so that the workload's use of it affects nothing else. */
   readonly #arguments: Draw;
+  readonly #keyed: { readonly call: AnyCall; readonly idempotencyKey: string }[] = [];
   #started = 0;
   #count = 0;
   /** How many calls have received their method's result or error. */
@@ -34,10 +40,11 @@ export class Apps {
 
   /**
    * Checks in a healed cluster that all calls settle, and that each app then answers a new one and has the stored state.
+   * @returns a time by which all timers that were due have run.
    * @throws Violation
    */
-  async finish(timeoutMs: number): Promise<void> {
-    const { scheduler } = this.#shared;
+  async finish(timeoutMs: number): Promise<number> {
+    const { scheduler, ledger, object } = this.#shared;
     const { queue } = scheduler.world;
     await scheduler.run(queue.now + timeoutMs, () => this.#apps.every(({ isIdle }) => isIdle));
     for (const { id, isOpen, isIdle } of this.#apps) {
@@ -47,13 +54,24 @@ export class Apps {
         () => `all peers are healthy, but ${id} ${isOpen ? "has unsettled calls" : "does not open"}`,
       );
     }
+    // No call prompts the apps to run them.
+    const time = scheduler.wallNow();
+    const haveTimersRun = () => ledger.nextDue([...object.catalog.keys()]) > time;
+    if (!haveTimersRun()) await scheduler.run(queue.now + timeoutMs, haveTimersRun);
+    expectThat(haveTimersRun(), "liveness", () => "all peers are healthy, but a timer that is due does not run");
     for (const app of this.#apps) {
-      // A clock jump may have expired the app's session, which the first call discovers.
-      const isAnswered = (await this.#answers(app, timeoutMs)) || (app.isIdle && (await this.#answers(app, timeoutMs)));
+      // A clock jump may have expired the app's session, which the first call discovers. And the timers of other apps
+      // may fill a peer's queue for a moment.
+      let isAnswered = await this.#answers(app, timeoutMs);
+      for (let tries = 1; !isAnswered && app.isIdle && tries < FINAL_TRIES; tries++) {
+        await scheduler.run(queue.now + scheduler.draw.between([0, 100 * tries]));
+        isAnswered = await this.#answers(app, timeoutMs);
+      }
       expectThat(isAnswered, "liveness", () => `all peers are healthy, but ${app.id} does not answer a call`);
       app.compare();
     }
     for (const app of this.#apps) app.kill();
+    return time;
   }
 
   async #answers(app: App, timeoutMs: number): Promise<boolean> {
@@ -66,7 +84,7 @@ export class Apps {
     return isAnswered === true;
   }
 
-  #start(place: number, loaded: ObjectClass, channel: SimChannel): void {
+  #start(place: number, loaded: Catalog, channel: SimChannel): void {
     const { scheduler, plan } = this.#shared;
     const { world, draw } = scheduler;
     const replace = () => {
@@ -85,7 +103,7 @@ export class Apps {
     const onCommand = () => {
       if (draw.chance(plan.killOnCommand)) killAfter(draw.skewed([0, 20]));
     };
-    const app = new App(this.#shared, { id: `a${++this.#started}`, class: loaded, channel, onCommand });
+    const app = new App(this.#shared, { id: `a${++this.#started}`, catalog: loaded, channel, onCommand });
     this.#apps[place] = app;
     if (plan.lifeMs !== undefined) killAfter(draw.between([0, 2 * plan.lifeMs]));
     void app.open().then((isOpen) => {
@@ -118,11 +136,25 @@ export class Apps {
     return { ...options, signal: controller.signal };
   }
 
+  #drawCall(): { readonly call: AnyCall; readonly idempotencyKey?: string } {
+    const { object, plan } = this.#shared;
+    const draw = this.#arguments;
+    // A model does not know that a repeated call has no effect.
+    const isKeyed = object.workload.model === undefined && draw.chance(plan.keyed);
+    const [repeated] = isKeyed && draw.chance(0.5) ? draw.shuffled(this.#keyed.slice(-REPEATABLE)) : [];
+    if (repeated !== undefined) return repeated;
+    const method = draw.pick(object.methods);
+    const call = { method, args: object.workload.calls[method]?.(draw.random, ++this.#count) ?? [] };
+    if (!isKeyed) return { call };
+    const keyed = { call, idempotencyKey: String(this.#count) };
+    this.#keyed.push(keyed);
+    return keyed;
+  }
+
   #call(app: App, options: ObjectReadOptions, onEnd: (isAnswered: boolean) => void): void {
-    const { object, scheduler } = this.#shared;
-    const method = this.#arguments.pick(object.methods);
-    const args = object.workload.calls[method]?.(this.#arguments.random, ++this.#count) ?? [];
-    app.call({ method, args }, options).then(
+    const { scheduler } = this.#shared;
+    const { call, idempotencyKey } = this.#drawCall();
+    app.call(call, { ...options, idempotencyKey }).then(
       (isAnswered) => {
         if (isAnswered) this.completed++;
         onEnd(isAnswered);

@@ -1,3 +1,4 @@
+import { hasThrown } from "../../../object/runner/invoke.ts";
 import type { Outcome } from "../../../object/runner/runner.ts";
 import type { Version } from "../../../object/store/protocol.ts";
 import type { OperationOutcome } from "../../history.ts";
@@ -10,6 +11,8 @@ export interface Execution {
   readonly base: Version;
   /** Whether the batch has changed anything. */
   readonly isWrite: boolean;
+  /** False if the outcome is the stored result of its idempotency key. */
+  readonly hasRun: boolean;
   /** The id of the batch's commit, once a command of it was proposed. */
   commit: Version | undefined;
   readonly outcome: Outcome;
@@ -22,6 +25,7 @@ export interface TracedCall {
   readonly app: string;
   /** Whether the method is listed in `reads`. */
   readonly isRead: boolean;
+  readonly idempotencyKey: string | undefined;
   /** The call must see the version at this position, or a later one. */
   readonly floor: number;
   readonly executions: Execution[];
@@ -67,10 +71,20 @@ export class CallChecks {
     this.#seenBy.set(call.app, Math.max(this.floorOf(call.app, true), seen));
   }
 
-  /** Checks at the end of a run that no call is committed twice, and none that was reported as not applied. */
+  /**
+   * Checks at the end of a run that no call is committed twice, and none that was reported as not applied; and that an
+   * idempotency key takes effect once.
+   */
   checkCommits(): void {
+    const keys = new Set<string>();
     for (const { call, outcome } of this.#writes) {
-      const { length } = call.executions.filter(({ commit }) => commit && this.#ledger.positionOf(commit));
+      const committed = call.executions.filter(({ commit }) => commit && this.#ledger.positionOf(commit));
+      const { length } = committed;
+      const { idempotencyKey: key } = call;
+      if (key !== undefined && committed.some((execution) => execution.hasRun && !hasThrown(execution.outcome))) {
+        expectThat(!keys.has(key), "each call once", () => `${nameOf(call)} takes effect twice with the key ${key}`);
+        keys.add(key);
+      }
       expectThat(length <= 1, "each call once", () => `${nameOf(call)} is committed ${length} times`);
       expectThat(length === 0 || outcome !== "failed", "replies are true", () => {
         return `${nameOf(call)} has failed as not applied, but is committed`;

@@ -1,28 +1,22 @@
-import type { ObjectClass } from "../../../object/object-class.ts";
+import type { Catalog } from "../../../object/catalog.ts";
 import { InstanceRunner } from "../../../object/runner/instance-runner.ts";
 import type { Surroundings } from "../../../object/runner/open-batch.ts";
 import type { Invocation } from "../../../object/runner/runner.ts";
-import { SINGLETON } from "../../../object/store/protocol.ts";
 
-/** Creates or instantiates the object of `replicate`. */
-export const CREATE: Invocation = {
-  object: SINGLETON,
-  method: "create",
-  isBuiltin: true,
-  given: [],
-  isRead: false,
-  idempotency: undefined,
-};
+/** Creates or instantiates an object. */
+export function creationOf(object: string): Invocation {
+  return { object, method: "create", isBuiltin: true, given: [], isRead: false, idempotency: undefined };
+}
 
-/** The real runner of `replicate`, which shows its instance. */
+/** The real runner, which shows its instances. */
 export class InspectedRunner extends InstanceRunner {
-  constructor(loaded: ObjectClass, surroundings: Surroundings) {
-    super({ ...surroundings, catalog: new Map([[SINGLETON, loaded]]), cacheBytes: Number.POSITIVE_INFINITY });
+  constructor(catalog: Catalog, surroundings: Surroundings, cacheBytes = Number.POSITIVE_INFINITY) {
+    super({ ...surroundings, catalog, cacheBytes });
   }
 
-  /** The instance with all rows that have arrived; undefined if there is none that a method could run on. */
-  get instance(): object | undefined {
-    const object = this.cache.use(SINGLETON);
+  /** An instance with all rows that have arrived; undefined if there is none that a method could run on. */
+  instanceOf(name: string): object | undefined {
+    const object = this.cache.use(name);
     object.catchUp();
     return object.isAdopted && object.state?.isSound ? object.state.root.instance : undefined;
   }

@@ -1,11 +1,8 @@
 import { inspect } from "node:util";
-import { NO_WORK } from "../../../object/runner/instance-runner.ts";
-import { hasThrown } from "../../../object/runner/invoke.ts";
 import type { Version } from "../../../object/store/protocol.ts";
-import { expectThat, Violation } from "../checks/violation.ts";
-import { CREATE } from "./inspected-runner.ts";
+import { expectThat } from "../checks/violation.ts";
 import type { Ledger } from "./ledger.ts";
-import { plainRunner, type SimulatedObject } from "./load.ts";
+import { instantiate, type SimulatedObject } from "./load.ts";
 
 /** How many characters of rows may be compared for each batch, on average. So a large object is compared less often. */
 const LENGTH_PER_BATCH = 1_000;
@@ -13,7 +10,7 @@ const ALL = Number.POSITIVE_INFINITY;
 /** Prints all data in its order, a value on each line, and runs none of the user's code. */
 const PRINT = { depth: ALL, maxArrayLength: ALL, maxStringLength: ALL, compact: false, customInspect: false };
 
-/** Checks that the instance of an app equals one that is loaded from the stored rows. */
+/** Checks that the instances of an app equal those that are loaded from the stored rows. */
 export class InstanceCheck {
   readonly #object: SimulatedObject;
   readonly #ledger: Ledger;
@@ -32,28 +29,21 @@ export class InstanceCheck {
     this.#methods.add(method);
   }
 
-  /** Compares occasionally. The instance must have no uncommitted changes. @throws Violation */
-  sample(instance: unknown, version: Version): void {
+  /** Compares occasionally. The instances must have no uncommitted changes. @throws Violation */
+  sample(names: Iterable<string>, instanceOf: (name: string) => unknown, version: Version): void {
     this.#debt = Math.max(0, this.#debt - LENGTH_PER_BATCH);
-    if (this.#debt === 0) this.compare(instance, version);
+    if (this.#debt === 0) for (const name of names) this.compare(name, instanceOf(name), version);
   }
 
   /** Compares, if the instance has the latest version. The instance must have no uncommitted changes. @throws Violation */
-  compare(instance: unknown, version: Version): void {
+  compare(name: string, instance: unknown, version: Version): void {
     if (instance === undefined || version !== this.#ledger.latest) return;
-    const rows = this.#ledger.rows();
-    this.#debt = rows.length;
-    const runner = plainRunner(this.#object.class, this.#object.argument, rows);
-    const [outcome] = runner.run({ ...NO_WORK, calls: [CREATE] }).outcomes;
-    if (hasThrown(outcome)) {
-      throw new Violation("instance equals its rows", `the stored rows cannot be loaded: ${inspect(outcome.thrown)}`);
-    }
-    const stored = runner.instance;
-    const [actual, expected] = [print(instance), print(stored)];
-    runner.close();
+    const rows = this.#ledger.rows(name);
+    this.#debt += rows.length;
+    const [actual, expected] = [print(instance), print(instantiate(this.#object, name, rows))];
     expectThat(actual === expected, "instance equals its rows", () => {
       const after = Array.from(this.#methods, (method) => `${method}()`).join(", ") || "loading";
-      return `${this.#app}: after ${after} the instance differs from what is stored: ${describeDifference(actual, expected)}`;
+      return `${this.#app}: after ${after} the instance${name && ` of ${name}`} differs from what is stored: ${describeDifference(actual, expected)}`;
     });
     this.#methods.clear();
   }

@@ -1,7 +1,9 @@
 import type { ApplyContext, StateReader, StateWriter } from "../../../machine/state-machine.ts";
 import { rowPrefix, VERSION } from "../../../object/store/keys.ts";
+import { listObjects } from "../../../object/store/object-rows.ts";
 import ObjectStore from "../../../object/store/object-store.ts";
-import { ABSENT, type Command, type Lines, lineOf, SINGLETON, type Version } from "../../../object/store/protocol.ts";
+import { ABSENT, type Command, type Lines, lineOf, type Version } from "../../../object/store/protocol.ts";
+import { nextDue } from "../../../object/store/timers.ts";
 
 /** The object store of the full replay. It knows what is committed before any executor does. */
 export class Ledger extends ObjectStore {
@@ -35,9 +37,19 @@ export class Ledger extends ObjectStore {
     return this.#versions.get(version)?.time;
   }
 
-  /** The rows of the latest version. */
-  rows(): Lines {
-    const prefix = rowPrefix(SINGLETON);
+  /** The names of the objects in the latest version. */
+  objects(): string[] {
+    return this.#state === undefined ? [] : listObjects(this.#state, "", undefined, Number.POSITIVE_INFINITY);
+  }
+
+  /** When the first timer of these classes is due, in milliseconds since 1970; Infinity if they have none. */
+  nextDue(classes: readonly string[]): number {
+    return (this.#state && nextDue(this.#state, classes)) ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** The rows of an object in the latest version. */
+  rows(object: string): Lines {
+    const prefix = rowPrefix(object);
     let rows = "";
     for (const [key, text] of this.#state?.entries({ prefix }) ?? []) {
       rows += lineOf(key.slice(prefix.length), text as string);

@@ -1,25 +1,42 @@
+import { inspect } from "node:util";
 import { RaftError } from "../../../base/errors.ts";
-import { construct } from "../../../machine/command-clock.ts";
-import { importClass, type MachineSpec } from "../../../machine/load.ts";
-import { type ObjectClass, readClass } from "../../../object/object-class.ts";
+import { construct, whileLoading } from "../../../machine/command-clock.ts";
+import { importDefault, type MachineSpec } from "../../../machine/load.ts";
+import { replaceClocks } from "../../../machine/replace-clocks.ts";
+import { type Catalog, readCatalog } from "../../../object/catalog.ts";
 import { NO_WORK } from "../../../object/runner/instance-runner.ts";
+import { hasThrown } from "../../../object/runner/invoke.ts";
 import { type Lines, ROWS, SINGLETON } from "../../../object/store/protocol.ts";
+import { isObject } from "../../../object/values/format.ts";
+import { Violation } from "../checks/violation.ts";
 import type { AnyObjectWorkload } from "../object-workload.ts";
-import { CREATE, InspectedRunner } from "./inspected-runner.ts";
+import { creationOf, InspectedRunner } from "./inspected-runner.ts";
 import { MAX_APPS } from "./plan.ts";
 
-/** A class that is ready to be simulated. */
+/** A class, or classes by name, that are ready to be simulated. */
 export interface SimulatedObject {
   readonly workload: AnyObjectWorkload;
-  /** The methods that the workload calls. */
+  /** The names of the workload's calls. */
   readonly methods: readonly [string, ...string[]];
-  /** The class as the workload and the checks know it. */
-  readonly class: ObjectClass;
-  /** The class for each app. Each comes from a separate copy of the module, since real apps share no module state. */
-  readonly copies: readonly ObjectClass[];
+  /** The classes as the workload and the checks know them. */
+  readonly catalog: Catalog;
+  /** The classes for each app. Each has a separate copy of the module, since real apps share no module state. */
+  readonly copies: readonly Catalog[];
   readonly argument: unknown;
-  /** The size of the commit that creates the object. */
+  /** The size of the commit that creates the object of `replicate`. */
   readonly initialBytes: number;
+}
+
+/** Whether a module exports classes by name, as for `open`. @throws RaftError `ERR_MACHINE_MODULE` */
+export async function exportsClasses({ module }: MachineSpec, leftOut: readonly string[]): Promise<boolean> {
+  return module !== undefined && areClasses(await importSimulated(module, leftOut));
+}
+
+/** The class and the method in the name of a call. */
+export function splitCall(catalog: Catalog, name: string): readonly [className: string, method: string] {
+  if (catalog.has(SINGLETON)) return [SINGLETON, name];
+  const dot = name.indexOf(".");
+  return [name.slice(0, Math.max(0, dot)), name.slice(dot + 1)];
 }
 
 /** @throws RaftError `ERR_MACHINE_MODULE` for a class that cannot be replicated, or a workload that calls no method. */
@@ -28,24 +45,57 @@ export async function loadSimulatedObject(
   workload: AnyObjectWorkload,
   leftOut: readonly string[],
 ): Promise<SimulatedObject> {
-  const loaded = readClass(await importClass(module, leftOut));
-  const [first, ...others] = Object.keys(workload.calls).filter((name) => loaded.methods.has(name));
+  const load = async (href: string) => {
+    const exported = await importSimulated(href, leftOut);
+    return readCatalog(exported, areClasses(exported));
+  };
+  const catalog = await load(module);
+  const [first, ...others] = Object.keys(workload.calls).filter((name) => {
+    const [className, method] = splitCall(catalog, name);
+    return catalog.get(className)?.methods.has(method);
+  });
   if (first === undefined) {
-    throw new RaftError("ERR_MACHINE_MODULE", `${module}: simulation.calls names no method of ${loaded.name}`);
+    const owner = catalog.get(SINGLETON)?.name ?? `${[...catalog.keys()].join(", ")}; write "Class.method"`;
+    throw new RaftError("ERR_MACHINE_MODULE", `${module}: simulation.calls names no method of ${owner}`);
   }
-  const copies: ObjectClass[] = [];
-  for (let at = 0; at < MAX_APPS; at++) copies.push(readClass(await importClass(`${module}#app-${at}`, leftOut)));
-  const runner = plainRunner(loaded, argument, "");
-  const [created] = runner.run({ ...NO_WORK, calls: [CREATE] }).effects.filter((effect) => effect[0] === ROWS);
-  const initialBytes = Buffer.byteLength(created?.[2] ?? "");
-  runner.close();
-  return { workload, methods: [first, ...others], class: loaded, copies, argument, initialBytes };
+  const copies: Catalog[] = [];
+  for (let at = 0; at < MAX_APPS; at++) copies.push(await load(`${module}#app-${at}`));
+  const initialBytes = catalog.has(SINGLETON) ? measure(catalog, argument) : 0;
+  return { workload, methods: [first, ...others], catalog, copies, argument, initialBytes };
 }
 
-/** A runner that has the object with these rows, and is only used to instantiate it. */
-export function plainRunner(loaded: ObjectClass, argument: unknown, rows: Lines): InspectedRunner {
+/** The instance that these rows make. @throws Violation if they cannot be loaded. */
+export function instantiate({ catalog, argument }: SimulatedObject, name: string, rows: Lines): object {
+  const runner = plainRunner(catalog, argument, name, rows);
+  const [outcome] = runner.run({ ...NO_WORK, calls: [creationOf(name)] }).outcomes;
+  if (hasThrown(outcome)) {
+    throw new Violation("instance equals its rows", `the stored rows cannot be loaded: ${inspect(outcome.thrown)}`);
+  }
+  const instance = runner.instanceOf(name) as object;
+  runner.close();
+  return instance;
+}
+
+function importSimulated(href: string, leftOut: readonly string[]): Promise<unknown> {
+  replaceClocks();
+  return importDefault(href, leftOut, () => whileLoading(() => import(/* @vite-ignore */ href)));
+}
+
+function areClasses(exported: unknown): boolean {
+  return isObject(exported) && Object.values(exported).some((value) => typeof value === "function");
+}
+
+function measure(catalog: Catalog, argument: unknown): number {
+  const runner = plainRunner(catalog, argument, SINGLETON, "");
+  const { effects } = runner.run({ ...NO_WORK, calls: [creationOf(SINGLETON)] });
+  runner.close();
+  return Buffer.byteLength(effects.find((effect) => effect[0] === ROWS)?.[2] ?? "");
+}
+
+/** A runner that has one object with these rows, and is only used to instantiate it. */
+function plainRunner(catalog: Catalog, argument: unknown, name: string, rows: Lines): InspectedRunner {
   const enter = <Result>(_place: number, code: () => Result): Result => construct(code);
-  const runner = new InspectedRunner(loaded, { argument, now: () => 0, wallNow: () => 0, enter });
-  runner.update({ changes: [], pages: [[SINGLETON, "", rows, null]] });
+  const runner = new InspectedRunner(catalog, { argument, now: () => 0, wallNow: () => 0, enter });
+  runner.update({ changes: [], pages: [[name, "", rows, null]] });
   return runner;
 }

@@ -30,6 +30,10 @@ export interface ObjectPlan {
   readonly lifeMs: number | undefined;
   /** The probability that an app is killed just after it has sent a command. */
   readonly killOnCommand: number;
+  /** The budget of each app's cache. */
+  readonly cacheBytes: number;
+  /** The share of calls that have an idempotency key. About half of them repeat an earlier call. */
+  readonly keyed: number;
 }
 
 /** @param initialBytes the size of the commit that creates the object. */
@@ -51,5 +55,7 @@ export function drawObjectPlan(seed: number, initialBytes: number): ObjectPlan {
     lifeMs: draw.chance(0.5) ? draw.between([1_000, 10_000]) : undefined,
     killOnCommand: draw.pick([0, 0.005, 0.03]),
     late: draw.pick([0, 0.02, 0.1]),
+    cacheBytes: draw.pick([0, 20_000, Number.POSITIVE_INFINITY]),
+    keyed: draw.pick([0, 0.1, 0.5]),
   };
 }

@@ -14,6 +14,7 @@ import { Ledger } from "./ledger.ts";
 import type { SimulatedObject } from "./load.ts";
 import { drawObjectPlan } from "./plan.ts";
 import { Scheduler } from "./scheduler.ts";
+import { checkStored } from "./stored-check.ts";
 
 /** The rate of the world's own clients. They keep the log growing when the calls change nothing. */
 const BACKGROUND_PER_SECOND = 5;
@@ -60,13 +61,18 @@ export function objectScenario(worldPlan: Plan, object: SimulatedObject, more: S
     process.on("unhandledRejection", onRejection);
     await work().finally(() => process.off("unhandledRejection", onRejection));
   };
+  let timersRunBy = 0;
   return {
     world,
     completed: () => apps.completed,
     run: (until, isDone) => watching(() => scheduler.run(until, isDone)),
-    finish: (timeoutMs) => watching(() => apps.finish(timeoutMs)),
+    finish: (timeoutMs) =>
+      watching(async () => {
+        timersRunBy = await apps.finish(timeoutMs);
+      }),
     async check() {
       checks.checkCommits();
+      checkStored(object, ledger, timersRunBy);
       const { model } = object.workload;
       if (model !== undefined) await checkHistory(history.operations(), model);
     },

@@ -1,5 +1,6 @@
 import { nextTurn } from "../../../timers.ts";
 import { Draw } from "../draw.ts";
+import { BEGIN_MS } from "../sim-clock.ts";
 import type { World } from "../world.ts";
 
 /**
@@ -16,6 +17,9 @@ export class Scheduler {
     this.world = world;
     this.draw = new Draw(world.plan.seed, "apps");
   }
+
+  /** The wall clock of all apps, in milliseconds since 1970. */
+  readonly wallNow = (): number => Math.floor(BEGIN_MS + this.world.queue.now);
 
   /** Adds an event. It must call `wake` if it settles a promise. */
   after(ms: number, task: () => void): void {

@@ -1,12 +1,11 @@
 import { beginCommand, endCommand } from "../../../machine/command-clock.ts";
+import type { Catalog } from "../../../object/catalog.ts";
 import type { Call } from "../../../object/executor/call-queue.ts";
-import type { ObjectClass } from "../../../object/object-class.ts";
 import type { Batch, Invocation, Outcome, Work } from "../../../object/runner/runner.ts";
-import type { Version } from "../../../object/store/protocol.ts";
+import { ROWS, SINGLETON, type Version } from "../../../object/store/protocol.ts";
 import { isObject } from "../../../object/values/format.ts";
 import { Misuse } from "../../../object/values/refusal.ts";
 import { Violation } from "../checks/violation.ts";
-import { BEGIN_MS } from "../sim-clock.ts";
 import type { Execution, TracedCall } from "./call-checks.ts";
 import { InspectedRunner } from "./inspected-runner.ts";
 import type { InstanceCheck } from "./instance-check.ts";
@@ -17,7 +16,8 @@ const SLOW_MS = 1_000;
 
 /** Options of a {@link WatchedRunner}. */
 export interface WatchedRunnerOptions {
-  readonly class: ObjectClass;
+  readonly catalog: Catalog;
+  readonly cacheBytes: number;
   readonly argument: unknown;
   readonly scheduler: Scheduler;
   readonly check: InstanceCheck;
@@ -34,6 +34,8 @@ export interface WatchedRunnerOptions {
 interface Hook {
   /** Called whenever the user's code has returned. */
   onReturn: (() => void) | undefined;
+  /** The positions in the batch for which the user's code has run. */
+  readonly entered: Set<number>;
 }
 
 /** The real runner. Its methods see virtual time and seeded random numbers, and their executions are recorded. */
@@ -42,13 +44,16 @@ export class WatchedRunner extends InspectedRunner {
   readonly #hook: Hook;
   /** The executions of the batch that ran last. */
   #batch: readonly Execution[] = [];
+  /** The objects that the last batch has called or changed. */
+  #recent: readonly string[] = [];
+  #isInFlight = false;
 
   constructor(options: WatchedRunnerOptions) {
-    const { world, draw } = options.scheduler;
-    const hook: Hook = { onReturn: undefined };
+    const { wallNow, draw } = options.scheduler;
+    const hook: Hook = { onReturn: undefined, entered: new Set() };
     let spentMs = 0;
-    const wallNow = () => Math.floor(BEGIN_MS + world.queue.now);
-    const enter = <Result>(_place: number, code: () => Result): Result => {
+    const enter = <Result>(position: number, code: () => Result): Result => {
+      hook.entered.add(position);
       if (draw.chance(options.slow)) spentMs += SLOW_MS;
       // The index selects the random numbers.
       const index = draw.integer(0, 2 ** 20) * 2 ** 32 + draw.integer(0, 2 ** 32 - 1);
@@ -61,22 +66,50 @@ export class WatchedRunner extends InspectedRunner {
         endCommand();
       }
     };
-    super(options.class, { argument: options.argument, now: () => spentMs, wallNow, enter });
+    super(options.catalog, { argument: options.argument, now: () => spentMs, wallNow, enter }, options.cacheBytes);
     this.#options = options;
     this.#hook = hook;
   }
 
   override run(work: Work): Batch {
-    this.#sample();
+    const { timers, calls } = work;
+    const { scheduler } = this.#options;
+    const called = calls.map(({ object }) => object);
+    this.#sample([...this.#recent, ...called]);
+    this.#hook.entered.clear();
     const batch = super.run(work);
-    this.#batch = this.#record(work.calls, batch.outcomes, batch.effects.length > 0);
+    for (const [at, [object, , { method, due }]] of timers.entries()) {
+      const earlyMs = (due ?? Number.POSITIVE_INFINITY) - scheduler.wallNow();
+      if (earlyMs > 0 && this.#hook.entered.has(at))
+        scheduler.report(
+          new Violation("timers are never early", `${method}() of "${object}" runs ${earlyMs} ms early`),
+        );
+    }
+    this.#isInFlight = batch.effects.length > 0;
+    this.#recent = [...called, ...batch.effects.flatMap((effect) => (effect[0] === ROWS ? [effect[1]] : []))];
+    this.#batch = this.#record(calls, batch.outcomes, this.#isInFlight, timers.length);
     return batch;
   }
 
+  override keep(): void {
+    this.#isInFlight = false;
+    super.keep();
+  }
+
+  override rollBack(): void {
+    this.#isInFlight = false;
+    super.rollBack();
+  }
+
   override peek(calls: readonly Invocation[]): readonly Outcome[] {
-    // The batch in flight is undone only while the reads run, so that is when the instance is compared.
-    const outcomes = this.#observing(this.#sample, () => super.peek(calls));
-    this.#record(calls, outcomes, false);
+    // The batch in flight is undone only while the reads run, so that is when the instance is compared. Among many
+    // objects, it is not undone in those that it has created.
+    const names = this.#options.catalog.has(SINGLETON) ? [SINGLETON] : [];
+    const outcomes = this.#observing(
+      () => this.#sample(names),
+      () => super.peek(calls),
+    );
+    this.#record(calls, outcomes, false, 0);
     return outcomes;
   }
 
@@ -85,15 +118,16 @@ export class WatchedRunner extends InspectedRunner {
     for (const execution of this.#batch) execution.commit = commit;
   }
 
-  /** Compares the instance with the stored rows. The executor must be idle. @throws Violation */
-  compare(): void {
-    this.#options.check.compare(this.instance, this.#options.version());
+  /** Compares these objects with the stored rows, unless a batch is in flight. @throws Violation */
+  compare(names: readonly string[]): void {
+    const { check, version } = this.#options;
+    if (!this.#isInFlight) for (const name of names) check.compare(name, this.instanceOf(name), version());
   }
 
-  readonly #sample = (): void => {
+  #sample(names: readonly string[]): void {
     const { check, scheduler, version } = this.#options;
-    scheduler.check(() => check.sample(this.instance, version()));
-  };
+    scheduler.check(() => check.sample(new Set(names), (name) => this.instanceOf(name), version()));
+  }
 
   #observing<Result>(onReturn: Hook["onReturn"], work: () => Result): Result {
     this.#hook.onReturn = onReturn;
@@ -104,7 +138,8 @@ export class WatchedRunner extends InspectedRunner {
     }
   }
 
-  #record(calls: readonly Invocation[], outcomes: readonly Outcome[], isWrite: boolean): Execution[] {
+  /** @param first the position of the first call in its batch. */
+  #record(calls: readonly Invocation[], outcomes: readonly Outcome[], isWrite: boolean, first: number): Execution[] {
     const { check, scheduler, version, onRun } = this.#options;
     onRun(calls.slice(0, outcomes.length).map(({ method }) => method));
     return outcomes.map((outcome, at) => {
@@ -114,7 +149,8 @@ export class WatchedRunner extends InspectedRunner {
         scheduler.report(new Violation("the machine's own check", `${method}(): ${failure.thrown.message}`));
       }
       check.ran(method);
-      const execution = { base: version(), isWrite, commit: undefined, outcome };
+      const hasRun = this.#hook.entered.has(first + at);
+      const execution = { base: version(), isWrite, hasRun, commit: undefined, outcome };
       this.#options.calls.get(options)?.executions.push(execution);
       return execution;
     });
