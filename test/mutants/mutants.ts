@@ -607,15 +607,14 @@ const EXECUTOR = "object/executor/executor.ts";
 
 const OBJECTS: readonly Mutant[] = [
   mutant("object/store/object-store.ts", "objects: a commit ignores the version", [
-    "versionOf(state, object) === expected",
+    "versionOf(state) === expected",
     "true",
   ]),
   mutant("object/store/recent-changes.ts", "objects: only the last of several changes is sent", [
-    "rows += commit.rows;",
-    "rows = commit.rows;",
-    "rows += commit.rows; version = commit.version;",
+    "for (const change of commit.changes) changes.push(change);",
+    "changes.splice(0, changes.length, ...commit.changes);",
   ]),
-  mutant("object/store/object-store.ts", "objects: removed rows stay in the store", [
+  mutant("object/store/object-rows.ts", "objects: removed rows stay in the store", [
     "if (text.startsWith(REMOVED)) state.delete(prefix + key); else state",
     "if (!text.startsWith(REMOVED)) state",
   ]),
@@ -628,28 +627,27 @@ const OBJECTS: readonly Mutant[] = [
     "false",
   ]),
   mutant(EXECUTOR, "objects: reads catch up with a local query", [
-    'isExact ? "linearizable" : "local", this.#patienceOf(queue.waiting));',
-    '"local", this.#patienceOf(queue.waiting)); if (isExact) this.#current = queue.last;',
+    'if (isCertain) this.#current = queue.last; const consistency = isExact && !isCertain && !queue.isEmpty ? "linearizable" : "local";',
+    'if (isExact) this.#current = queue.last; const consistency = "local";',
   ]),
   mutant(EXECUTOR, "objects: calls made during a query count as checked by it", [
     'if (consistency !== "local") this.#current = Math.max(this.#current, last);',
     'if (consistency !== "local") this.#current = this.#queue.last;',
   ]),
   mutant(EXECUTOR, "objects: no rollback after a conflict", [
-    "else await this.#runner.rollBack();",
-    "else if (this.#isAdopted) this.#runner.keep(); else await this.#runner.rollBack();",
     "if (isApplied) this.#runner.keep(); else await this.#runner.rollBack();",
+    "this.#runner.keep();",
   ]),
   mutant(EXECUTOR, "objects: outcomes are released after a conflict", [
-    "else if (await this.#commitCalls(batch, calls, began))",
-    "else if ((await this.#commitCalls(batch, calls, began)) || true)",
+    "return await this.#commit(batch, began, timeouts);",
+    "return (await this.#commit(batch, began, timeouts)) || true;",
   ]),
   mutant(EXECUTOR, "objects: calls run again after an unknown outcome", [
     "for (const call of calls) if (!call.isRead) this.#queue.fail(call, error);",
     "",
   ]),
   mutant(EXECUTOR, "objects: a sole owner ignores a commit of unknown outcome", [
-    'this.#isInDoubt ||= (error as RaftError).outcome === "unknown";',
+    'this.#isIndeterminate ||= (error as RaftError).outcome === "unknown";',
     "",
   ]),
   mutant("object/executor/call-queue.ts", "objects: a call that is abandoned during its commit counts as not applied", [
@@ -657,8 +655,8 @@ const OBJECTS: readonly Mutant[] = [
     "false",
   ]),
   mutant("object/runner/instance-runner.ts", "objects: local reads see the batch in flight", [
-    "state?.beforeBatch(() => this.#runSome(state, calls))",
-    "(state && this.#runSome(state, calls))",
+    'this.cache.show("before");',
+    "",
   ]),
   mutant("object/state/object-state.ts", "objects: a call that throws is not undone", [
     "if (!new Patch(graph, this.#classes, true).undo(graph.touched)) this.isSound = false;",
@@ -668,6 +666,57 @@ const OBJECTS: readonly Mutant[] = [
     "this.#pages.discard();",
     "this.#pages.keep();",
     'this.#move(this.#sealed, "before"); this.#pages.discard();',
+  ]),
+];
+
+const BATCH = "object/runner/open-batch.ts";
+const TRANSACTION = "object/runner/transaction.ts";
+
+/** They are simulated with many objects, by their names. */
+const MANY_OBJECTS: readonly Mutant[] = [
+  mutant(TRANSACTION, "many objects: an inner call is not undone", [
+    "this.#undoLog.push(() => state.rewind(mark));",
+    "void mark;",
+  ]),
+  mutant(TRANSACTION, "many objects: an object that a failed call has created stays", [
+    "this.#undoLog.push(discard);",
+    "",
+  ]),
+  mutant(TRANSACTION, "many objects: a deletion is not stored", ["this.effects.push([DELETE, name]);", "void DELETE;"]),
+  mutant(TRANSACTION, "many objects: a call that catches the interruption for a load goes on", [
+    "throw this.#fail(INTERRUPTED);",
+    "throw INTERRUPTED;",
+  ]),
+  mutant(BATCH, "many objects: a timer that its batch has superseded still runs", [
+    "if (superseded.has(due[0]) || superseded.has(timerName(due[0], due[1]))) continue;",
+    "",
+  ]),
+  mutant(BATCH, "many objects: a timer that has run stays", [
+    "if (first !== undefined) this.addEffects([first]);",
+    "void first;",
+  ]),
+  mutant("object/runner/timer-rules.ts", "many objects: an interval has no successor", [
+    "if (everyMs === undefined) return null;",
+    "if (everyMs === undefined || at > 0) return null;",
+  ]),
+  mutant("object/store/timers.ts", "many objects: timers run early", ["sortable(time + 1)", "sortable(time + 50)"]),
+  mutant("object/store/effects.ts", "many objects: a deleted object keeps its timers", [
+    "cancelTimers(state, effect[1]);",
+    "void cancelTimers;",
+  ]),
+  mutant("object/executor/timer-watch.ts", "many objects: an executor overlooks the timers that it has set", [
+    "if (timer?.due != null) this.#expect(object, timer.due);",
+    "",
+  ]),
+  mutant(BATCH, "many objects: a receipt is not stored", ["this.addEffects([[RECEIPT, key, added]]);", ""]),
+  mutant(BATCH, "many objects: a batch overlooks its own receipts", ["this.#receipts.set(key, added);", ""]),
+  mutant("object/runner/object-cache.ts", "many objects: a change is not applied to a cached object", [
+    "object.addChange(change[2]);",
+    "void object;",
+  ]),
+  mutant("object/runner/object-cache.ts", "many objects: a deletion is not applied to a cached object", [
+    "else object.clear();",
+    "",
   ]),
 ];
 
@@ -702,4 +751,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...READS,
   ...STORAGE,
   ...OBJECTS,
+  ...MANY_OBJECTS,
 ];

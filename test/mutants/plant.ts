@@ -8,8 +8,11 @@ import { tokenize } from "./tokens.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const TSC = join(ROOT, "node_modules/typescript/bin/tsc");
-/** The class with which mutants of replicated objects are simulated. */
-export const OBJECT_FIXTURE = "test/object/fixtures/accounts.ts";
+/** The modules with which mutants of replicated objects are simulated, by the first words of their names. */
+export const OBJECT_FIXTURES: Readonly<Record<string, string>> = {
+  objects: "test/object/fixtures/accounts.ts",
+  "many objects": "test/object/fixtures/bank.ts",
+};
 
 /** Reads all of `src`. */
 export function readSources(): Sources {
@@ -22,7 +25,7 @@ export function readSources(): Sources {
 /** Copies the source to `folder`, and writes these files over it. */
 export function plant(files: readonly Mutated[], folder: string): void {
   mkdirSync(folder, { recursive: true });
-  for (const path of ["src", "package.json", "tsconfig.json", OBJECT_FIXTURE])
+  for (const path of ["src", "package.json", "tsconfig.json", ...Object.values(OBJECT_FIXTURES)])
     cpSync(join(ROOT, path), join(folder, path), { recursive: true });
   symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"));
   for (const { file, source } of files) writeFileSync(join(folder, file), source);

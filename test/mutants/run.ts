@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { parseArgs, promisify } from "node:util";
 import { MUTANTS } from "./mutants.ts";
 import { type Mutated, mutate } from "./mutate.ts";
-import { compileErrors, OBJECT_FIXTURE, plant, readSources } from "./plant.ts";
+import { compileErrors, OBJECT_FIXTURES, plant, readSources } from "./plant.ts";
 
 /*
  * Plants known bugs, one at a time, and shows how many seeds the simulator needs to find each. Some bugs need a rare
@@ -36,10 +36,11 @@ interface Found {
   readonly message: string;
 }
 
-async function play(mutant: Mutated, at: number, forMs: number): Promise<Found | null> {
+async function play(mutant: Mutated & { readonly name: string }, at: number, forMs: number): Promise<Found | null> {
   const folder = join(temporary, String(at));
   plant([mutant], folder);
   const last = Number(args.first) + Number(args.seeds) - 1;
+  const fixture = OBJECT_FIXTURES[mutant.name.split(":")[0] ?? ""];
   const { stdout } = await run(process.execPath, [
     "--import",
     TSX,
@@ -48,7 +49,7 @@ async function play(mutant: Mutated, at: number, forMs: number): Promise<Found |
     args.first,
     String(last),
     String(forMs),
-    ...(mutant.file.startsWith("src/object/") ? [OBJECT_FIXTURE] : []),
+    ...(fixture === undefined ? [] : [fixture]),
   ]);
   rmSync(folder, { recursive: true });
   return JSON.parse(stdout) as Found | null;
