@@ -6,7 +6,7 @@ import { randomClass } from "../random-class.ts";
 
 export const IDS = ["a", "b", "c", "d"];
 /** All timers are due at multiples of this, their retries included. */
-export const TICK_MS = 1_000;
+const TICK_MS = 1_000;
 
 export type Step =
   | { op: "change"; seed: number }

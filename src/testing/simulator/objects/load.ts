@@ -87,8 +87,9 @@ function areClasses(exported: unknown): boolean {
 
 function measure(catalog: Catalog, argument: unknown): number {
   const runner = plainRunner(catalog, argument, SINGLETON, "");
-  const { effects } = runner.run({ ...NO_WORK, calls: [creationOf(SINGLETON)] });
+  const { outcomes, effects } = runner.run({ ...NO_WORK, calls: [creationOf(SINGLETON)] });
   runner.close();
+  if (hasThrown(outcomes[0])) throw outcomes[0].thrown;
   return Buffer.byteLength(effects.find((effect) => effect[0] === ROWS)?.[2] ?? "");
 }
 
