@@ -42,7 +42,7 @@ export const LAYERS = {
   page: ["raft", "actors", "actors/shared"],
   "page/browser": ["actors/shared", "page"],
   testing: [...CORE, ACTORS, "kv/*", "object", "page"],
-  cli: [...CORE, ACTORS, "kv/*", "etcd", "hosts", "page", "testing"],
+  cli: [...CORE, ACTORS, "kv/*", "etcd", "hosts", "object", "page", "testing"],
 
   "kv.ts": ["kv/*"],
   "index.ts": [...CORE, ACTORS, "kv/map", "object"],

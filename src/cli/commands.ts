@@ -34,6 +34,10 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     summary: "shows what is in the stores of a cluster or in a backup, and whether it is sound",
     run: async (args) => (await import("./inspect.ts")).inspect(args),
   },
+  objects: {
+    summary: "shows the objects and timers of a running or stopped cluster; exports and imports them",
+    run: async (args) => (await import("./objects.ts")).objects(args),
+  },
   check: {
     summary: "checks whether a history of clients' calls is linearizable",
     run: async (args) => (await import("./check.ts")).check(args),

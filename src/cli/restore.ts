@@ -80,6 +80,6 @@ function memberNames(count: number): string[] {
 }
 
 /** Parses a number of peers, or a comma-separated list of names. */
-function parsePeers(text: string): number | string[] {
+export function parsePeers(text: string): number | string[] {
   return /^\d+$/.test(text) ? Number(text) : text.split(",").map((name) => name.trim());
 }

@@ -104,7 +104,7 @@ async function checkKind({ session, descriptions }: Served): Promise<void> {
   if (first === undefined || (first === SINGLETON) === descriptions.has(SINGLETON)) return;
   const message =
     first === SINGLETON
-      ? "the data is that of replicate(). To use it with open(), export it with `flotilla objects`, give its lines a class and an id, and import them"
+      ? "the data is that of replicate(). To use it with open(), export it with `flotilla objects <directory> --export <file>`, fill in the empty class and id of its lines, and --import them into a new directory"
       : `the data is that of open(), such as the object ${quote(first)}: use open(), or give replicate() a place of its own`;
   throw new RaftError("ERR_INVALID_OPTION", message);
 }

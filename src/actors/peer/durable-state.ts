@@ -23,7 +23,7 @@ const RECORDS_PER_PAGE = 256;
  * The first row of a snapshot, which distinguishes it from that of an in-memory state machine. One row per record
  * follows, and then a row with their count.
  */
-const MARK = "flotilla/durable-state/1";
+export const MARK = "flotilla/durable-state/1";
 
 /** A state that is being built from the chunks of a snapshot. */
 export interface StateRestoration {

@@ -35,6 +35,7 @@ import {
 } from "./protocol.ts";
 import { readReceipts } from "./receipts.ts";
 import { RecentChanges } from "./recent-changes.ts";
+import { readRecords } from "./records.ts";
 import { dropStaged, stage, takeStaged } from "./staging.ts";
 import { dueTimers, listTimers, nextDue } from "./timers.ts";
 import { currentTurn, leaveQueue, takeTurn } from "./turns.ts";
@@ -116,6 +117,8 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
         return listTimers(state, query.object, query.from);
       case "events":
         return readEventPage(state, query.after);
+      case "records":
+        return readRecords(state, query.prefix, query.from);
       case "consumers":
         return consumersIn(state);
       default:

@@ -170,6 +170,8 @@ export type Query =
   | { readonly ask: "timers"; readonly object: string | undefined; readonly from: string }
   /** Answered with an {@link EventPage}. */
   | { readonly ask: "events"; readonly after: number | undefined }
+  /** Answered with the next keys and values of keys.ts, in order; with none after the last. */
+  | { readonly ask: "records"; readonly prefix: string; readonly from: string }
   /** Answered with all {@link Consumer}s. */
   | { readonly ask: "consumers" };
 

@@ -35,6 +35,7 @@ export function readReceipts(state: StateReader, keys: readonly string[]): (Rece
   return receipts;
 }
 
-function expiryKey(key: string, [expires]: Receipt): string {
+/** The key of a receipt in the index by expiry. */
+export function expiryKey(key: string, [expires]: Receipt): string {
   return EXPIRY_PREFIX + sortable(expires) + key;
 }

@@ -96,6 +96,7 @@ function timerNamed(state: StateReader, name: string): KeyedTimer {
   return [name.slice(0, end), name.slice(end + 1), (state.get(TIMER_PREFIX + name) as StoredTimer)[1]];
 }
 
-function indexKey(object: string, name: string, [number, { due }]: StoredTimer): string {
+/** The key of a timer in its index. @param name its object, NUL and its key. */
+export function indexKey(object: string, name: string, [number, { due }]: StoredTimer): string {
   return due === null ? FAILED_PREFIX + name : duePrefix(classIn(object)) + sortable(due) + sortable(number);
 }

@@ -9,7 +9,8 @@ const MAX_DEPTH = 256;
 const SHORT_ARRAY = 32;
 
 const UNDEFINED: Tagged = { $: "undefined" };
-const KINDS_OF_BYTES =
+/** The classes of typed arrays that can be encoded. */
+export const KINDS_OF_BYTES =
   /^(Buffer|Uint8ClampedArray|(Int|Uint)(8|16|32)Array|Float(16|32|64)Array|Big(Int|Uint)64Array)$/;
 
 type Fields = Record<string, unknown>;

@@ -1,0 +1,92 @@
+import { pipeline } from "node:stream/promises";
+import { parseOptions } from "../actors/options.ts";
+import { type StoredCopy, withCopy } from "../object/data/stored-copy.ts";
+import { CLASS_NAME } from "../object/limits.ts";
+import { nameOf, SINGLETON } from "../object/store/protocol.ts";
+import { listenForInterrupt } from "./interrupt.ts";
+import { jsonOf, printable } from "./objects/printable.ts";
+import { showIds, showObject, showOverview } from "./objects/show.ts";
+import { exportTo, importFrom } from "./objects/transfer.ts";
+import { parsePeers } from "./restore.ts";
+import { parseWithArguments, UsageError } from "./usage.ts";
+
+const HELP = `flotilla objects <directory>: shows the classes, timers and consumers of open() or replicate()
+flotilla objects <directory> <class>: lists the ids of a class; "" shows the object of replicate()
+flotilla objects <directory> <class> <id>: shows the fields and timers of an object
+
+It needs none of the app's code. The cluster may be running: its stores are only read, into a copy in the temporary folder.
+The output holds everything that was acknowledged before the command began.
+
+Options:
+  --json           prints one JSON document
+  --export <file>  writes all data as JSON Lines; "-" is stdout
+  --overwrite      with --export: replaces an existing file once the export is complete
+  --import <file>  creates a new cluster from an export; "-" is stdin. The directory must be empty or not exist yet
+  --peers <n>      with --import: the number of peers, or their names: a,b,c (default: those of the old cluster)
+  --help           this text
+
+Exit codes: 0 success, 1 it failed and nothing was imported, 2 wrong usage, 130 interrupted.
+`;
+
+/** The subcommand `objects`. @returns the exit code. @throws UsageError; Error if the data cannot be read or imported. */
+export async function objects(args: string[]): Promise<number> {
+  const { values, positionals } = parseWithArguments(args, {
+    json: { type: "boolean" },
+    export: { type: "string" },
+    overwrite: { type: "boolean" },
+    import: { type: "string" },
+    peers: { type: "string" },
+    help: { type: "boolean" },
+  });
+  if (values.help) {
+    process.stdout.write(HELP);
+    return 0;
+  }
+  const [directory, ...address] = positionals;
+  if (directory === undefined) throw new UsageError("objects: a directory is missing");
+  checkUsage(values, address);
+  const peers = values.peers === undefined ? undefined : parseOptions({ peers: parsePeers(values.peers) }).peers;
+  const interrupt = listenForInterrupt();
+  const { signal } = interrupt;
+  try {
+    if (values.import !== undefined) await importFrom(directory, values.import, peers, signal);
+    else if (values.export !== undefined) await exportTo(directory, values.export, values.overwrite === true, signal);
+    else await withCopy(directory, signal, (copy) => print(viewOf(copy, address, values.json === true), signal));
+    return 0;
+  } catch (error) {
+    // A message may quote the data.
+    if (!signal.aborted) throw new Error(printable((error as Error).message), { cause: error });
+    if (values.import !== undefined) process.stderr.write("flotilla objects: ended early, and nothing was imported\n");
+    if (values.export !== undefined) process.stderr.write("flotilla objects: ended early, and there is no export\n");
+    return interrupt.exitCode;
+  } finally {
+    interrupt.release();
+  }
+}
+
+function checkUsage(values: Readonly<Record<string, unknown>>, [className, id, ...others]: readonly string[]): void {
+  const has = (option: string) => values[option] !== undefined;
+  const refuse = (why: string) => {
+    throw new UsageError(`objects: ${why}`);
+  };
+  if (others.length > 0) refuse(`expected a directory, a class and an id, got also ${others.map(jsonOf).join(", ")}`);
+  if (["json", "export", "import"].filter(has).length > 1) refuse("give only one of --json, --export and --import");
+  if (has("overwrite") && !has("export")) refuse("--overwrite needs --export");
+  if (has("peers") && !has("import")) refuse("--peers needs --import");
+  if (values["export"] === "" || values["import"] === "") refuse('expected a file or "-", got ""');
+  if (className === undefined) return;
+  if (has("export") || has("import")) refuse("an export holds all classes; filter its lines to get some");
+  if (className === SINGLETON ? id : !CLASS_NAME.test(className)) {
+    refuse(`expected the name of a class, and then the id as another argument, got ${jsonOf(className)}`);
+  }
+}
+
+function viewOf(copy: StoredCopy, [className, id]: readonly string[], isJson: boolean): AsyncIterable<string> {
+  if (className === undefined) return showOverview(copy, isJson);
+  if (id === undefined && className !== SINGLETON) return showIds(copy, className, isJson);
+  return showObject(copy, nameOf(className, id ?? ""), isJson);
+}
+
+function print(pieces: AsyncIterable<string>, signal: AbortSignal): Promise<void> {
+  return pipeline(pieces, process.stdout, { signal, end: false });
+}

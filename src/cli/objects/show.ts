@@ -1,0 +1,112 @@
+import { inspect } from "node:util";
+import { consumerLines, lastEventOf, objectLines, timerLines } from "../../object/data/export.ts";
+import type { TimerLine } from "../../object/data/lines.ts";
+import { STAND_INS } from "../../object/data/stand-ins.ts";
+import type { StoredCopy } from "../../object/data/stored-copy.ts";
+import { classIn, idIn, nameOf, SINGLETON } from "../../object/store/protocol.ts";
+import { Decoder } from "../../object/values/decoder.ts";
+import type { Json } from "../../object/values/format.ts";
+import { jsonOf, printable } from "./printable.ts";
+
+// Each view yields its output in pieces, as text or as one JSON document.
+
+const NAMES_PER_PAGE = 2_048;
+/** How many failed timers the overview names. */
+const MAX_FAILED = 20;
+const IN_FULL = { depth: null, maxArrayLength: null, maxStringLength: null, breakLength: 100 };
+
+/** The classes, timers and consumers. */
+export async function* showOverview(copy: StoredCopy, isJson: boolean): AsyncGenerator<string> {
+  const counts = new Map<string, { class: string; objects: number; pendingTimers: number; failedTimers: number }>();
+  const of = (name: string) => {
+    const found = counts.get(name) ?? { class: name, objects: 0, pendingTimers: 0, failedTimers: 0 };
+    counts.set(name, found);
+    return found;
+  };
+  for await (const names of objectNames(copy, "")) for (const name of names) of(classIn(name)).objects++;
+  const failed: TimerLine[] = [];
+  for await (const timer of timerLines(copy)) {
+    of(timer.class)[timer.due === null ? "failedTimers" : "pendingTimers"]++;
+    if (timer.due === null && failed.length < MAX_FAILED) failed.push(timer);
+  }
+  const lastEvent = await lastEventOf(copy);
+  const consumers = (await consumerLines(copy)).map(({ name, position }) => {
+    return { name, position, lag: lastEvent - position };
+  });
+  const classes = [...counts.values()];
+  if (isJson) return yield `${jsonOf({ classes, failed, lastEvent, consumers })}\n`;
+  if (classes.length === 0) yield "no objects\n";
+  else {
+    const rows = classes.map((row) => [row.class || '""', row.objects, row.pendingTimers, row.failedTimers]);
+    yield table(["class", "objects", "pending timers", "failed timers"], rows);
+  }
+  if (counts.has(SINGLETON)) yield '\nThis is the object of replicate(). To see it, give "" as the class.\n';
+  if (failed.length > 0) yield `\nfailed timers${failed.length === MAX_FAILED ? ` (the first ${MAX_FAILED})` : ""}:\n`;
+  for (const { class: name, id, key, error } of failed) {
+    yield `  ${printable(name)} ${jsonOf(id)}, timer ${jsonOf(key)}: ${printable(error ?? "")}\n`;
+  }
+  yield `\nlast event: ${lastEvent}\n`;
+  if (consumers.length > 0) yield `\n${table(["consumer", "position", "lag"], consumers.map(Object.values))}`;
+}
+
+/** The ids of a class. @throws Error if it has no objects. */
+export async function* showIds(copy: StoredCopy, className: string, isJson: boolean): AsyncGenerator<string> {
+  let isFirst = true;
+  for await (const names of objectNames(copy, nameOf(className, ""))) {
+    const ids = names.map(idIn);
+    yield isJson ? (isFirst ? "[" : ",") + ids.map(jsonOf).join() : `${ids.map(printable).join("\n")}\n`;
+    isFirst = false;
+  }
+  if (isFirst) throw new Error(`there is no object of the class ${jsonOf(className)}; leave it out to see the classes`);
+  if (isJson) yield "]\n";
+}
+
+/** The fields and timers of an object. @throws Error if it does not exist. */
+export async function* showObject(copy: StoredCopy, object: string, isJson: boolean): AsyncGenerator<string> {
+  const { value: line } = await objectLines(copy, object).next();
+  const title = object === SINGLETON ? "object of replicate()" : `${classIn(object)} ${jsonOf(idIn(object))}`;
+  if (line === undefined) throw new Error(`there is no ${title}`);
+  if (isJson) {
+    const timers: TimerLine[] = [];
+    for await (const timer of timerLines(copy, object)) timers.push(timer);
+    return yield `${jsonOf({ ...line, timers })}\n`;
+  }
+  yield `${title}, version ${line.version}\n${inText({ $: "Object", of: line.fields })}\n${sharedInText(line.shared)}`;
+  for await (const timer of timerLines(copy, object)) yield timerInText(timer);
+}
+
+async function* objectNames(copy: StoredCopy, prefix: string): AsyncGenerator<string[]> {
+  for (let after: string | undefined; ; ) {
+    const names: string[] = await copy.ask({ ask: "objects", prefix, after, limit: NAMES_PER_PAGE });
+    if (names.length === 0) return;
+    yield names;
+    after = names.at(-1);
+  }
+}
+
+function timerInText({ key, method, arguments: values, shared, due, everyMs, failures, error }: TimerLine): string {
+  const facts = [due === null ? "failed for good" : `due ${inspect(new Date(due))}`];
+  if (everyMs !== undefined) facts.push(`every ${everyMs} ms`);
+  if (failures) facts.push(`failed attempts: ${failures}`);
+  const call = `${printable(method)}(${(values as Json[]).map(inText).join(", ")})`;
+  const cause = error === undefined ? "" : `  last error: ${printable(error)}\n`;
+  return `\ntimer ${jsonOf(key)}: ${call}, ${facts.join(", ")}\n${sharedInText(shared)}${cause}`;
+}
+
+function sharedInText(shared: readonly Json[] = []): string {
+  return shared.map((json, at) => `<ref ${at + 1}> = ${inText(json)}\n`).join("");
+}
+
+/** References are shown by their numbers: `inspect` would mark only cycles, and repeat what is shared. */
+function inText(json: Json): string {
+  const decoder = new Decoder(STAND_INS, (id) => ({ [inspect.custom]: () => (id === 0 ? "<this>" : `<ref ${id}>`) }));
+  return inspect(decoder.decode(json), IN_FULL).split("\n").map(printable).join("\n");
+}
+
+/** The first column is aligned left, and the others right. */
+function table(head: readonly string[], body: readonly (readonly unknown[])[]): string {
+  const rows = [head, ...body].map((row) => row.map((cell) => printable(String(cell))));
+  const widths = head.map((_, at) => Math.max(...rows.map((row) => row[at]?.length ?? 0)));
+  const pad = (cell: string, at: number) => cell[at === 0 ? "padEnd" : "padStart"](widths[at] ?? 0);
+  return rows.map((row) => `${row.map(pad).join("  ")}\n`).join("");
+}

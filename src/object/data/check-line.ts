@@ -1,0 +1,80 @@
+import { CLASS_NAME, checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES, quote } from "../limits.ts";
+import { isObject, type Json } from "../values/format.ts";
+import { EXPORT_FORMAT, type Line, type Sharing } from "./lines.ts";
+import { isRecord, mapReferences } from "./references.ts";
+
+type Rule = readonly [expected: string, test: (value: Json) => boolean];
+
+const isCount = (value: Json) => Number.isSafeInteger(value) && (value as number) >= 0;
+const optional = ([expected, test]: Rule): Rule => [expected, (value) => value === undefined || test(value)];
+
+const TEXT: Rule = ["a string", (value) => typeof value === "string"];
+const TEXTS: Rule = ["an array of strings", (value) => Array.isArray(value) && value.every(TEXT[1])];
+const COUNT: Rule = ["an integer, 0 or more", isCount];
+const TIME: Rule = ["milliseconds since 1970", (value) => Number.isFinite(value)];
+const VALUE: Rule = ["a value", (value) => value !== undefined];
+const ADDRESS = { class: TEXT, id: TEXT };
+const shared = optional(["an array of objects", (value) => Array.isArray(value) && value.every(hasIdentity)]);
+
+/** The properties of each type of line. Any other is refused, since it may be misspelt. */
+const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
+  "flotilla-objects": {
+    format: [`${EXPORT_FORMAT}, which this version of flotilla reads`, (value) => value === EXPORT_FORMAT],
+    peers: TEXTS,
+    lastEvent: COUNT,
+  },
+  object: { ...ADDRESS, version: COUNT, fields: ["an object", isRecord], declared: TEXTS, shared },
+  timer: {
+    ...{ ...ADDRESS, key: TEXT, method: TEXT, arguments: ["an array", Array.isArray], shared, at: TIME, order: COUNT },
+    due: ["whole milliseconds since 1970, or null", (value) => value === null || isCount(value)],
+    everyMs: optional(["a number above 0", (value) => Number.isFinite(value) && (value as number) > 0]),
+    skipsMissed: optional(["true or false", (value) => typeof value === "boolean"]),
+    failures: optional(COUNT),
+    error: optional(TEXT),
+  },
+  receipt: { key: TEXT, expires: COUNT, fingerprint: TEXT, result: VALUE, shared },
+  event: { ...ADDRESS, position: COUNT, event: VALUE, shared },
+  consumer: { name: TEXT, position: COUNT },
+  end: {},
+};
+
+/** Checks everything that can be seen in one line of an export. @throws Error, which says what is wrong. */
+export function checkLine(json: Json): Line {
+  if (!isRecord(json)) throw new Error(`expected a JSON object, got ${quote(json)}`);
+  const { type, ...rest } = json;
+  if (typeof type !== "string" || !Object.hasOwn(RULES, type)) {
+    throw new Error(`type: expected one of ${Object.keys(RULES).join(", ")}, got ${quote(type)}`);
+  }
+  const rules = RULES[type as Line["type"]];
+  for (const [name, [expected, test]] of Object.entries(rules)) {
+    if (!test(rest[name])) throw new Error(`${name}: expected ${expected}, got ${quote(rest[name])}`);
+  }
+  const unknown = Object.keys(rest).find((name) => !Object.hasOwn(rules, name));
+  if (unknown !== undefined) throw new Error(`a line of the type ${type} has no property ${quote(unknown)}`);
+  const line = json as unknown as Line;
+  checkNames(line);
+  if (line.type === "object") checkValues(Object.values(line.fields), line, 0);
+  else if (line.type === "timer") checkValues([line.arguments], line, 1);
+  else if (line.type === "receipt") checkValues([line.result], line, 1);
+  else if (line.type === "event") checkValues([line.event], line, 1);
+  return line;
+}
+
+function checkNames(line: Line): void {
+  if ("key" in line) checkName("key", line.key, MAX_KEY_BYTES);
+  if ("name" in line) checkName("name", line.name, MAX_NAME_BYTES);
+  if (!("class" in line) || (line.class === "" && line.id === "")) return;
+  if (!CLASS_NAME.test(line.class)) throw new Error(`class: expected an identifier, got ${quote(line.class)}`);
+  checkName("class", line.class, MAX_NAME_BYTES);
+  checkName("id", line.id, MAX_ID_BYTES);
+}
+
+function checkValues(values: readonly Json[], { shared = [] }: Sharing, lowestId: number): void {
+  mapReferences([values, shared], (id) => {
+    if (id < lowestId || id > shared.length) throw new Error(`the reference ${id} is to nothing in shared`);
+  });
+}
+
+function hasIdentity(json: Json): boolean {
+  return isObject(json) && !["undefined", "number", "bigint", "ref"].includes(Reflect.get(json, "$"));
+}

@@ -1,0 +1,97 @@
+import { RECEIPT_PREFIX, ROW_PREFIX, TIMER_PREFIX } from "../store/keys.ts";
+import type { Consumer, EventPage, Head, Receipt } from "../store/protocol.ts";
+import type { StoredTimer } from "../store/timers.ts";
+import type { Json } from "../values/format.ts";
+import { type ConsumerLine, EXPORT_FORMAT, type Line, type ObjectLine, type TimerLine } from "./lines.ts";
+import { addressOf, lineOfRows } from "./object-line.ts";
+import type { StoredCopy } from "./stored-copy.ts";
+
+/** All lines of an export. Turns and staged commits are left out: they belong to running executors. */
+export async function* exportLines(copy: StoredCopy): AsyncGenerator<Line> {
+  yield { type: "flotilla-objects", format: EXPORT_FORMAT, peers: copy.peers, lastEvent: await lastEventOf(copy) };
+  yield* objectLines(copy);
+  yield* timerLines(copy);
+  for await (const page of copy.records(RECEIPT_PREFIX)) {
+    for (const [key, receipt] of page) {
+      const [expires, fingerprint, text] = receipt as Receipt;
+      const [result, sharing] = parseCopy(text);
+      yield { type: "receipt", key: key.slice(RECEIPT_PREFIX.length), expires, fingerprint, result, ...sharing };
+    }
+  }
+  for (let after = 0; ; ) {
+    const { first, events, objects } = await copy.ask<EventPage>({ ask: "events", after });
+    if (events.length === 0) break;
+    for (const [at, text] of events.entries()) {
+      const [event, sharing] = parseCopy(text);
+      yield { type: "event", ...addressOf(objects[at] as string), position: first + at, event, ...sharing };
+    }
+    after = first + events.length - 1;
+  }
+  yield* await consumerLines(copy);
+  yield { type: "end" };
+}
+
+export async function lastEventOf(copy: StoredCopy): Promise<number> {
+  return (await copy.ask<Head>({ ask: "head", classes: [] })).lastEvent;
+}
+
+/** The lines of all objects, or of one. */
+export async function* objectLines(copy: StoredCopy, only?: string): AsyncGenerator<ObjectLine> {
+  let current = "";
+  let rows: [key: string, text: string][] = [];
+  for await (const page of copy.records(prefixOf(ROW_PREFIX, only))) {
+    for (const [key, text] of page) {
+      const [object, row] = splitKey(ROW_PREFIX, key);
+      if (object !== current && rows.length > 0) {
+        yield lineOfRows(current, rows);
+        rows = [];
+      }
+      current = object;
+      rows.push([row, text as string]);
+    }
+  }
+  if (rows.length > 0) yield lineOfRows(current, rows);
+}
+
+/** The lines of all timers, or of those of one object. */
+export async function* timerLines(copy: StoredCopy, only?: string): AsyncGenerator<TimerLine> {
+  for await (const page of copy.records(prefixOf(TIMER_PREFIX, only))) {
+    for (const [name, stored] of page) {
+      const [object, key] = splitKey(TIMER_PREFIX, name);
+      const [order, { method, given, at, due, ...rest }] = stored as StoredTimer;
+      const [values, sharing] = parseCopy(given);
+      yield {
+        type: "timer",
+        ...addressOf(object),
+        key,
+        method,
+        arguments: values,
+        ...sharing,
+        at,
+        due,
+        order,
+        ...rest,
+      };
+    }
+  }
+}
+
+export async function consumerLines(copy: StoredCopy): Promise<ConsumerLine[]> {
+  const consumers = await copy.ask<Consumer[]>({ ask: "consumers" });
+  return consumers.map(({ name, position }) => ({ type: "consumer", name, position }));
+}
+
+function prefixOf(prefix: string, object: string | undefined): string {
+  return object === undefined ? prefix : `${prefix}${object}\0`;
+}
+
+function splitKey(prefix: string, key: string): [object: string, rest: string] {
+  const end = key.indexOf("\0");
+  return [key.slice(prefix.length, end), key.slice(end + 1)];
+}
+
+/** Splits a text of values/copy.ts. */
+function parseCopy(text: string): [value: Json, sharing: { shared?: Json[] }] {
+  const [value, ...shared]: Json[] = JSON.parse(text);
+  return [value, shared.length > 0 ? { shared } : {}];
+}

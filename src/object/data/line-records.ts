@@ -1,0 +1,146 @@
+import { randomBytes } from "node:crypto";
+import type { StateRecord } from "../../machine/offers.ts";
+import { quote } from "../limits.ts";
+import type { KeptEvents, StoredEvent } from "../store/event-log.ts";
+import * as keys from "../store/keys.ts";
+import { type Consumer, forEachLine, nameOf, type Receipt, SINGLETON } from "../store/protocol.ts";
+import { expiryKey } from "../store/receipts.ts";
+import { indexKey, type StoredTimer } from "../store/timers.ts";
+import type { Json } from "../values/format.ts";
+import type { Address, ConsumerLine, EventLine, Line, ObjectLine, ReceiptLine, Sharing, TimerLine } from "./lines.ts";
+import { rowsOfLine } from "./object-line.ts";
+
+/** Turns the checked lines after an export's header into the records of a store, and checks that they fit together. */
+export class LineRecords {
+  readonly #lastEvent: number;
+  /** A key for each object, timer, receipt and consumer so far. */
+  readonly #seen = new Set<string>();
+  readonly #consumers: Consumer[] = [];
+  #events: KeptEvents | undefined;
+  #lastTimer: number | undefined;
+  #isSingleton: boolean | undefined;
+  hasEnded = false;
+
+  /** @param lastEvent that of the header. */
+  constructor(lastEvent: number) {
+    this.#lastEvent = lastEvent;
+  }
+
+  /** The records of the next line. @throws Error, which says what is wrong with it. */
+  add(line: Line): StateRecord[] {
+    if (this.hasEnded) throw new Error('it follows the line {"type":"end"}, which must be the last');
+    switch (line.type) {
+      case "object":
+        return this.#object(line);
+      case "timer":
+        return this.#timer(line);
+      case "receipt":
+        return this.#receipt(line);
+      case "event":
+        return this.#event(line);
+      case "consumer":
+        return this.#consumer(line);
+      case "end":
+        return this.#end();
+      default:
+        throw new Error("a second header: import one export at a time");
+    }
+  }
+
+  #object(line: ObjectLine): StateRecord[] {
+    const object = this.#nameOf(line);
+    const prefix = keys.rowPrefix(object);
+    this.#once(prefix, () => `the object ${quote(object)}`);
+    const records: StateRecord[] = [];
+    forEachLine(rowsOfLine(line), (key, text) => records.push([prefix + key, text]));
+    return records;
+  }
+
+  #timer(line: TimerLine): StateRecord[] {
+    const { type: _type, class: _class, id: _id, shared: _shared, key, order, arguments: values, ...timer } = line;
+    const object = this.#nameOf(line);
+    const name = `${object}\0${key}`;
+    const stored: StoredTimer = [order, { ...timer, given: copyText(values, line) }];
+    const index = indexKey(object, name, stored);
+    if (!this.#seen.has(keys.rowPrefix(object))) {
+      throw new Error(`the timer belongs to the object ${quote(object)}, which is in no earlier line`);
+    }
+    this.#once(keys.TIMER_PREFIX + name, () => `the timer ${quote(key)} of ${quote(object)}`);
+    this.#once(index, () => `a timer with the same due time and the order ${order}`);
+    this.#lastTimer = Math.max(this.#lastTimer ?? 0, order);
+    return [
+      [keys.TIMER_PREFIX + name, stored],
+      [index, name],
+    ];
+  }
+
+  #receipt(line: ReceiptLine): StateRecord[] {
+    const { key, expires, fingerprint, result } = line;
+    const receipt: Receipt = [expires, fingerprint, copyText(result, line)];
+    this.#once(keys.RECEIPT_PREFIX + key, () => `the receipt ${quote(key)}`);
+    return [
+      [keys.RECEIPT_PREFIX + key, receipt],
+      [expiryKey(key, receipt), key],
+    ];
+  }
+
+  #event(line: EventLine): StateRecord[] {
+    const { position } = line;
+    const [first, last, length] = this.#events ?? [position, Math.max(0, position - 1), 0];
+    if (position !== last + 1) throw new Error(`position: expected ${last + 1}, got ${position}; events have no gaps`);
+    const event: StoredEvent = [this.#nameOf(line), copyText(line.event, line)];
+    this.#events = [first, position, length + event[1].length];
+    return [[keys.eventKey(position), event]];
+  }
+
+  #consumer({ name, position }: ConsumerLine): StateRecord[] {
+    this.#once(`${keys.CONSUMERS}/${name}`, () => `the consumer ${quote(name)}`);
+    const [first] = this.#kept();
+    if (position < first - 1 || position > this.#lastEvent) {
+      const range = `${first - 1} to ${this.#lastEvent}`;
+      throw new Error(`position: expected ${range}, got ${position}; the events that it needs must precede it`);
+    }
+    this.#consumers.push({ name, position, holder: "", beat: 0 });
+    return [];
+  }
+
+  #end(): StateRecord[] {
+    this.hasEnded = true;
+    const kept = this.#kept();
+    if (kept[1] !== this.#lastEvent) {
+      throw new Error(`the events end at position ${kept[1]}, but lastEvent in the header is ${this.#lastEvent}`);
+    }
+    const records: StateRecord[] = [
+      [keys.FORMAT, 2],
+      [keys.VERSION, randomBytes(9).toString("base64url")],
+      [keys.EVENTS, kept],
+      [keys.TIMERS, this.#lastTimer],
+      [keys.CONSUMERS, this.#consumers.length > 0 ? this.#consumers : undefined],
+    ];
+    return records.filter(([, value]) => value !== undefined);
+  }
+
+  #kept(): KeptEvents {
+    return this.#events ?? [this.#lastEvent + 1, this.#lastEvent, 0];
+  }
+
+  /** Neither `open` nor `replicate` could use a store that has objects of both. */
+  #nameOf(address: Address): string {
+    const isSingleton = address.class === SINGLETON;
+    this.#isSingleton ??= isSingleton;
+    if (isSingleton === this.#isSingleton) return nameOf(address.class, address.id);
+    throw new Error(
+      "some lines have a class and others have an empty one: give all of them a class and an id, or none",
+    );
+  }
+
+  #once(key: string, describe: () => string): void {
+    if (this.#seen.has(key)) throw new Error(`${describe()} is also in an earlier line`);
+    this.#seen.add(key);
+  }
+}
+
+/** A text of values/copy.ts. */
+function copyText(value: Json, { shared = [] }: Sharing): string {
+  return JSON.stringify([value, ...shared]);
+}

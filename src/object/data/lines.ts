@@ -1,0 +1,79 @@
+import type { Json } from "../values/format.ts";
+
+// The lines of an export. docs/guides/object-data.md describes them to users. This is a stored format: add, never change.
+
+export const EXPORT_FORMAT = 1;
+
+/** The first line. */
+export interface HeaderLine {
+  readonly type: "flotilla-objects";
+  readonly format: number;
+  readonly peers: readonly string[];
+  /** The position of the latest event; 0 if there was none. */
+  readonly lastEvent: number;
+}
+
+/** Names an object. Both are empty for the object of `replicate`. */
+export interface Address {
+  readonly class: string;
+  readonly id: string;
+}
+
+/** Values are the JSON of values/format.ts. Reference 1 is the first of `shared`; in fields, 0 is the object itself. */
+export interface Sharing {
+  readonly shared?: readonly Json[] | undefined;
+}
+
+export interface ObjectLine extends Address, Sharing {
+  readonly type: "object";
+  /** The `version` of the class. */
+  readonly version: number;
+  readonly fields: Readonly<Record<string, Json>>;
+  /** See `Shape.declared`. */
+  readonly declared: readonly string[];
+}
+
+/** See `Timer`. */
+export interface TimerLine extends Address, Sharing {
+  readonly type: "timer";
+  readonly key: string;
+  readonly method: string;
+  readonly arguments: Json;
+  readonly at: number;
+  readonly due: number | null;
+  /** Orders the timers that are due at the same time. */
+  readonly order: number;
+  readonly everyMs?: number;
+  readonly skipsMissed?: boolean;
+  readonly failures?: number;
+  readonly error?: string;
+}
+
+/** See `Receipt`. */
+export interface ReceiptLine extends Sharing {
+  readonly type: "receipt";
+  readonly key: string;
+  readonly expires: number;
+  readonly fingerprint: string;
+  readonly result: Json;
+}
+
+export interface EventLine extends Address, Sharing {
+  readonly type: "event";
+  readonly position: number;
+  readonly event: Json;
+}
+
+export interface ConsumerLine {
+  readonly type: "consumer";
+  readonly name: string;
+  /** The last event that it has handled. */
+  readonly position: number;
+}
+
+/** The last line. An export without it is truncated. */
+export interface EndLine {
+  readonly type: "end";
+}
+
+export type Line = HeaderLine | ObjectLine | TimerLine | ReceiptLine | EventLine | ConsumerLine | EndLine;
