@@ -17,7 +17,7 @@ import type { Case } from "./objects/trial.ts";
 //                             url      the same, given the URL of the class's module
 //                             before   an earlier build, by URL and with copy-on-write classes
 //                             sqlite   one copy, with group commit
-//                             workerd  one Durable Object, one copy
+//                             workerd  Durable Objects, one copy
 //     --before <checkout>     the earlier build
 //     --rivals <folder>       where `npm install better-sqlite3@12 workerd` was run
 //     --rounds 3 --warm-up 2.5 --seconds 2.5

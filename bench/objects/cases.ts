@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { CONTESTANTS } from "./contestants.ts";
 import { forkSubject } from "./fork-subject.ts";
 import { hotObject, killedHost } from "./host-cases.ts";
+import { ACCOUNTS, attached, millionObjects, timers, transfers } from "./many-cases.ts";
 import type { Memory } from "./subject.ts";
 import { BUILDS, type Case, type Figures, type Trial } from "./trial.ts";
 import { startWorkerd } from "./workerd/start.ts";
@@ -28,6 +29,15 @@ export const CASES: Readonly<Record<string, Case>> = {
   million: { contestants: BUILDS, run: million },
   "push-numbers": push("numbers"),
   "push-objects": push("objects"),
+  "objects-64": manyObjects(64),
+  "objects-1000": manyObjects(1_000),
+  "transfers-64": transfers(64),
+  "transfers-1000": transfers(1_000),
+  notes: millionObjects,
+  "timers-10000": timers(10_000),
+  "timers-100000": timers(100_000),
+  "attached-spread": attached(ACCOUNTS, 64),
+  "attached-hot": attached(1, 64),
   "hosts-1": hotObject(1),
   "hosts-64": hotObject(64),
   "killed-host": killedHost(64),
@@ -38,6 +48,12 @@ function throughput(workload: WorkloadName, size: number, outstanding: number): 
     contestants: CONTESTANTS,
     run: async (trial) => ({ "calls/s": await rateOf(trial, workload, size, outstanding) }),
   };
+}
+
+/** Writes to a random one of many objects: a row in SQLite, and a Durable Object in workerd. */
+function manyObjects(outstanding: number): Case {
+  const contestants = CONTESTANTS.filter((name) => name !== "before");
+  return { ...throughput("accounts", ACCOUNTS, outstanding), contestants };
 }
 
 /** Writes to a random entry of a small `Map`, and of a large one. */

@@ -4,25 +4,24 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import type * as flotilla from "../../src/index.ts";
 import { runLoad } from "./load.ts";
+import { type ManyClasses, manyClient } from "./many-client.ts";
 import type { FlotillaSubject, Memory, Setup } from "./subject.ts";
-import { type Client, WORKLOADS } from "./workloads.ts";
+import { runTimers } from "./timers.ts";
+import { type Client, transfer, WORKLOADS } from "./workloads.ts";
 
 const STATUS = "/proc/self/status";
 
-/** Opens a replicated object in this process. */
+/** Opens a replicated object, or many, in this process. */
 export async function openFlotilla(setup: Setup): Promise<FlotillaSubject> {
-  const { contestant, size, directory, options } = setup;
-  const { replicate }: typeof flotilla = await import(pathToFileURL(contestant.path).href);
+  const { contestant, size } = setup;
+  const build: typeof flotilla = await import(pathToFileURL(contestant.path).href);
   const source = await sourceOf(setup);
   const openedAt = performance.now();
-  const replicated = await (options && "etcd" in options
-    ? replicate(source, options)
-    : replicate(source, { directory, ...options }));
+  const { replicated, client } = await start(build, source, setup);
   const supervisor = () => {
     if ("supervisor" in replicated) return replicated.supervisor;
     throw new Error("a host has no peers to measure");
   };
-  const client = replicated.object as Client;
   const workload = WORKLOADS[setup.workload];
   const call = () => workload.call(client, size);
   const leaderStatus = async () => (await supervisor().leader()).status();
@@ -53,11 +52,26 @@ export async function openFlotilla(setup: Setup): Promise<FlotillaSubject> {
     },
     logBytes: async () => (await leaderStatus()).logBytes,
     total: () => client.total(),
+    transfers: (load) => runLoad(() => transfer(client, size), load),
+    timers: (load) => runTimers(client, size, load),
   };
 }
 
-/** The first argument of `replicate`. */
-async function sourceOf({ contestant, compiled, workload }: Setup): Promise<URL | (new () => object)> {
+async function start({ open, replicate }: typeof flotilla, source: unknown, { workload, directory, options }: Setup) {
+  if (options && "etcd" in options) {
+    const replicated = await replicate(source as URL, options);
+    return { replicated, client: replicated.object as unknown as Client };
+  }
+  if (WORKLOADS[workload].module === "many") {
+    const replicated = await open(source as ManyClasses, { directory, ...options });
+    return { replicated, client: manyClient(replicated) as Client };
+  }
+  const replicated = await replicate(source as URL, { directory, ...options });
+  return { replicated, client: replicated.object as unknown as Client };
+}
+
+/** The first argument of `replicate` or `open`. */
+async function sourceOf({ contestant, compiled, workload }: Setup): Promise<unknown> {
   const { module } = WORKLOADS[workload];
   const suffix = contestant.name === "before" && module !== "stock" ? "-copy-on-write" : "";
   const url = pathToFileURL(join(compiled, "classes", `${module}${suffix}.mjs`));

@@ -9,7 +9,7 @@ import { BUILDS, type Case, type Figures, type Trial } from "./trial.ts";
 const ITEMS = 1_000;
 const ON_ETCD = { contestants: BUILDS, skipped: hasEtcd ? undefined : "etcd is not in the PATH" };
 
-type Hosts = readonly [ForkedSubject, ...ForkedSubject[]];
+export type Hosts = readonly [ForkedSubject, ...ForkedSubject[]];
 
 /** One host beside three. @param outstanding for each host. */
 export function hotObject(outstanding: number): Case {
@@ -69,11 +69,12 @@ async function withHosts<Result>(
   }
 }
 
-function loadAll(hosts: readonly ForkedSubject[], outstanding: number, seconds: number): Promise<LoadResult[]> {
+export function loadAll(hosts: readonly ForkedSubject[], outstanding: number, seconds: number): Promise<LoadResult[]> {
   return Promise.all(hosts.map((host) => host.load({ outstanding, seconds })));
 }
 
-function figuresOf(who: string, results: readonly LoadResult[]): Figures {
+/** The total rate, each one's share, and the longest call. */
+export function figuresOf(who: string, results: readonly LoadResult[]): Figures {
   const rates = results.map(({ rate }) => rate).toSorted((one, other) => other - one);
   const each = rates.length > 1 ? rates.map((rate, at) => [`${who}, host ${at + 1} by rate, calls/s`, rate]) : [];
   return {

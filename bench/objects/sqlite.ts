@@ -27,7 +27,7 @@ export function openSqlite({ contestant, directory, size, workload: name }: Setu
   };
 }
 
-function clientOf(database: Database): Omit<Client, "total" | "append" | "push"> {
+function clientOf(database: Database): Pick<Client, "count" | "receive" | "create" | "add"> {
   const select = database.prepare("select value from entries where key = ?").pluck();
   const upsert = database.prepare("insert into entries values (?, ?) on conflict do update set value = excluded.value");
   const count = (item: string) => (select.get(item) as number | undefined) ?? 0;

@@ -1,6 +1,8 @@
+import type { SupervisorOptions } from "../../src/actors/options.ts";
 import type { EtcdOptions } from "../../src/hosts/options.ts";
 import type { Contestant } from "./contestants.ts";
 import type { Load, LoadResult } from "./load.ts";
+import type { TimerLoad } from "./timers.ts";
 import type { WorkloadName } from "./workloads.ts";
 
 /** What to open. It is sent to the contestant's process as JSON. */
@@ -13,8 +15,8 @@ export interface Setup {
   readonly size: number;
   /** An existing folder for the data. */
   readonly directory: string;
-  /** Options of `replicate`. With `etcd`, the directory is not used. */
-  readonly options?: { readonly snapshotEvery: number } | { readonly etcd: EtcdOptions };
+  /** Options of `replicate` or `open`. With `etcd`, the directory is not used. */
+  readonly options?: Pick<SupervisorOptions, "snapshotEvery" | "verify" | "attach"> | { readonly etcd: EtcdOptions };
 }
 
 /** A contestant that has opened its data. */
@@ -33,7 +35,7 @@ export interface Memory {
 
 /** A build of flotilla that has opened its data. */
 export interface FlotillaSubject extends Subject {
-  /** The milliseconds from the call of `replicate` until the first read was answered. Call it first. */
+  /** The milliseconds from the call of `replicate` or `open` until the first read was answered. Call it first. */
   timeOfStart(): Promise<number>;
   /** The milliseconds that `stop()` takes when it is called at the end of this load, with its calls outstanding. */
   timeOfStop(load: Load): Promise<number>;
@@ -43,4 +45,8 @@ export interface FlotillaSubject extends Subject {
   logBytes(): Promise<number>;
   /** The sum of all counters of the stock. */
   total(): Promise<number>;
+  /** A load of transfers between accounts. */
+  transfers(load: Load): Promise<LoadResult>;
+  /** Runs timers on the accounts. @returns their lateness in milliseconds, ascending. */
+  timers(load: TimerLoad): Promise<number[]>;
 }

@@ -7,11 +7,15 @@ export interface Client {
   add(id: string, item: string, cents: number): Promise<number>;
   append(values: readonly unknown[]): Promise<void>;
   push(value: unknown): Promise<number>;
+  transfer(from: string, to: string, count: number): Promise<void>;
+  annotate(item: string, note: string): Promise<void>;
+  remindAt(item: string, due: number): Promise<void>;
+  lateness(item: string): Promise<number[]>;
 }
 
 export interface Workload {
-  /** The module in `classes/`. */
-  readonly module: "stock" | "carts" | "list";
+  /** The module in `classes/`. With `many`, each entry is an object of its own. */
+  readonly module: "stock" | "carts" | "list" | "many";
   /** Creates `size` entries. */
   fill(client: Client, size: number): Promise<void>;
   /** Makes one call on an object that has been filled. */
@@ -21,6 +25,7 @@ export interface Workload {
 const FILL_OUTSTANDING = 1_000;
 const APPENDED_AT_ONCE = 10_000;
 const CART_ITEMS = 1_000;
+const NOTE_LENGTH = 1_000;
 
 const stock: Workload = {
   module: "stock",
@@ -35,6 +40,12 @@ export const WORKLOADS = {
     module: "carts",
     fill: (client, size) => forEachIndex(size, (at) => client.create(`cart ${at}`)),
     call: (client, size) => client.add(`cart ${pick(size)}`, `item ${pick(CART_ITEMS)}`, 199),
+  },
+  accounts: { ...stock, module: "many" },
+  notes: {
+    ...stock,
+    module: "many",
+    fill: (client, size) => forEachIndex(size, (at) => client.annotate(`item ${at}`, `${at}`.padEnd(NOTE_LENGTH, "."))),
   },
   numbers: listOf((at) => at),
   objects: listOf((at) => ({ id: at, item: `item ${at}` })),
@@ -55,7 +66,13 @@ function listOf(valueAt: (at: number) => unknown): Workload {
   };
 }
 
-async function forEachIndex(size: number, call: (at: number) => Promise<unknown>): Promise<void> {
+/** Makes one transfer between two random accounts. */
+export function transfer(client: Client, size: number): Promise<void> {
+  return client.transfer(`item ${pick(size)}`, `item ${pick(size)}`, 1);
+}
+
+/** Makes a call for each index below `size`, many at a time. */
+export async function forEachIndex(size: number, call: (at: number) => Promise<unknown>): Promise<void> {
   let next = 0;
   const caller = async () => {
     while (next < size) await call(next++);

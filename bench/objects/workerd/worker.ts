@@ -12,7 +12,7 @@ export interface Job {
   readonly load?: Load;
 }
 
-/** One Durable Object on SQLite, with a row for each entry. */
+/** A Durable Object on SQLite, with a row for each entry. */
 export class Entries extends DurableObject {
   count(item: string): number {
     return this.ctx.storage.kv.get<number>(item) ?? 0;
@@ -41,7 +41,8 @@ export default {
     if (request.method !== "POST") return new Response("ready");
     const { workload: name, size, load } = (await request.json()) as Job;
     const workload = WORKLOADS[name];
-    const client = env.ENTRIES.getByName("entries");
+    const separate: Partial<Client> = { receive: (item, count) => env.ENTRIES.getByName(item).receive(item, count) };
+    const client = workload.module === "many" ? (separate as Client) : env.ENTRIES.getByName("entries");
     const result = await (load ? runLoad(() => workload.call(client, size), load) : workload.fill(client, size));
     return Response.json(result ?? null);
   },
