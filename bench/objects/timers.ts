@@ -8,7 +8,7 @@ export interface TimerLoad {
 }
 
 /** Timers must be set at this rate or faster, or the first is due before the last is set. */
-const SET_PER_MS = 12;
+const SET_PER_MS = 8;
 
 /** Sets timers on `size` objects in turn, and waits for them. @returns their lateness in milliseconds, ascending. */
 export async function runTimers(client: Client, size: number, { count, seconds }: TimerLoad): Promise<number[]> {
