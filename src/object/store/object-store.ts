@@ -6,6 +6,7 @@ import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from
 import { ObjectImport } from "../legacy/import-snapshot.ts";
 import { NEEDS_REPLAY, SEE_MANUAL } from "../legacy/refusals.ts";
 import { changeConsumer, consumersIn } from "./consumers.ts";
+import { DueFloors } from "./due-floors.ts";
 import { applyEffects } from "./effects.ts";
 import { keptIn, readEventPage } from "./event-log.ts";
 import { FORMAT, VERSION } from "./keys.ts";
@@ -56,6 +57,7 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
   readonly version = OBJECT_VERSIONS + 2;
   readonly #isShared: boolean;
   #recent = new RecentChanges();
+  #floors = new DueFloors();
 
   constructor({ isShared }: ObjectStoreOptions = { isShared: false }) {
     this.#isShared = isShared;
@@ -63,6 +65,7 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
 
   opened(): void {
     this.#recent = new RecentChanges();
+    this.#floors = new DueFloors();
   }
 
   [IMPORT_SNAPSHOT](): SnapshotImport {
@@ -110,7 +113,7 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
       case "view":
         return this.#view(query.since, query, state);
       case "head":
-        return headOf(state, query.classes);
+        return this.#head(state, query.classes);
       case "objects":
         return listObjects(state, query.prefix, query.after, query.limit);
       case "timers":
@@ -126,15 +129,20 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
     }
   }
 
+  #head(state: StateReader, classes: readonly string[]): Head {
+    const version = versionOf(state);
+    return { version, nextDue: nextDue(state, classes, this.#floors.of(version)), lastEvent: keptIn(state)[1] };
+  }
+
   #view(since: Version, { objects, receipts, classes, dueBy }: Needs, state: StateReader): View {
-    const head = headOf(state, classes);
+    const head = this.#head(state, classes);
     return {
       ...head,
       changes: this.#recent.between(since, head.version),
       turn: currentTurn(state),
       pages: readPages(state, objects),
       receipts: readReceipts(state, receipts),
-      timers: dueBy === undefined ? [] : dueTimers(state, classes, dueBy),
+      timers: dueBy === undefined ? [] : dueTimers(state, classes, this.#floors.of(head.version), dueBy),
     };
   }
 
@@ -143,6 +151,7 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
     if (!takeTurn(state, [executor, turnMs], versionOf(state) === expected, time)) return false;
     applyEffects(state, effects, now);
     state.put(VERSION, id);
+    this.#floors.follow(expected, id, effects, now);
     if (this.#isShared) this.#recent.add(expected, id, effects.filter(isChange));
     return true;
   }
@@ -150,10 +159,6 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
 
 function versionOf(state: StateReader): Version {
   return (state.get(VERSION) as Version | undefined) ?? ABSENT;
-}
-
-function headOf(state: StateReader, classes: readonly string[]): Head {
-  return { version: versionOf(state), nextDue: nextDue(state, classes), lastEvent: keptIn(state)[1] };
 }
 
 function isChange(effect: Effect): effect is Change {

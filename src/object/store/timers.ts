@@ -1,5 +1,6 @@
 import { beginStep } from "../../machine/command-clock.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
+import type { Floors } from "./due-floors.ts";
 import { duePrefix, FAILED_PREFIX, sortable, TIMER_PREFIX, TIMERS } from "./keys.ts";
 import { classIn, type KeyedTimer, type Timer, type TimerPage } from "./protocol.ts";
 
@@ -9,6 +10,8 @@ import { classIn, type KeyedTimer, type Timer, type TimerPage } from "./protocol
 /** The limits of one answer: timers, and characters of their arguments. It has at least one timer. */
 const PAGE_TIMERS = 256;
 const PAGE_LENGTH = 256 << 10;
+/** A position after every entry of an index. */
+const AFTER_ALL = "~";
 
 /** What is stored for a timer. */
 export type StoredTimer = readonly [number: number, timer: Timer];
@@ -43,16 +46,16 @@ export function cancelTimers(state: StateWriter, object: string): void {
 }
 
 /** When the first timer of these classes is due; null if they have none. */
-export function nextDue(state: StateReader, classes: readonly string[]): number | null {
+export function nextDue(state: StateReader, classes: readonly string[], floors: Floors = new Map()): number | null {
   // A range costs more than a key, and many apps have no timers.
   if (state.get(TIMERS) === undefined) return null;
-  const [first] = dueNames(state, classes, undefined, 1);
+  const [first] = dueNames(state, classes, floors, undefined, 1);
   return first === undefined ? null : timerNamed(state, first)[2].due;
 }
 
 /** The first timers of these classes that are due by `time`, earliest first. */
-export function dueTimers(state: StateReader, classes: readonly string[], time: number): KeyedTimer[] {
-  return readTimers(state, dueNames(state, classes, time, PAGE_TIMERS)).timers;
+export function dueTimers(state: StateReader, classes: readonly string[], floors: Floors, time: number): KeyedTimer[] {
+  return readTimers(state, dueNames(state, classes, floors, time, PAGE_TIMERS)).timers;
 }
 
 /** The timers of an object in the order of their keys or, without an object, those that have failed for good. */
@@ -77,16 +80,28 @@ function readTimers(state: StateReader, names: Iterable<string>): { timers: Keye
   return { timers, next: undefined };
 }
 
-/** Merges the first `limit` entries of each class's index. */
-function dueNames(state: StateReader, classes: readonly string[], time: number | undefined, limit: number): string[] {
+/** Merges the first `limit` entries of each class's index, and raises its floor to the first. */
+function dueNames(
+  state: StateReader,
+  classes: readonly string[],
+  floors: Floors,
+  time: number | undefined,
+  limit: number,
+): string[] {
   const found: (readonly [order: string, name: string])[] = [];
   for (const className of classes) {
     const prefix = duePrefix(className);
+    const floor = floors.get(className) ?? "";
+    const end = time === undefined ? AFTER_ALL : sortable(time + 1);
+    if (floor >= end) continue;
     let count = 0;
-    for (const [key, name] of state.entries({ prefix, to: time === undefined ? time : prefix + sortable(time + 1) })) {
-      found.push([key.slice(prefix.length), name as string]);
+    for (const [key, name] of state.entries({ from: prefix + floor, to: prefix + end })) {
+      const order = key.slice(prefix.length);
+      if (count === 0) floors.set(className, order);
+      found.push([order, name as string]);
       if (++count === limit) break;
     }
+    if (count === 0) floors.set(className, end);
   }
   return found.sort(([one], [other]) => (one < other ? -1 : 1)).map(([, name]) => name);
 }

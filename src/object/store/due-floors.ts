@@ -1,0 +1,37 @@
+import { sortable } from "./keys.ts";
+import { classIn, type Effect, RETRY, TIMER, type Version } from "./protocol.ts";
+
+/** For each class, a position in its index of timers before which there is no entry. */
+export type Floors = Map<string, string>;
+
+/**
+ * Where a replica starts to read the indexes of due timers. An index is a queue, and a range read steps over every
+ * removed key that is not yet saved, so reading from the start takes longer with each timer that has run.
+ *
+ * It is a cache in memory for one version of the state, and starts empty for any other.
+ */
+export class DueFloors {
+  #version: Version | undefined;
+  readonly #floors: Floors = new Map();
+
+  /** The floors of this version. Its readers raise them. */
+  of(version: Version): Floors {
+    if (version !== this.#version) this.#floors.clear();
+    this.#version = version;
+    return this.#floors;
+  }
+
+  /** Follows a commit: lowers the floors to the timers that it sets. */
+  follow(replaced: Version, version: Version, effects: readonly Effect[], now: number): void {
+    const floors = this.of(replaced);
+    this.#version = version;
+    if (floors.size === 0) return;
+    for (const effect of effects) {
+      const due = effect[0] === TIMER ? effect[3]?.due : effect[0] === RETRY ? now : undefined;
+      if (due == null) continue;
+      const className = classIn(effect[1]);
+      const position = sortable(due);
+      if (position < (floors.get(className) ?? "")) floors.set(className, position);
+    }
+  }
+}
