@@ -12,7 +12,7 @@ export interface CommonObjectOptions {
 /** The options that `open` adds to those of its cluster. */
 export interface ManyObjectOptions extends CommonObjectOptions {
   /**
-   * About how many bytes the loaded objects may take. Beyond it, the least recently used ones are evicted, except
+   * About how many bytes the loaded objects may take. Beyond it, those that were not used recently are evicted, except
    * those of the latest batch of calls. Default 64 MiB.
    */
   readonly cacheBytes?: number | undefined;

@@ -6,10 +6,14 @@ import type { RowSource } from "../state/rows.ts";
 import { classIn, forEachLine, idIn, type Lines, type RowPage, SINGLETON } from "../store/protocol.ts";
 import { adopt, type Migrate } from "./adoption.ts";
 
-/** Estimates of memory in bytes: for an entry of the cache, for an instance, and for each character of its rows. */
+/**
+ * Estimates of memory in bytes: for an entry of the cache, for an instance, for each of its fields, and for each
+ * character of its rows. The heap of common shapes measures 0.4 to 2 times the estimate.
+ */
 const ENTRY_BYTES = 400;
-const INSTANCE_BYTES = 4_000;
-const BYTES_PER_CHARACTER = 6;
+const INSTANCE_BYTES = 2_500;
+const FIELD_BYTES = 350;
+const BYTES_PER_CHARACTER = 4;
 
 /** Runs the user's code that makes an instance ready. */
 export interface Loader {
@@ -49,8 +53,9 @@ export class CachedObject {
   inBatch: "no" | "changed" | "adopted" | "replaced" = "no";
   /** Why it cannot be instantiated. All calls of the batch fail with this error. */
   failure: RaftError | undefined;
-  /** The cache's notes: the batch that last used it, and the bytes that it was last charged. */
+  /** The cache's notes: the batches that last used and queued it, and the bytes that it was last charged. */
   usedIn = 0;
+  queuedIn = 0;
   charged = 0;
 
   constructor(name: string, loaded: ObjectClass) {
@@ -74,7 +79,8 @@ export class CachedObject {
   /** An estimate of its memory, in bytes. */
   get bytes(): number {
     const { state, rowLength } = this.#content;
-    const instance = state === undefined ? 0 : INSTANCE_BYTES + state.length * BYTES_PER_CHARACTER;
+    const fields = (state?.root.declared.length ?? 0) * FIELD_BYTES;
+    const instance = state === undefined ? 0 : INSTANCE_BYTES + fields + state.length * BYTES_PER_CHARACTER;
     return ENTRY_BYTES + this.name.length + 2 * rowLength + instance;
   }
 

@@ -7,13 +7,13 @@ import type { Update } from "./runner.ts";
 /**
  * The objects that a runner holds, and which of them the current batch has touched.
  *
- * When a batch ends, the least recently used objects beyond the budget are evicted. Those that the batch has used or
+ * When a batch ends, the objects beyond the budget are evicted, about the least recently used first. Those that the batch has used or
  * asked for are spared, so a call that needs more than the budget still gets all its objects.
  */
 export class ObjectCache {
   readonly #catalog: Catalog;
   readonly #maxBytes: number;
-  /** By name, the least recently used first. */
+  /** By name, in the order of `queuedIn`. Moving an entry on each use would take a tenth of the time of a call. */
   readonly #objects = new Map<string, CachedObject>();
   /** The objects that were used since the last batch ended. */
   #used: CachedObject[] = [];
@@ -29,9 +29,10 @@ export class ObjectCache {
   use(name: string): CachedObject {
     let object = this.#objects.get(name);
     if (object?.usedIn === this.#batch) return object;
-    if (object === undefined) object = new CachedObject(name, this.#catalog.get(classIn(name)) as ObjectClass);
-    else this.#objects.delete(name);
-    this.#objects.set(name, object);
+    if (object === undefined) {
+      object = new CachedObject(name, this.#catalog.get(classIn(name)) as ObjectClass);
+      this.#enqueue(object);
+    }
     object.usedIn = this.#batch;
     this.#used.push(object);
     return object;
@@ -81,11 +82,22 @@ export class ObjectCache {
     this.#used = [];
   }
 
-  /** Evicts a tenth more than necessary: finding the first entry of a Map gets slower with each one deleted before it. */
+  #enqueue(object: CachedObject): void {
+    object.queuedIn = this.#batch;
+    this.#objects.set(object.name, object);
+  }
+
+  /**
+   * Evicts the first objects, but moves those that were used since they were queued to the end. It evicts a tenth more
+   * than necessary: finding the first entry of a Map gets slower with each one deleted before it.
+   */
   #evict(): void {
     for (const object of this.#objects.values()) {
-      if (object.usedIn === this.#batch || this.#bytes <= 0.9 * this.#maxBytes) return;
-      this.#drop(object);
+      if (this.#bytes <= 0.9 * this.#maxBytes) return;
+      if (object.usedIn > object.queuedIn) {
+        this.#objects.delete(object.name);
+        this.#enqueue(object);
+      } else if (object.usedIn !== this.#batch) this.#drop(object);
     }
   }
 
