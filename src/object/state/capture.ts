@@ -28,7 +28,7 @@ export class Capture extends Encoder {
   readonly #graph: Graph;
   #pass = 0;
   /** The rows that this pass has reached, in order. */
-  #drafts: Draft[] = [];
+  readonly #drafts: Draft[] = [];
   #draft: Draft | undefined;
   /** For each touched node, the number of references from touched rows before the call. Reached nodes are removed. */
   readonly #unreached = new Map<Node, number>();
@@ -56,12 +56,12 @@ export class Capture extends Encoder {
       if (this.#unreached.size > 0 && !this.#mustRepeat) this.#dropTables();
     } while (this.#mustRepeat);
     if (this.#views.length > 1) refuseOverlaps(this.#views);
-    return this.#drafts;
+    return this.#drafts.splice(0);
   }
 
   #begin(): void {
     this.#pass++;
-    this.#drafts = [];
+    if (this.#drafts.length > 0) this.#drafts.length = 0;
     this.#mustRepeat = false;
     const unreached = this.#unreached;
     if (unreached.size > 0) unreached.clear();

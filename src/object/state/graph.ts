@@ -24,7 +24,7 @@ export class Graph implements Tracker {
   /**
    * Invariant: if it contains a row, it contains all nodes that the row refers to, since the call can reach those too.
    */
-  touched: Row[] = [];
+  readonly touched: Row[] = [];
   /** The tables that the running call has read from fields. */
   accessed: Table[] = [];
   isOpen = false;

@@ -19,11 +19,16 @@ interface Change {
   readonly after: string;
 }
 
+const NO_CHANGES: readonly Change[] = [];
+
 /**
  * An instance of the user's class, and the rows that it is stored as.
  *
  * Calls run in transactions, and the transactions since the last `seal` form a batch. A sealed batch is then either kept
  * or rolled back, before the next transaction begins. Within the open batch, `rewind` undoes the latest transactions.
+ *
+ * Lists are emptied, not replaced. A new list would live until the next call to this object, which among many objects
+ * is long enough for the garbage collector to copy it twice.
  */
 export class ObjectState {
   readonly #graph: Graph;
@@ -32,10 +37,10 @@ export class ObjectState {
   readonly #pages = new Pages();
   readonly #maxLength: number;
   /** The changes of the open batch up to the last `mark`, in order. A row may occur several times. */
-  #marked: Change[] = [];
+  readonly #marked: Change[] = [];
   /** The rows that have changed since then, with their previous encodings. */
-  #dirty: { readonly row: Row; readonly before: Encoding | undefined }[] = [];
-  #sealed: readonly Change[] = [];
+  readonly #dirty: { readonly row: Row; readonly before: Encoding | undefined }[] = [];
+  #sealed: readonly Change[] = NO_CHANGES;
   /** `Graph.nextId` as it is committed, and as the sealed batch has it. */
   #storedNextId = 0;
   #sealedNextId = 0;
@@ -134,7 +139,7 @@ export class ObjectState {
         after: after?.text ?? removalOf(either),
       });
     }
-    this.#dirty = [];
+    this.#dirty.length = 0;
     return this.#marked.length;
   }
 
@@ -148,8 +153,8 @@ export class ObjectState {
   seal(): Lines {
     const mayRepeat = this.#marked.length > 0;
     if (this.mark() === 0) return "";
-    this.#sealed = mayRepeat ? netOf(this.#marked) : this.#marked;
-    this.#marked = [];
+    const changes = this.#marked.splice(0);
+    this.#sealed = mayRepeat ? netOf(changes) : changes;
     let lines = "";
     for (const { key, after } of this.#sealed) lines += this.#pages.write(key, after);
     this.changedLength = 0;
@@ -162,7 +167,7 @@ export class ObjectState {
   keep(): void {
     this.#pages.keep();
     this.#storedNextId = this.#sealedNextId;
-    this.#sealed = [];
+    this.#sealed = NO_CHANGES;
   }
 
   /** Undoes the sealed batch, which was not committed. */
@@ -170,7 +175,7 @@ export class ObjectState {
     this.#move(this.#sealed, "before");
     this.#pages.discard();
     this.#sealedNextId = this.#storedNextId;
-    this.#sealed = [];
+    this.#sealed = NO_CHANGES;
   }
 
   /** Gives the instance the state from before the sealed batch, for read-only transactions, or from after it again. */
@@ -280,7 +285,7 @@ export class ObjectState {
       row.isDeleted = false;
       if (row instanceof Entry && !row.isDirty) row.table.compact(row);
     }
-    graph.touched = [];
+    graph.touched.length = 0;
   }
 }
 

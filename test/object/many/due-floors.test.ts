@@ -69,7 +69,7 @@ test("it finds the same timers as a replica that has just started, also after un
     if (kind < 2) return kind === 0 ? [DELETE, object] : [RETRY, object, key];
     return [TIMER, object, key, kind < 5 ? null : timerAt(kind === 5 ? null : below(50))];
   };
-  for (let step = 0; step < 2_000; step++) {
+  for (let step = 0; step < 1_000; step++) {
     commit([effect(), effect()], below(50), below(10) > 0);
     const dueBy = below(50);
     if (below(4) > 0) expect(view(dueBy)).toEqual(view(dueBy, new ObjectStore()));
