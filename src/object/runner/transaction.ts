@@ -10,7 +10,7 @@ import type { ObjectCache } from "./object-cache.ts";
 import type { Invocation, Outcome } from "./runner.ts";
 
 /** Ends a call that needs an object which is not loaded. Such a call has no effect, even if it catches this. */
-export const INTERRUPTED = new Error("an object must be loaded first; this call is undone, and will run again");
+const INTERRUPTED = new Error("an object must be loaded first; this call is undone, and will run again");
 
 /** What a transaction needs of its runner. */
 export interface TransactionHost {
