@@ -3,7 +3,7 @@ import type { ObjectEvent, ObjectEventsOptions } from "./events/read-events.ts";
 import type { Subscriptions } from "./events/subscriptions.ts";
 import type { ObjectCallOptions, ObjectReadOptions } from "./executor/call-queue.ts";
 import { checkName, MAX_ID_BYTES, quote } from "./limits.ts";
-import { callBuiltin, stubMaker } from "./remote.ts";
+import { callBuiltin, checkOptionNames, stubMaker } from "./remote.ts";
 import type { Description } from "./runner/runner.ts";
 import type { Served } from "./serve.ts";
 import { idIn, nameOf, type Query } from "./store/protocol.ts";
@@ -11,6 +11,7 @@ import { readTimers, type TimerInfo } from "./timer-info.ts";
 import type { EventOf, Methods, ReadName, Replicable } from "./types.ts";
 
 const MAX_PAGE = 1_000;
+const LIST_OPTIONS = ["prefix", "after", "limit", "timeoutMs", "signal", "consistency"];
 
 /** The options of {@link ClassObjects.list}. */
 export interface ListOptions extends Omit<ObjectReadOptions, "idempotencyKey"> {
@@ -81,7 +82,9 @@ export class ClassObjects<Class extends Replicable> {
    * calls that have resolved before.
    * @throws RaftError `ERR_INVALID_OPTION`, and as `Session.query` does.
    */
-  async list({ prefix = "", after, limit = MAX_PAGE, ...options }: ListOptions = {}): Promise<IdPage> {
+  async list(given: ListOptions = {}): Promise<IdPage> {
+    checkOptionNames(given, LIST_OPTIONS);
+    const { prefix = "", after, limit = MAX_PAGE, ...options } = given;
     if (!(Number.isInteger(limit) && limit >= 1 && limit <= MAX_PAGE)) {
       throw new RaftError(
         "ERR_INVALID_OPTION",

@@ -83,11 +83,11 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Cancels a timer, if it exists.
+   * Cancels a timer, if it exists. Given one of the {@link failedTimers}, it spares a timer that has since replaced it.
    * @throws RaftError as a call does.
    */
-  async cancelTimer(timer: TimerAddress): Promise<void> {
-    await this.#changeTimer("cancel", timer);
+  async cancelTimer(timer: TimerAddress | TimerInfo): Promise<void> {
+    await this.#changeTimer("due" in timer && timer.due === undefined ? "discard" : "cancel", timer);
   }
 
   /**
@@ -104,7 +104,7 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
     return this.stop();
   }
 
-  #changeTimer(action: "retry" | "cancel", { class: name, id, key }: TimerAddress): Promise<void> {
+  #changeTimer(action: "retry" | "cancel" | "discard", { class: name, id, key }: TimerAddress): Promise<void> {
     const object =
       name === SINGLETON ? name : nameOf(checkName("class", name, MAX_NAME_BYTES), checkName("id", id, MAX_ID_BYTES));
     return callBuiltin(this.#served, action, object, {}, [checkName("key", key, MAX_KEY_BYTES)]);

@@ -36,8 +36,8 @@ export function emit(event: unknown): void {
  * Within a method: another object, whose methods run synchronously as a part of the same transaction. Arguments and
  * results are copied. A method that throws is undone, even if you catch the error.
  * @param Class one of the classes that were passed to `open`.
- * @throws TypeError outside a method, or for another class; RaftError `ERR_INVALID_OPTION` or `ERR_LIMIT_EXCEEDED` for
- * an invalid id.
+ * @throws TypeError outside a method; RaftError `ERR_MACHINE_MODULE` for another class, which fails the whole call;
+ * `ERR_INVALID_OPTION` or `ERR_LIMIT_EXCEEDED` for an invalid id.
  */
 export function objectOf<Class extends Replicable>(Class: Class, id: string): InnerMethods<InstanceType<Class>> {
   return scopeOf("objectOf").objectOf(Class, id) as InnerMethods<InstanceType<Class>>;

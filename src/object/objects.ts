@@ -1,7 +1,7 @@
 import { RaftError } from "../base/errors.ts";
 import { ClassObjects } from "./class-objects.ts";
 import { type AddressedEvent, type ObjectEventsOptions, readEvents } from "./events/read-events.ts";
-import { Subscriptions } from "./events/subscriptions.ts";
+import { latestPosition, Subscriptions } from "./events/subscriptions.ts";
 import { ObjectHandle } from "./handle.ts";
 import { type Served, stopServing } from "./serve.ts";
 import type { ClassesByName, EventOf } from "./types.ts";
@@ -22,13 +22,18 @@ export class AllObjects<Event = unknown> extends ObjectHandle<Event> {
   }
 
   /**
-   * The events of all objects as they are committed, exactly once and in order. The iteration ends when the signal is
-   * aborted.
+   * The events of all objects as they are committed, exactly once and in order. Without `after` it begins with those of
+   * the calls that are made after this one. The iteration ends when the signal is aborted.
    * @throws RaftError `ERR_INVALID_OPTION`; `ERR_UNKNOWN_POSITION` if the position belongs to another cluster;
-   * `ERR_COMPACTED` if more than 10,000 events, or about 32 MiB of them, came after the position; `ERR_STOPPED`.
+   * `ERR_COMPACTED` if more than 10,000 events, or about 32 MiB of them, came after the position; the errors of a call.
    */
   events<Read = Event>(options: ObjectEventsOptions = {}): AsyncGenerator<AddressedEvent<Read>, void, undefined> {
-    return readEvents(this.#served.session, this.#served.descriptions, options);
+    const { session, descriptions } = this.#served;
+    const { after, signal } = options;
+    const start = after ?? latestPosition(this.#served, signal);
+    return (async function* () {
+      yield* readEvents<Read>(session, descriptions, { after: await start, signal });
+    })();
   }
 }
 

@@ -61,7 +61,7 @@ export function stubMaker(
     });
   }
   return (object, options = NO_OPTIONS) => {
-    if (options !== NO_OPTIONS) checkOptionNames(options);
+    if (options !== NO_OPTIONS) checkOptionNames(options, OPTIONS);
     const stubs: Stubs & Addressed = Object.create(prototype);
     stubs[ADDRESS] = [object, options];
     return stubs;
@@ -98,7 +98,7 @@ function callerOf(target: Target, { reads, classes }: Description, method: strin
           ? undefined
           : [
               hashOf(JSON.stringify([object, method, checkName("idempotencyKey", key, MAX_KEY_BYTES)])),
-              hashOf(typeof given === "string" ? given : serialize(given, "", classes)),
+              fingerprintOf(values, classes),
               target.idempotencyMs,
             ];
       const invocation = { object, method, isBuiltin: false, given, isRead, idempotency };
@@ -139,10 +139,20 @@ function checkOptions(options: ObjectReadOptions): void {
   if (invalid !== undefined) throw invalid;
 }
 
-/** A misspelt `idempotencyKey` would otherwise go unnoticed until a request is repeated. */
-function checkOptionNames(options: unknown): void {
-  if (isObject(options) && Object.keys(options).every((name) => OPTIONS.includes(name))) return;
-  throw new RaftError("ERR_INVALID_OPTION", `options: expected only ${OPTIONS.join(", ")}, got ${quote(options)}`);
+/** A misspelt option, such as `idempotencyKey`, would otherwise go unnoticed. @throws RaftError `ERR_INVALID_OPTION` */
+export function checkOptionNames(options: unknown, known: readonly string[]): void {
+  if (isObject(options) && Object.keys(options).every((name) => known.includes(name))) return;
+  throw new RaftError("ERR_INVALID_OPTION", `options: expected only ${known.join(", ")}, got ${quote(options)}`);
+}
+
+/** A hash of arguments that ignores the order of properties, and omitted arguments. */
+function fingerprintOf(values: readonly unknown[], classes: Classes): string {
+  const text = serialize(values.slice(0, values.findLastIndex((value) => value !== undefined) + 1), "", classes);
+  const sorted = (_: string, json: unknown) =>
+    isObject(json) && !Array.isArray(json)
+      ? Object.fromEntries(Object.entries(json).sort(([one], [other]) => (one < other ? -1 : 1)))
+      : json;
+  return hashOf(text.includes("{") ? JSON.stringify(JSON.parse(text), sorted) : text);
 }
 
 /** 132 bits of SHA-256. */

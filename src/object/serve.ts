@@ -109,10 +109,10 @@ async function checkKind({ session, descriptions }: Served): Promise<void> {
   throw new RaftError("ERR_INVALID_OPTION", message);
 }
 
-function failureOf([object, key, { method, failures, due, error }]: KeyedTimer): RaftError {
+function failureOf([object, key, { method, due, error }]: KeyedTimer): RaftError {
   const timer = `the timer ${quote(key)} for ${method}()${object === SINGLETON ? "" : ` of ${quote(object)}`}`;
   const next = due === null ? "is kept among the failedTimers()" : "is retried";
-  return new RaftError("ERR_MACHINE_THREW", `${timer} has failed in attempt ${failures}, and ${next}: ${error}`);
+  return new RaftError("ERR_MACHINE_THREW", `${timer} has failed, and ${next}: ${error}`);
 }
 
 /** Nobody awaits a timer or a consumer, so without a logger their errors become warnings of the process. */

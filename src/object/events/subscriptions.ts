@@ -15,23 +15,19 @@ export class Subscriptions {
     this.#served = served;
   }
 
-  /** The starting position is taken now, in order with the calls, and not when the iteration begins. */
   subscribe<Event>(object: string, options: ObjectEventsOptions): AsyncGenerator<ObjectEvent<Event>, void, undefined> {
     checkPosition(options.after);
-    const last = callBuiltin<number>(this.#served, "position", SINGLETON, options.signal && { signal: options.signal });
-    // The iteration reports the error, if it ever begins.
-    last.catch(() => {});
-    return this.#read(object, last, options);
+    return this.#read(object, latestPosition(this.#served, options.signal), options);
   }
 
   async *#read<Event>(
     object: string,
-    latest: Promise<number>,
+    latest: Promise<number | undefined>,
     { after, signal }: ObjectEventsOptions,
   ): AsyncGenerator<ObjectEvent<Event>, void, undefined> {
     const { session, descriptions } = this.#served;
     const { classes } = descriptions.get(classIn(object)) as Description;
-    const last = await latest.catch((error: unknown) => (signal?.aborted ? undefined : Promise.reject(error)));
+    const last = await latest;
     if (last === undefined) return;
     let position = after ?? last;
     if (position > last) throw beyondLast(position, last);
@@ -43,4 +39,17 @@ export class Subscriptions {
       yield { event: deserialize(found.text, classes) as Event, position };
     }
   }
+}
+
+/**
+ * The position of the latest event. It is taken now, in order with the calls, and not when an iteration begins.
+ * @returns undefined if the signal is aborted.
+ */
+export function latestPosition(served: Served, signal: AbortSignal | undefined): Promise<number | undefined> {
+  const latest = callBuiltin<number>(served, "position", SINGLETON, signal && { signal }).catch((error: unknown) =>
+    signal?.aborted ? undefined : Promise.reject(error),
+  );
+  // The iteration reports the error, if it ever begins.
+  latest.catch(() => {});
+  return latest;
 }

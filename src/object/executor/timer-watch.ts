@@ -54,7 +54,7 @@ export class TimerWatch {
       const [, object, key, timer] = effect;
       if (this.crashed.size > 0) this.crashed.delete(timerName(object, key));
       if (timer?.due != null) this.#expect(object, timer.due);
-      if (timer?.failures) this.#onFailure([object, key, timer]);
+      if (timer?.error !== undefined) this.#onFailure([object, key, timer]);
     }
   }
 

@@ -5,18 +5,30 @@ import type { ObjectClass } from "../object-class.ts";
 import { perThread, type Scope } from "../per-thread.ts";
 import { classIn, idIn, nameOf, SINGLETON, TIMER } from "../store/protocol.ts";
 import type { Replicable } from "../types.ts";
+import { PROBED } from "../values/classes.ts";
 import { serialize, serializeSized } from "../values/copy.ts";
 import { isObject } from "../values/format.ts";
-import { Misuse } from "../values/refusal.ts";
+import { Misuse, STUB_NAME } from "../values/refusal.ts";
 import { isCopied, resultOf } from "./invoke.ts";
 import { planTimer } from "./timer-rules.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** The property in which a result of `objectOf` holds its object's name. */
-const NAME = Symbol("the result of objectOf(); store the id instead");
-
 interface Stub {
-  [NAME]: string;
+  [STUB_NAME]: string;
+}
+
+/** Ends the prototype chain of a stub. Otherwise a field would read as undefined, and a write to it would be lost. */
+const NO_FIELDS = new Proxy(
+  {},
+  {
+    get: (target, key) =>
+      typeof key === "symbol" || key in target || PROBED.has(key) ? Reflect.get(target, key) : refuseField(key),
+    set: (_, key) => refuseField(key),
+  },
+);
+
+function refuseField(key: string | symbol): never {
+  throw new Misuse(`${String(key)}: a result of objectOf() has only the object's methods, and there is no such method`);
 }
 
 /** What a scope needs of its runner. */
@@ -50,10 +62,11 @@ export class MethodScope implements Scope {
   objectOf(Class: Replicable, id: string): object {
     const [name, prototype] = this.#stubs.get(Class) ?? [];
     if (name === undefined || prototype === undefined) {
-      throw new Misuse(`objectOf: ${quote(Class)} is not among the classes that were passed to open()`);
+      const message = `objectOf: ${quote(Class)} is not among the classes that were passed to open()`;
+      throw this.#host.transaction.abort(new RaftError("ERR_MACHINE_MODULE", message));
     }
     const stub: Stub = Object.create(prototype);
-    stub[NAME] = nameOf(name, checkName("objectOf: id", id, MAX_ID_BYTES));
+    stub[STUB_NAME] = nameOf(name, checkName("objectOf: id", id, MAX_ID_BYTES));
     return stub;
   }
 
@@ -96,7 +109,7 @@ export class MethodScope implements Scope {
   #nameOf(target: unknown, caller: string): string {
     const { transaction } = this.#host;
     if (isObject(target)) {
-      if (NAME in target) return (target as Stub)[NAME];
+      if (STUB_NAME in target) return (target as Stub)[STUB_NAME];
       // While a constructor runs, its instance is not known yet.
       const { object, method } = transaction.frame;
       if (method === undefined && target instanceof object.class.Class) return object.name;
@@ -119,11 +132,11 @@ export class MethodScope implements Scope {
       const given = values.some(isCopied) ? serialize(values, `${method}: arguments`, classes) : values;
       return resultOf(this.#inMethod("call another object").call(object, method, given), classes);
     };
-    const prototype = {};
+    const prototype = Object.create(NO_FIELDS, { [STUB_NAME]: { value: "", writable: true } });
     for (const method of methods.keys()) {
       Object.defineProperty(prototype, method, {
         get(this: Stub) {
-          return (...values: unknown[]) => call(this[NAME], method, values);
+          return (...values: unknown[]) => call(this[STUB_NAME], method, values);
         },
       });
     }

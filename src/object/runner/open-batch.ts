@@ -3,6 +3,7 @@ import { perThread, type Scope } from "../per-thread.ts";
 import {
   type Cursor,
   DELETE,
+  DISCARD,
   type Effect,
   EVENT,
   type KeyedTimer,
@@ -163,7 +164,7 @@ export class OpenBatch implements TransactionHost {
     const now = this.#surroundings.wallNow();
     if (receipt !== null && receipt[0] >= now) {
       if (receipt[1] === fingerprint) return { serialized: receipt[2] };
-      const message = `${call.method}(): this idempotencyKey was used with other arguments; give each request its own key`;
+      const message = `${call.method}(): this idempotencyKey was used by a call with other arguments, which took effect; a retry must repeat those, and another request needs its own key`;
       return { thrown: new RaftError("ERR_IDEMPOTENCY_CONFLICT", message) };
     }
     const outcome = this.#run(call);
@@ -204,7 +205,8 @@ export class OpenBatch implements TransactionHost {
         transaction.effects.push([TIMER, object, key as string, null]);
         return undefined;
       case "retry":
-        transaction.effects.push([RETRY, object, key as string]);
+      case "discard":
+        transaction.effects.push([method === "retry" ? RETRY : DISCARD, object, key as string]);
         return undefined;
       case "position":
         return this.#work.lastEvent + this.#events;

@@ -6,10 +6,10 @@ import type { Classes } from "../values/classes.ts";
  * The operations that are ordered with calls, but run no method:
  * - `create` stores the object as its constructor makes it, unless it exists.
  * - `exists` and `delete` result in whether it exists, or existed.
- * - `cancel` and `retry` take the key of one of its timers.
+ * - `cancel` takes the key of one of its timers, and `retry` and `discard` that of one which has failed for good.
  * - `position` results in the position of the latest event.
  */
-export type Builtin = "create" | "exists" | "delete" | "cancel" | "retry" | "position";
+export type Builtin = "create" | "exists" | "delete" | "cancel" | "retry" | "discard" | "position";
 
 /** An idempotency key as it is stored, a hash of the call's arguments, and for how many milliseconds to keep the result. */
 export type Idempotency = readonly [key: string, fingerprint: string, retentionMs: number];

@@ -8,6 +8,8 @@ import { isObject } from "../values/format.ts";
 /** A timer that throws is attempted this many times. The delay doubles from a second, so they span 8.5 minutes. */
 const MAX_ATTEMPTS = 10;
 const FIRST_RETRY_MS = 1_000;
+/** The longest delay of a timer that waits for other code. */
+const MAX_WAIT_MS = 60_000;
 /** How many characters of an error are stored. */
 const ERROR_LENGTH = 2_000;
 /** The latest time that a `Date` can hold. */
@@ -54,12 +56,27 @@ export function successorOf({ method, given, at, everyMs, skipsMissed = false }:
   return { method, given, ...dueAt(at + intervals * everyMs), everyMs, skipsMissed };
 }
 
-/** What replaces a timer whose method has thrown. */
+/**
+ * What replaces a timer whose method has thrown. If this process's code cannot run it, as during a deployment or after
+ * a rollback, that is no attempt: it waits for other code, for a quarter of the time that it is overdue.
+ */
 export function afterFailure(timer: Timer, thrown: unknown, now: number): Timer {
-  const failures = (timer.failures ?? 0) + 1;
-  const due = failures < MAX_ATTEMPTS ? now + FIRST_RETRY_MS * 2 ** (failures - 1) : null;
   // The round trip through UTF-8 replaces lone surrogates, which cannot be stored.
-  return { ...timer, due, failures, error: Buffer.from(describe(thrown).slice(0, ERROR_LENGTH)).toString() };
+  const error = Buffer.from(describe(thrown).slice(0, ERROR_LENGTH)).toString();
+  if (thrown instanceof RaftError && thrown.code === "ERR_MACHINE_MODULE") {
+    return {
+      ...timer,
+      error,
+      due: now + Math.ceil(Math.min(MAX_WAIT_MS, Math.max(FIRST_RETRY_MS, (now - timer.at) / 4))),
+    };
+  }
+  const failures = (timer.failures ?? 0) + 1;
+  return {
+    ...timer,
+    error,
+    failures,
+    due: failures < MAX_ATTEMPTS ? now + FIRST_RETRY_MS * 2 ** (failures - 1) : null,
+  };
 }
 
 function describe(thrown: unknown): string {

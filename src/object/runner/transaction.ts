@@ -137,14 +137,20 @@ export class Transaction {
     if (isFirstUse) object.catchUp();
     const isSound = object.state?.isSound !== false;
     if (!isSound && !isFirstUse && !this.missing.includes(object)) {
-      throw this.#fail(
+      throw this.abort(
         new Misuse(`${object.title} has frozen its state and then thrown, so this call cannot use it again`),
       );
     }
     const isCommitted = object.inBatch === "no" ? object.isAdopted || !object.exists : object.inBatch === "changed";
     if (object.next === null && isSound && (isCommitted || !this.#host.isPeeking)) return object;
     this.missing.push(object);
-    throw this.#fail(INTERRUPTED);
+    throw this.abort(INTERRUPTED);
+  }
+
+  /** Makes the whole call fail, whatever its methods catch. @returns the error, to be thrown. */
+  abort(error: Error): Error {
+    this.#abort ??= error;
+    return error;
   }
 
   /** Adds an effect of the running method. @param verb what the method does, for the error in a read. */
@@ -221,7 +227,7 @@ export class Transaction {
 
   /** The instance of an existing object. A migration that this needs stands, even if the call fails. */
   #ready(object: CachedObject): ObjectState {
-    if (object.failure !== undefined) throw this.#fail(object.failure);
+    if (object.failure !== undefined) throw this.abort(object.failure);
     try {
       if (!object.isAdopted) this.#host.addEffects(this.#instantiate(object));
     } catch (error) {
@@ -254,7 +260,7 @@ export class Transaction {
       object.instantiate(loader);
       return this.effects;
     } catch (error) {
-      throw this.#fail(error as RaftError);
+      throw this.abort(error as RaftError);
     } finally {
       this.#frames.pop();
       this.effects = effects;
@@ -296,7 +302,9 @@ export class Transaction {
     const { methods, classes } = frame.object.class;
     const name = frame.method as string;
     const method = methods.get(name);
-    if (method === undefined) throw new Misuse(`there is no method ${name}`);
+    if (method === undefined) {
+      throw new RaftError("ERR_MACHINE_MODULE", `${frame.object.title} has no method ${name}`);
+    }
     const values = argumentsOf(given, classes);
     this.#frames.push(frame);
     let result: unknown;
@@ -319,11 +327,6 @@ export class Transaction {
   }
 
   #exceed(problem: string): Error {
-    return this.#fail(new RaftError("ERR_LIMIT_EXCEEDED", `${problem}: divide the work with schedule()`));
-  }
-
-  #fail(error: Error): Error {
-    this.#abort ??= error;
-    return error;
+    return this.abort(new RaftError("ERR_LIMIT_EXCEEDED", `${problem}: divide the work with schedule()`));
   }
 }

@@ -2,9 +2,9 @@ import { beginStep } from "../../machine/command-clock.ts";
 import type { StateWriter } from "../../machine/state-machine.ts";
 import { appendEvents, type StoredEvent } from "./event-log.ts";
 import { deleteRows, writeRows } from "./object-rows.ts";
-import { DELETE, type Effect, EVENT, RECEIPT, RETRY, ROWS, TIMER } from "./protocol.ts";
+import { DELETE, DISCARD, type Effect, EVENT, RECEIPT, RETRY, ROWS, TIMER } from "./protocol.ts";
 import { purgeReceipts, putReceipt } from "./receipts.ts";
-import { cancelTimers, retryTimer, setTimer } from "./timers.ts";
+import { cancelTimers, resolveFailed, setTimer } from "./timers.ts";
 
 /** The replica reports progress after this many effects, so that a large commit does not count as stuck. */
 const EFFECTS_PER_STEP = 1_024;
@@ -33,7 +33,8 @@ export function applyEffects(state: StateWriter, effects: readonly Effect[], now
         setTimer(state, effect[1], effect[2], effect[3]);
         break;
       case RETRY:
-        retryTimer(state, effect[1], effect[2], now);
+      case DISCARD:
+        resolveFailed(state, effect[1], effect[2], effect[0] === RETRY ? now : null);
         break;
       case RECEIPT:
         putReceipt(state, effect[1], effect[2]);

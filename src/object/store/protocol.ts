@@ -73,6 +73,7 @@ export const EVENT = 2;
 export const TIMER = 3;
 export const RETRY = 4;
 export const RECEIPT = 5;
+export const DISCARD = 6;
 
 /** A change to an object's rows, or the removal of all its rows and timers. */
 export type Change = readonly [op: 0, object: string, rows: Lines] | readonly [op: 1, object: string];
@@ -83,8 +84,8 @@ export type Effect =
   | readonly [op: 2, object: string, event: string]
   /** Sets, replaces or, with null, cancels a timer. */
   | readonly [op: 3, object: string, key: string, timer: Timer | null]
-  /** Makes a timer that has failed for good due again. */
-  | readonly [op: 4, object: string, key: string]
+  /** Makes a timer that has failed for good due again (4), or cancels it (6). Any other one stays as it is. */
+  | readonly [op: 4 | 6, object: string, key: string]
   | readonly [op: 5, key: string, receipt: Receipt];
 
 /**

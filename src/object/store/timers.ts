@@ -31,10 +31,10 @@ export function setTimer(state: StateWriter, object: string, key: string, timer:
   state.put(indexKey(object, name, stored), name);
 }
 
-/** Makes a timer due at `now`, if it has failed for good. */
-export function retryTimer(state: StateWriter, object: string, key: string, now: number): void {
+/** If a timer has failed for good: makes it due again or, with null, cancels it. */
+export function resolveFailed(state: StateWriter, object: string, key: string, due: number | null): void {
   const stored = state.get(`${TIMER_PREFIX}${object}\0${key}`) as StoredTimer | undefined;
-  if (stored?.[1].due === null) setTimer(state, object, key, { ...stored[1], due: now, failures: 0 });
+  if (stored?.[1].due === null) setTimer(state, object, key, due === null ? null : { ...stored[1], due, failures: 0 });
 }
 
 export function cancelTimers(state: StateWriter, object: string): void {

@@ -1,7 +1,7 @@
 import { Misuse } from "./refusal.ts";
 
 /** Properties that Node and libraries look for on any object. */
-const PROBED: ReadonlySet<string> = new Set(["then", "toJSON", "length", "href"]);
+export const PROBED: ReadonlySet<string> = new Set(["then", "toJSON", "length", "href"]);
 
 /** The user's classes whose instances may be stored and sent, by the names under which they are stored. */
 export class Classes {

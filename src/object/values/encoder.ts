@@ -1,7 +1,7 @@
 import { isDeepStrictEqual, types } from "node:util";
 import { type Classes, classNameOf } from "./classes.ts";
 import type { Json, Lock, Tagged } from "./format.ts";
-import { Refusal, stepOf } from "./refusal.ts";
+import { Refusal, STUB_NAME, stepOf } from "./refusal.ts";
 
 /** An object that is nested deeper is encoded by reference, so that no depth overflows the stack. */
 const MAX_DEPTH = 256;
@@ -210,6 +210,7 @@ function hasNamedProperties(items: readonly unknown[]): boolean {
 }
 
 function notListed(value: object): Refusal {
+  if (STUB_NAME in value) return new Refusal(value, "a result of objectOf()", "use the object's id");
   const name = classNameOf(Object.getPrototypeOf(value));
   const tag = Object.prototype.toString.call(value).slice("[object ".length, -1);
   if (Symbol.iterator in value && "next" in value) return new Refusal(value, "an iterator", "spread it into an array");

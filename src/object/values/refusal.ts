@@ -6,6 +6,9 @@ export class Misuse extends TypeError {
   override readonly name = "TypeError";
 }
 
+/** The property in which a result of `objectOf` holds its object's name. */
+export const STUB_NAME = Symbol("object");
+
 /** Thrown for a value that cannot be encoded. The encoder tracks no paths: `locate` finds the value afterwards. */
 export class Refusal {
   readonly #value: unknown;

@@ -112,3 +112,11 @@ test("a consumer continues after a renewal of unknown outcome", async () => {
   await until(() => expect([...seen]).toEqual([1, 2, 3, 4]));
   await app.stop();
 });
+
+test("the events of all objects begin at the subscription, not at the iteration", async () => {
+  await using app = await openInMemory({ Account });
+  await addMany(app, 1);
+  const events = app.events();
+  await addMany(app, 2);
+  expect((await events.next()).value).toMatchObject({ position: 2, id: "0" });
+});

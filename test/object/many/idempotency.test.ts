@@ -38,3 +38,18 @@ test("executors that race with one key have one effect, and expired receipts are
   expect([...cluster.store.state.entries({ prefix: RECEIPT_PREFIX })]).toHaveLength(1);
   await cluster.store.stop();
 });
+
+test("a retry may order its properties differently, and omit undefined arguments", async () => {
+  class Orders {
+    count = 0;
+    place(_order: object, _note?: string) {
+      return ++this.count;
+    }
+  }
+  await using app = await openInMemory({ Orders });
+  const { place } = app.Orders.get("a", KEY);
+  expect([await place({ a: 1, b: { c: 2, d: 3 } }), await place({ b: { d: 3, c: 2 }, a: 1 }, undefined)]).toEqual([
+    1, 1,
+  ]);
+  await expect(place({ a: 1, b: { c: 3, d: 2 } })).rejects.toMatchObject({ code: "ERR_IDEMPOTENCY_CONFLICT" });
+});

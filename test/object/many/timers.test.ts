@@ -112,3 +112,34 @@ test("after downtime, several executors run each missed call once, and calls are
   await vi.waitFor(async () => expect(await other.Account.get("late").total()).toBe(1), 60_000);
   await cluster.store.stop();
 });
+
+test("cancelling a failed timer spares one that has replaced it", async () => {
+  await using app = await start();
+  await Promise.all([
+    app.alarm.setBroken(true),
+    app.alarm.set({ in: 0, key: "a" }),
+    app.alarm.set({ in: 0, key: "b" }),
+  ]);
+  await app.clock.advance(3_600_000);
+  const failed = await all(app.failedTimers());
+  await app.alarm.set({ in: 10, key: "a" });
+  for (const timer of failed) await app.cancelTimer(timer);
+  expect(await all(app.Alarm.timers("a"))).toMatchObject([{ key: "a", failures: 0 }]);
+});
+
+test.each([
+  ["its method", { Alarm: class {}, Account }],
+  ["a class that it calls", { Alarm: classes.Alarm }],
+])("code that lacks %s uses up none of a timer's attempts", async (_, lacking) => {
+  const cluster = new MemoryCluster();
+  const script = await cluster.openMany(classes, { runTimers: false });
+  await script.Alarm.get("a").set({ in: 0 }, "pay x");
+  const old = await cluster.openMany(lacking);
+  for (let round = 0; round < 12; round++, cluster.time += 60_000) await old.Alarm.exists("a");
+  await old.stop();
+  expect(cluster.warnings.length).toBeGreaterThan(10);
+  cluster.time += 60_000;
+  const app = await cluster.openMany(classes);
+  await vi.waitFor(async () => expect(await app.Account.get("x").total()).toBe(1), 60_000);
+  await cluster.store.stop();
+});

@@ -236,8 +236,15 @@ test("what cannot work is refused with its cause", async () => {
   expect(() => app.Actor.get("")).toThrow("id: expected 1 character or more");
   expect(() => app.Actor.get("a", { idempotencykey: "k" } as never)).toThrow("expected only timeoutMs");
   expect(() => objectOf(Actor, "a")).toThrow("objectOf() works only while a method");
-  script = () => objectOf(Account, "a");
+  script = () => attempt(() => objectOf(Account, "a"));
   await expect(app.Actor.get("a").run()).rejects.toThrow("is not among the classes that were passed to open()");
+  script = () => Object.assign(objectOf(Actor, "b"), { notes: [] });
+  await expect(app.Actor.get("a").run()).rejects.toThrow("notes: a result of objectOf() has only the object's methods");
+  script = () => Reflect.get(objectOf(Actor, "b"), "notes");
+  await expect(app.Actor.get("a").run()).rejects.toThrow("notes: a result of objectOf() has only the object's methods");
+  script = (self) => self.notes.push(objectOf(Actor, "b"));
+  await expect(app.Actor.get("a").run()).rejects.toThrow(/notes\[0\]: a result of objectOf.*use the object's id/);
+  await expect(app.Actor.list({ prefx: "a" } as never)).rejects.toThrow("expected only prefix");
   await expect(openInMemory({ stop: Actor })).rejects.toThrow("needs the name stop for itself");
   await expect(openInMemory({ "a/b": Actor })).rejects.toThrow("expected an identifier");
   await expect(openInMemory(Actor as never)).rejects.toThrow("expected classes by name");
