@@ -17,6 +17,7 @@ const FLOWS: Readonly<Record<MessageType, Flow>> = {
   InstallSnapshotReply: "snapshots",
   ReadIndex: "reads",
   ReadIndexReply: "reads",
+  TimeoutNow: "votes",
 };
 
 /** The window over which latencies are aggregated, in milliseconds. A shorter one has too few samples for a p99. */

@@ -1,12 +1,11 @@
 import { invariant } from "../base/errors.ts";
 import { EntryKind, packEntries, stampBatch } from "./entry.ts";
 import type { PeerId, PreVote, PreVoteReply, RequestVote, RequestVoteReply } from "./message.ts";
-import { Progress } from "./progress.ts";
 import { isQuorum } from "./quorum.ts";
 import { refuseForwarded } from "./reads.ts";
-import { hasQuorumContact, heartbeat } from "./replication.ts";
+import { hasQuorumContact, heartbeat, trackMembers } from "./replication.ts";
 import { becomeFollower, setTerm, vote } from "./role.ts";
-import { currentTerm, others, resetElectionTimer, type State, sendAfterSave } from "./state.ts";
+import { currentTerm, isVoter, others, resetElectionTimer, type State, sendAfterSave, votersOf } from "./state.ts";
 
 /**
  * Leader stickiness: whether this peer believes that a leader is alive, and therefore grants no votes (dissertation
@@ -16,7 +15,8 @@ import { currentTerm, others, resetElectionTimer, type State, sendAfterSave } fr
  * - for the minimum election timeout after a restart, since it may have heard from a leader just before.
  *
  * Leases depend on this rule: a leader serves reads locally for as long as no other leader can have been elected. A
- * higher term therefore does not lift it early. Only a notification that the leader's thread has died does.
+ * higher term therefore does not lift it early. Only a notification that the leader's thread has died does, and
+ * a campaign that the leader has asked for.
  */
 function believesLeaderAlive(state: State, now: number): boolean {
   const [min, max] = state.options.electionMs;
@@ -26,8 +26,20 @@ function believesLeaderAlive(state: State, now: number): boolean {
 }
 
 /** Whether a majority of the voters has granted its vote, or its pre-vote, to this peer. */
-function hasQuorum({ configuration, granted }: State): boolean {
-  return isQuorum(configuration.voters, (voter) => granted.has(voter));
+function hasQuorum(state: State): boolean {
+  return isQuorum(votersOf(state), (voter) => state.granted.has(voter));
+}
+
+/**
+ * Only voters campaign. So does a peer whose removal may not be committed yet, without its own vote: it may be the only
+ * one that has that entry, and so the only one that can win (dissertation 4.2.2).
+ */
+function mayCampaign(state: State): boolean {
+  const { configurations, commitIndex, options } = state;
+  const { latestIndex } = configurations;
+  return (
+    isVoter(state) || (latestIndex > commitIndex && configurations.at(latestIndex - 1).voters.includes(options.id))
+  );
 }
 
 /** Starts a pre-vote when the election timer fires (§5.2). A candidate that was not elected in time starts over. */
@@ -35,6 +47,7 @@ export function campaign(state: State, now: number): void {
   resetElectionTimer(state, now);
   state.leader = undefined;
   refuseForwarded(state);
+  if (!mayCampaign(state)) return;
   state.role = "pre-candidate";
   // Pre-votes from an earlier attempt do not count: the peers that granted them may have heard from a leader since.
   state.granted = new Set([state.options.id]);
@@ -42,9 +55,18 @@ export function campaign(state: State, now: number): void {
   else requestVotes(state, now + state.options.heartbeatMs);
 }
 
+/** Handles a TimeoutNow of the current term: campaigns at once, without a pre-vote (dissertation 3.10). */
+export function onTimeoutNow(state: State, now: number): void {
+  if (!isVoter(state)) return;
+  state.leader = undefined;
+  refuseForwarded(state);
+  becomeCandidate(state, now, true);
+}
+
 /** Enters a new term, votes for this peer, and sends RequestVote to the others once both are on disk (§5.2). */
-function becomeCandidate(state: State, now: number): void {
+function becomeCandidate(state: State, now: number, isTransferee = false): void {
   state.role = "candidate";
+  state.isTransferee = isTransferee;
   setTerm(state, currentTerm(state) + 1, state.options.id);
   state.granted = new Set();
   revokePreVotes(state);
@@ -76,12 +98,13 @@ export function resendVoteRequests(state: State): void {
 function requestVotes(state: State, resendVotesAt: number): void {
   state.resendVotesAt = resendVotesAt;
   const { lastIndex: lastLogIndex, lastTerm: lastLogTerm } = state.log;
+  const mark = state.isTransferee && { isTransfer: true };
   for (const to of others(state)) {
     if (state.granted.has(to)) continue;
     const message: PreVote | RequestVote =
       state.role === "pre-candidate"
         ? { type: "PreVote", term: currentTerm(state) + 1, lastLogIndex, lastLogTerm }
-        : { type: "RequestVote", term: currentTerm(state), lastLogIndex, lastLogTerm };
+        : { type: "RequestVote", term: currentTerm(state), lastLogIndex, lastLogTerm, ...mark };
     sendAfterSave(state, to, message);
   }
 }
@@ -113,14 +136,18 @@ export function onPreVoteReply(state: State, from: PeerId, message: PreVoteReply
 
 /** Whether to ignore a RequestVote and its term, because a leader is alive (dissertation 4.2.3). */
 export function ignoresVoteRequest(state: State, message: RequestVote, now: number): boolean {
-  return message.term > currentTerm(state) && believesLeaderAlive(state, now);
+  return message.term > currentTerm(state) && standsByLeader(state, message, now);
+}
+
+function standsByLeader(state: State, { isTransfer }: RequestVote, now: number): boolean {
+  return isTransfer !== true && believesLeaderAlive(state, now);
 }
 
 /** Answers a RequestVote of the current term (§5.2, §5.4.1). `Raft.step` has dealt with those of other terms. */
 export function onRequestVote(state: State, from: PeerId, message: RequestVote, now: number): void {
   const { votedFor } = state.hardState;
   const voteGranted =
-    !believesLeaderAlive(state, now) &&
+    !standsByLeader(state, message, now) &&
     (votedFor === undefined || votedFor === from) &&
     state.log.isUpToDate(message.lastLogIndex, message.lastLogTerm);
   if (voteGranted) {
@@ -152,13 +179,7 @@ function becomeLeader(state: State, now: number): void {
   state.leader = state.options.id;
   state.round = 0;
   state.roundTimes = [];
-  state.progress = new Map(
-    others(state).map((id) => {
-      const progress = new Progress(id, state.log.lastIndex + 1, now);
-      progress.incarnation = state.incarnations.get(id) ?? 0;
-      return [id, progress];
-    }),
-  );
+  trackMembers(state, now);
   const at = { firstIndex: state.log.lastIndex + 1, term: currentTerm(state), time: state.log.lastTime };
   state.log.append(stampBatch(packEntries(EntryKind.noop, [new Uint8Array()]), at));
   heartbeat(state, now);
@@ -173,7 +194,7 @@ export function leaderDied(state: State, leader: PeerId, now: number): void {
   state.lastLeaderContact = Number.NEGATIVE_INFINITY;
   campaignSoon(
     state,
-    state.configuration.voters.filter((voter) => voter !== leader),
+    votersOf(state).filter((voter) => voter !== leader),
     now,
   );
 }

@@ -35,16 +35,27 @@ export const EntryKind = {
   noop: 0,
   /** A command for the state machine. It is opaque to the algorithm. */
   command: 1,
-  /** A {@link Configuration}: the first entry of every log. */
+  /** A {@link Configuration}: the first entry of every log, or a membership change. It is alone in its batch. */
   configuration: 2,
   /** A command in a client session. The data starts with the session id and the sequence number, both f64. */
   sessionCommand: 3,
 } as const;
 export type EntryKind = (typeof EntryKind)[keyof typeof EntryKind];
 
-/** The voters of a cluster. Every decision needs a majority of them. */
+/** The members of a cluster. */
 export interface Configuration {
+  /** Every decision needs a majority of these. */
   readonly voters: readonly string[];
+  /** Peers that receive the log, but count for no majority and never lead (dissertation 4.2.1). Default: none. */
+  readonly learners?: readonly string[];
+  /** Former members. Their ids are never used again, since a peer that had one may still be running. Default: none. */
+  readonly removed?: readonly string[];
+}
+
+/** A configuration, and the index of the log entry or snapshot that holds it. */
+export interface ConfigurationEntry {
+  readonly index: number;
+  readonly configuration: Configuration;
 }
 
 export const BATCH_HEADER_BYTES = 48;
@@ -280,8 +291,22 @@ export function sliceBatch(batch: Batch, from: number, to: number, maxBytes = Nu
  * bytes, so the entry is committed without being replicated.
  */
 export function bootstrapBatch(configuration: Configuration): Batch {
-  const data = new TextEncoder().encode(JSON.stringify({ voters: configuration.voters }));
-  return stampBatch(packEntries(EntryKind.configuration, [data]), { firstIndex: 1, term: 0, time: 0 });
+  return stampBatch(packConfiguration({ voters: configuration.voters }), { firstIndex: 1, term: 0, time: 0 });
+}
+
+export function packConfiguration(configuration: Configuration): Uint8Array {
+  return packEntries(EntryKind.configuration, [new TextEncoder().encode(JSON.stringify(configuration))]);
+}
+
+/** Whether a packed or stamped batch holds a configuration. */
+export function isConfiguration(bytes: Uint8Array): boolean {
+  return bytes[BATCH_HEADER_BYTES + 4] === EntryKind.configuration;
+}
+
+/** The configuration in a batch; undefined if it holds other entries. */
+export function configurationIn({ bytes, firstIndex: index }: Batch): ConfigurationEntry | undefined {
+  if (!isConfiguration(bytes)) return undefined;
+  return { index, configuration: parseConfiguration(bytes.subarray(BATCH_HEADER_BYTES + ENTRY_HEADER_BYTES)) };
 }
 
 /** Reads the data of a configuration entry. */

@@ -7,6 +7,7 @@ export {
   type Batch,
   bootstrapBatch,
   type Configuration,
+  type ConfigurationEntry,
   EntryKind,
   forEachEntry,
   packEntries,
@@ -16,6 +17,7 @@ export {
 } from "./entry.ts";
 export type { Stored, StoreReader } from "./initial-state.ts";
 export type { LogReader, StoredLog, TermRun } from "./log.ts";
+export type { MembershipChange, Refusal } from "./membership.ts";
 export type * from "./message.ts";
 export { DEFAULT_LIMITS, type RaftOptions } from "./options.ts";
 export { type Appended, Raft } from "./raft.ts";

@@ -1,6 +1,7 @@
 import { Fifo } from "../base/fifo.ts";
+import { Configurations, scanConfigurations } from "./configurations.ts";
 import type { HardState } from "./effects.ts";
-import type { Configuration } from "./entry.ts";
+import type { Configuration, ConfigurationEntry } from "./entry.ts";
 import type { Log, LogReader, StoredLog } from "./log.ts";
 import type { RaftOptions } from "./options.ts";
 import type { SnapshotInfo } from "./snapshot-info.ts";
@@ -9,7 +10,13 @@ import type { ChunkReader, State } from "./state.ts";
 /** The persistent state that a peer starts from, as loaded from its store. */
 export interface Stored extends StoredLog {
   readonly hardState: HardState;
+  /**
+   * The configuration in the snapshot or, without one, in entry 1. That entry is the same in all logs of a cluster, so a
+   * peer that is added later also begins with the cluster's first configuration, which does not list it.
+   */
   readonly configuration: Configuration;
+  /** The later configurations in the log, in order. If undefined, the log after the snapshot is read to find them. */
+  readonly configurations?: readonly ConfigurationEntry[] | undefined;
   readonly snapshot: SnapshotInfo | undefined;
   /** The last entry that a durable state machine has applied. It is committed, and not past the end of the log. */
   readonly applied: { readonly index: number } | undefined;
@@ -31,7 +38,8 @@ export function initialState(
   readChunk: ChunkReader,
   now: number,
 ): State {
-  const { snapshot, applied } = stored;
+  const { snapshot, applied, configuration } = stored;
+  const index = snapshot?.index ?? log.firstIndex;
   return {
     options,
     snapshot,
@@ -41,7 +49,10 @@ export function initialState(
     chunks: [],
     completed: undefined,
     restore: undefined,
-    configuration: stored.configuration,
+    configurations: new Configurations(
+      { index, configuration },
+      stored.configurations ?? scanConfigurations(log, index),
+    ),
     log,
     hardState: stored.hardState,
     hardStateChanged: false,
@@ -50,12 +61,13 @@ export function initialState(
     leader: undefined,
     leaderIncarnation: 0,
     // The first entry of every log is the same configuration, so it is committed from the beginning.
-    commitIndex: Math.max(snapshot?.index ?? log.firstIndex, applied?.index ?? 0),
+    commitIndex: Math.max(index, applied?.index ?? 0),
     durableIndex: stored.lastIndex,
     electionDeadline: now,
     lastLeaderContact: Number.NEGATIVE_INFINITY,
     noVoteBefore: stored.used && !options.coldStart ? now + options.electionMs[0] : Number.NEGATIVE_INFINITY,
     granted: new Set(),
+    isTransferee: false,
     resendVotesAt: 0,
     progress: new Map(),
     heartbeatAt: 0,
@@ -64,6 +76,8 @@ export function initialState(
     roundWanted: false,
     waitingReads: new Fifo(),
     roundTimes: [],
+    handover: undefined,
+    timeoutNowTerm: 0,
     unforwarded: [],
     forwarded: [],
     nextToken: (options.incarnation ?? 0) * 2 ** 32,

@@ -29,6 +29,8 @@ export interface RequestVote {
   readonly term: number;
   readonly lastLogIndex: number;
   readonly lastLogTerm: number;
+  /** Whether the leader of the previous term has asked for this campaign, so that voters need not stand by it. */
+  readonly isTransfer?: boolean;
 }
 
 /** The reply to {@link RequestVote}. */
@@ -134,6 +136,12 @@ export interface ReadIndexReply {
   readonly index: number;
 }
 
+/** Tells a follower that has the leader's whole log to campaign at once (dissertation 3.10). It has no reply. */
+export interface TimeoutNow {
+  readonly type: "TimeoutNow";
+  readonly term: number;
+}
+
 /** Every message that peers send to each other. */
 export type Message =
   | PreVote
@@ -145,7 +153,8 @@ export type Message =
   | InstallSnapshot
   | InstallSnapshotReply
   | ReadIndex
-  | ReadIndexReply;
+  | ReadIndexReply
+  | TimeoutNow;
 
 /** The value of a message's `type`. */
 export type MessageType = Message["type"];

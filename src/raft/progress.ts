@@ -48,12 +48,20 @@ export class Progress {
   incarnation = 0;
   /** When the last reply arrived. */
   lastContact: number;
+  /** When its thread was last reported dead. */
+  diedAt = Number.NEGATIVE_INFINITY;
   /** The latest round that the follower acknowledged. */
   ackedRound = 0;
   /** When the latest acknowledged round began. A lease is counted from this time. */
   ackedAt = Number.NEGATIVE_INFINITY;
   /** The `leaderCommit` of the last AppendEntries sent. */
   sentCommit = 0;
+  /**
+   * Catching up is measured in laps (the rounds of dissertation 4.2.1). Each ends when the follower has what the leader
+   * had when it began.
+   */
+  #lap: { readonly target: number; readonly began: number } | undefined;
+  #lastLapMs = Number.POSITIVE_INFINITY;
   /** Whether the last read round skipped the follower. */
   #missedRound = false;
   /** Unacknowledged messages with entries, in the order sent. */
@@ -132,6 +140,20 @@ export class Progress {
       freed++;
     }
     if (freed > 0) this.#inflight.splice(0, freed);
+  }
+
+  /** Ends the current lap if the follower has reached its target, and begins the next. */
+  measureLap(lastIndex: number, now: number): void {
+    const lap = this.#lap;
+    if (lap !== undefined && this.matchIndex < lap.target) return;
+    if (lap !== undefined) this.#lastLapMs = now - lap.began;
+    this.#lap = { target: lastIndex, began: now };
+  }
+
+  /** Whether the follower has the whole log, or has been catching up with it in laps of less than `withinMs`. */
+  isCaughtUp(lastIndex: number, now: number, withinMs: number): boolean {
+    if (this.matchIndex === lastIndex) return true;
+    return this.#lap !== undefined && Math.max(this.#lastLapMs, now - this.#lap.began) < withinMs;
   }
 
   /** Records that the chunks before `runEnd` were sent. */

@@ -11,11 +11,13 @@ import {
   onPreVoteReply,
   onRequestVote,
   onRequestVoteReply,
+  onTimeoutNow,
   resendVoteRequests,
 } from "./election.ts";
-import { type Configuration, stampBatch } from "./entry.ts";
+import { type Configuration, isConfiguration, stampBatch } from "./entry.ts";
 import { initialState, type Stored, type StoreReader } from "./initial-state.ts";
 import { Log } from "./log.ts";
+import { changeMembership, isCaughtUp, type MembershipChange, type Refusal } from "./membership.ts";
 import { type Message, NO_ROUND, type PeerId } from "./message.ts";
 import type { RaftOptions } from "./options.ts";
 import {
@@ -41,6 +43,7 @@ import { becomeFollower } from "./role.ts";
 import { completeSnapshot, onInstallSnapshot, onInstallSnapshotReply, stageChunk } from "./snapshot.ts";
 import type { SnapshotInfo } from "./snapshot-info.ts";
 import { currentTerm, type Role, resetElectionTimer, type State } from "./state.ts";
+import { acceptsCommands, continueTransfer, retryTransfer, stepDownIfRemoved, transferLeadership } from "./transfer.ts";
 
 /** The position of proposed entries in the log. */
 export interface Appended {
@@ -64,12 +67,8 @@ export class Raft {
   /** The save that the caller has taken and not yet reported as durable. */
   #saving: { hardState: HardState | undefined; lastIndex: number } | undefined;
 
-  /** @throws InvariantError if the stored log and snapshot are inconsistent, or this peer is not a voter. */
+  /** @throws InvariantError if the stored log and snapshot are inconsistent. */
   constructor(options: RaftOptions, stored: Stored, { read, readChunk }: StoreReader, now: number) {
-    invariant(
-      stored.configuration.voters.includes(options.id),
-      () => `${options.id} is not among the voters ${stored.configuration.voters.join(", ")}`,
-    );
     const { snapshot } = stored;
     const log = new Log(stored, read, options.cacheBytes, options.onEvicted);
     invariant(
@@ -79,7 +78,7 @@ export class Raft {
         (snapshot === undefined ? "no snapshot" : `a snapshot of ${snapshot.index} of term ${snapshot.term}`),
     );
     this.#state = initialState(options, stored, log, readChunk, now);
-    const { voters } = stored.configuration;
+    const { voters } = this.configuration;
     if (options.coldStart) campaignSoon(this.#state, voters, now);
     // A sole voter has no leader to wait for, and campaigns immediately.
     else if (voters.length > 1) resetElectionTimer(this.#state, now);
@@ -107,8 +106,29 @@ export class Raft {
     return this.#state.snapshot;
   }
 
+  /** The configuration that this peer uses: the latest in its log, committed or not. */
   get configuration(): Configuration {
-    return this.#state.configuration;
+    return this.#state.configurations.latest;
+  }
+
+  /** The latest configuration that this peer knows to be committed. */
+  get committedConfiguration(): Configuration {
+    return this.#state.configurations.at(this.#state.commitIndex);
+  }
+
+  /** The peer to which this leader is transferring its leadership, if it is. */
+  get transferTarget(): PeerId | undefined {
+    return this.#state.handover?.to;
+  }
+
+  /** Whether `propose` would append: this peer leads, and is neither transferring its leadership nor removing itself. */
+  get acceptsCommands(): boolean {
+    return acceptsCommands(this.#state);
+  }
+
+  /** Whether this leader has a member that answers and has caught up, so that it could be promoted or take over. */
+  isCaughtUp(peer: PeerId, now: number): boolean {
+    return isCaughtUp(this.#state, this.#state.progress.get(peer), now);
   }
 
   /**
@@ -150,7 +170,8 @@ export class Raft {
   }
 
   /**
-   * Handles a message from another peer. Messages from non-voters are ignored.
+   * Handles a message from another peer. The sender need not be in this peer's configuration, which may be out of
+   * date (dissertation 4.1), so the transport must keep out the peers of other clusters.
    * @param incarnation the sender's incarnation. Messages from an incarnation older than the latest one seen are
    * ignored.
    */
@@ -158,8 +179,7 @@ export class Raft {
     this.#assertSaved();
     const state = this.#state;
     state.clock = now;
-    if (from === state.options.id || !state.configuration.voters.includes(from)) return;
-    if (!this.#isCurrent(from, incarnation)) return;
+    if (from === state.options.id || !this.#isCurrent(from, incarnation)) return;
 
     // Figure 2, rules for all servers: a message of a later term makes this peer a follower in that term.
     if (message.term > currentTerm(state) && carriesActualTerm(message)) {
@@ -207,6 +227,9 @@ export class Raft {
       case "ReadIndexReply":
         if (!stale) onReadIndexReply(state, from, message);
         break;
+      case "TimeoutNow":
+        if (!stale) onTimeoutNow(state, now);
+        break;
       default:
         message satisfies never;
     }
@@ -216,13 +239,14 @@ export class Raft {
    * Appends a batch from {@link packEntries} to the leader's log. The log stamps the batch in place and takes ownership
    * of it.
    * @param time the wall clock in milliseconds. Entry timestamps never decrease, even if the wall clock does.
-   * @returns the position of the entries, or undefined if this peer is not the leader, in which case nothing was
+   * @returns the position of the entries, or undefined unless {@link acceptsCommands}, in which case nothing was
    * appended.
    */
   propose(packed: Uint8Array, time: number): Appended | undefined {
     this.#assertSaved();
     const state = this.#state;
-    if (state.role !== "leader") return undefined;
+    invariant(!isConfiguration(packed), () => "a configuration cannot be proposed: call changeMembership");
+    if (!acceptsCommands(state)) return undefined;
     const batch = stampBatch(packed, {
       firstIndex: state.log.lastIndex + 1,
       term: currentTerm(state),
@@ -230,6 +254,33 @@ export class Raft {
     });
     state.log.append(batch);
     return { firstIndex: batch.firstIndex, lastIndex: batch.lastIndex, term: batch.term };
+  }
+
+  /**
+   * Adds a learner, promotes one or removes a member. The change takes effect when it is appended, and is final once
+   * its entry is committed; see {@link committedConfiguration}. Start a new peer with an empty store that has the
+   * cluster's first configuration. A removed peer may never learn of it, so stop it yourself.
+   * @param time the wall clock in milliseconds.
+   * @returns the position of the entry, or why nothing was appended.
+   */
+  changeMembership(change: MembershipChange, time: number, now: number): Appended | Refusal {
+    this.#assertSaved();
+    this.#state.clock = now;
+    const batch = changeMembership(this.#state, change, time, now);
+    if (typeof batch === "string") return batch;
+    return { firstIndex: batch.firstIndex, lastIndex: batch.lastIndex, term: batch.term };
+  }
+
+  /**
+   * Begins to transfer the leadership; see {@link transferTarget}. Until this peer has stepped down, or has given up
+   * after the minimum election timeout, it accepts no commands. A transfer to this peer itself does nothing.
+   * @param to a voter that has caught up. Default: the one that is furthest ahead.
+   * @returns why the transfer has not begun; undefined if it has.
+   */
+  transferLeadership(to: PeerId | undefined, now: number): Refusal | undefined {
+    this.#assertSaved();
+    this.#state.clock = now;
+    return transferLeadership(this.#state, to, now);
   }
 
   /**
@@ -265,7 +316,7 @@ export class Raft {
     return stageChunk(this.#state, number, data);
   }
 
-  /** Makes the staged chunks the current snapshot, and compacts the log. */
+  /** Makes the staged chunks the current snapshot, and compacts the log. It gets the configuration of its index. */
   completeSnapshot(info: SnapshotInfo, now: number): void {
     this.#assertSaved();
     completeSnapshot(this.#state, info, now);
@@ -280,7 +331,10 @@ export class Raft {
     const state = this.#state;
     state.clock = now;
     if (state.role === "leader") {
-      if (now >= state.heartbeatAt) heartbeat(state, now);
+      if (now >= state.heartbeatAt) {
+        retryTransfer(state, now);
+        heartbeat(state, now);
+      }
       if (state.role === "leader" && now >= state.deferredAt) sendDeferred(state);
       return;
     }
@@ -300,6 +354,11 @@ export class Raft {
     if ((state.incarnations.get(peer) ?? 0) <= incarnation) dropReadsFrom(state, peer);
     if (state.leader === peer && state.leaderIncarnation === incarnation) {
       leaderDied(state, peer, now);
+    }
+    const progress = state.progress.get(peer);
+    if (progress !== undefined && progress.incarnation <= incarnation) {
+      progress.diedAt = now;
+      if (state.handover?.to === peer) state.handover = undefined;
     }
     unreachable(state, peer);
   }
@@ -323,6 +382,8 @@ export class Raft {
         confirmReads(state);
       }
       replicate(state);
+      continueTransfer(state);
+      stepDownIfRemoved(state);
     }
     state.roundWanted = false;
     forwardReads(state);

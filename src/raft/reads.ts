@@ -2,7 +2,7 @@ import { invariant } from "../base/errors.ts";
 import type { PeerId, ReadIndex, ReadIndexReply } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { isQuorum } from "./quorum.ts";
-import { currentTerm, type State, sendAfterSave } from "./state.ts";
+import { currentTerm, isVoter, type State, sendAfterSave, votersOf } from "./state.ts";
 
 // ---- the leader's side (dissertation 6.4, ReadIndex)
 
@@ -20,7 +20,7 @@ export function addRead(state: State, id: number, from?: PeerId): void {
 }
 
 /** Whether the leader knows which entries are committed, which requires committing an entry of its own term (§8). */
-function knowsCommit(state: State): boolean {
+export function knowsCommit(state: State): boolean {
   return state.log.termAt(state.commitIndex) === currentTerm(state);
 }
 
@@ -38,11 +38,8 @@ export function confirmReads(state: State): void {
 }
 
 function isAcknowledged(state: State, round: number): boolean {
-  const { configuration, options, progress } = state;
-  return isQuorum(
-    configuration.voters,
-    (voter) => voter === options.id || (progress.get(voter)?.ackedRound ?? 0) >= round,
-  );
+  const { options, progress } = state;
+  return isQuorum(votersOf(state), (voter) => voter === options.id || (progress.get(voter)?.ackedRound ?? 0) >= round);
 }
 
 /** Refuses all waiting reads: this peer is no longer the leader, and clients must retry with the next one. */
@@ -155,14 +152,19 @@ export function acknowledgeRound(state: State, progress: Progress, round: number
  * acknowledged a round grants no vote for the minimum election timeout after receiving it, so no other leader can be
  * elected while a majority is bound in this way. Expiry depends only on the clock, so a thread that was suspended finds
  * its lease expired.
+ *
+ * TimeoutNow releases the voters from that promise, and may arrive at any later time. So a leader that has sent one has
+ * no lease for the rest of its term, even if it gives up the transfer. Nor has one that is removing itself: if one
+ * voter remains, that one campaigns without waiting after a restart.
  */
 export function leaseIndex(state: State, now: number): number | undefined {
   const { leaseMs = 0, id } = state.options;
   if (state.role !== "leader" || leaseMs <= 0 || !knowsCommit(state)) return undefined;
+  if (state.timeoutNowTerm === currentTerm(state) || !isVoter(state)) return undefined;
   const isBound = (voter: PeerId) => {
     const since = state.progress.get(voter)?.ackedAt ?? Number.NEGATIVE_INFINITY;
     return now >= since && now - since < leaseMs;
   };
-  const holds = isQuorum(state.configuration.voters, (voter) => voter === id || isBound(voter));
+  const holds = isQuorum(votersOf(state), (voter) => voter === id || isBound(voter));
   return holds ? state.commitIndex : undefined;
 }

@@ -1,21 +1,34 @@
 import { invariant } from "../base/errors.ts";
 import { advanceCommit } from "./commit.ts";
+import { membersOf } from "./configurations.ts";
 import { type Batch, sliceBatch } from "./entry.ts";
 import type { AppendEntries, AppendEntriesReply, PeerId } from "./message.ts";
-import type { Progress } from "./progress.ts";
+import { Progress } from "./progress.ts";
 import { isQuorum } from "./quorum.ts";
 import { acknowledgeRound, beginRound, resendForwarded } from "./reads.ts";
 import { becomeFollower } from "./role.ts";
 import { sendChunks } from "./snapshot.ts";
-import { currentTerm, resetElectionTimer, type State, sendAfterSave } from "./state.ts";
+import { currentTerm, resetElectionTimer, type State, sendAfterSave, votersOf } from "./state.ts";
 
 // ---- the leader's side
 
+/** Gives the leader a `Progress` for each other member of its latest configuration. Those that stay keep theirs. */
+export function trackMembers(state: State, now: number): void {
+  const { options, log, incarnations, progress: before } = state;
+  state.progress = new Map();
+  for (const id of membersOf(state.configurations.latest)) {
+    if (id === options.id) continue;
+    const progress = before.get(id) ?? new Progress(id, log.lastIndex + 1, now);
+    progress.incarnation = incarnations.get(id) ?? 0;
+    state.progress.set(id, progress);
+  }
+}
+
 /** Whether the leader has heard from a majority, itself included, within the last `withinMs`. */
 export function hasQuorumContact(state: State, now: number, withinMs: number): boolean {
-  const { configuration, options, progress } = state;
+  const { options, progress } = state;
   return isQuorum(
-    configuration.voters,
+    votersOf(state),
     (voter) => voter === options.id || now - (progress.get(voter)?.lastContact ?? Number.NEGATIVE_INFINITY) <= withinMs,
   );
 }
@@ -95,9 +108,9 @@ export function replicate(state: State): void {
  * after `majorityFirstMs` and overtakes them by replying. Ties are broken in the order of `campaignSoon`, so that when
  * the leader dies, the first candidate is likely to have every committed entry.
  */
-function isSpare({ configuration, options, progress }: State, follower: Progress): boolean {
-  if (follower.state !== "replicate") return false;
-  const { voters } = configuration;
+function isSpare({ configurations, options, progress, handover }: State, follower: Progress): boolean {
+  if (follower.state !== "replicate" || follower.id === handover?.to) return false;
+  const { voters } = configurations.latest;
   return isQuorum(voters, (voter) => {
     const other = progress.get(voter);
     if (other?.state !== "replicate") return voter === options.id;
@@ -190,6 +203,7 @@ export function onAppendEntriesReply(state: State, from: PeerId, message: Append
       () => `${from} acknowledges entry ${matchIndex} of a log that ends at ${lastIndex}`,
     );
     progress.matched(matchIndex);
+    progress.measureLap(lastIndex, now);
     advanceCommit(state, now);
   } else if (isCurrentRejection(progress, message)) {
     progress.probe(backtrack(state, message));
@@ -289,7 +303,10 @@ function appendMissing(state: State, batch: Batch): void {
       () => `entry ${conflict} is committed, but the leader of term ${currentTerm(state)} has a conflicting entry`,
     );
     log.truncateFrom(conflict);
+    state.configurations.truncatedFrom(conflict);
     state.durableIndex = Math.min(state.durableIndex, log.lastIndex);
   }
-  log.append(sliceBatch(batch, conflict, batch.lastIndex));
+  const missing = sliceBatch(batch, conflict, batch.lastIndex);
+  log.append(missing);
+  state.configurations.appended(missing);
 }

@@ -23,6 +23,7 @@ export function becomeFollower(state: State, term: number, leader: PeerId | unde
   if (state.role === "leader") {
     refuseReads(state);
     state.progress.clear();
+    state.handover = undefined;
   }
   // Leaders and candidates have no follower's election timer running.
   if (state.role !== "follower") resetElectionTimer(state, now);

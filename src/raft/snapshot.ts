@@ -34,12 +34,15 @@ function mayBegin(state: State): boolean {
  * the snapshot covers stay, for followers that are slightly behind. A leader also keeps the entries that live followers still
  * need, up to `snapshotTailMax`: they are cheaper to send than a whole state. `snapshotTailBytes` limits both.
  */
-export function completeSnapshot(state: State, info: SnapshotInfo, now: number): void {
+export function completeSnapshot(state: State, given: SnapshotInfo, now: number): void {
+  // The latest configuration may be later than the snapshot, and uncommitted.
+  const info = { ...given, configuration: state.configurations.at(given.index) };
   invariant(
     info.index <= state.commitIndex && info.index > (state.snapshot?.index ?? 0),
     () =>
       `a snapshot of ${info.index} after that of ${state.snapshot?.index ?? 0}, with ${state.commitIndex} committed`,
   );
+  state.configurations.compactedTo(info.index);
   state.isBuilding = false;
   state.snapshot = info;
   state.completed = info;
@@ -195,7 +198,7 @@ function install(state: State, info: SnapshotInfo): void {
   state.snapshot = info;
   state.completed = info;
   state.restore = info;
-  state.configuration = info.configuration;
+  state.configurations.resetTo(info);
   state.log.resetTo(info);
   state.durableIndex = info.index;
   state.commitIndex = info.index;

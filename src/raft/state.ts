@@ -1,6 +1,6 @@
 import type { Fifo } from "../base/fifo.ts";
+import type { Configurations } from "./configurations.ts";
 import type { HardState, Outgoing, ReleasedRead, SnapshotChunk } from "./effects.ts";
-import type { Configuration } from "./entry.ts";
 import type { Log } from "./log.ts";
 import type { Message, PeerId } from "./message.ts";
 import type { RaftOptions } from "./options.ts";
@@ -37,7 +37,7 @@ export type ChunkReader = (index: number, chunk: number) => Uint8Array | undefin
 /** The whole state of one peer (Figure 2). The modules of this folder share it; each implements some of the rules. */
 export interface State {
   readonly options: RaftOptions;
-  configuration: Configuration;
+  readonly configurations: Configurations;
   readonly log: Log;
   /** The latest complete snapshot. It covers all entries before the first one of the log. */
   snapshot: SnapshotInfo | undefined;
@@ -71,6 +71,8 @@ export interface State {
 
   /** Candidates: the voters that granted their vote. The candidate itself is added once its own vote is on disk. */
   granted: Set<PeerId>;
+  /** Candidates: whether this campaign began with a TimeoutNow. */
+  isTransferee: boolean;
   /** Candidates: when to resend the request to voters that have not granted their vote. */
   resendVotesAt: number;
 
@@ -93,6 +95,11 @@ export interface State {
   readonly waitingReads: Fifo<WaitingRead>;
   /** Leaders: the start times of the most recent rounds, without gaps. Rounds too old for a lease are dropped. */
   roundTimes: { readonly round: number; readonly at: number }[];
+
+  /** Leaders: the leadership transfer in progress, and when it is given up (dissertation 3.10). */
+  handover: { readonly to: PeerId; readonly deadline: number; isSent: boolean } | undefined;
+  /** The latest term in which this peer has sent TimeoutNow. */
+  timeoutNowTerm: number;
 
   /** Followers: reads that arrived since the last effects were taken. */
   unforwarded: number[];
@@ -118,9 +125,19 @@ export function currentTerm(state: State): number {
   return state.hardState.currentTerm;
 }
 
+/** The voters of the latest configuration. */
+export function votersOf(state: State): readonly PeerId[] {
+  return state.configurations.latest.voters;
+}
+
+/** Whether this peer is one of them. */
+export function isVoter(state: State): boolean {
+  return votersOf(state).includes(state.options.id);
+}
+
 /** All voters but this peer. */
 export function others(state: State): readonly PeerId[] {
-  return state.configuration.voters.filter((voter) => voter !== state.options.id);
+  return votersOf(state).filter((voter) => voter !== state.options.id);
 }
 
 /** Leaders: the last entry known to be on the disk of a voter, this peer included (Figure 2, matchIndex). */

@@ -1,5 +1,5 @@
 import type { HardState, Save } from "../raft/effects.ts";
-import type { Batch, Configuration } from "../raft/entry.ts";
+import type { Batch, Configuration, ConfigurationEntry } from "../raft/entry.ts";
 import type { TermRun } from "../raft/log.ts";
 import type { SnapshotInfo } from "../raft/snapshot-info.ts";
 import type { FrozenTable, KeyedRecord, KeyRange } from "./tables/records.ts";
@@ -18,7 +18,9 @@ export interface StoreIdentity {
 /** The options that every store is opened with. */
 export interface StoreOptions {
   readonly identity: StoreIdentity;
-  /** The cluster's initial voters. An existing store must have been created for the same voters, in any order. */
+  /**
+   * The cluster's initial voters, also for a peer that is added later. An existing store must have been created for the same voters, in any order.
+   */
   readonly configuration: Configuration;
   /**
    * Whether the caller knows that this store has been initialised. If true, the store must exist. If false, it is
@@ -103,6 +105,8 @@ export interface StoredState {
   readonly hardState: HardState;
   /** The configuration in the current snapshot, or, without one, the configuration that the cluster began with. */
   readonly configuration: Configuration;
+  /** The later configurations in the log, in order. A store may leave this out; Raft then reads the log to find them. */
+  readonly configurations?: readonly ConfigurationEntry[] | undefined;
   readonly snapshot: SnapshotInfo | undefined;
   /**
    * Which entries the state in `machine` includes. Undefined if no durable state machine has written any. These entries

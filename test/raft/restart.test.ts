@@ -1,5 +1,4 @@
 import { describe, expect, it } from "vitest";
-import { InvariantError } from "../../src/base/errors.ts";
 import { Disk } from "./disk.ts";
 import { batch, texts } from "./entries.ts";
 import { appendEntries, elect, Peer } from "./harness.ts";
@@ -97,8 +96,9 @@ describe("Figure 2 state that survives a crash", () => {
     expect(peer.facts).toMatchObject({ role: "leader", currentTerm: 2, commitIndex: 4 });
   });
 
-  it("a store of a cluster without this peer is refused", () => {
-    expect(() => new Peer("z", new Disk(THREE))).toThrow(InvariantError);
-    expect(() => new Peer("z", new Disk(THREE))).toThrow(/z is not among the voters a, b, c/);
+  it("a peer that its configuration does not list waits for a leader, and never campaigns", () => {
+    const peer = new Peer("z", new Disk(THREE));
+    peer.raft.advance(10_000);
+    expect([peer.settle(), peer.facts.role]).toEqual([[], "follower"]);
   });
 });

@@ -5,9 +5,10 @@ import { isDurable } from "../../machine/load.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import { type Effects, EMPTY_SAVE, type Save } from "../../raft/effects.ts";
 import { BATCH_HEADER_BYTES, type Batch, ENTRY_HEADER_BYTES } from "../../raft/entry.ts";
+import type { MembershipChange, Refusal } from "../../raft/membership.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { RaftOptions } from "../../raft/options.ts";
-import type { Raft } from "../../raft/raft.ts";
+import type { Appended, Raft } from "../../raft/raft.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import type { PeerStore } from "../../storage/store.ts";
 import { sealBatch, trustChecksum } from "../../storage/tables/codec.ts";
@@ -47,6 +48,8 @@ const SWEEP_AFTER_MS = 20;
 
 /** How many commands of each portion are reported to a watcher. Nobody can read more, and each must be decoded. */
 const WATCHED_COMMANDS = 3;
+
+type Proposal = ChannelRequest & { kind: "propose" };
 
 /** Two clocks: `now` is monotonic, in milliseconds, for timers; `wall` is for the timestamps of entries. */
 export interface Clock {
@@ -116,6 +119,12 @@ export class Driver {
   readonly #snapshots: OwnSnapshots;
   /** When the store should delete obsolete records without waiting for a save. Infinity if it has none. */
   #sweepAt = Number.NEGATIVE_INFINITY;
+  /**
+   * The commands that arrived during a leadership transfer. They are proposed if it is given up, and refused once this
+   * peer has stepped down. Refusing them earlier would make the client resend them here at once.
+   */
+  #held: (readonly [client: number, request: Proposal])[] = [];
+  #heldBytes = 0;
   readonly #queries = new Queries();
   readonly #unused: UnusedBuffers;
   readonly #chunkRequests: ChunkRequests;
@@ -178,7 +187,19 @@ export class Driver {
   /** Raft's state, for status reports. */
   get raft(): Pick<
     Raft,
-    "role" | "currentTerm" | "votedFor" | "leader" | "commitIndex" | "log" | "snapshot" | "wakeAt" | "leaseIndex"
+    | "role"
+    | "currentTerm"
+    | "votedFor"
+    | "leader"
+    | "commitIndex"
+    | "log"
+    | "snapshot"
+    | "wakeAt"
+    | "leaseIndex"
+    | "configuration"
+    | "committedConfiguration"
+    | "transferTarget"
+    | "isCaughtUp"
   > {
     return this.#raft;
   }
@@ -192,6 +213,7 @@ export class Driver {
     return (
       this.#replica.lastApplied < this.#raft.commitIndex ||
       this.#answerer.isBusy ||
+      (this.#held.length > 0 && !this.#isHandingOver) ||
       this.#sweepAt === Number.NEGATIVE_INFINITY
     );
   }
@@ -229,6 +251,16 @@ export class Driver {
   /** Requests a snapshot, however few entries were applied since the last one. @returns false if there were none. */
   requestSnapshot(): boolean {
     return this.#snapshots.request();
+  }
+
+  /** See `Raft.changeMembership`. */
+  changeMembership(change: MembershipChange): Appended | Refusal {
+    return this.#raft.changeMembership(change, this.#options.clock.wall(), this.#now());
+  }
+
+  /** See `Raft.transferLeadership`. */
+  transferLeadership(to: PeerId | undefined): Refusal | undefined {
+    return this.#raft.transferLeadership(to, this.#now());
   }
 
   /** Saves the changes of a durable state machine now, if there are any. */
@@ -297,6 +329,7 @@ export class Driver {
     const began = clock.now();
     this.#driven.advance(began);
     this.#announceLeader();
+    if (this.#held.length > 0 && !this.#isHandingOver) this.#releaseHeld();
     this.#snapshots.continue(this.#now);
     let isLate = false;
     for (let effects = this.#driven.effects(); effects !== undefined; effects = this.#driven.effects()) {
@@ -384,10 +417,28 @@ export class Driver {
     if (this.#flushes.isDue(bytes, now)) this.#save(EMPTY_SAVE);
   }
 
-  #propose(client: number, { firstId, count, packed, notifyAppended }: ChannelRequest & { kind: "propose" }): void {
+  get #isHandingOver(): boolean {
+    return this.#raft.role === "leader" && !this.#raft.acceptsCommands;
+  }
+
+  #releaseHeld(): void {
+    const held = this.#held;
+    this.#held = [];
+    this.#heldBytes = 0;
+    for (const [client, request] of held) this.#propose(client, request);
+  }
+
+  #propose(client: number, request: Proposal): void {
+    const { firstId, count, packed, notifyAppended } = request;
     const bytes = packed.byteLength - BATCH_HEADER_BYTES - count * ENTRY_HEADER_BYTES;
-    if (this.#raft.role === "leader" && this.#isFull(this.#pending.bytes, bytes)) {
-      this.#overloaded(client, firstId, count, this.#pending.bytes);
+    const waiting = this.#pending.bytes + this.#heldBytes;
+    if (this.#raft.role === "leader" && this.#isFull(waiting, bytes)) {
+      this.#overloaded(client, firstId, count, waiting);
+      return;
+    }
+    if (this.#held.length > 0 || this.#isHandingOver) {
+      this.#held.push([client, request]);
+      this.#heldBytes += bytes;
       return;
     }
     const appended = this.#driven.propose(packed, this.#options.clock.wall());

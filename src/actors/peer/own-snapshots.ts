@@ -1,4 +1,5 @@
 import { RaftError } from "../../base/errors.ts";
+import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { MachineCalls } from "../shared/machine-calls.ts";
@@ -80,17 +81,18 @@ export class OwnSnapshots {
     const { id, raft, replica, snapshotEvery, chunkBytes, saveState } = this.#options;
     const { lastApplied: index, lastTime: time, version } = replica;
     const last = Math.max(raft.snapshot?.index ?? 0, this.#lastAttempt);
-    const { voters } = raft.configuration;
-    const position = voters.indexOf(id);
+    const members = membersOf(raft.configuration);
+    // A new peer is not in the configurations from before it was added.
+    const position = Math.max(0, members.indexOf(id));
     if (last !== this.#latest.index) this.#latest = { index: last, steps: replica.steps };
     // Steps bound the work that is repeated after a crash. A durable state machine repeats none.
     const steps = replica.isDurable ? 0 : replica.steps - this.#latest.steps;
     const longBytes = Math.max(LONG_LOG_BYTES, EXPANSION_FACTOR * (raft.snapshot?.bytes ?? 0));
     const bytes = snapshotEvery > 0 ? this.#bytesAppliedSince(last) : 0;
-    const stagger = 1 + position / voters.length;
+    const stagger = 1 + position / members.length;
     const isDue =
       snapshotEvery > 0 &&
-      (index >= nextSnapshot(last, snapshotEvery, position, voters.length) ||
+      (index >= nextSnapshot(last, snapshotEvery, position, members.length) ||
         steps >= snapshotEvery * stagger ||
         bytes >= longBytes * stagger);
     if (!isDue) this.#undueAt = index;

@@ -51,5 +51,5 @@ export function plainStored(stored: Stored): Stored {
   const { hardState, configuration, snapshot, applied, used, firstIndex, lastIndex, lastTime } = stored;
   const { terms, firstPosition, endPosition } = stored;
   const log = { firstIndex, lastIndex, lastTime, terms: [...terms], firstPosition, endPosition };
-  return { hardState, configuration, snapshot, applied, used, ...log };
+  return { hardState, configuration, configurations: stored.configurations, snapshot, applied, used, ...log };
 }

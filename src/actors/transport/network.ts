@@ -80,6 +80,7 @@ export class Network {
     InstallSnapshotReply: 0,
     ReadIndex: 0,
     ReadIndexReply: 0,
+    TimeoutNow: 0,
   };
   /** Each function cancels one delayed delivery. */
   readonly #inFlight = new Set<() => void>();

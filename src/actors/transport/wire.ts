@@ -109,6 +109,7 @@ export const TYPE_CODES: Readonly<Record<MessageType, number>> = {
   InstallSnapshotReply: 8,
   ReadIndex: 9,
   ReadIndexReply: 10,
+  TimeoutNow: 11,
 };
 
 /** The inverse of {@link TYPE_CODES}. */
@@ -123,7 +124,7 @@ export const TYPES: readonly (MessageType | undefined)[] = Object.entries(TYPE_C
 const FIXED_BYTES: Readonly<Record<MessageType, number>> = {
   PreVote: FRAME_HEADER_BYTES + 3 * 8,
   PreVoteReply: FRAME_HEADER_BYTES + 2 * 8 + 1,
-  RequestVote: FRAME_HEADER_BYTES + 3 * 8,
+  RequestVote: FRAME_HEADER_BYTES + 3 * 8 + 1,
   RequestVoteReply: FRAME_HEADER_BYTES + 8 + 1,
   AppendEntries: FRAME_HEADER_BYTES + 5 * 8 + 1,
   AppendEntriesReply: FRAME_HEADER_BYTES + 6 * 8 + 1,
@@ -131,6 +132,7 @@ const FIXED_BYTES: Readonly<Record<MessageType, number>> = {
   InstallSnapshotReply: FRAME_HEADER_BYTES + 4 * 8 + 1,
   ReadIndex: FRAME_HEADER_BYTES + 2 * 8,
   ReadIndexReply: FRAME_HEADER_BYTES + 3 * 8 + 1,
+  TimeoutNow: FRAME_HEADER_BYTES + 8,
 };
 
 /** Whether a message is a request. All others are replies. */
@@ -141,6 +143,7 @@ export function isRequest(type: MessageType): boolean {
     case "AppendEntries":
     case "InstallSnapshot":
     case "ReadIndex":
+    case "TimeoutNow":
       return true;
     case "PreVoteReply":
     case "RequestVoteReply":
@@ -231,6 +234,7 @@ function writeFields(message: Message): void {
       cursor.putNumber(message.term);
       cursor.putNumber(message.lastLogIndex);
       cursor.putNumber(message.lastLogTerm);
+      if (message.type === "RequestVote") cursor.putFlag(message.isTransfer === true);
       return;
     case "PreVoteReply":
       cursor.putNumber(message.term);
@@ -283,6 +287,9 @@ function writeFields(message: Message): void {
       cursor.putFlag(message.granted);
       cursor.putNumber(message.index);
       return;
+    case "TimeoutNow":
+      cursor.putNumber(message.term);
+      return;
     default:
       throw unknownMessage(message);
   }
@@ -298,8 +305,13 @@ export function decodeFrame(bytes: Uint8Array, type: MessageType, start: number,
   cursor.load(bytes, start, rest);
   switch (type) {
     case "PreVote":
-    case "RequestVote":
       return { type, term: cursor.number(), lastLogIndex: cursor.number(), lastLogTerm: cursor.number() };
+    case "RequestVote": {
+      const request = { type, term: cursor.number(), lastLogIndex: cursor.number(), lastLogTerm: cursor.number() };
+      return cursor.flag() ? { ...request, isTransfer: true } : request;
+    }
+    case "TimeoutNow":
+      return { type, term: cursor.number() };
     case "PreVoteReply":
       return { type, term: cursor.number(), proposedTerm: cursor.number(), voteGranted: cursor.flag() };
     case "RequestVoteReply":

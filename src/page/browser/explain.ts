@@ -214,6 +214,12 @@ function ofMessage(
         why: `The request says where the candidate's log ends: at entry ${message.lastLogIndex} of term ${message.lastLogTerm}.`,
         rule: "§5.2",
       };
+    case "TimeoutNow":
+      return {
+        text: phrase("TimeoutNow"),
+        why: "The leader hands over to a follower that has its whole log. That one campaigns at once.",
+        rule: "thesis 3.10",
+      };
     case "RequestVoteReply":
       return message.voteGranted
         ? {

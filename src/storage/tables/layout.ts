@@ -1,5 +1,5 @@
 import type { HardState } from "../../raft/effects.ts";
-import type { Batch, Configuration } from "../../raft/entry.ts";
+import type { Batch, Configuration, ConfigurationEntry } from "../../raft/entry.ts";
 import type { TermRun } from "../../raft/log.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import type { AppliedState, StoreIdentity } from "../store.ts";
@@ -12,6 +12,8 @@ export interface Meta {
   readonly identity: StoreIdentity;
   /** The configuration that the cluster began with. It is kept here since the log's first entry may be compacted. */
   readonly configuration: Configuration;
+  /** The configurations in the log after the snapshot and after entry 1. The record is missing until there is one. */
+  readonly configurations: readonly ConfigurationEntry[];
   readonly hardState: HardState;
   readonly incarnation: number;
   readonly log: LogPointer;

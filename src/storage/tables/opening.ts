@@ -3,6 +3,7 @@ import { type Batch, batchPosition, bootstrapBatch, type Configuration } from ".
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import type { StoredState, StoreIdentity, StoreOptions } from "../store.ts";
 import { corrupt } from "./codec.ts";
+import { readConfigurations } from "./configuration-records.ts";
 import { batchWrite, type LogPointer, metaWrite, readMeta, readTermRun, termWrite } from "./layout.ts";
 import { batchAt, describeLog, type LogBounds, meets, termAt } from "./log-records.ts";
 import type { ReadableRecords, Records } from "./records.ts";
@@ -46,6 +47,7 @@ export function openRecords(records: Records, options: StoreOptions): OpenedReco
     used,
     hardState: { currentTerm, votedFor },
     configuration: snapshot?.configuration ?? configuration,
+    configurations: readConfigurations(records),
     snapshot,
     applied: machine?.applied,
     firstIndex,

@@ -1,8 +1,9 @@
 import { invariant, RaftError } from "../../base/errors.ts";
 import type { Save, SnapshotChunk } from "../../raft/effects.ts";
-import type { Batch } from "../../raft/entry.ts";
+import type { Batch, ConfigurationEntry } from "../../raft/entry.ts";
 import type { AppliedState, GradualTable, MachineChange, PeerStore, Replacement, StoredState } from "../store.ts";
 import { CHECKSUM_BYTES, storageError } from "./codec.ts";
+import { planConfigurations } from "./configuration-records.ts";
 import { metaWrite } from "./layout.ts";
 import {
   describeLog,
@@ -45,6 +46,7 @@ export class RecordStore implements PeerStore {
   readonly #records: Records;
   readonly #replaceBytes: number | undefined;
   #bounds: Bounds;
+  #configurations: readonly ConfigurationEntry[];
   /** The tables that may have unused records. */
   #unswept: ReadonlySet<SweptTable> = SWEPT_TABLES;
   /** The new state of the state machine that is being written. Its side must not be swept. */
@@ -68,6 +70,7 @@ export class RecordStore implements PeerStore {
     this.#replaceBytes = replaceBytes;
     this.state = state;
     this.#bounds = bounds;
+    this.#configurations = state.configurations ?? [];
     this.machine = {
       get: (key) => this.#read(() => recordAt(this.#records, sideOf(this.#bounds.machine), key)),
       page: (range) => this.#read(() => pageOf(this.#records, sideOf(this.#bounds.machine), range)),
@@ -81,6 +84,7 @@ export class RecordStore implements PeerStore {
     this.#write(() => {
       const { writes, bounds } = this.#plan(save, change);
       if (writes.length === 0) return;
+      this.#configurations = planConfigurations(writes, this.#configurations, save);
       const swept = planSweep(this.#records, this.#unswept, this.#bounds, writes);
       this.#records.commit([...writes, ...swept.writes]);
       this.#unswept = swept.tables;

@@ -51,6 +51,8 @@ export function receive(server: Server, { from, incarnation, message, now }: Rec
       return receiveInstallSnapshotReply(server, from, message);
     case "ReadIndex":
       return receiveReadIndex(server, from, message);
+    case "TimeoutNow":
+      throw new Error("the reference model does not know TimeoutNow");
     case "ReadIndexReply":
       return receiveReadIndexReply(server, from, message);
   }

@@ -112,7 +112,8 @@ export type Message =
   | InstallSnapshot
   | InstallSnapshotReply
   | ReadIndex
-  | ReadIndexReply;
+  | ReadIndexReply
+  | { readonly type: "TimeoutNow"; readonly term: number };
 
 export interface Outgoing {
   readonly to: string;

@@ -88,6 +88,8 @@ function describeMessage(message: TracedMessage): string {
       return `IS t${term} of ${message.lastIncludedIndex} #${message.chunk}`;
     case "InstallSnapshotReply":
       return `IS ${message.installed ? "done" : `next #${message.nextChunk}`} t${term} of ${message.lastIncludedIndex}`;
+    case "TimeoutNow":
+      return `TimeoutNow t${term}`;
     case "ReadIndex":
       return `read? t${term}`;
     case "ReadIndexReply":

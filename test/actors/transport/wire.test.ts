@@ -18,6 +18,7 @@ const batch: fc.Arbitrary<Batch> = fc
   .map(({ data, ...at }) => stampBatch(packEntries(EntryKind.command, data), at));
 
 const arbitraryOf: { [Type in MessageType]: fc.Arbitrary<Extract<Message, { type: Type }>> } = {
+  TimeoutNow: fc.record({ type: fc.constant("TimeoutNow"), term: number }),
   ReadIndex: fc.record({ type: fc.constant("ReadIndex"), term: number, token: number }),
   ReadIndexReply: fc.record({
     type: fc.constant("ReadIndexReply"),
@@ -33,7 +34,16 @@ const arbitraryOf: { [Type in MessageType]: fc.Arbitrary<Extract<Message, { type
     proposedTerm: number,
     voteGranted: flag,
   }),
-  RequestVote: fc.record({ type: fc.constant("RequestVote"), term: number, lastLogIndex: number, lastLogTerm: number }),
+  RequestVote: fc.record(
+    {
+      type: fc.constant("RequestVote"),
+      term: number,
+      lastLogIndex: number,
+      lastLogTerm: number,
+      isTransfer: fc.constant(true),
+    },
+    { requiredKeys: ["type", "term", "lastLogIndex", "lastLogTerm"] },
+  ),
   RequestVoteReply: fc.record({ type: fc.constant("RequestVoteReply"), term: number, voteGranted: flag }),
   AppendEntries: fc.record({
     type: fc.constant("AppendEntries"),
@@ -183,7 +193,7 @@ describe("bytes that are no frames", () => {
 
   test("are refused if the type is unknown", () => {
     const bytes = encodeFrames([{ type: "PreVote", term: 1, lastLogIndex: 1, lastLogTerm: 0 }]);
-    for (const code of [0, 11, 255]) {
+    for (const code of [0, 12, 255]) {
       bytes[4] = code;
       expect(() => decodeFrames(bytes)).toThrow(`no message has the type ${code}`);
     }
