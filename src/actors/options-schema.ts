@@ -4,18 +4,14 @@ import { pathToFileURL } from "node:url";
 import * as v from "valibot";
 import type { MachineSpec } from "../machine/load.ts";
 import type { Logger } from "./logger.ts";
+import { MAX_PEERS, peerName } from "./shared/peer-names.ts";
 import type { RestartSettings, Trace, Verify } from "./shared/settings.ts";
 
-const MAX_PEERS = 64;
 /** The upper limit of `maxCommandBytes`. */
 export const MAX_COMMAND_BYTES = 64 << 20;
 /** The longest delay that Node's timers accept. */
 const MAX_MS = 2 ** 31 - 1;
 
-/** Valid peer names, which are also valid folder names on every system. */
-const PEER_NAME = /^[A-Za-z0-9_-][A-Za-z0-9_.-]{0,63}$/;
-/** Names of files beside the peers' folders, and keys that are unsafe in an object. */
-const RESERVED_NAMES = ["lock", "cluster.json", "__proto__", "constructor", "prototype"];
 /** The URLs from which a thread can import a module. */
 const IMPORTABLE = /^(file|data):/;
 
@@ -47,12 +43,6 @@ const path = v.pipe(
 function bounds(min: number) {
   return v.strictTuple([milliseconds(min), milliseconds(min)], "two bounds in milliseconds");
 }
-
-const peerName = v.pipe(
-  v.string("a name"),
-  where((name) => PEER_NAME.test(name), "a name of up to 64 letters, digits, _, - and ., not starting with a dot"),
-  where((name) => !RESERVED_NAMES.includes(name.toLowerCase()), `a name other than ${RESERVED_NAMES.join(", ")}`),
-);
 
 const EXPECTED_PEERS = `a count from 1 to ${MAX_PEERS}, or as many names`;
 

@@ -41,6 +41,8 @@ export type RaftErrorCode =
   | "ERR_INVALID_OPTION"
   /** The cluster has no peer of this name. */
   | "ERR_UNKNOWN_PEER"
+  /** A change of membership or a transfer of leadership was refused. The message says why, and what to do. */
+  | "ERR_MEMBERSHIP"
   /** The peer is not running. */
   | "ERR_PEER_DOWN"
   /** The peer crashed too often, or repeatedly on the same command. It is marked as failed and no longer restarted. */

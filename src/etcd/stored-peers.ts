@@ -1,4 +1,4 @@
-import { findIdentity } from "../actors/directory/directory.ts";
+import { findIdentity } from "../actors/directory/identity.ts";
 
 /**
  * The names of the peers of the cluster in a directory. `startEtcd`, `flotilla etcd` and `flotilla restore` name new peers differently, and

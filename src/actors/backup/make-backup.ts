@@ -14,9 +14,10 @@ import { findHolder, isElsewhere } from "../../storage/lock/holder.ts";
 import { storageError } from "../../storage/tables/codec.ts";
 import { delay, wallNow } from "../../timers.ts";
 import { VERSION } from "../../version.ts";
-import { type Identity, readCluster } from "../directory/directory.ts";
+import { readCluster } from "../directory/directory.ts";
 import { type DirectoryLock, lockDirectory } from "../directory/directory-lock.ts";
 import { renameSynced } from "../directory/durable-files.ts";
+import type { Identity } from "../directory/identity.ts";
 import { mostUpToDate, readStoredLog, type StoredLog } from "./stored-logs.ts";
 
 /** The options of `backup`. All are optional. */

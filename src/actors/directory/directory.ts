@@ -1,10 +1,7 @@
-import { randomUUID } from "node:crypto";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { mkdtemp, rm, rmdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { inspect } from "node:util";
-import * as v from "valibot";
 import { RaftError } from "../../base/errors.ts";
 import type { FormerCluster } from "../../machine/command-clock.ts";
 import { isFull } from "../../storage/files/free-space.ts";
@@ -16,8 +13,19 @@ import type { Durability } from "../../storage/store.ts";
 import type { HeldLock } from "../shared/held-lock.ts";
 import { readBootMarker, writeBootMarker } from "./boot-marker.ts";
 import { type DirectoryLock, lockDirectory } from "./directory-lock.ts";
-import { keepSynced, makeDirectorySynced, replaceSynced, syncNames } from "./durable-files.ts";
+import { keepSynced, makeDirectorySynced, syncNames } from "./durable-files.ts";
 import { refuseEtcdDirectory } from "./etcd-directory.ts";
+import {
+  findIdentity,
+  IDENTITY_FILE,
+  type Identity,
+  initialOf,
+  newIdentity,
+  peerOf,
+  peersToOpen,
+  readIdentity,
+  writeIdentity,
+} from "./identity.ts";
 import { discardUnfinished, isRestoreUnfinished } from "./unfinished-restore.ts";
 
 /** A peer's folder, as it was when the cluster's directory was opened. */
@@ -34,6 +42,11 @@ export interface PeerDirectory {
   readonly born: boolean;
 }
 
+/** Identifies the folders of an open cluster, as plain data for another thread. */
+export interface Place {
+  readonly directory: string;
+}
+
 /** The folder of a cluster, which this process has locked. */
 export interface ClusterDirectory {
   /** The absolute path. */
@@ -44,8 +57,17 @@ export interface ClusterDirectory {
   readonly former: readonly FormerCluster[];
   /** Whether the folder was created for this run only. */
   readonly temporary: boolean;
-  /** The peers, in the order of the options. */
+  /**
+   * The peers, in the order of the options. Once the membership has changed they are the recorded ones, which may
+   * include some that the log has not added yet or has removed already.
+   */
   readonly peers: readonly PeerDirectory[];
+  /** The voters of the cluster's first configuration. */
+  readonly initial: readonly string[];
+  /** The ids of former peers. */
+  readonly retired: readonly string[];
+  /** For the functions of peer-records.ts. */
+  readonly place: Place;
   /** Returns the lock for another thread; see `DirectoryLock`. */
   handOver(): HeldLock;
   /**
@@ -63,29 +85,15 @@ export interface ClusterDirectory {
 export interface DirectoryOptions {
   /** If undefined, a new folder is created in the system's temporary directory. */
   readonly directory: string | undefined;
-  /** The names of all peers, in any order. An existing cluster must have the same ones. */
+  /** The names of all peers, in any order. See `peersToOpen` for an existing cluster. */
   readonly peers: readonly string[];
   readonly durability: Durability;
   /** Runs when the directory is locked, before its cluster is read or created. It may restore one there. */
   readonly prepare?: ((path: string, lock: DirectoryLock, peers: readonly string[]) => Promise<void>) | undefined;
 }
 
-const FORMAT = 1;
-const IDENTITY_FILE = "cluster.json";
 /** The prefix of temporary folder names. Six random characters follow. */
 export const TEMPORARY_PREFIX = "flotilla-";
-
-const identitySchema = v.object({
-  format: v.literal(FORMAT),
-  cluster: v.string(),
-  peers: v.record(v.string(), v.object({ store: v.string(), born: v.boolean() })),
-  /** Present only in a cluster that was restored from a backup. */
-  former: v.optional(v.array(v.object({ cluster: v.string(), lastIndex: v.number() }))),
-  /** Only in directories of earlier versions, in place of the boot marker; see boot-marker.ts. */
-  bootId: v.optional(v.string()),
-});
-/** The content of `cluster.json`: the ids of the cluster and of each peer's store. */
-export type Identity = v.InferOutput<typeof identitySchema>;
 
 /**
  * Opens and locks a cluster's folder, creating it and `cluster.json` if necessary. Both are durable when it returns. An
@@ -125,20 +133,24 @@ async function lockAndOpen(path: string, temporary: boolean, options: DirectoryO
   try {
     await options.prepare?.(path, lock, options.peers);
     const identity = await openIdentity(path, options);
-    if (lock.isFormerSilent) for (const id of options.peers) renewLockFile(join(path, id));
+    const peers = peersToOpen(path, identity, options.peers);
+    if (lock.isFormerSilent) for (const id of peers) renewLockFile(join(path, id));
     let released: Promise<void> | undefined;
     return {
       path,
       cluster: identity.cluster,
       former: identity.former ?? [],
       temporary,
-      peers: options.peers.map((id) => ({ id, path: join(path, id), ...peerOf(path, identity, id) })),
+      peers: peers.map((id) => ({ id, path: join(path, id), ...peerOf(path, identity, id) })),
+      initial: initialOf(identity),
+      retired: identity.retired ?? [],
+      place: { directory: path },
       handOver: () => lock.handOver(),
       release({ remove } = { remove: temporary }) {
         released ??= explainErrors(`cannot release ${path}`, async () => {
           if (!(await lock.takeBack())) await lock.release();
-          else if (remove) await removeAll(path, lock, options.peers);
-          else await close(path, lock, options.peers);
+          else if (remove) await removeAll(path, lock, peers);
+          else await close(path, lock);
         });
         return released;
       },
@@ -149,11 +161,11 @@ async function lockAndOpen(path: string, temporary: boolean, options: DirectoryO
   }
 }
 
-async function close(path: string, lock: DirectoryLock, peers: readonly string[]): Promise<void> {
+async function close(path: string, lock: DirectoryLock): Promise<void> {
   try {
     // Without a flush the marker stays, as after a crash.
     if (readBootMarker(path) === undefined || !canFlush()) return;
-    for (const peer of peers) await syncStore(join(path, peer));
+    for (const peer of Object.keys(readIdentity(path).peers)) await syncStore(join(path, peer));
     writeBootMarker(path, undefined);
   } finally {
     await lock.release();
@@ -163,11 +175,13 @@ async function close(path: string, lock: DirectoryLock, peers: readonly string[]
 /**
  * Removes everything that belongs to a cluster from its directory, and the directory itself if nothing else is in it.
  * The caller has locked it.
+ * @param peers those known to the caller, in case `cluster.json` is gone.
  */
 export async function removeAll(path: string, lock: DirectoryLock, peers: readonly string[]): Promise<void> {
   try {
     discardUnfinished(path);
-    for (const peer of peers) await rm(join(path, peer), { recursive: true, force: true });
+    for (const name of [...peers, ...recordedFolders(path)])
+      await rm(join(path, name), { recursive: true, force: true });
     for (const name of [IDENTITY_FILE, `.${IDENTITY_FILE}.new`]) await rm(join(path, name), { force: true });
     if (existsSync(path)) writeBootMarker(path, undefined);
   } finally {
@@ -179,6 +193,21 @@ export async function removeAll(path: string, lock: DirectoryLock, peers: readon
     // The directory contains other files, or another process has opened it since.
     if (!["ENOTEMPTY", "EEXIST", "ENOENT"].includes(codeOf(error) ?? "")) throw error;
   }
+}
+
+/** The names of the folders of all present and former peers. None if `cluster.json` cannot be read. */
+function recordedFolders(path: string): string[] {
+  try {
+    const { peers, retired = [] } = readIdentity(path);
+    return [...Object.keys(peers), ...retired].flatMap((id) => [id, keptName(id)]);
+  } catch {
+    return [];
+  }
+}
+
+/** The name under which the folder of a removed peer is kept. No peer can have it. */
+export function keptName(peer: string): string {
+  return `${peer}@removed`;
 }
 
 /**
@@ -222,7 +251,7 @@ export function writeCluster(
   stores: ReadonlyMap<string, string>,
 ): void {
   const peers = Array.from(stores, ([peer, store]) => [peer, { store, born: true }] as const);
-  writeIdentity(directory, { format: FORMAT, cluster, former: [...former], peers: Object.fromEntries(peers) });
+  writeIdentity(directory, { format: 1, cluster, former: [...former], peers: Object.fromEntries(peers) });
 }
 
 /**
@@ -236,14 +265,12 @@ export function assignStore(directory: string, peer: string, store: string): voi
 }
 
 /** Reads and checks `cluster.json`, or creates it, and creates the missing folders of peers. */
-async function openIdentity(path: string, { peers, durability }: DirectoryOptions): Promise<Identity> {
+async function openIdentity(path: string, { peers: given, durability }: DirectoryOptions): Promise<Identity> {
   const found = findIdentity(path);
+  const peers = found === undefined ? given : peersToOpen(path, found, given);
   const bootId = readBootId();
   if (found === undefined) refuseOrphanedStores(path, peers);
-  else {
-    refuseOtherPeers(path, found, peers);
-    refuseOtherBoot(path, found, bootId);
-  }
+  else refuseOtherBoot(path, found, bootId);
   const folders = peers.map((peer) => join(path, peer));
   const unsynced = durability === "process" ? bootId : undefined;
   if (found !== undefined && unflushedBootOf(path, found) !== undefined && unsynced === undefined) {
@@ -256,68 +283,6 @@ async function openIdentity(path: string, { peers, durability }: DirectoryOption
   else keepSynced(join(path, IDENTITY_FILE));
   for (const folder of folders) makeDirectorySynced(folder);
   return identity;
-}
-
-function peerOf(path: string, { peers }: Identity, peer: string): { store: string; born: boolean } {
-  const found = Object.hasOwn(peers, peer) ? peers[peer] : undefined;
-  if (found === undefined) throw new RaftError("ERR_UNKNOWN_PEER", `${inspect(peer)} is not a peer of ${path}`);
-  return found;
-}
-
-function newIdentity(peers: readonly string[]): Identity {
-  const stores = peers.map((peer) => [peer, { store: randomUUID(), born: false }] as const);
-  return { format: FORMAT, cluster: randomUUID(), peers: Object.fromEntries(stores) };
-}
-
-function readIdentity(path: string): Identity {
-  const identity = findIdentity(path);
-  if (identity === undefined) throw new RaftError("ERR_STORAGE_LOST", `${join(path, IDENTITY_FILE)} is missing`);
-  return identity;
-}
-
-/**
- * Reads the `cluster.json` of a directory. Undefined if there is none.
- * @throws RaftError `ERR_STORAGE_CORRUPT` if it is invalid, `ERR_STORAGE_LOST` if a later version of flotilla wrote it
- * in another format.
- */
-export function findIdentity(path: string): Identity | undefined {
-  const file = join(path, IDENTITY_FILE);
-  let text: string;
-  try {
-    text = readFileSync(file, "utf8");
-  } catch (error) {
-    if (codeOf(error) === "ENOENT") return undefined;
-    throw error;
-  }
-  try {
-    const content: unknown = JSON.parse(text);
-    refuseNewerFormat(file, content);
-    return v.parse(identitySchema, content);
-  } catch (cause) {
-    if (cause instanceof RaftError) throw cause;
-    throw new RaftError("ERR_STORAGE_CORRUPT", `${file} cannot be parsed: ${inspect(text.slice(0, 100))}`, {
-      cause,
-    });
-  }
-}
-
-function refuseNewerFormat(file: string, content: unknown): void {
-  const format = (content as { format?: unknown } | null)?.format;
-  if (typeof format !== "number" || format <= FORMAT) return;
-  throw new RaftError(
-    "ERR_STORAGE_LOST",
-    `${file} is of format ${format}, written by a newer flotilla; this one reads up to ${FORMAT}`,
-  );
-}
-
-function refuseOtherPeers(path: string, identity: Identity, peers: readonly string[]): void {
-  const stored = Object.keys(identity.peers).sort();
-  const given = [...peers].sort();
-  if (stored.length === given.length && stored.every((peer, at) => peer === given[at])) return;
-  throw new RaftError(
-    "ERR_INVALID_OPTION",
-    `peers: expected ${inspect(stored)}, as ${path} has, got ${inspect(given)}`,
-  );
 }
 
 /** The boot in which the stores were written without flushes. Undefined if they are on disk. */
@@ -349,10 +314,6 @@ function refuseOrphanedStores(path: string, peers: readonly string[]): void {
     if (file === undefined) continue;
     throw new RaftError("ERR_STORAGE_LOST", `${path} has a folder ${peer} with ${file} in it, but no ${IDENTITY_FILE}`);
   }
-}
-
-function writeIdentity(path: string, identity: Identity): void {
-  replaceSynced(join(path, IDENTITY_FILE), `${JSON.stringify(identity, undefined, 2)}\n`);
 }
 
 async function syncStore(folder: string): Promise<void> {

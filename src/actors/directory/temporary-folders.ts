@@ -3,8 +3,9 @@ import { readdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { findHolder, silenceTimeoutOf } from "../../storage/lock/holder.ts";
-import { findIdentity, removeAll, TEMPORARY_PREFIX } from "./directory.ts";
+import { removeAll, TEMPORARY_PREFIX } from "./directory.ts";
 import { lockDirectory } from "./directory-lock.ts";
+import { findIdentity } from "./identity.ts";
 
 const NAME = new RegExp(`^${TEMPORARY_PREFIX}[A-Za-z0-9]{6}$`);
 

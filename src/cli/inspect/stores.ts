@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
-import { findIdentity, type Identity } from "../../actors/directory/directory.ts";
+import { findIdentity, type Identity } from "../../actors/directory/identity.ts";
 import { isStore } from "../../storage/inspection/inspect-store.ts";
 import type { StoreReport } from "../../storage/inspection/store-report.ts";
 import { UsageError } from "../usage.ts";

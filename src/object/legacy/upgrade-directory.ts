@@ -1,5 +1,5 @@
 import { rm } from "node:fs/promises";
-import { findIdentity } from "../../actors/directory/directory.ts";
+import { findIdentity } from "../../actors/directory/identity.ts";
 import type { SupervisorOptions } from "../../actors/options.ts";
 import { Supervisor } from "../../actors/supervisor.ts";
 import type { PeerId } from "../../raft/message.ts";

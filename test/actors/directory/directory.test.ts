@@ -143,8 +143,8 @@ describe("openDirectory", () => {
   });
 
   test("refuses a directory that a newer version wrote", async () => {
-    await used((path) => writeFile(join(path, "cluster.json"), '{"format": 2, "members": []}'));
-    await expectRefusal("ERR_STORAGE_LOST", /cluster\.json is of format 2, written by a newer flotilla; .* up to 1/);
+    await used((path) => writeFile(join(path, "cluster.json"), '{"format": 3, "members": []}'));
+    await expectRefusal("ERR_STORAGE_LOST", /cluster\.json is of format 3, written by a newer flotilla; .* up to 2/);
   });
 
   test.each([

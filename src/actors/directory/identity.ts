@@ -1,0 +1,160 @@
+import { randomUUID } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { inspect } from "node:util";
+import * as v from "valibot";
+import { RaftError } from "../../base/errors.ts";
+import { codeOf } from "../../storage/files/sync.ts";
+import { checkPeerName, DEFAULT_PEERS, MAX_PEERS } from "../shared/peer-names.ts";
+import { replaceSynced } from "./durable-files.ts";
+
+/*
+ * The log owns the configuration. `cluster.json` lists a superset of the members, with their stores: a peer is recorded
+ * before it is added, and retired after its removal is committed. The file has format 1 until the first such change, and
+ * format 2 from then on, which versions that assume fixed voters refuse.
+ */
+const FORMAT = 2;
+export const IDENTITY_FILE = "cluster.json";
+
+const peerSchema = v.object({ store: v.string(), born: v.boolean() });
+/** What `cluster.json` says about a peer; see `PeerDirectory`. */
+export type PeerRecord = v.InferOutput<typeof peerSchema>;
+
+const identitySchema = v.pipe(
+  v.object({
+    format: v.picklist([1, FORMAT]),
+    cluster: v.string(),
+    peers: v.record(v.string(), peerSchema),
+    /** Format 2: the voters of the first configuration. */
+    initial: v.optional(v.array(v.string())),
+    /** Format 2: the ids of former peers, which are never used again. */
+    retired: v.optional(v.array(v.string())),
+    /** Present only in a cluster that was restored from a backup. */
+    former: v.optional(v.array(v.object({ cluster: v.string(), lastIndex: v.number() }))),
+    /** Only in directories of earlier versions, in place of the boot marker; see boot-marker.ts. */
+    bootId: v.optional(v.string()),
+  }),
+  v.check(({ format, initial }) => format === 1 || initial !== undefined),
+);
+/** The content of `cluster.json`: the ids of the cluster and of each peer's store. */
+export type Identity = v.InferOutput<typeof identitySchema>;
+
+/** The identity of a new cluster, none of whose stores exists yet. */
+export function newIdentity(peers: readonly string[]): Identity {
+  const stores = peers.map((peer) => [peer, { store: randomUUID(), born: false }] as const);
+  return { format: 1, cluster: randomUUID(), peers: Object.fromEntries(stores) };
+}
+
+/** The voters of the cluster's first configuration. */
+export function initialOf({ initial, peers }: Identity): string[] {
+  return initial ?? Object.keys(peers);
+}
+
+/** The record of a peer. Undefined if there is none. */
+export function findPeer({ peers }: Identity, peer: string): PeerRecord | undefined {
+  return Object.hasOwn(peers, peer) ? peers[peer] : undefined;
+}
+
+/** @throws RaftError `ERR_UNKNOWN_PEER`, whose message names the directory `path`. */
+export function peerOf(path: string, identity: Identity, peer: string): PeerRecord {
+  const found = findPeer(identity, peer);
+  if (found === undefined) throw new RaftError("ERR_UNKNOWN_PEER", `${inspect(peer)} is not a peer of ${path}`);
+  return found;
+}
+
+/**
+ * The identity with a further peer.
+ * @throws RaftError `ERR_INVALID_OPTION` if the id is not a valid name; `ERR_MEMBERSHIP` if it was used before, or if
+ * there are too many peers.
+ */
+export function withPeer(identity: Identity, id: string, record: PeerRecord): Identity {
+  checkPeerName(id);
+  const { peers, retired = [] } = identity;
+  // Some file systems treat "a" and "A" as the same folder.
+  const used = [...Object.keys(peers), ...retired].find((other) => other.toLowerCase() === id.toLowerCase());
+  if (used !== undefined) {
+    throw new RaftError(
+      "ERR_MEMBERSHIP",
+      `the id ${inspect(id)} is taken: the cluster ${retired.includes(used) ? "had" : "has"} a peer ${inspect(used)}, ` +
+        "and an id is never used again. Choose another one",
+    );
+  }
+  if (Object.keys(peers).length >= MAX_PEERS) {
+    throw new RaftError("ERR_MEMBERSHIP", `a cluster has at most ${MAX_PEERS} peers; remove one before adding ${id}`);
+  }
+  return { ...identity, format: FORMAT, initial: initialOf(identity), peers: { ...peers, [id]: record } };
+}
+
+/** The identity after one of its peers has been retired. */
+export function withoutPeer(identity: Identity, id: string): Identity {
+  const peers = Object.fromEntries(Object.entries(identity.peers).filter(([other]) => other !== id));
+  const retired = [...(identity.retired ?? []), id];
+  return { ...identity, format: FORMAT, initial: initialOf(identity), peers, retired };
+}
+
+/**
+ * The peers to open, given the option `peers`. Until the membership changes they are those of the option, in its order.
+ * Afterwards they are the recorded ones, and the option may name these or the first ones, or be the default.
+ * @throws RaftError `ERR_INVALID_OPTION` if the option names other peers.
+ */
+export function peersToOpen(path: string, identity: Identity, given: readonly string[]): readonly string[] {
+  const recorded = Object.keys(identity.peers);
+  const sorted = (names: readonly string[]) => inspect([...names].sort());
+  const isGiven = (names: readonly string[]) => sorted(names) === sorted(given);
+  const { initial } = identity;
+  if (initial === undefined && isGiven(recorded)) return given;
+  if (initial !== undefined && [recorded, initial, DEFAULT_PEERS].some(isGiven)) return recorded;
+  const began =
+    initial === undefined || sorted(initial) === sorted(recorded) ? "" : ` or ${sorted(initial)}, as it began,`;
+  throw new RaftError(
+    "ERR_INVALID_OPTION",
+    `peers: expected ${sorted(recorded)}, as ${path} has,${began} got ${sorted(given)}`,
+  );
+}
+
+/** Like {@link findIdentity}. @throws RaftError `ERR_STORAGE_LOST` if there is no `cluster.json`. */
+export function readIdentity(path: string): Identity {
+  const identity = findIdentity(path);
+  if (identity === undefined) throw new RaftError("ERR_STORAGE_LOST", `${join(path, IDENTITY_FILE)} is missing`);
+  return identity;
+}
+
+/**
+ * Reads the `cluster.json` of a directory. Undefined if there is none.
+ * @throws RaftError `ERR_STORAGE_CORRUPT` if it is invalid, `ERR_STORAGE_LOST` if a later version of flotilla wrote it
+ * in another format.
+ */
+export function findIdentity(path: string): Identity | undefined {
+  const file = join(path, IDENTITY_FILE);
+  let text: string;
+  try {
+    text = readFileSync(file, "utf8");
+  } catch (error) {
+    if (codeOf(error) === "ENOENT") return undefined;
+    throw error;
+  }
+  try {
+    const content: unknown = JSON.parse(text);
+    refuseNewerFormat(file, content);
+    return v.parse(identitySchema, content);
+  } catch (cause) {
+    if (cause instanceof RaftError) throw cause;
+    throw new RaftError("ERR_STORAGE_CORRUPT", `${file} cannot be parsed: ${inspect(text.slice(0, 100))}`, {
+      cause,
+    });
+  }
+}
+
+function refuseNewerFormat(file: string, content: unknown): void {
+  const format = (content as { format?: unknown } | null)?.format;
+  if (typeof format !== "number" || format <= FORMAT) return;
+  throw new RaftError(
+    "ERR_STORAGE_LOST",
+    `${file} is of format ${format}, written by a newer flotilla; this one reads up to ${FORMAT}`,
+  );
+}
+
+/** Replaces `cluster.json` atomically and durably. The caller has locked the directory. */
+export function writeIdentity(path: string, identity: Identity): void {
+  replaceSynced(join(path, IDENTITY_FILE), `${JSON.stringify(identity, undefined, 2)}\n`);
+}

@@ -1,0 +1,27 @@
+import { inspect } from "node:util";
+import * as v from "valibot";
+import { RaftError } from "../../base/errors.ts";
+
+/** How many peers a cluster may have at one time. */
+export const MAX_PEERS = 64;
+/** The names that the default of the option `peers` stands for. */
+export const DEFAULT_PEERS: readonly string[] = ["p1", "p2", "p3"];
+
+/** Valid peer names, which are also valid folder names on every system. */
+const PEER_NAME = /^[A-Za-z0-9_-][A-Za-z0-9_.-]{0,63}$/;
+/** Names of files beside the peers' folders, and keys that are unsafe in an object. */
+const RESERVED_NAMES = ["lock", "cluster.json", "__proto__", "constructor", "prototype"];
+
+/** The schema of a peer's name. Each message describes the expected value. */
+export const peerName = v.pipe(
+  v.string("a name"),
+  v.regex(PEER_NAME, "a name of up to 64 letters, digits, _, - and ., not starting with a dot"),
+  v.check((name) => !RESERVED_NAMES.includes(name.toLowerCase()), `a name other than ${RESERVED_NAMES.join(", ")}`),
+);
+
+/** @throws RaftError `ERR_INVALID_OPTION` unless a peer may have this name. */
+export function checkPeerName(id: unknown): void {
+  const [issue] = v.safeParse(peerName, id).issues ?? [];
+  if (issue !== undefined)
+    throw new RaftError("ERR_INVALID_OPTION", `id: expected ${issue.message}, got ${inspect(id)}`);
+}

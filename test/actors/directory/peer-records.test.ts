@@ -1,0 +1,81 @@
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { type ClusterDirectory, markInitialized, openDirectory } from "../../../src/actors/directory/directory.ts";
+import { readIdentity } from "../../../src/actors/directory/identity.ts";
+import { recordPeer, retirePeer } from "../../../src/actors/directory/peer-records.ts";
+
+let path: string;
+let opened: ClusterDirectory;
+beforeEach(async () => {
+  path = mkdtempSync(join(tmpdir(), "flotilla-records-"));
+  opened = await openDirectory({ directory: path, peers: ["a", "b"], durability: "disk" });
+});
+afterEach(async () => {
+  await opened.release();
+  rmSync(path, { recursive: true, force: true });
+});
+
+async function reopen(peers = ["a", "b"]): Promise<string[]> {
+  await opened.release();
+  opened = await openDirectory({ directory: path, peers, durability: "disk" });
+  return opened.peers.map(({ id }) => id);
+}
+
+test("the first change moves cluster.json to format 2, and recording again changes nothing", async () => {
+  expect(readIdentity(path).format).toBe(1);
+  const peer = await recordPeer(opened.place, "c");
+  expect(peer).toEqual({ id: "c", path: join(path, "c"), store: expect.any(String), born: false });
+  expect(existsSync(peer.path)).toBe(true);
+  markInitialized(path, "c");
+  expect(await recordPeer(opened.place, "c")).toEqual({ ...peer, born: true });
+  expect(readIdentity(path)).toMatchObject({ format: 2, initial: ["a", "b"] });
+});
+
+test("after a change, peers may name the first members, the present ones or the default", async () => {
+  await recordPeer(opened.place, "c");
+  await retirePeer(opened.place, "a", { keepFolder: false });
+  expect(await reopen(["b", "a"])).toEqual(["b", "c"]);
+  expect(await reopen(["c", "b"])).toEqual(["b", "c"]);
+  expect(await reopen(["p1", "p2", "p3"])).toEqual(["b", "c"]);
+  expect(opened).toMatchObject({ initial: ["a", "b"], retired: ["a"] });
+  expect(existsSync(join(path, "a"))).toBe(false);
+  await expect(reopen(["x"])).rejects.toThrow(
+    /expected \[ 'b', 'c' \].* or \[ 'a', 'b' \], as it began, got \[ 'x' \]/,
+  );
+});
+
+test("refuses invalid ids, used ids in any case, and folders that hold something else", async () => {
+  await retirePeer(opened.place, "a", { keepFolder: false });
+  mkdirSync(join(path, "notes/old"), { recursive: true });
+  const before = readIdentity(path);
+  for (const id of ["../x", ".x", "", "LOCK", "__proto__"]) {
+    await expect(recordPeer(opened.place, id)).rejects.toMatchObject({ code: "ERR_INVALID_OPTION" });
+  }
+  for (const id of ["a", "A", "B", "notes"]) {
+    await expect(recordPeer(opened.place, id)).rejects.toMatchObject({ code: "ERR_MEMBERSHIP" });
+  }
+  await expect(retirePeer(opened.place, "notes", { keepFolder: false })).rejects.toMatchObject({
+    code: "ERR_UNKNOWN_PEER",
+  });
+  expect(readIdentity(path)).toEqual(before);
+});
+
+test("keeps a folder on request, also if a crash interrupted the first attempt", async () => {
+  writeFileSync(join(path, "a/data"), "evidence");
+  const kept = join(path, "a@removed");
+  renameSync(join(path, "a"), kept);
+  await reopen();
+  expect(await retirePeer(opened.place, "a", { keepFolder: true })).toBe(kept);
+  expect(await retirePeer(opened.place, "a", { keepFolder: true })).toBe(kept);
+  expect(readFileSync(join(kept, "data"), "utf8")).toBe("evidence");
+});
+
+test("removing the directory removes added peers and kept folders", async () => {
+  await recordPeer(opened.place, "c");
+  writeFileSync(join(path, "a/data"), "");
+  await retirePeer(opened.place, "a", { keepFolder: true });
+  await opened.release({ remove: true });
+  expect(existsSync(path)).toBe(false);
+});
