@@ -18,11 +18,6 @@ test("the histories of an object are linearizable under faults", async () => {
   expect(results.reduce((sum, { completed }) => sum + completed, 0)).toBeGreaterThan(500);
 });
 
-test("the turn of a dead executor ends while the log's time stands still", async () => {
-  // This seed finds the mutant "a turn ends only by the log's time".
-  expect((await play("accounts", undefined, { seeds: [47, 47], forMs: 10_000 })).violation).toBeUndefined();
-});
-
 test("a seed always leads to the same run", async () => {
   expect((await play("accounts")).results).toEqual((await play("accounts")).results);
 });

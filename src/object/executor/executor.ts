@@ -33,6 +33,7 @@ const TRANSIENT: ReadonlySet<RaftErrorCode> = new Set([
   "ERR_TIMEOUT",
   "ERR_NOT_LEADER",
   "ERR_PEER_DOWN",
+  "ERR_OVERLOADED",
   "ERR_UNKNOWN_OUTCOME",
   "ERR_SESSION_EXPIRED",
 ]);

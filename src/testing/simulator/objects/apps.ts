@@ -13,8 +13,6 @@ const DOWN_MS = [1, 500] as const;
 const IMPATIENT_MS = [0, 300] as const;
 /** How many of the latest calls with an idempotency key may be repeated. */
 const REPEATABLE = 8;
-/** How many calls in a row a healed cluster may refuse. */
-const FINAL_TRIES = 8;
 
 /** The apps that share an object, and their callers. Apps are killed and replaced until the world's clients stop. */
 export class Apps {
@@ -60,13 +58,8 @@ export class Apps {
     if (!haveTimersRun()) await scheduler.run(queue.now + timeoutMs, haveTimersRun);
     expectThat(haveTimersRun(), "liveness", () => "all peers are healthy, but a timer that is due does not run");
     for (const app of this.#apps) {
-      // A clock jump may have expired the app's session, which the first call discovers. And the timers of other apps
-      // may fill a peer's queue for a moment.
-      let isAnswered = await this.#answers(app, timeoutMs);
-      for (let tries = 1; !isAnswered && app.isIdle && tries < FINAL_TRIES; tries++) {
-        await scheduler.run(queue.now + scheduler.draw.between([0, 100 * tries]));
-        isAnswered = await this.#answers(app, timeoutMs);
-      }
+      // A clock jump may have expired the app's session, which the first call discovers.
+      const isAnswered = (await this.#answers(app, timeoutMs)) || (app.isIdle && (await this.#answers(app, timeoutMs)));
       expectThat(isAnswered, "liveness", () => `all peers are healthy, but ${app.id} does not answer a call`);
       app.compare();
     }
