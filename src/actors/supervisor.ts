@@ -29,6 +29,7 @@ import { type Internals, Peer } from "./peer-handle.ts";
 import { AppEnd } from "./shared/channel-ends.ts";
 import { createFence, Fence } from "./shared/fence.ts";
 import { createGates, guardExit } from "./shared/gates.ts";
+import type { Glimpse } from "./shared/glimpse.ts";
 import { createMachineCalls, MachineCalls } from "./shared/machine-calls.ts";
 import {
   type ClusterEvent,
@@ -68,6 +69,8 @@ export class Supervisor implements Engine {
   readonly faults: Faults;
   /** @internal Lets other processes use the channels to the peers. */
   readonly exchange = new Exchange();
+  /** @internal The latest glimpse of each peer. They are renewed only while a reader of events asks for `trace`. */
+  readonly glimpses = new Map<PeerId, Glimpse>();
   readonly #options: ParsedOptions;
   readonly #directory: ClusterDirectory;
   readonly #worker: Worker;
@@ -165,6 +168,7 @@ export class Supervisor implements Engine {
       onApplied: (peer, incarnation, entries) => {
         this.#report({ type: "applied", peer, incarnation, entries }, options.trace !== false);
       },
+      onGlimpse: (peer, glimpse) => this.glimpses.set(peer, glimpse),
       onTrace: (peer, incarnation, steps) => {
         this.#report({ type: "trace", peer, incarnation, steps }, options.trace === true);
       },

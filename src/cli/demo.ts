@@ -17,6 +17,7 @@ Options:
   --seed <n>         decides which peers and messages the faults hit (default 1); thread timing still varies
   --directory <path> the cluster's directory, which is kept (default: a temporary one, removed at the end)
   --page             shows the cluster in a browser, live, and lets you inject faults by hand
+  --slow             the page in slow motion, without load or scripted faults: follow elections and single commands
   --help             this text
 
 Exit codes: 0 all guarantees held, 1 one was violated, 2 wrong usage, 130 interrupted.
@@ -30,6 +31,7 @@ export async function demo(args: string[]): Promise<number> {
     seed: { type: "string", default: "1" },
     directory: { type: "string" },
     page: { type: "boolean", default: false },
+    slow: { type: "boolean", default: false },
     help: { type: "boolean", default: false },
   });
   if (options.help) {
@@ -62,7 +64,8 @@ export async function demo(args: string[]): Promise<number> {
     const { signal } = early;
     const result = await run({
       ...{ directory, seconds, seed, clients, view, signal },
-      viewing: options.page ? viewing : undefined,
+      isSlow: options.slow,
+      viewing: options.page || options.slow ? viewing : undefined,
     });
     return await check(result, directory);
   } catch (error) {

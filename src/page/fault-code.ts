@@ -17,6 +17,8 @@ export function codeOf(fault: ManualFault): string {
     }
     case "heal":
       return "await supervisor.faults.heal();";
+    case "command":
+      return "await supervisor.propose(command);";
     default:
       return `await supervisor.peer(${quoted(fault.peer)}).${fault.kind}();`;
   }

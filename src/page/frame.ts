@@ -1,4 +1,5 @@
 import type { LinkStatus } from "../actors/link-status.ts";
+import type { Glimpse } from "../actors/shared/glimpse.ts";
 import type { ClusterEvent, TraceStep } from "../actors/shared/protocol.ts";
 import type { PeerStatus } from "../actors/shared/status-table.ts";
 import type { PeerId } from "../raft/message.ts";
@@ -13,6 +14,24 @@ export interface LinkFrame extends Pick<LinkStatus, "from" | "to" | "fault"> {
   readonly flows: Readonly<Partial<Record<Flow, number>>>;
   /** How many messages were lost since the previous frame. */
   readonly lost: number;
+}
+
+/** A message that was sent over a slow link. */
+export interface Flight {
+  /** When it was sent, in milliseconds on the clock of the frames. */
+  readonly at: number;
+  readonly from: PeerId;
+  readonly to: PeerId;
+  readonly flow: Flow;
+  /** The type of the message. Empty for a heartbeat and the reply to one. */
+  readonly label: string;
+}
+
+/** What the options of the page enable. It is sent once to each browser. */
+export interface Setup {
+  /** See `PageOptions.delayMs`. */
+  readonly delayMs: number;
+  readonly canSendCommands: boolean;
 }
 
 /**
@@ -39,6 +58,10 @@ export interface Frame {
   /** The time in milliseconds, on a monotonic clock. */
   readonly at: number;
   readonly peers: readonly PeerStatus[];
+  /** The latest glimpse of each peer that has reported one. */
+  readonly glimpses: readonly (readonly [PeerId, Glimpse])[];
+  /** The messages that were sent since the previous frame. Empty unless the page has the option `delayMs`. */
+  readonly flights: readonly Flight[];
   /** The links with messages or a fault. */
   readonly links: readonly LinkFrame[];
   /** Entries committed per second since the previous frame. */

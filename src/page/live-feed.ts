@@ -2,7 +2,8 @@ import type { ServerResponse } from "node:http";
 import { monotonicNow } from "../actors/shared/monotonic.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
 import { clearTimeout, setTimeout } from "../timers.ts";
-import type { Moment } from "./frame.ts";
+import { flightsOf } from "./flows.ts";
+import type { Flight, Moment, Setup } from "./frame.ts";
 import { Moments } from "./moments.ts";
 import { Sampler } from "./sampler.ts";
 
@@ -10,6 +11,8 @@ import { Sampler } from "./sampler.ts";
 const FRAME_MS = 200;
 /** How many events are kept for browsers that connect later. */
 const MAX_RECENT = 200;
+/** How many messages of one frame are drawn on their way. More could not be told apart. */
+const MAX_FLIGHTS = 100;
 /** Backpressure limit, in bytes: a browser misses frames while more than this is buffered for it. */
 const MAX_UNSENT_BYTES = 1 << 20;
 
@@ -23,17 +26,20 @@ export class LiveFeed {
   /** Resolves when the supervisor has stopped or `end` was called. */
   readonly ended: Promise<void>;
   readonly #supervisor: Supervisor;
+  readonly #setup: Setup;
   readonly #viewers = new Set<ServerResponse>();
   readonly #over = new AbortController();
   #onWatched = () => {};
   #recent: Moment[] = [];
   /** What happened since the last frame. */
   readonly #pending = new Moments();
+  #flights: Flight[] = [];
   /** When `#pending` was last drained into a frame. */
   #takenAt = Number.POSITIVE_INFINITY;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(supervisor: Supervisor) {
+  constructor(supervisor: Supervisor, setup: Setup) {
+    this.#setup = setup;
     this.#supervisor = supervisor;
     this.watched = new Promise((resolve) => {
       this.#onWatched = resolve;
@@ -50,6 +56,7 @@ export class LiveFeed {
     // Later events are part of the next frame.
     const recent = this.#recent.filter(({ at }) => at < this.#takenAt);
     viewer.write(messageOf("recent", recent));
+    viewer.write(messageOf("setup", this.#setup));
     this.#viewers.add(viewer);
     viewer.on("close", () => this.#viewers.delete(viewer));
     // A connection may break while a frame is written to it.
@@ -92,7 +99,8 @@ export class LiveFeed {
         }
         // Sampling fails only when the supervisor stops, which also ends the feed.
         this.#takenAt = monotonicNow();
-        const frame = await sampler.sample(this.#pending.take()).catch(() => undefined);
+        const news = { moments: this.#pending.take(), flights: this.#flights.splice(0).slice(0, MAX_FLIGHTS) };
+        const frame = await sampler.sample(news).catch(() => undefined);
         if (frame === undefined || this.#over.signal.aborted) return;
         const message = messageOf("frame", frame);
         for (const viewer of this.#viewers) {
@@ -108,8 +116,12 @@ export class LiveFeed {
   async #watch(signal: AbortSignal): Promise<void> {
     this.#takenAt = monotonicNow();
     this.#pending.take();
-    for await (const event of this.#supervisor.events({ signal, trace: true }))
+    this.#flights = [];
+    this.#supervisor.glimpses.clear();
+    for await (const event of this.#supervisor.events({ signal, trace: true })) {
       this.#pending.add(event, monotonicNow());
+      if (this.#setup.delayMs > 0 && this.#flights.length < MAX_FLIGHTS) this.#flights.push(...flightsOf(event));
+    }
   }
 }
 

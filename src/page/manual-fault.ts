@@ -1,5 +1,4 @@
 import * as v from "valibot";
-import type { Supervisor } from "../actors/supervisor.ts";
 import { RaftError } from "../base/errors.ts";
 
 const peer = v.string();
@@ -18,10 +17,10 @@ const schema = v.variant("kind", [
       delayMs: v.optional(v.tuple([v.number(), v.number()])),
     }),
   }),
-  v.strictObject({ kind: v.literal("heal") }),
+  v.strictObject({ kind: v.picklist(["heal", "command"]) }),
 ]);
 
-/** A request from the page to inject or remove a fault. */
+/** A request from the page to inject or remove a fault, or to send a command. */
 export type ManualFault = v.InferOutput<typeof schema>;
 
 /** Reads a fault from JSON. @throws RaftError `ERR_INVALID_OPTION` */
@@ -35,24 +34,4 @@ export function parseFault(json: string): ManualFault {
   const { success, output, issues } = v.safeParse(schema, value);
   if (success) return output;
   throw new RaftError("ERR_INVALID_OPTION", `no such fault: ${issues[0].message}`);
-}
-
-/**
- * Injects a fault, as the code from `codeOf` would. Resolves once it is in effect.
- * @throws RaftError as the supervisor's methods do.
- */
-export async function inflict(supervisor: Pick<Supervisor, "peer" | "faults">, fault: ManualFault): Promise<void> {
-  const { faults } = supervisor;
-  switch (fault.kind) {
-    case "link":
-      return faults.link(fault.from, fault.to, fault.blocked ? { blocked: true } : {});
-    case "partition":
-      return faults.partition(...fault.groups);
-    case "all":
-      return faults.all(fault.rule as Parameters<typeof faults.all>[0]);
-    case "heal":
-      return faults.heal();
-    default:
-      return supervisor.peer(fault.peer)[fault.kind]();
-  }
 }

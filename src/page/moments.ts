@@ -57,7 +57,7 @@ export class Moments {
 }
 
 /** Whether a step sends or receives a heartbeat, or the reply to one. */
-function isHeartbeat(step: TraceStep): boolean {
+export function isHeartbeat(step: TraceStep): boolean {
   if (step.kind !== "send" && step.kind !== "receive") return false;
   const { message } = step;
   if (message.type === "AppendEntries") return message.lastIndex === message.prevLogIndex;

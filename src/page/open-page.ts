@@ -4,19 +4,15 @@ import type { AddressInfo } from "node:net";
 import type { Supervisor } from "../actors/supervisor.ts";
 import { RaftError } from "../base/errors.ts";
 import { admitted } from "./admission.ts";
+import { Controls } from "./controls.ts";
 import { type PageDocument, pageHtml, withPolicy } from "./document.ts";
 import { codeOf } from "./fault-code.ts";
 import { LiveFeed } from "./live-feed.ts";
-import { inflict, parseFault } from "./manual-fault.ts";
+import { parseFault } from "./manual-fault.ts";
+import { checkPageOptions, type PageOptions } from "./options.ts";
 
 /** The maximum size of a request body, in bytes. */
 const MAX_BODY_BYTES = 64 << 10;
-
-/** The options of {@link openPage}. */
-export interface PageOptions {
-  /** The port to listen on at 127.0.0.1, from 0 to 65535. Default: 0, which picks a free port. */
-  readonly port?: number | undefined;
-}
 
 /** A live page that is being served. It closes when its supervisor stops. */
 export interface Page extends AsyncDisposable {
@@ -31,25 +27,26 @@ export interface Page extends AsyncDisposable {
 /**
  * Serves a web page that shows a running cluster and lets you inject faults by hand. It is meant for development: it is
  * reachable only from this machine, and the peers trace their steps only while a browser is connected.
- * @throws RaftError `ERR_INVALID_OPTION` for an invalid port, `ERR_STOPPED` if the supervisor has stopped; Node's error
+ * @throws RaftError `ERR_INVALID_OPTION` for an invalid option, `ERR_STOPPED` if the supervisor has stopped; Node's error
  * if the port cannot be bound.
  */
-export async function openPage(supervisor: Supervisor, { port = 0 }: PageOptions = {}): Promise<Page> {
-  if (!Number.isInteger(port) || port < 0 || port > 65_535) {
-    throw new RaftError("ERR_INVALID_OPTION", `port: expected a whole number from 0 to 65535, got ${String(port)}`);
-  }
+export async function openPage(supervisor: Supervisor, options: PageOptions = {}): Promise<Page> {
+  checkPageOptions(options);
   const document = withPolicy(await pageHtml());
-  const feed = new LiveFeed(supervisor);
+  const controls = new Controls(supervisor, { ...options });
+  const feed = new LiveFeed(supervisor, controls.setup);
   const token = randomBytes(16).toString("base64url");
   const server = createServer((request, response) => {
-    serve({ supervisor, document, feed, token }, request, response).catch((error: unknown) => {
+    serve({ controls, document, feed, token }, request, response).catch((error: unknown) => {
       const isMistake = error instanceof RaftError;
       respond(response, isMistake ? 400 : 500, { error: error instanceof Error ? error.message : String(error) });
     });
   });
   try {
-    await listen(server, port);
+    await listen(server, options.port ?? 0);
+    await controls.slowDown();
   } catch (error) {
+    server.close();
     feed.end();
     throw error;
   }
@@ -68,14 +65,14 @@ export async function openPage(supervisor: Supervisor, { port = 0 }: PageOptions
 }
 
 interface Served {
-  readonly supervisor: Supervisor;
+  readonly controls: Controls;
   readonly document: PageDocument;
   readonly feed: LiveFeed;
   readonly token: string;
 }
 
 async function serve(served: Served, request: IncomingMessage, response: ServerResponse): Promise<void> {
-  const { document, feed, supervisor, token } = served;
+  const { document, feed, controls, token } = served;
   response.setHeader("Cache-Control", "no-store");
   response.setHeader("Referrer-Policy", "no-referrer");
   response.setHeader("X-Content-Type-Options", "nosniff");
@@ -104,7 +101,7 @@ async function serve(served: Served, request: IncomingMessage, response: ServerR
       return;
     case "POST /faults": {
       const fault = parseFault(await textOf(request));
-      await inflict(supervisor, fault);
+      await controls.inflict(fault);
       respond(response, 200, { code: codeOf(fault) });
       return;
     }

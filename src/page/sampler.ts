@@ -3,22 +3,9 @@ import type { HistogramValue } from "../actors/metrics.ts";
 import { monotonicNow } from "../actors/shared/monotonic.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
 import type { MessageType } from "../raft/message.ts";
-import type { Flow, Frame, LinkFrame, Moment } from "./frame.ts";
+import { FLOWS } from "./flows.ts";
+import type { Flow, Frame, LinkFrame } from "./frame.ts";
 import { quantile } from "./quantile.ts";
-
-const FLOWS: Readonly<Record<MessageType, Flow>> = {
-  PreVote: "votes",
-  PreVoteReply: "votes",
-  RequestVote: "votes",
-  RequestVoteReply: "votes",
-  AppendEntries: "entries",
-  AppendEntriesReply: "answers",
-  InstallSnapshot: "snapshots",
-  InstallSnapshotReply: "snapshots",
-  ReadIndex: "reads",
-  ReadIndexReply: "reads",
-  TimeoutNow: "votes",
-};
 
 /** The window over which latencies are aggregated, in milliseconds. A shorter one has too few samples for a p99. */
 const LATENCY_MS = 1_000;
@@ -36,8 +23,8 @@ export class Sampler {
     this.#before = { at: monotonicNow(), commitIndex: Number.POSITIVE_INFINITY, links: supervisor.links() };
   }
 
-  /** @param moments what happened since the previous frame. @throws RaftError `ERR_STOPPED` */
-  async sample(moments: readonly Moment[]): Promise<Frame> {
+  /** @param news what happened since the previous frame. @throws RaftError `ERR_STOPPED` */
+  async sample(news: Pick<Frame, "moments" | "flights">): Promise<Frame> {
     const at = monotonicNow();
     if (this.#durations === undefined || at - this.#durations.at >= LATENCY_MS) await this.#measure(at);
     const peers = await Promise.all(this.#supervisor.peers.map((peer) => peer.status()));
@@ -46,9 +33,11 @@ export class Sampler {
     const before = this.#before;
     this.#before = { at, commitIndex, links };
     const commits = (Math.max(0, commitIndex - before.commitIndex) / Math.max(1, at - before.at)) * 1_000;
+    const earlier = new Map(before.links.map((link) => [`${link.from} ${link.to}`, link]));
     return {
-      ...{ at, peers, commits: Math.round(commits), latency: this.#latency, elections: this.#elections, moments },
-      links: links.map((link, place) => linkFrame(link, before.links[place])).filter(isOfInterest),
+      ...{ at, peers, commits: Math.round(commits), latency: this.#latency, elections: this.#elections, ...news },
+      glimpses: [...this.#supervisor.glimpses].filter(([id]) => peers.some((peer) => peer.id === id)),
+      links: links.map((link) => linkFrame(link, earlier.get(`${link.from} ${link.to}`))).filter(isOfInterest),
     };
   }
 

@@ -156,9 +156,23 @@ export class Raft {
 
   get log(): Pick<
     Log,
-    "firstIndex" | "lastIndex" | "lastTerm" | "bytes" | "positionAfter" | "termAt" | "read" | "batchesFrom" | "isCached"
+    | "firstIndexOfTermAt"
+    | "firstIndex"
+    | "lastIndex"
+    | "lastTerm"
+    | "bytes"
+    | "positionAfter"
+    | "termAt"
+    | "read"
+    | "batchesFrom"
+    | "isCached"
   > {
     return this.#state.log;
+  }
+
+  /** The time at which this peer's election timer expires; undefined for a leader, which has none. */
+  get electionDeadline(): number | undefined {
+    return this.#state.role === "leader" ? undefined : this.#state.electionDeadline;
   }
 
   /** The time at which `advance` must next be called. */

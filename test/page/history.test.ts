@@ -3,6 +3,7 @@ import type { UntimedStep } from "../../src/actors/shared/protocol.ts";
 import { blankPeer } from "../../src/page/browser/cluster-view.ts";
 import { isLeftOf, layoutOf, lineBetween } from "../../src/page/browser/geometry.ts";
 import { History } from "../../src/page/browser/history.ts";
+import { cellOf, lastIndexes } from "../../src/page/browser/log-cells.ts";
 import type { Frame, Moment, PlainEvent } from "../../src/page/frame.ts";
 import { quantile } from "../../src/page/quantile.ts";
 
@@ -59,6 +60,8 @@ describe("the history of the page", () => {
       at: 2,
       peers,
       links: [],
+      glimpses: [],
+      flights: [],
       commits: 0,
       latency: undefined,
       elections: 1,
@@ -115,6 +118,49 @@ test("a line divides the plane", () => {
     { x: 10, y: 0 },
   ];
   expect([5, -5].map((y) => isLeftOf({ x: 100, y }, begin, end))).toEqual([true, false]);
+});
+
+describe("the grid of logs", () => {
+  const peer = { ...blankPeer("p1"), currentTerm: 3, firstIndex: 3, commitIndex: 4, lastIndex: 7 };
+  const glimpseOf = (lastIndex: number, ...runs: [firstIndex: number, term: number][]) => {
+    const terms = runs.map(([firstIndex, term]) => ({ firstIndex, term }));
+    return { terms, lastIndex, timer: undefined, transferTarget: undefined };
+  };
+
+  test("ends with the longest log", () => {
+    expect(lastIndexes([peer, blankPeer("p2")], 3)).toEqual([5, 6, 7]);
+    expect(lastIndexes([blankPeer("p2")], 3)).toEqual([1, 2, 3]);
+  });
+
+  test("tells the state of each entry, and its term where that is certain", () => {
+    const row = (glimpse: ReturnType<typeof glimpseOf>) =>
+      [2, 4, 5, 7, 8].map((index) => cellOf(peer, glimpse, index)).map(({ state, term }) => `${state} ${term ?? "?"}`);
+    expect(row(glimpseOf(6, [2, 1], [5, 3]))).toEqual([
+      "compacted ?",
+      "committed 1",
+      "uncommitted 3",
+      "uncommitted 3",
+      "absent ?",
+    ]);
+    // Entry 7 is newer than the glimpse, and may be of term 2 or 3.
+    expect(row(glimpseOf(6, [2, 1], [5, 2]))[3]).toBe("uncommitted ?");
+  });
+
+  test("shows the terms from before a truncation until it happens", () => {
+    const history = new History();
+    const before = step(2, "p1", { kind: "saved" });
+    const truncation = step(3, "p1", { kind: "truncate", from: 5 });
+    const append = step(4, "p1", { kind: "append", firstIndex: 5, lastIndex: 7 });
+    const rest = { peers: [peer], links: [], flights: [], commits: 0, latency: undefined, elections: 1 };
+    history.addFrame({ ...rest, at: 1, glimpses: [["p1", glimpseOf(7, [2, 1])]], moments: [] });
+    const moments = [before, truncation, append];
+    history.addFrame({ ...rest, at: 5, glimpses: [["p1", glimpseOf(7, [2, 1], [5, 3])]], moments });
+    const terms = moments.map((moment) => {
+      const { peers, glimpses } = history.viewAt(moment);
+      return cellOf(peers[0] ?? peer, glimpses.get("p1"), 6).term;
+    });
+    expect(terms).toEqual([1, undefined, 3]);
+  });
 });
 
 test("quantiles are within the bucket that has them, and count only what is new", () => {

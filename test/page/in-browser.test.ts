@@ -99,6 +99,48 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
     expect(tab.problems).toEqual([]);
   });
 
+  test("shows the entries that an isolated leader cannot commit, and how they are replaced", async () => {
+    const { supervisor, tab } = await look({ peers: 3, electionMs: [1_000, 2_000] });
+    const { term } = await supervisor.propose({ op: "put", key: "k", value: 1 });
+    const leader = await supervisor.leader();
+    await tab.until(`document.querySelectorAll(".timer:not(.off)").length === 2`);
+    await supervisor.faults.isolate(leader.id);
+    leader.propose({ op: "put", key: "k", value: 2 }).catch(() => {});
+    const last = (state: string) => `[...document.querySelectorAll('[data-log="${leader.id}"] .is-${state}')].at(-1)`;
+    await tab.until(`${last("uncommitted")}?.textContent === "${term}"`);
+    await tab.until(`document.querySelector('#grid .leader:not([data-log="${leader.id}"])')`);
+    await supervisor.faults.heal();
+    await tab.until(`!${last("uncommitted")} && Number(${last("committed")}.textContent) > ${term}`);
+    expect(tab.problems).toEqual([]);
+  });
+
+  test("shows the slow demo, in which a single command can be followed", async () => {
+    const directory = await mkdtemp(join(tmpdir(), "flotilla-page-test-"));
+    onTestFinished(() => rm(directory, { recursive: true }));
+    const [address, announce] = promised<string>();
+    const [left, leave] = promised<void>();
+    const view = { say() {}, announce, show() {}, end() {} };
+    const { signal } = new AbortController();
+    const running = run({
+      directory,
+      seconds: 2,
+      seed: 1,
+      clients: 3,
+      view,
+      viewing: () => left,
+      isSlow: true,
+      signal,
+    });
+    const tab = await browser.open((await address).match(/http:\S+/)?.[0] ?? "");
+    await tab.until(`document.querySelectorAll("[data-log]").length === 5`);
+    const flying = tab.until(`document.querySelector(".flights").textContent.includes("AppendEntries")`);
+    await tab.click("#send");
+    await flying;
+    leave();
+    const { problems, figures, evidence } = await running;
+    expect([problems, figures.acked, [...evidence.values.values()]]).toEqual([[], 1, ["0 "]]);
+  });
+
   test("shows keys and values as text, whatever is in them", async () => {
     const { supervisor, tab } = await look({ peers: 3 });
     const key = `<img src=x onerror="document.title='broken'">`;

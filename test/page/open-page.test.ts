@@ -1,4 +1,5 @@
 import { request } from "node:http";
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { Supervisor } from "../../src/actors/supervisor.ts";
 import { openPage, type Page } from "../../src/page/index.ts";
@@ -96,6 +97,47 @@ test("sends frames with what the cluster does, while a browser is connected", as
     if (text.includes("<b>greeting") && text.includes('"kind":"commit"')) break;
   }
   expect(text).toMatch(/^event: recent\ndata: \[/);
+});
+
+test("gets glimpses of the logs and timers, but only while a browser is connected", async () => {
+  const { page, supervisor } = await startPage();
+  const { index, term } = await supervisor.propose({ op: "put", key: "k", value: 1 });
+  expect(supervisor.glimpses.size).toBe(0);
+  const left = new AbortController();
+  await fetch(`${page.url}live`, { signal: left.signal });
+  const hasEntry = () => [...supervisor.glimpses.values()].filter(({ lastIndex }) => lastIndex >= index).length;
+  await expect.poll(hasEntry, { timeout: 20_000 }).toBe(3);
+  for (const { terms } of supervisor.glimpses.values()) {
+    expect(terms[0]).toEqual({ firstIndex: 1, term: 0 });
+    expect(terms.findLast(({ firstIndex }) => firstIndex <= index)?.term).toBe(term);
+  }
+  const timers = () => [...supervisor.glimpses.values()].flatMap(({ timer }) => timer ?? []);
+  await expect.poll(() => timers().length, { timeout: 20_000 }).toBe(2);
+  expect(timers().every(({ leftMs, maxMs }) => leftMs >= 0 && leftMs <= maxMs)).toBe(true);
+
+  left.abort();
+  const countNew = async () => {
+    supervisor.glimpses.clear();
+    await sleep(300);
+    return supervisor.glimpses.size;
+  };
+  await expect.poll(countNew, { timeout: 20_000 }).toBe(0);
+});
+
+test("keeps the delay of slow motion when the network is healed, and sends commands only if it has one", async () => {
+  const { page, supervisor } = await startPage();
+  const send = (to: Page, fault: unknown) => ask(`${to.url}faults`, {}, "POST", JSON.stringify(fault));
+  expect((await send(page, { kind: "command" })).text).toContain("the option sendCommand");
+  await expect(openPage(supervisor, { delayMs: -1 })).rejects.toMatchObject({ code: "ERR_INVALID_OPTION" });
+
+  const sendCommand = () => supervisor.propose({ op: "put", key: "k", value: 1 });
+  const slow = await openPage(supervisor, { delayMs: 5, sendCommand });
+  await send(slow, { kind: "partition", groups: [["p1"], ["p2", "p3"]] });
+  await send(slow, { kind: "heal" });
+  expect(supervisor.links().map(({ fault }) => fault)).toEqual(Array(6).fill("disturbed"));
+  await supervisor.query({ op: "get", key: "k" });
+  expect((await send(slow, { kind: "command" })).status).toBe(200);
+  expect(await supervisor.query({ op: "get", key: "k" })).toBe(1);
 });
 
 test("ends with close(), and when the supervisor stops", async () => {

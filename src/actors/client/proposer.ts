@@ -3,6 +3,7 @@ import type { Applied } from "../../machine/apply.ts";
 import { wholeOf } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { whenAborted } from "../shared/abort.ts";
+import type { Glimpse } from "../shared/glimpse.ts";
 import type { AppliedEntry, TraceStep } from "../shared/protocol.ts";
 import { Alarm } from "./alarm.ts";
 import type { Call, CallOptions } from "./call.ts";
@@ -33,6 +34,7 @@ export interface ProposerEvents {
   readonly onLeader?: (peer: PeerId, term: number) => void;
   readonly onApplied?: (peer: PeerId, incarnation: number, entries: readonly AppliedEntry[]) => void;
   readonly onTrace?: (peer: PeerId, incarnation: number, steps: readonly TraceStep[]) => void;
+  readonly onGlimpse?: (peer: PeerId, glimpse: Glimpse) => void;
   /** See {@link ChannelOwner.onFirstAnswer}. */
   readonly onFirstAnswer?: (index: number) => void;
   /** Supplies the cause when a call of this kind times out. */
@@ -176,6 +178,7 @@ export class Proposer implements ChannelOwner {
     if (this.#ended !== undefined) return;
     if (report.kind === "applied") this.#events.onApplied?.(channel.peer, report.incarnation, report.entries);
     else if (report.kind === "trace") this.#events.onTrace?.(channel.peer, report.incarnation, report.steps);
+    else if (report.kind === "glimpse") this.#events.onGlimpse?.(channel.peer, report.glimpse);
     else this.#follow(this.#leaders.onView(channel, report.term, report.leader));
   }
 

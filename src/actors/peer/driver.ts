@@ -33,6 +33,7 @@ import { BusyThinning } from "./busy-thinning.ts";
 import { ChunkRequests } from "./chunk-requests.ts";
 import { DurableState } from "./durable-state.ts";
 import { FlushSchedule } from "./flush-schedule.ts";
+import { Glimpses } from "./glimpses.ts";
 import { OwnSnapshots } from "./own-snapshots.ts";
 import { PendingCommands } from "./pending.ts";
 import { Queries, type QueryBatch } from "./queries.ts";
@@ -109,6 +110,8 @@ export class Driver {
   /** The Raft instance, or a wrapper that reports its steps while a watcher is attached. */
   #driven: Driven;
   #watch: { readonly reporter: StepReporter; readonly thinning: BusyThinning } | undefined;
+  /** Undefined unless a watcher is attached. */
+  #glimpses: Glimpses | undefined;
   readonly #pending = new PendingCommands<Applied>(encodeResults);
   readonly #outbox: Outbox;
   readonly #replies: Replies;
@@ -226,14 +229,16 @@ export class Driver {
       this.#chunkRequests.wakeAt,
       this.#flushes.wakeAt,
       this.#sweepAt,
+      this.#glimpses?.wakeAt ?? Number.POSITIVE_INFINITY,
     );
   }
 
   /**
    * Starts or stops reporting Raft's steps to clients: all steps of elections, and the others while they are few. With
-   * `trace: true` they are always reported.
+   * `trace: true` they are always reported. A watched peer also reports glimpses.
    */
   watch(isWanted: boolean): void {
+    this.#glimpses = isWanted ? (this.#glimpses ?? new Glimpses(this.#raft, this.#options.raft)) : undefined;
     if (isWanted === (this.#watch !== undefined) || this.#options.trace === true) return;
     if (!isWanted) {
       this.#watch = undefined;
@@ -351,6 +356,8 @@ export class Driver {
     if (!isLate) this.#serve();
     this.#flushState();
     this.#snapshots.begin(began);
+    const glimpse = this.#glimpses?.take(clock.now());
+    if (glimpse !== undefined) this.#replies.addForAll({ kind: "glimpse", glimpse });
     this.#flushReplies();
     if (began >= this.#sweepAt) this.#sweepAt = store.sweep() ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
     this.#snapshots.rest(this.#now, began);

@@ -6,6 +6,7 @@ import type { AppendEntries, InstallSnapshot, Message, PeerId } from "../../raft
 import type { Role } from "../../raft/state.ts";
 import type { StoreIdentity } from "../../storage/store.ts";
 import type { LinkMemory } from "../transport/link-memory.ts";
+import type { Glimpse } from "./glimpse.ts";
 import type { HeldLock } from "./held-lock.ts";
 import type { Settings } from "./settings.ts";
 
@@ -121,6 +122,7 @@ export type ChannelReply =
     }
   /** The leader that this peer knows. Sent after every change, and before any message that results from the change. */
   | { readonly kind: "leader"; readonly term: number; readonly leader: PeerId | undefined }
+  | { readonly kind: "glimpse"; readonly glimpse: Glimpse }
   | { readonly kind: "applied"; readonly incarnation: number; readonly entries: readonly AppliedEntry[] }
   | { readonly kind: "trace"; readonly incarnation: number; readonly steps: readonly TraceStep[] };
 

@@ -7,7 +7,7 @@ import { play, type Step } from "./script.ts";
 import { finalPeers, untilAllAreEqual, valuesOf } from "./settle.ts";
 import type { Evidence } from "./verdict.ts";
 import type { View } from "./view.ts";
-import { startClient } from "./workload.ts";
+import { type Client, startClient, startSingle } from "./workload.ts";
 
 /** The options of one run of the demo. */
 export interface RunOptions {
@@ -22,6 +22,8 @@ export interface RunOptions {
    * keep running until this promise resolves, so that the user can inject more. Default: no page.
    */
   readonly viewing?: (() => Promise<void>) | undefined;
+  /** With `viewing`: slow motion, without the clients and the script. The user sends single commands. Default false. */
+  readonly isSlow?: boolean | undefined;
   /** Aborts the run. `run` then rejects and leaves nothing running. */
   readonly signal: AbortSignal;
 }
@@ -37,6 +39,9 @@ export interface Run {
 }
 
 const PEERS = 5;
+/** Slow motion: the cluster's options, and how long each message takes, in milliseconds. */
+const SLOW = { heartbeatMs: 2_500, electionMs: [5_000, 10_000], trace: true } as const;
+const SLOW_DELAY_MS = 900;
 const SHOW_EVERY_MS = 100;
 const SHOWS_A_SECOND = 1000 / SHOW_EVERY_MS;
 
@@ -45,7 +50,7 @@ const SHOWS_A_SECOND = 1000 / SHOW_EVERY_MS;
  * the cluster.
  */
 export async function run(options: RunOptions): Promise<Run> {
-  const { directory, seconds, seed, clients: count, view, viewing, signal: given } = options;
+  const { directory, seconds, seed, clients: count, view, viewing, isSlow = false, signal: given } = options;
   const begin = performance.now();
   const now = () => (performance.now() - begin) / 1000;
   const say = (text: string) => view.say(now(), text);
@@ -58,7 +63,7 @@ export async function run(options: RunOptions): Promise<Run> {
   say(`${PEERS} peers, each a thread with its own store in ${directory}`);
   // There is no limit on how often the user may kill peers from the page.
   const restart = viewing === undefined ? undefined : { intensity: Number.POSITIVE_INFINITY };
-  const supervisor = await Supervisor.start({ peers: PEERS, directory, seed, restart });
+  const supervisor = await Supervisor.start({ peers: PEERS, directory, seed, restart, ...(isSlow ? SLOW : {}) });
   const follow = async () => {
     for await (const event of supervisor.events()) {
       figures.onEvent(event);
@@ -82,14 +87,24 @@ export async function run(options: RunOptions): Promise<Run> {
   const ticker = setInterval(show, SHOW_EVERY_MS);
 
   try {
-    const page =
-      viewing === undefined ? undefined : await (await import("../../page/open-page.ts")).openPage(supervisor);
     const workEnd = new AbortController();
     const workSignal = AbortSignal.any([signal, workEnd.signal]);
     const name = `${Date.now().toString(36)}-`;
-    const clients = Array.from({ length: count }, (_, at) =>
-      startClient(supervisor, `${name}${at + 1}`, figures, workSignal),
-    );
+    const clients: Client[] = [];
+    const sendCommand = () => {
+      workSignal.throwIfAborted();
+      const single = startSingle(supervisor, `${name}${clients.length + 1}`, figures);
+      clients.push(single);
+      return single.done;
+    };
+    // The first election is not slowed down, so that there is a cluster to look at.
+    if (isSlow) await supervisor.leader({ signal });
+    const slow = isSlow ? { delayMs: SLOW_DELAY_MS, sendCommand } : {};
+    const page =
+      viewing === undefined ? undefined : await (await import("../../page/open-page.ts")).openPage(supervisor, slow);
+    for (let at = 0; !isSlow && at < count; at++) {
+      clients.push(startClient(supervisor, `${name}${at + 1}`, figures, workSignal));
+    }
     const work = Promise.all(clients.map(({ done }) => done));
     const workBegin = performance.now();
 
@@ -101,10 +116,12 @@ export async function run(options: RunOptions): Promise<Run> {
     const act = async () => {
       if (page !== undefined) {
         view.announce(`The cluster is at ${page.url}`);
+      }
+      if (page !== undefined && !isSlow) {
         onStep({ title: "the faults begin when you open the page" });
         await Promise.race([page.opened, once(signal)]);
       }
-      await play({ supervisor, random, signal, say }, seconds * 1000, onStep);
+      if (!isSlow) await play({ supervisor, random, signal, say }, seconds * 1000, onStep);
       if (viewing === undefined) return;
       onStep({ title: "now break it yourself, on the page; Ctrl-C stops and checks everything" });
       await Promise.race([viewing(), once(signal)]);
@@ -122,6 +139,7 @@ export async function run(options: RunOptions): Promise<Run> {
     say(`--- ${step}`);
     await supervisor.faults.heal();
     if (viewing !== undefined) await reviveAll(supervisor);
+    await Promise.all(clients.map(({ done }) => done));
     await untilAllAreEqual(supervisor, signal);
     const histories = clients.map(({ history }) => history);
     const values = await valuesOf(supervisor, histories);

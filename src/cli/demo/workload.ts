@@ -6,6 +6,8 @@ import { type Attempt, commandOf, type History } from "./history.ts";
 
 /** The clients' timeout. It is shorter than a fault lasts, so that clients also send commands during the fault. */
 const TIMEOUT_MS = 750;
+/** The timeout of a single command. In slow motion, it may have to wait for an election. */
+const SINGLE_TIMEOUT_MS = 30_000;
 /** How long a client waits after a command was refused. */
 const PAUSE_MS = 10;
 
@@ -22,6 +24,16 @@ export function startClient(supervisor: Supervisor, client: string, figures: Fig
   return { history: { client, attempts }, done: work(supervisor, client, attempts, figures, signal) };
 }
 
+/** Starts a client that proposes one command. */
+export function startSingle(supervisor: Supervisor, client: string, figures: Figures): Client {
+  const attempts: Attempt[] = [];
+  const done = propose(supervisor, commandOf(client, 0), SINGLE_TIMEOUT_MS).then((attempt) => {
+    attempts.push(attempt);
+    figures.onAttempt(attempt);
+  });
+  return { history: { client, attempts }, done };
+}
+
 async function work(
   supervisor: Supervisor,
   client: string,
@@ -30,16 +42,16 @@ async function work(
   signal: AbortSignal,
 ): Promise<void> {
   while (!signal.aborted) {
-    const attempt = await propose(supervisor, commandOf(client, attempts.length));
+    const attempt = await propose(supervisor, commandOf(client, attempts.length), TIMEOUT_MS);
     attempts.push(attempt);
     figures.onAttempt(attempt);
     if (attempt.outcome === "refused") await sleep(PAUSE_MS);
   }
 }
 
-async function propose(supervisor: Supervisor, command: unknown): Promise<Attempt> {
+async function propose(supervisor: Supervisor, command: unknown, timeoutMs: number): Promise<Attempt> {
   try {
-    const { index, term } = await supervisor.propose(command, { timeoutMs: TIMEOUT_MS });
+    const { index, term } = await supervisor.propose(command, { timeoutMs });
     return { outcome: "acked", index, term };
   } catch (error) {
     if (!(error instanceof RaftError)) throw error;

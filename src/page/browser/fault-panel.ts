@@ -1,5 +1,6 @@
 import type { PeerStatus } from "../../actors/shared/status-table.ts";
 import { codeOf } from "../fault-code.ts";
+import type { Setup } from "../frame.ts";
 import type { ManualFault } from "../manual-fault.ts";
 import { byId, html, set, write } from "./dom.ts";
 
@@ -27,6 +28,7 @@ export class FaultPanel {
       showSliders();
       this.inject({ kind: "heal" });
     });
+    byId("send").addEventListener("click", () => this.inject({ kind: "command" }));
     byId("copy").addEventListener("click", () => this.#copy());
     let timer = 0;
     for (const input of sliders()) {
@@ -37,6 +39,11 @@ export class FaultPanel {
       });
     }
     showSliders();
+  }
+
+  /** Shows the buttons that the page's options enable. */
+  enable({ canSendCommands }: Setup): void {
+    byId("send").hidden = !canSendCommands;
   }
 
   /** Injects a fault, and shows the equivalent code. */

@@ -27,8 +27,8 @@ export function layoutOf(count: number, isNarrow: boolean): Layout {
   const small = { width: count > 20 ? 34 : 84, height: count > 20 ? 20 : 40 };
   const card = hasDetails ? large : small;
   const angles = Array.from({ length: count }, (_, at) => (2 * Math.PI * at) / count - Math.PI / 2);
-  const across = spread(angles.map(Math.cos), card.width / 2 + 8, width - card.width / 2 - 8);
-  const down = spread(angles.map(Math.sin), card.height / 2 + 8, height - card.height / 2 - 8);
+  const across = spread(angles.map(Math.cos), card.width / 2 + 12, width - card.width / 2 - 12);
+  const down = spread(angles.map(Math.sin), card.height / 2 + 12, height - card.height / 2 - 8);
   const places = angles.map((_, at) => ({ x: across[at] ?? 0, y: down[at] ?? 0 }));
   return { width, height, card, hasDetails, places };
 }

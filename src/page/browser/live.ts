@@ -1,8 +1,9 @@
-import type { Frame, Moment } from "../frame.ts";
+import type { Frame, Moment, Setup } from "../frame.ts";
 import { Chart } from "./chart.ts";
 import { byId, write } from "./dom.ts";
 import { FaultPanel } from "./fault-panel.ts";
 import { History } from "./history.ts";
+import { LogGrid } from "./log-grid.ts";
 import { Ring } from "./ring.ts";
 import { summary } from "./summary.ts";
 import { Timeline } from "./timeline.ts";
@@ -42,6 +43,8 @@ export function showLive(): void {
   };
   const panel = new FaultPanel();
   const ring = new Ring(byId("ring"), (fault) => panel.inject(fault));
+  const grid = new LogGrid(byId("grid"));
+  let delayMs = 0;
   const timeline = new Timeline(history, timeOf, show);
   const charts = CHARTS.map(({ title, hint, series, valuesOf }) => ({
     chart: new Chart(title, hint, series),
@@ -54,6 +57,7 @@ export function showLive(): void {
     const view = current === undefined ? history.present : history.viewAt(current);
     write(byId("status"), `${current === undefined ? "" : `Paused at ${timeOf(current.at)}. `}${summary(view)}`);
     ring.show(view);
+    grid.show(view);
     // Faults always apply to the live cluster, wherever the timeline is.
     panel.show(history.present.peers);
     timeline.show();
@@ -94,10 +98,20 @@ export function showLive(): void {
     const known = history.frames.at(-1)?.at ?? Number.NEGATIVE_INFINITY;
     history.addMoments(read<Moment[]>(event).filter(({ at }) => at > known));
   });
+  stream.addEventListener("setup", (event) => {
+    const setup = read<Setup>(event);
+    delayMs = setup.delayMs;
+    document.body.classList.toggle("slow", delayMs > 0);
+    panel.enable(setup);
+  });
   stream.addEventListener("frame", (event) => {
     const frame = read<Frame>(event);
     ahead ||= Date.now() - frame.at;
     history.addFrame(frame);
+    // A hidden tab runs no animations, so they would pile up.
+    if (timeline.current === undefined && !document.hidden) {
+      for (const flight of frame.flights) ring.fly(flight, frame.at - flight.at, delayMs);
+    }
     showSoon();
   });
   stream.addEventListener("over", () => {

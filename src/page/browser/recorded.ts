@@ -11,7 +11,7 @@ export function showRecorded({ title, peers, moments, problem, faults, command }
   document.title = `${title}, flotilla`;
   const history = new History(peers.map(blankPeer));
   history.addMoments(moments);
-  for (const id of ["faults", "charts", "stop"]) byId(id).hidden = true;
+  for (const id of ["faults", "charts", "stop", "logs"]) byId(id).hidden = true;
   byId("run").hidden = false;
   write(byId("verdict"), problem === undefined ? "Passed" : "What failed");
   write(byId("violation"), problem ?? "All checks passed.");

@@ -1,5 +1,6 @@
+import type { Glimpse } from "../../actors/shared/glimpse.ts";
 import type { PeerStatus } from "../../actors/shared/status-table.ts";
-import type { Flow, LinkFrame } from "../frame.ts";
+import type { Flight, Flow, LinkFrame } from "../frame.ts";
 import type { ManualFault } from "../manual-fault.ts";
 import { set, short, svg, write } from "./dom.ts";
 import { isLeftOf, type Layout, layoutOf, lineBetween, type Point } from "./geometry.ts";
@@ -42,6 +43,7 @@ interface DrawnPeer {
   readonly term: SVGTextElement;
   readonly log: SVGTextElement;
   readonly bars: readonly SVGRectElement[];
+  readonly timer: SVGGElement;
   readonly title: SVGTitleElement;
 }
 
@@ -53,6 +55,7 @@ export class Ring {
   #peers = new Map<string, DrawnPeer>();
   #links = new Map<string, DrawnLink>();
   readonly #step = svg("g", { class: "step" });
+  readonly #flights = svg("g", { class: "flights" });
   readonly #knife = svg("line", { class: "knife" });
   #shownAt = 0;
   #labelledAt = 0;
@@ -65,14 +68,16 @@ export class Ring {
   }
 
   /** @param broken the peers involved in a violation. */
-  show({ peers, links, moment }: ClusterView, broken: readonly string[] = []): void {
+  show({ peers, links, glimpses, moment }: ClusterView, broken: readonly string[] = []): void {
     this.#arrange(peers.map(({ id }) => id));
     const first = Math.min(...peers.map(({ snapshotIndex }) => snapshotIndex));
     const last = Math.max(...peers.map(({ lastIndex }) => lastIndex));
     for (const peer of peers) {
       const marks = `${moment?.peer === peer.id ? " current" : ""}${broken.includes(peer.id) ? " broken" : ""}`;
       this.#showPeer(peer, first, last, marks);
+      this.#showTimer(peer.id, moment === undefined && peer.state === "up" ? glimpses.get(peer.id)?.timer : undefined);
     }
+    if (moment !== undefined) this.#flights.replaceChildren();
     const now = performance.now();
     const seconds = Math.max(0.05, (now - this.#shownAt) / 1_000);
     this.#shownAt = now;
@@ -87,6 +92,37 @@ export class Ring {
       if (isLabelling) this.#labelLink(drawn, link?.fault ?? "none");
     }
     this.#showStep(moment);
+  }
+
+  /**
+   * Moves a message along its link. On a link that is cut, it gets only halfway.
+   * @param ageMs how long ago it was sent.
+   * @param delayMs how long it takes.
+   */
+  fly({ from, to, flow, label }: Flight, ageMs: number, delayMs: number): void {
+    const line = this.#lineOf(from, to);
+    if (line === undefined || ageMs >= delayMs) return;
+    const dot = svg("g", { class: `flight ${flow}` }, svg("circle", { r: label === "" ? 4 : 8 }));
+    dot.append(svg("text", { y: -12, "text-anchor": "middle" }, label));
+    this.#flights.append(dot);
+    const places = line.map(({ x, y }) => ({ transform: `translate(${x}px, ${y}px)` }));
+    const iterations = this.#links.get(nameOf(from, to))?.isBlocked ? 0.5 : 1;
+    dot.animate(places, { duration: delayMs, delay: -ageMs, iterations, fill: "both" }).onfinish = () => dot.remove();
+  }
+
+  #lineOf(from: string, to: string): readonly [Point, Point] | undefined {
+    if (this.#layout === undefined) return undefined;
+    const ids = [...this.#peers.keys()];
+    const [start, end] = [this.#layout.places[ids.indexOf(from)], this.#layout.places[ids.indexOf(to)]];
+    return start === undefined || end === undefined ? undefined : lineBetween(start, end, this.#layout);
+  }
+
+  #showTimer(id: string, timer: Glimpse["timer"]): void {
+    const drawn = this.#peers.get(id)?.timer;
+    if (drawn === undefined) return;
+    set(drawn, { class: timer === undefined ? "timer off" : "timer" });
+    const left = timer === undefined ? 0 : Math.min(1, timer.leftMs / timer.maxMs);
+    set(drawn.lastElementChild as Element, { "stroke-dashoffset": (1 - left).toFixed(3) });
   }
 
   /** Redraws everything if the peers or the page width have changed. */
@@ -107,6 +143,7 @@ export class Ring {
     this.#root.replaceChildren(
       ...[...this.#links.values()].map(({ group }) => group),
       ...[...this.#peers.values()].map(({ group }) => group),
+      this.#flights,
       this.#step,
       this.#knife,
     );
@@ -192,14 +229,13 @@ export class Ring {
   /** Shows the message of the timeline's current moment. */
   #showStep(moment: ClusterView["moment"]): void {
     this.#step.replaceChildren();
-    if (moment === undefined || !("step" in moment) || this.#layout === undefined) return;
+    if (moment === undefined || !("step" in moment)) return;
     const { step, peer } = moment;
     if (step.kind !== "send" && step.kind !== "receive") return;
     const [from, to] = step.kind === "send" ? [peer, step.to] : [step.from, peer];
-    const ids = [...this.#peers.keys()];
-    const [start, end] = [this.#layout.places[ids.indexOf(from)], this.#layout.places[ids.indexOf(to)]];
-    if (start === undefined || end === undefined) return;
-    const [begin, tip] = lineBetween(start, end, this.#layout);
+    const line = this.#lineOf(from, to);
+    if (line === undefined) return;
+    const [begin, tip] = line;
     const angle = (Math.atan2(tip.y - begin.y, tip.x - begin.x) * 180) / Math.PI;
     this.#step.append(
       svg("line", { x1: begin.x, y1: begin.y, x2: tip.x, y2: tip.y }),
@@ -295,8 +331,16 @@ function drawPeer(id: string, { x, y }: Point, { card, hasDetails }: Layout): Dr
   const bars = ["snapshot", "applied", "committed", "rest"].map((part) =>
     svg("rect", { class: part, y: height - 19, height: 9, x: 10, width: 0 }),
   );
+  // A pie that empties: the stroke of the inner circle is as wide as the outer one's radius.
+  const timer = svg(
+    "g",
+    { class: "timer off", transform: `translate(${width - 2} 2) rotate(-90)` },
+    svg("title", {}, "Its election timer. It campaigns when this runs out."),
+    svg("circle", { class: "dial", r: 11 }),
+    svg("circle", { class: "left", r: 4.5, pathLength: 1 }),
+  );
   group.append(title, svg("rect", { class: "card", width, height, rx: 8 }), name);
-  if (!isTiny) group.append(role);
+  if (!isTiny) group.append(role, timer);
   if (hasDetails) {
     group.append(
       term,
@@ -305,7 +349,7 @@ function drawPeer(id: string, { x, y }: Point, { card, hasDetails }: Layout): Dr
       ...bars,
     );
   }
-  return { group, role, term, log, bars, title };
+  return { group, role, term, log, bars, timer, title };
 }
 
 function nameOf(from: string, to: string): string {

@@ -8,6 +8,7 @@ export function subject(incarnation: number, more: Partial<Subject["raft"]> = {}
     lastIndex: 3,
     lastTerm: 1,
     bytes: 0,
+    firstIndexOfTermAt: () => 1,
     termAt: () => 1,
     read: () => [],
     batchesFrom: () => [],

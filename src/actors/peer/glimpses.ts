@@ -1,0 +1,45 @@
+import type { TermRun } from "../../raft/log.ts";
+import type { RaftOptions } from "../../raft/options.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { Glimpse } from "../shared/glimpse.ts";
+
+/** The time between two glimpses, in milliseconds. */
+const EVERY_MS = 100;
+/** How many runs of terms a glimpse has at most. The page shows no more entries than this. */
+const MAX_RUNS = 24;
+
+/** Takes glimpses of a watched peer at a fixed rate. */
+export class Glimpses {
+  /** When the next one is due. */
+  wakeAt = Number.NEGATIVE_INFINITY;
+  readonly #raft: Raft;
+  readonly #options: Pick<RaftOptions, "id" | "electionMs">;
+
+  constructor(raft: Raft, options: Pick<RaftOptions, "id" | "electionMs">) {
+    this.#raft = raft;
+    this.#options = options;
+  }
+
+  /** @returns undefined if none is due. */
+  take(now: number): Glimpse | undefined {
+    if (now < this.wakeAt) return undefined;
+    this.wakeAt = now + EVERY_MS;
+    const { log, electionDeadline, transferTarget, configuration } = this.#raft;
+    const { id, electionMs } = this.#options;
+    const hasTimer = electionDeadline !== undefined && configuration.voters.includes(id);
+    const timer = hasTimer ? { leftMs: Math.max(0, electionDeadline - now), maxMs: electionMs[1] } : undefined;
+    return { terms: lastRuns(log), lastIndex: log.lastIndex, timer, transferTarget };
+  }
+}
+
+function lastRuns(log: Raft["log"]): TermRun[] {
+  const runs: TermRun[] = [];
+  // The term of the last compacted entry is known too.
+  const first = Math.max(1, log.firstIndex - 1);
+  for (let index = log.lastIndex; index >= first && runs.length < MAX_RUNS; ) {
+    const firstIndex = Math.max(first, log.firstIndexOfTermAt(index));
+    runs.unshift({ firstIndex, term: log.termAt(index) ?? 0 });
+    index = firstIndex - 1;
+  }
+  return runs;
+}

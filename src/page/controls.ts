@@ -1,0 +1,66 @@
+import type { Supervisor } from "../actors/supervisor.ts";
+import { RaftError } from "../base/errors.ts";
+import type { Setup } from "./frame.ts";
+import type { ManualFault } from "./manual-fault.ts";
+import type { PageOptions } from "./options.ts";
+
+/** Does to a cluster what the page's buttons ask for. */
+export class Controls {
+  readonly setup: Setup;
+  readonly #supervisor: Supervisor;
+  readonly #options: PageOptions;
+
+  constructor(supervisor: Supervisor, options: PageOptions) {
+    this.#supervisor = supervisor;
+    this.#options = options;
+    this.setup = { delayMs: options.delayMs ?? 0, canSendCommands: options.sendCommand !== undefined };
+  }
+
+  /**
+   * Injects a fault, as the code from `codeOf` would. Resolves once it is in effect.
+   * @throws RaftError as the supervisor's methods do, and `ERR_INVALID_OPTION` for what the options do not allow.
+   */
+  async inflict(fault: ManualFault): Promise<void> {
+    const { faults } = this.#supervisor;
+    switch (fault.kind) {
+      case "link":
+        return faults.link(fault.from, fault.to, fault.blocked ? { blocked: true } : {});
+      case "partition":
+        return faults.partition(...fault.groups);
+      case "all":
+        return this.#setRule(fault.rule);
+      case "heal":
+        await faults.heal();
+        return this.slowDown();
+      case "command":
+        return this.#sendCommand();
+      default:
+        return this.#supervisor.peer(fault.peer)[fault.kind]();
+    }
+  }
+
+  /** Applies the option `delayMs`. */
+  async slowDown(): Promise<void> {
+    if (this.setup.delayMs > 0) await this.#setRule({});
+  }
+
+  /** Sets the rule of all links. Its delay comes on top of the option `delayMs`. */
+  #setRule(rule: Extract<ManualFault, { kind: "all" }>["rule"]): Promise<void> {
+    const { faults } = this.#supervisor;
+    const { delayMs } = this.setup;
+    const [min, max] = rule.delayMs ?? [0, 0];
+    const slowed = delayMs === 0 ? rule : { ...rule, delayMs: [min + delayMs, max + delayMs] };
+    return faults.all(slowed as Parameters<typeof faults.all>[0]);
+  }
+
+  async #sendCommand(): Promise<void> {
+    const { sendCommand } = this.#options;
+    if (sendCommand === undefined) {
+      throw new RaftError(
+        "ERR_INVALID_OPTION",
+        "this page has no command to send: open it with the option sendCommand",
+      );
+    }
+    await sendCommand();
+  }
+}

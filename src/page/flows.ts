@@ -1,0 +1,29 @@
+import type { ClusterEvent } from "../actors/shared/protocol.ts";
+import type { MessageType } from "../raft/message.ts";
+import type { Flight, Flow } from "./frame.ts";
+import { isHeartbeat } from "./moments.ts";
+
+/** The kind of each type of message. */
+export const FLOWS: Readonly<Record<MessageType, Flow>> = {
+  PreVote: "votes",
+  PreVoteReply: "votes",
+  RequestVote: "votes",
+  RequestVoteReply: "votes",
+  AppendEntries: "entries",
+  AppendEntriesReply: "answers",
+  InstallSnapshot: "snapshots",
+  InstallSnapshotReply: "snapshots",
+  ReadIndex: "reads",
+  ReadIndexReply: "reads",
+  TimeoutNow: "votes",
+};
+
+/** The messages that an event reports as sent. */
+export function flightsOf(event: ClusterEvent): Flight[] {
+  if (event.type !== "trace") return [];
+  return event.steps.flatMap((step) => {
+    if (step.kind !== "send") return [];
+    const { type } = step.message;
+    return [{ at: step.at, from: event.peer, to: step.to, flow: FLOWS[type], label: isHeartbeat(step) ? "" : type }];
+  });
+}
