@@ -164,6 +164,8 @@ export class Snapshotter {
 }
 
 function failed(index: number, cause: unknown): RaftError {
+  // A durable state is read from the store, whose damage must end the peer.
+  if (cause instanceof RaftError && cause.code === "ERR_STORAGE_CORRUPT") return cause;
   const message = cause instanceof Error ? cause.message : String(cause);
   return new RaftError("ERR_MACHINE_THREW", `cannot snapshot the state after entry ${index}: ${message}`, { cause });
 }

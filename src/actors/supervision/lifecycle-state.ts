@@ -1,6 +1,7 @@
 import { invariant, RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { isPermanent } from "../../storage/files/permanent-errors.ts";
+import { isShortage } from "../../storage/files/shortage.ts";
 
 /**
  * The life cycle of a peer, as a pure state machine. `PeerLifecycle` feeds it and acts on the states that it enters.
@@ -67,7 +68,6 @@ export const INITIAL: LifecycleState = { kind: "stopped", error: undefined };
 /** Errors during a start that would recur at every start. */
 const FATAL: ReadonlySet<string> = new Set([
   "ERR_STORAGE_LOST",
-  "ERR_STORAGE_CORRUPT",
   "ERR_INVALID_OPTION",
   "ERR_MACHINE_MODULE",
   "ERR_MACHINE_THREW",
@@ -94,7 +94,9 @@ export function transition(state: LifecycleState, input: LifecycleInput): Lifecy
 }
 
 function afterExit(state: WithThread, exit: Exit): WithoutThread {
-  if (state.kind === "running" && state.phase === "needs-preloads") return { kind: "reloading", error: exit.error };
+  if (state.kind === "running" && state.phase === "needs-preloads" && !isShortage(exit.error)) {
+    return { kind: "reloading", error: exit.error };
+  }
   const error = reasonFor(state, exit);
   if (state.kind === "stopping") return { kind: "stopped", error };
   const requested = state.kind === "crashing";
@@ -113,6 +115,9 @@ function reasonFor({ kind, phase }: WithThread, { peer, code, error, blame }: Ex
 
 /** Whether a restart would fail with the same error. */
 export function isFatal(error: RaftError, phase: Phase): boolean {
+  // Damage stays, whatever else has gone wrong.
+  if (error.code === "ERR_STORAGE_CORRUPT") return true;
+  if (isShortage(error)) return false;
   // A state machine that is unfit to apply a committed command is still unfit after a restart.
   if (phase === "up") return error.code === "ERR_MACHINE_MODULE";
   return FATAL.has(error.code) || (error.code === "ERR_STORAGE_FAILED" && isPermanent(error));

@@ -22,6 +22,7 @@ import type { Preloads } from "../threads/preloads.ts";
 import type { Network } from "../transport/network.ts";
 import { wake } from "../transport/wakeup.ts";
 import { arrived, type Delivery } from "../transport/wire.ts";
+import { HiddenShortage } from "./hidden-shortage.ts";
 import { INITIAL, isFatal, type LifecycleInput, type LifecycleState, transition } from "./lifecycle-state.ts";
 import { type PeerThread, type PeerThreadOptions, type SnapshotOutcome, startPeerThread } from "./peer-thread.ts";
 import { Restarter } from "./restarter.ts";
@@ -76,6 +77,7 @@ export class PeerLifecycle {
   #hasJoined = false;
   readonly #restarter: Restarter;
   readonly #verification: VerifyOnce;
+  readonly #shortage = new HiddenShortage();
   /** Set while a start waits for the verification. */
   #launching: Promise<void> | undefined;
   /** The number of `stop` calls so far. A pending start is cancelled if this changes while it waits. */
@@ -364,6 +366,8 @@ export class PeerLifecycle {
     const { id, calls, preloads, emit } = this.#options;
     const call = calls.current;
     const blame = (error: RaftError) => preloads.blame(error);
+    const isLoading = thread.incarnation === 0;
+    thread.error = this.#shortage.explain(thread.error, isLoading);
     const state = transition(this.#state, { kind: "exit", peer: id, code, error: thread.error, blame });
     this.#state = state;
     this.#release(thread);
@@ -375,7 +379,7 @@ export class PeerLifecycle {
         emit({ type: "down", peer: id });
         break;
       case "crashed":
-        if (!this.#restarter.isStillFull(state.error)) this.#emitCrash(thread, state);
+        if (!this.#restarter.isStillWaiting(state.error)) this.#emitCrash(thread, state);
         // A requested crash says nothing about the state machine call that it interrupted.
         this.#restarter.onExit(state.error, state.requested ? undefined : call);
         break;

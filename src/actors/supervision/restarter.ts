@@ -1,5 +1,6 @@
 import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
+import { isShortage } from "../../storage/files/shortage.ts";
 import { clearTimeout, performance, setTimeout } from "../../timers.ts";
 import { type CurrentCall, describeCall } from "../shared/machine-calls.ts";
 import { type ErrorData, type EventData, errorData } from "../shared/protocol.ts";
@@ -34,6 +35,8 @@ export class Restarter {
   #timer: NodeJS.Timeout | undefined;
   /** Whether the last attempt failed because the disk was full. */
   #isFull = false;
+  /** Whether the last attempt failed for lack of file descriptors, memory or threads. */
+  #isShort = false;
 
   constructor(options: RestarterOptions) {
     this.#options = options;
@@ -56,11 +59,15 @@ export class Restarter {
   /** Call this when the peer is up, which shows that its disk has free space. */
   onUp(): void {
     this.#isFull = false;
+    this.#isShort = false;
   }
 
-  /** Whether the error only means that the disk is still full. Such a failed retry is not reported as another crash. */
-  isStillFull(error: RaftError | undefined): boolean {
-    return this.#isFull && isFull(error);
+  /**
+   * Whether the error only means that the disk is still full, or that a shortage continues. Such a failed retry is not
+   * reported as another crash.
+   */
+  isStillWaiting(error: RaftError | undefined): boolean {
+    return isFull(error) ? this.#isFull : this.#isShort && isShortage(error);
   }
 
   /**
@@ -70,6 +77,7 @@ export class Restarter {
   onExit(error: RaftError | undefined, call: CurrentCall | undefined): void {
     if (this.#policy === undefined) return;
     if (error !== undefined && isFull(error)) this.#waitForSpace(this.#policy, error);
+    else if (isShortage(error)) this.#outlastShortage(this.#policy, this.#isShort ? error : undefined);
     else this.#execute(this.#policy.onExit(performance.now(), call, error));
   }
 
@@ -83,6 +91,7 @@ export class Restarter {
   onFailedStart(error: RaftError): void {
     if (this.#policy === undefined) this.#options.giveUp(error);
     else if (isFull(error)) this.#waitForSpace(this.#policy, error);
+    else if (isShortage(error)) this.#outlastShortage(this.#policy, error);
     else this.#execute(this.#policy.onExit(performance.now(), undefined, error), errorData(error, "ERR_STOPPED"));
   }
 
@@ -94,6 +103,16 @@ export class Restarter {
       emit({ type: "disk-full", peer: id, error: errorData(error, "ERR_STORAGE_FULL") });
     }
     this.#launchIn(policy.delayMs(performance.now()));
+  }
+
+  /**
+   * Retries without limit, since a shortage is not the peer's fault either.
+   * @param error undefined if a `crash` event has reported it.
+   */
+  #outlastShortage(policy: RestartPolicy, error: RaftError | undefined): void {
+    this.#isShort = true;
+    const delayMs = policy.delayMs(performance.now());
+    this.#execute({ action: "restart", delayMs }, error && errorData(error, "ERR_STOPPED"));
   }
 
   #execute(decision: RestartDecision, error?: ErrorData): void {

@@ -2,6 +2,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import type { Readable } from "node:stream";
 import { RaftError } from "../../base/errors.ts";
 import type { BackupOrigin } from "../backup/write-backup.ts";
+import { tellsOfShortage } from "../files/shortage.ts";
 import type { Durability } from "../store.ts";
 import { readingProgram } from "./reading-program.ts";
 import { EMPTY_REPORT, type EntryReport, type ReadingDepth, type StoreReport } from "./store-report.ts";
@@ -145,6 +146,7 @@ function outcome(child: ChildProcess, task: ReadingTask, options: ReadingOptions
       const how = killedBy ?? `exit code ${code}`;
       if (signal?.aborted) reject(aborted(task));
       else if (end !== undefined) end();
+      else if (tellsOfShortage(stderr)) reject(failed(task, `the process that reads it failed: ${stderr.trim()}`));
       else if (begun && (killedBy === null || CRASHES.has(killedBy))) {
         const problem = `the store crashed the process that was reading it (${how})`;
         resolve({ ...report, problems: [...report.problems, problem] });
