@@ -95,6 +95,13 @@ function toLine(event: ClusterEvent): Line | undefined {
     }
     case "snapshot-failed":
       return { level: "warn", message: `${event.peer} could not take a snapshot: ${event.error.message}` };
+    case "scrub": {
+      const { peer, check, outcome, error, isStopped } = event;
+      if (error === undefined) return { level: "debug", message: `the ${check} of ${peer} is sound` };
+      if (outcome === "skipped") return { level: "debug", message: error.message };
+      const action = isStopped ? `has stopped ${peer}` : `leaves ${peer} running`;
+      return { level: "error", message: `scrubbing ${action}: ${error.code}: ${error.message}` };
+    }
     case "reach": {
       const reached = event.peers.length === 0 ? "no other peer" : event.peers.join(", ");
       return { level: "debug", message: `${event.peer} reaches ${reached}` };

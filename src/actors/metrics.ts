@@ -175,6 +175,13 @@ function eventMetrics({ events }: AppMetricSources): Metric[] {
       each(({ snapshotBytes }) => snapshotBytes),
       "bytes",
     ),
+    counter(
+      "flotilla_scrub_checks_total",
+      "Checks of the peer's store and comparisons of its state, by outcome.",
+      tallies.flatMap(([peer, { scrubs }]) =>
+        Object.entries(scrubs).map(([outcome, value]) => ({ labels: { peer, outcome }, value })),
+      ),
+    ),
     counter("flotilla_events_dropped_total", "Events that readers of events() did not read in time.", [
       { labels: {}, value: events.dropped },
     ]),

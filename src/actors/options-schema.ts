@@ -5,7 +5,7 @@ import * as v from "valibot";
 import type { MachineSpec } from "../machine/load.ts";
 import type { Logger } from "./logger.ts";
 import { MAX_PEERS, peerName } from "./shared/peer-names.ts";
-import type { RestartSettings, Trace, Verify } from "./shared/settings.ts";
+import type { RestartSettings, ScrubSettings, Trace, Verify } from "./shared/settings.ts";
 
 /** The upper limit of `maxCommandBytes`. */
 export const MAX_COMMAND_BYTES = 64 << 20;
@@ -115,6 +115,19 @@ const restartPolicy = v.strictObject(
   "false, or an object with intensity, periodMs and backoffMs",
 );
 
+const scrubPolicy = v.strictObject(
+  {
+    everyMs: v.optional(milliseconds(1), 3_600_000),
+    compare: v.optional(v.boolean("true or false")),
+  },
+  "true, false, or an object with everyMs and compare",
+);
+
+const scrubSwitch = v.pipe(
+  v.boolean(),
+  v.transform((isOn) => isOn && v.parse(scrubPolicy, {})),
+);
+
 /**
  * The schema of `SupervisorOptions`. It fills in the defaults. `v.lazy` chooses between alternatives, because the
  * errors of `v.union` do not say which alternative was meant.
@@ -166,6 +179,13 @@ export const optionsSchema = v.strictObject(
       10_000,
     ),
     verify: v.optional(v.custom<Verify>(isVerify, '"full", "ends" or false'), "full"),
+    scrub: v.optional(
+      v.lazy(
+        (input): v.GenericSchema<unknown, ScrubSettings | false> =>
+          typeof input === "boolean" ? scrubSwitch : scrubPolicy,
+      ),
+      false,
+    ),
     stuckMs: v.optional(milliseconds(0), 10_000),
     trace: v.optional(v.custom<Trace>(isTrace, 'true, "applied" or false'), false),
     record: v.optional(path),
@@ -175,10 +195,11 @@ export const optionsSchema = v.strictObject(
   "an object with options",
 );
 
-/** The names of the options, and of those inside `restart` and `machine`. */
+/** The names of the options, and of those inside `restart`, `scrub` and `machine`. */
 export const KNOWN_OPTIONS: Readonly<Record<string, readonly string[]>> = {
   "": Object.keys(optionsSchema.entries),
   restart: Object.keys(restartPolicy.entries),
+  scrub: Object.keys(scrubPolicy.entries),
   machine: Object.keys(machineWithOptions.entries),
 };
 

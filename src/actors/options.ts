@@ -29,6 +29,20 @@ export interface RestartOptions {
   readonly backoffMs?: readonly [number, number] | undefined;
 }
 
+/** How a cluster is scrubbed; see {@link SupervisorOptions.scrub}. */
+export interface ScrubOptions {
+  /**
+   * The pause between two passes, in milliseconds. The first begins a minute after the start, or after `everyMs` if that
+   * is shorter. Default 3,600,000: one hour.
+   */
+  readonly everyMs?: number | undefined;
+  /**
+   * Whether the replicas' states are compared. Set it to true for a state machine of your own whose `snapshot` gives
+   * equal bytes for equal states, also after a `restore`. Default: only built-in and durable machines are compared.
+   */
+  readonly compare?: boolean | undefined;
+}
+
 /** The options of `Supervisor.start`. All are optional. An unknown or invalid one causes `ERR_INVALID_OPTION`. */
 export interface SupervisorOptions {
   /**
@@ -130,6 +144,11 @@ export interface SupervisorOptions {
    * Default "full".
    */
   readonly verify?: Verify | undefined;
+  /**
+   * Whether the stores are checked against their checksums in the background, and the replicas' states compared; see
+   * `Supervisor.scrub`. With true, the defaults of {@link ScrubOptions} apply. Default false.
+   */
+  readonly scrub?: ScrubOptions | boolean | undefined;
   /**
    * How long one state machine call may take, in milliseconds, or 0 for no limit. After that, the peer's thread is
    * terminated with `ERR_MACHINE_STUCK` and restarted. The third consecutive timeout at the same entry marks the peer

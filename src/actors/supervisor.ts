@@ -38,7 +38,9 @@ import {
   type Notification,
   type SharedWords,
   type SupervisorData,
+  scrubReportOf,
 } from "./shared/protocol.ts";
+import type { ScrubReport } from "./shared/scrubbing.ts";
 import { createStatusTable, StatusTable } from "./shared/status-table.ts";
 import { Control } from "./supervision/control.ts";
 import type { SupervisorApi } from "./supervision/supervisor-thread.ts";
@@ -349,6 +351,16 @@ export class Supervisor implements Engine {
   async backup(target: string | Writable, options: BackupOptions = {}): Promise<BackupResult> {
     const { makeBackup } = await import("./backup/make-backup.ts");
     return makeBackup(this.directory, target, options, this.#options.machine.module);
+  }
+
+  /**
+   * Scrubs the cluster once, with or without the option `scrub`: checks each store against its checksums, and compares
+   * the replicas' states at one log index. Commands continue meanwhile. A peer whose store is damaged, or whose state
+   * differs from a majority's, is stopped and marked as failed (`given-up`), unless the quorum depends on it.
+   * @throws RaftError `ERR_STOPPED` if the supervisor stops first.
+   */
+  async scrub(): Promise<ScrubReport> {
+    return scrubReportOf(await this.#control.call("scrub"));
   }
 
   /**

@@ -55,6 +55,8 @@ export type RaftErrorCode =
   | "ERR_STOPPED"
   /** A store is corrupt: a checksum does not match, or its records are inconsistent. */
   | "ERR_STORAGE_CORRUPT"
+  /** Scrubbing found that a replica's state differs from the others'. The message says whether a majority agrees. */
+  | "ERR_DIVERGED"
   /** A store has disappeared, or belongs to another peer or cluster. */
   | "ERR_STORAGE_LOST"
   /** The disk is full. A running peer stops, and restarts automatically when space is available. */

@@ -1,3 +1,5 @@
+import { RaftError } from "../base/errors.ts";
+import { divergenceOf } from "./files/divergence.ts";
 import { syncNewFolder } from "./files/sync.ts";
 import type { Gate } from "./gate.ts";
 import { openJournaled } from "./journal/journaled.ts";
@@ -44,13 +46,18 @@ export class LmdbStore extends RecordStore {
    * Loads lmdb in this thread, and opens or creates the store. On failure, nothing is left open.
    * @throws RaftError `ERR_STORAGE_LOST` if the store is missing, belongs to another peer, or has a newer format;
    * `ERR_INVALID_OPTION` if it was created for other voters; `ERR_STORAGE_CORRUPT` if it is damaged; `ERR_STORAGE_FULL`
-   * if the disk has less than 1 MiB free; `ERR_STORAGE_FAILED`, with the cause, for any other failure.
+   * if the disk has less than 1 MiB free; `ERR_STORAGE_FAILED`, with the cause, for any other failure;
+   * `ERR_DIVERGED` if scrubbing has marked it.
    */
   static async open(options: LmdbStoreOptions): Promise<LmdbStore> {
     const { path, durability, identity, born, flushesAtClose = true } = options;
     let records: Records | undefined;
     try {
       if (born && !hasDataFile(path)) throw storeLost(identity);
+      const divergence = divergenceOf(path);
+      if (divergence !== undefined) {
+        throw new RaftError("ERR_DIVERGED", `the store at ${path} cannot be used: ${divergence}. Replace the peer`);
+      }
       if (!born) removeUnfinished(path);
       prepareFolder(path);
       if (durability === "disk" && isFlushInDoubt(path)) await flushDataFile(path);

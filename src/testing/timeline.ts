@@ -130,6 +130,8 @@ function describe(event: ClusterEvent, others: number): string | undefined {
       return event.peers.length === others ? "-- reaches all" : `-- reaches ${event.peers.join(" ")}`;
     case "snapshot":
       return event.installed ? `installs snapshot ${event.index}` : `snapshot ${event.index}, ${event.bytes} B`;
+    case "scrub":
+      return `scrubbed: its ${event.check} is ${event.outcome}`;
     case "snapshot-failed":
       return `snapshot fails: ${event.error.message}`;
     default:

@@ -1,6 +1,7 @@
 import type { PeerId } from "../../raft/message.ts";
 import { performance, queueMicrotask } from "../../timers.ts";
 import type { ClusterEvent } from "../shared/protocol.ts";
+import type { ScrubFinding } from "../shared/scrubbing.ts";
 
 /** How a call ended: with a result, with an error of the state machine, or with the outcome of another error. */
 export type CallOutcome = "ok" | "threw" | "not-applied" | "unknown";
@@ -80,6 +81,8 @@ export interface PeerTally {
   readonly snapshotFailures: number;
   /** The size of the latest snapshot; 0 if there is none. */
   readonly snapshotBytes: number;
+  /** The findings of scrubbing about its store and its state, by outcome. */
+  readonly scrubs: Record<ScrubFinding["outcome"], number>;
 }
 
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
@@ -105,6 +108,7 @@ export class EventMeter {
           snapshotsInstalled: 0,
           snapshotFailures: 0,
           snapshotBytes: 0,
+          scrubs: { sound: 0, damaged: 0, diverged: 0, disputed: 0, skipped: 0 },
         },
       ]),
     );
@@ -129,6 +133,9 @@ export class EventMeter {
         if (event.installed) tally.snapshotsInstalled++;
         else tally.snapshotsTaken++;
         tally.snapshotBytes = event.bytes;
+        break;
+      case "scrub":
+        tally.scrubs[event.outcome]++;
         break;
       case "snapshot-failed":
         tally.snapshotFailures++;

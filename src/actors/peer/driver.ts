@@ -31,6 +31,7 @@ import { Answerer } from "./answerer.ts";
 import { type AppliedListener, Applier } from "./applier.ts";
 import { BusyThinning } from "./busy-thinning.ts";
 import { ChunkRequests } from "./chunk-requests.ts";
+import { Digests, packMark } from "./digests.ts";
 import { DurableState } from "./durable-state.ts";
 import { FlushSchedule } from "./flush-schedule.ts";
 import { Glimpses } from "./glimpses.ts";
@@ -104,6 +105,8 @@ export interface DriverOptions {
  * Likewise a peer may get one packet before each save and another after it.
  */
 export class Driver {
+  /** Hashes the state, so that it can be compared with the other replicas'. */
+  readonly digests: Digests;
   readonly #options: DriverOptions;
   readonly #raft: Raft;
   readonly #now = () => this.#options.clock.now();
@@ -149,6 +152,8 @@ export class Driver {
     });
     const held = isDurable(machine) ? new DurableState(machine, store.machine) : machine;
     this.#replica = new Replica(raft.id, held, calls);
+    this.digests = new Digests({ freeze: () => this.#replica.freeze(), calls, now: this.#now });
+    this.#replica.onNoop = (data, index) => this.digests.onNoop(data, index);
     const reader = {
       read: (from: number, maxBytes: number) => store.read(from, maxBytes),
       readChunk: (index: number, chunk: number) => store.readChunk(index, chunk),
@@ -226,6 +231,7 @@ export class Driver {
     return Math.min(
       this.#raft.wakeAt,
       this.#snapshots.wakeAt,
+      this.digests.wakeAt,
       this.#chunkRequests.wakeAt,
       this.#flushes.wakeAt,
       this.#sweepAt,
@@ -266,6 +272,11 @@ export class Driver {
   /** See `Raft.transferLeadership`. */
   transferLeadership(to: PeerId | undefined): Refusal | undefined {
     return this.#raft.transferLeadership(to, this.#now());
+  }
+
+  /** Appends the entry at which the replicas are compared, if this peer accepts commands; see {@link Digests}. */
+  appendMark(token: string): void {
+    this.#driven.propose(packMark(token), this.#options.clock.wall());
   }
 
   /** Saves the changes of a durable state machine now, if there are any. */
@@ -361,6 +372,7 @@ export class Driver {
     this.#flushReplies();
     if (began >= this.#sweepAt) this.#sweepAt = store.sweep() ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
     this.#snapshots.rest(this.#now, began);
+    this.digests.continue();
     const ended = clock.now();
     this.#outbox.send(this.#chunkRequests.take(ended, ended - began));
   }
@@ -518,6 +530,7 @@ export class Driver {
   /** Replaces the state with that of a snapshot (§7). */
   #restore(snapshot: SnapshotInfo): void {
     this.#snapshots.end();
+    this.digests.abandon("it has installed a snapshot meanwhile");
     this.#replica.restore(snapshot, this.#options.store.readSnapshot());
     this.#flushes.clear();
     this.#pending.coveredBySnapshot(snapshot, this.#replies.ready);

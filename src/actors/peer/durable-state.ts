@@ -8,6 +8,7 @@ import type { ApplyContext, DurableStateMachine, StateReader } from "../../machi
 import { inReadScope } from "../../storage/read-scope.ts";
 import type { AppliedState, GradualTable, MachineChange } from "../../storage/store.ts";
 import type { FrozenTable, KeyedRecord } from "../../storage/tables/records.ts";
+import type { FrozenState } from "./digests.ts";
 import { eachAfter } from "./each-after.ts";
 
 /*
@@ -122,7 +123,17 @@ export class DurableState {
     return snapshotOf(recordsOf(within(frozen, STATE)));
   }
 
-  /** Releases the frozen state. */
+  /**
+   * Freezes the state with its unsaved changes, independently of `snapshot`. The records are in key order, so the bytes
+   * do not depend on when the changes were saved.
+   */
+  freeze(): FrozenState {
+    const frozen = this.#table.freeze();
+    const records = withChanges(recordsOf(within(frozen, STATE)), new Map(this.#overlay.changes));
+    return { pieces: snapshotOf(records), release: () => frozen.release() };
+  }
+
+  /** Releases the frozen state of `snapshot`. */
   release(): void {
     this.#frozen?.release();
     this.#frozen = undefined;
@@ -221,6 +232,26 @@ function* recordsOf(table: Pick<StateTable, "page">): Generator<KeyedRecord> {
     if (last === undefined) return;
     from = `${last.key}\0`;
   }
+}
+
+/** Merges changes into records that are in key order. A change without a value removes its record. */
+function* withChanges(
+  records: Iterable<KeyedRecord>,
+  changes: ReadonlyMap<string, Uint8Array | undefined>,
+): Generator<KeyedRecord> {
+  const keys = [...changes.keys()].sort();
+  let next = 0;
+  function* changedBefore(end: string): Generator<KeyedRecord> {
+    for (let key = keys[next]; key !== undefined && key < end; key = keys[++next]) {
+      const value = changes.get(key);
+      if (value !== undefined) yield { key, value };
+    }
+  }
+  for (const record of records) {
+    if (next < keys.length) yield* changedBefore(record.key);
+    if (!changes.has(record.key)) yield record;
+  }
+  yield* changedBefore(AFTER_ALL_KEYS);
 }
 
 /**

@@ -16,11 +16,13 @@ import { MachineCalls } from "../shared/machine-calls.ts";
 import { monotonicNow } from "../shared/monotonic.ts";
 import { freezeIfAsked, isFrozen } from "../shared/pause.ts";
 import { type ChannelRequest, errorData, type PeerControl, type PeerData, type PeerEvent } from "../shared/protocol.ts";
+import type { DigestRequest } from "../shared/scrubbing.ts";
 import { StatusTable } from "../shared/status-table.ts";
 import { endWhenFailed } from "../threads/end-when-failed.ts";
 import { deliverySources, Inbox, messagesOf } from "../transport/inbox.ts";
 import { ThreadLinks } from "../transport/outbox.ts";
 import { sleep, spin, wakeupCount } from "../transport/wakeup.ts";
+import { handleDigestRequest } from "./digest-requests.ts";
 import { Driver } from "./driver.ts";
 import { fencedStore } from "./fenced-store.ts";
 import { freeBuffer } from "./free-buffer.ts";
@@ -195,6 +197,9 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   control.onSnapshot = () => {
     if (!driver.requestSnapshot()) report({ kind: "snapshot-kept", index: driver.raft.snapshot?.index ?? 0 });
   };
+  control.onDigest = (request) => {
+    if (!isStopped) reportingFailure(() => handleDigestRequest(request, driver, machine, report));
+  };
   control.onStop = () => {
     isStopped = true;
     record?.close();
@@ -234,6 +239,7 @@ function listen(supervisor: MessagePort) {
       onStart = resolve;
     }),
     onSnapshot: () => {},
+    onDigest: (_request: DigestRequest) => {},
     onStop: () => {},
     handle(message: PeerControl): void {
       switch (message.kind) {
@@ -242,6 +248,9 @@ function listen(supervisor: MessagePort) {
           break;
         case "snapshot":
           control.onSnapshot();
+          break;
+        case "digest":
+          control.onDigest(message.request);
           break;
         case "stop":
           control.onStop();

@@ -15,12 +15,13 @@ import { SESSION_HEADER_BYTES, Sessions } from "../../machine/sessions.ts";
 import { joinContent, splitContent } from "../../machine/snapshot-content.ts";
 import type { ApplyContext, StateMachine } from "../../machine/state-machine.ts";
 import type { SnapshotChunk } from "../../raft/effects.ts";
-import { EntryKind, type EntryReader } from "../../raft/entry.ts";
+import { type ByteRange, EntryKind, type EntryReader } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import type { AppliedState, MachineChange, StoredState } from "../../storage/store.ts";
 import type { MachineCalls } from "../shared/machine-calls.ts";
 import type { AppliedEntry } from "../shared/protocol.ts";
+import type { FrozenState } from "./digests.ts";
 import { DurableState } from "./durable-state.ts";
 import { eachAfter } from "./each-after.ts";
 import { IncomingState } from "./incoming-state.ts";
@@ -38,6 +39,8 @@ export interface Preparation {
  * replicas.
  */
 export class Replica {
+  /** Called for each no-op, when all entries before it are applied. */
+  onNoop: (data: ByteRange, index: number) => void = () => {};
   readonly #id: PeerId;
   readonly #machine: StateMachine | DurableState;
   /** The state machine, if it is durable. */
@@ -198,6 +201,16 @@ export class Replica {
     return joinContent(sessions, types.isUint8Array(view) ? [view] : view);
   }
 
+  /**
+   * A frozen view of the state machine's state, for comparing replicas. It may coexist with a snapshot. The sessions are
+   * left out, since the errors that they cache have stack traces, which differ between peers.
+   */
+  freeze(): FrozenState {
+    if (this.#durable !== undefined) return this.#durable.freeze();
+    const view = this.#machine.snapshot();
+    return { pieces: types.isUint8Array(view) ? [view] : view, release: () => {} };
+  }
+
   /** Releases the view that `snapshot` last returned, which will not be read further. */
   releaseSnapshot(): void {
     this.#durable?.release();
@@ -326,6 +339,9 @@ export class Replica {
         return this.#execute(entries.bytes, entries.start, entries.end, at);
       case EntryKind.sessionCommand:
         return this.#sessions.apply(entries, at, this.#execute);
+      case EntryKind.noop:
+        this.onNoop(entries, at.index);
+        return NOTHING;
       default:
         return NOTHING;
     }

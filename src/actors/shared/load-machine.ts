@@ -1,6 +1,6 @@
 import { KeyValueMap } from "../../kv/map/key-value.ts";
 import { type FormerCluster, seedCommands } from "../../machine/command-clock.ts";
-import { importFactory, type MachineSpec } from "../../machine/load.ts";
+import { importFactory, isDurable, type MachineSpec } from "../../machine/load.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 
 /**
@@ -25,4 +25,9 @@ export async function loadFactory(
   leftOut: readonly string[] = [],
 ): Promise<() => AnyStateMachine> {
   return module === undefined ? () => new KeyValueMap() : importFactory(module, options, leftOut);
+}
+
+/** Whether equal states of this machine are known to have equal bytes. A subclass of the map may add its own state. */
+export function isCanonical(machine: AnyStateMachine): boolean {
+  return isDurable(machine) || Object.getPrototypeOf(machine) === KeyValueMap.prototype;
 }

@@ -8,6 +8,7 @@ import type { StoreIdentity } from "../../storage/store.ts";
 import type { LinkMemory } from "../transport/link-memory.ts";
 import type { Glimpse } from "./glimpse.ts";
 import type { HeldLock } from "./held-lock.ts";
+import type { DigestReport, DigestRequest, ScrubFinding, ScrubReport } from "./scrubbing.ts";
 import type { Settings } from "./settings.ts";
 
 // Every message between the threads of a cluster, except those between peers, which travel as packets: see wire.ts.
@@ -248,6 +249,7 @@ export type PeerEvent =
   /** Nothing was applied since the last snapshot, so that one is kept. */
   | { readonly kind: "snapshot-kept"; readonly index: number }
   | { readonly kind: "snapshot-failed"; readonly error: ErrorData }
+  | { readonly kind: "digest"; readonly token: string; readonly report: DigestReport }
   | { readonly kind: "stopped" };
 
 /** A message from the supervisor's thread to a peer's. */
@@ -255,6 +257,7 @@ export type PeerControl =
   | { readonly kind: "speak" }
   /** Answered by `snapshot`, `snapshot-kept` or `snapshot-failed`. */
   | { readonly kind: "snapshot" }
+  | { readonly kind: "digest"; readonly request: DigestRequest }
   | { readonly kind: "stop" };
 
 // ---- between the app's thread and the supervisor's
@@ -345,6 +348,8 @@ export type ClusterEvent =
     }
   /** The state machine failed to produce a snapshot. The previous one is kept, and the log continues to grow. */
   | { readonly type: "snapshot-failed"; readonly peer: PeerId; readonly error: RaftError }
+  /** Scrubbing has checked the peer's store, or compared its state. If `isStopped`, a `given-up` event follows. */
+  | ({ readonly type: "scrub" } & ScrubFinding)
   /** With the `trace` option: the entries that the peer applied in one loop iteration. */
   | {
       readonly type: "applied";
@@ -377,11 +382,20 @@ type Wire<Event> = {
     : Event[Key];
 };
 
+/** A {@link ScrubReport} as it is sent between threads. */
+export type ScrubData = Omit<ScrubReport, "findings"> & { readonly findings: readonly Wire<ScrubFinding>[] };
+
+/** A report with its errors as objects. */
+export function scrubReportOf({ findings, ...rest }: ScrubData): ScrubReport {
+  return { ...rest, findings: findings.map((one) => ({ ...one, error: one.error && fromErrorData(one.error) })) };
+}
+
 /** An event with its errors as objects. */
 export function eventOf(event: EventData): ClusterEvent {
   switch (event.type) {
     case "crash":
     case "restart":
+    case "scrub":
       return { ...event, error: event.error === undefined ? undefined : fromErrorData(event.error) };
     case "given-up":
     case "disk-full":

@@ -14,6 +14,12 @@ export interface RestartSettings {
   readonly backoffMs: readonly [first: number, max: number];
 }
 
+/** How a cluster is scrubbed; see `ScrubOptions`. */
+export interface ScrubSettings {
+  readonly everyMs: number;
+  readonly compare?: boolean | undefined;
+}
+
 /**
  * The options of `Supervisor.start` that the cluster's threads need, validated and with defaults; see
  * `SupervisorOptions`. The app's thread sends this plain object to the supervisor's thread, which passes it on to each
@@ -30,6 +36,7 @@ export interface Settings {
   readonly maxPendingBytes: number;
   readonly snapshotEvery: number;
   readonly verify: Verify;
+  readonly scrub: ScrubSettings | false;
   readonly stuckMs: number;
   readonly trace: Trace;
   /** The absolute path of the folder for recordings. Undefined: nothing is recorded. */

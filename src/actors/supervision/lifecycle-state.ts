@@ -68,6 +68,7 @@ export const INITIAL: LifecycleState = { kind: "stopped", error: undefined };
 /** Errors during a start that would recur at every start. */
 const FATAL: ReadonlySet<string> = new Set([
   "ERR_STORAGE_LOST",
+  "ERR_DIVERGED",
   "ERR_INVALID_OPTION",
   "ERR_MACHINE_MODULE",
   "ERR_MACHINE_THREW",

@@ -15,6 +15,7 @@ import {
   type PeerData,
   type PeerEvent,
 } from "../shared/protocol.ts";
+import type { DigestReport, DigestRequest } from "../shared/scrubbing.ts";
 import type { RestartSettings } from "../shared/settings.ts";
 import type { StatusTable } from "../shared/status-table.ts";
 import { withTimeout } from "../shared/with-timeout.ts";
@@ -62,6 +63,8 @@ export interface PeerLifecycleOptions {
   /** Called with the app's end of a new thread's client channel. */
   readonly channel: (port: MessagePort, memory: SharedArrayBuffer) => void;
   readonly emit: (event: EventData) => void;
+  /** Called with the peer's answers to `ask`. */
+  readonly onDigest?: (token: string, report: DigestReport) => void;
 }
 
 /**
@@ -96,6 +99,27 @@ export class PeerLifecycle {
       // `#launch` has already reported the error as an event.
       launch: () => void this.#launch().catch(() => {}),
     });
+  }
+
+  /** The folder of the peer's store. */
+  get path(): string {
+    return this.#options.data().path;
+  }
+
+  /** Whether the peer takes part in the cluster, and is neither paused nor being stopped. */
+  get isUp(): boolean {
+    const { statusTable, id } = this.#options;
+    return this.#state.kind === "running" && statusTable.status(id).state === "up";
+  }
+
+  /** Sends a step of a comparison to the peer. It is lost if the peer has no thread. */
+  ask(request: DigestRequest): void {
+    if (this.#thread !== undefined) this.#send(this.#thread, { kind: "digest", request });
+  }
+
+  /** Marks a stopped peer as failed. */
+  fail(error: RaftError): void {
+    if (this.#thread === undefined) this.#giveUp(error);
   }
 
   /** Delivers messages from the network. They are lost if the peer has no thread. */
@@ -325,6 +349,9 @@ export class PeerLifecycle {
       case "snapshot-failed":
         emit({ type: "snapshot-failed", peer: id, error: event.error });
         for (const settle of thread.onSnapshot.splice(0)) settle({ error: fromErrorData(event.error) });
+        break;
+      case "digest":
+        this.#options.onDigest?.(event.token, event.report);
         break;
       case "stopped":
         thread.onStopped();

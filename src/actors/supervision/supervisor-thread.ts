@@ -19,6 +19,7 @@ import { type Counters, Network } from "../transport/network.ts";
 import { type ControlApi, serve } from "./control.ts";
 import { FirstStart } from "./first-start.ts";
 import { PeerLifecycle } from "./peer-lifecycle.ts";
+import { Scrubber } from "./scrubber.ts";
 import { Verification } from "./verification.ts";
 
 // The supervisor runs on a dedicated thread, so that an app that blocks its own thread for seconds does not cause an
@@ -31,6 +32,7 @@ const CLEANUP_TIMEOUT_MS = 1_000;
 
 /** The peers and the network between them. */
 class Supervision {
+  readonly scrubber: Scrubber;
   readonly #data: SupervisorData;
   readonly #peers = new Map<PeerId, PeerLifecycle>();
   readonly #faults: FaultTable;
@@ -43,6 +45,12 @@ class Supervision {
 
   constructor(data: SupervisorData) {
     this.#data = data;
+    this.scrubber = new Scrubber({
+      settings: data.settings.scrub,
+      peers: () => this.#peers,
+      voters: () => [...this.#peers.keys()],
+      emit: (event) => this.#emit(event),
+    });
     this.#firstStart = new FirstStart(data.peers.length, data.settings.restart);
     // If `start` was not called yet, a failure must not be an unhandled rejection.
     this.#firstStart.settled.catch(() => {});
@@ -108,6 +116,7 @@ class Supervision {
         },
         channel: (port, memory) => this.#publish({ kind: "channel", peer: id, port, memory }, [port]),
         emit: (event) => this.#emit(event),
+        onDigest: (token, report) => this.scrubber.take(id, token, report),
       });
       this.#peers.set(id, peer);
     });
@@ -118,6 +127,7 @@ class Supervision {
     // Failures are reported as events.
     for (const peer of this.#peers.values()) peer.start().catch(() => {});
     await this.#firstStart.settled;
+    this.scrubber.start();
     this.#cleanupTimer = setTimeout(() => this.#cleanUp(), CLEANUP_AFTER_MS);
   }
 
@@ -154,9 +164,11 @@ class Supervision {
   async stop(): Promise<void> {
     closeGates(this.#gates);
     clearTimeout(this.#cleanupTimer);
+    const scrubbed = this.scrubber.stop();
     const [stops] = await Promise.all([
       Promise.allSettled([...this.#peers.values()].map((peer) => peer.stop(!this.#isLost))),
       withTimeout(this.#cleanUp(), CLEANUP_TIMEOUT_MS),
+      withTimeout(scrubbed, CLEANUP_TIMEOUT_MS),
     ]);
     this.#network.close();
     for (const stop of stops) if (stop.status === "rejected") throw stop.reason;
@@ -202,6 +214,7 @@ function api(supervision: Supervision) {
     pause: (id: PeerId) => supervision.peer(id).pause(),
     resume: (id: PeerId) => supervision.peer(id).resume(),
     snapshot: (id: PeerId) => supervision.peer(id).snapshot(),
+    scrub: () => supervision.scrubber.scrub(),
     counters: () => supervision.counters(),
     partition: (...groups: (readonly PeerId[])[]) => supervision.changeFaults((faults) => faults.partition(...groups)),
     isolate: (id: PeerId) => supervision.changeFaults((faults) => faults.isolate(id)),

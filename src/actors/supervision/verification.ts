@@ -53,10 +53,8 @@ export class Verification {
     };
     const { problems } = await readStore({ path, depth, write: durability }, { signal, onProgress });
     if (hasReported) emit({ type: "verify", peer, fraction: 1 });
-    const [first, ...others] = problems;
-    if (first === undefined) return;
-    const more = others.length === 0 ? "" : `, and ${others.length} more`;
-    throw new RaftError("ERR_STORAGE_CORRUPT", `the store of ${peer} at ${path} is broken: ${first}${more}`);
+    const damage = damageOf(peer, path, problems);
+    if (damage !== undefined) throw damage;
   }
 
   async #enter(signal: AbortSignal): Promise<void> {
@@ -84,4 +82,11 @@ export class Verification {
     if (next === undefined) this.#running--;
     else next();
   }
+}
+
+/** The error for the problems that a reading of a store has found. Undefined if there are none. */
+export function damageOf(peer: PeerId, path: string, [first, ...others]: readonly string[]): RaftError | undefined {
+  if (first === undefined) return undefined;
+  const more = others.length === 0 ? "" : `, and ${others.length} more`;
+  return new RaftError("ERR_STORAGE_CORRUPT", `the store of ${peer} at ${path} is broken: ${first}${more}`);
 }

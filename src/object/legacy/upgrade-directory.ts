@@ -119,7 +119,7 @@ type Work<Result> = (supervisor: Supervisor, watch: PeerWatch) => Promise<Result
  * Runs a cluster for one step. Its peers are expected to fail, which is kept out of the app's logger and recordings.
  */
 async function running<Result>(options: SupervisorOptions, work: Work<Result>): Promise<Result> {
-  const quiet = { logger: undefined, record: undefined, trace: false } as const;
+  const quiet = { logger: undefined, record: undefined, trace: false, scrub: false } as const;
   const supervisor = await Supervisor.start({ ...options, ...quiet, restart: {}, snapshotEvery: 0 });
   try {
     return await watching(supervisor, true, work);

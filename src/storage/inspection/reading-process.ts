@@ -1,7 +1,8 @@
 import { statSync } from "node:fs";
 import { RaftError } from "../../base/errors.ts";
-import { nextTurn as pause, performance } from "../../timers.ts";
+import { delay, nextTurn as pause, performance } from "../../timers.ts";
 import { type BackupOrigin, backupOf } from "../backup/write-backup.ts";
+import { divergenceOf } from "../files/divergence.ts";
 import { isFull } from "../files/free-space.ts";
 import { noGate } from "../gate.ts";
 import { dataFile, hasDataFile, prepareFolder } from "../lmdb/lmdb-file.ts";
@@ -43,6 +44,9 @@ class Reading {
   async run(): Promise<void> {
     const { path, write } = this.#task;
     if (!(await this.#hasFile())) return;
+    // A peer learns of the marker when it opens the store, with an error of its own.
+    const divergence = write === undefined ? divergenceOf(path) : undefined;
+    if (divergence !== undefined) this.#problem(divergence);
     await this.#pages();
     // An inspection continues as far as possible, but one problem is enough to reject a store that a peer is about to
     // use.
@@ -147,7 +151,7 @@ class Reading {
       await send({ kind: "progress", part, report: this.report });
       this.#reportedAt = now;
     } else if (now - this.#pausedAt < MAX_SLICE_MS) return;
-    await pause();
+    await (this.#task.isPaced ? delay(now - this.#pausedAt) : pause());
     this.#pausedAt = performance.now();
   }
 

@@ -1,0 +1,155 @@
+import { RaftError } from "../../base/errors.ts";
+import type { PeerId } from "../../raft/message.ts";
+import { majority } from "../../raft/quorum.ts";
+import { markDiverged } from "../../storage/files/divergence.ts";
+import { clearTimeout, setTimeout } from "../../timers.ts";
+import { type EventData, errorData, type ScrubData } from "../shared/protocol.ts";
+import type { DigestReport, ScrubFinding } from "../shared/scrubbing.ts";
+import type { ScrubSettings } from "../shared/settings.ts";
+import { Comparison } from "./comparison.ts";
+import { findDamage } from "./find-damage.ts";
+import type { PeerLifecycle } from "./peer-lifecycle.ts";
+import { type Judged, judge, skipped } from "./verdict.ts";
+
+/** The first pass begins no later than this, so that an app that restarts often is scrubbed too. */
+const FIRST_PASS_MS = 60_000;
+
+/** The cluster as a {@link Scrubber} sees it. The members may change between any two calls. */
+export interface ScrubberOptions {
+  /** If false, there are passes only on request. */
+  readonly settings: ScrubSettings | false;
+  readonly peers: () => ReadonlyMap<PeerId, Pick<PeerLifecycle, "path" | "isUp" | "start" | "stop" | "fail" | "ask">>;
+  readonly voters: () => readonly PeerId[];
+  readonly emit: (event: EventData) => void;
+}
+
+type Finding = Omit<ScrubFinding, "check">;
+
+/**
+ * Checks the stores against their checksums, one at a time, and then compares the replicas' states. A peer that fails
+ * either check is stopped and marked as failed, unless the quorum depends on it. Passes never overlap.
+ */
+export class Scrubber {
+  readonly #options: ScrubberOptions;
+  readonly #abort = new AbortController();
+  /** Resolves when the last requested pass has ended. */
+  #idle: Promise<unknown> = Promise.resolve();
+  #timer: NodeJS.Timeout | undefined;
+  #comparison: Comparison | undefined;
+
+  constructor(options: ScrubberOptions) {
+    this.#options = options;
+  }
+
+  /** Begins to scrub in the background, if the settings say so. */
+  start(): void {
+    const { settings } = this.#options;
+    if (settings !== false) this.#schedule(Math.min(settings.everyMs, FIRST_PASS_MS), settings.everyMs);
+  }
+
+  /** Aborts all passes. Resolves when the process that reads a store has ended. */
+  async stop(): Promise<void> {
+    clearTimeout(this.#timer);
+    this.#abort.abort();
+    await this.#idle;
+  }
+
+  /** Runs a pass after the one in progress. @throws RaftError `ERR_STOPPED` if `stop` is called first. */
+  scrub(): Promise<ScrubData> {
+    const pass = this.#idle.then(() => this.#pass());
+    this.#idle = pass.catch(() => {});
+    return pass.catch((error: unknown) => {
+      throw this.#abort.signal.aborted ? new RaftError("ERR_STOPPED", "the supervisor was stopped") : error;
+    });
+  }
+
+  /** Handles a peer's report about its digest. */
+  take(peer: PeerId, token: string, report: DigestReport): void {
+    this.#comparison?.take(peer, token, report);
+  }
+
+  #schedule(delayMs: number, everyMs: number): void {
+    if (this.#abort.signal.aborted) return;
+    const next = () => this.#schedule(everyMs, everyMs);
+    // The findings are reported as events.
+    this.#timer = setTimeout(() => this.scrub().then(next, next), delayMs);
+  }
+
+  async #pass(): Promise<ScrubData> {
+    const findings: ScrubData["findings"][number][] = [];
+    const report = (check: ScrubFinding["check"], { error, ...finding }: Finding) => {
+      const data = { ...finding, check, error: error && errorData(error, "ERR_STORAGE_FAILED") };
+      findings.push(data);
+      this.#options.emit({ type: "scrub", ...data });
+      if (finding.isStopped && error !== undefined) this.#options.peers().get(finding.peer)?.fail(error);
+    };
+    for (const id of [...this.#options.peers().keys()]) report("store", await this.#checkStore(id));
+    const { index, judged } = await this.#compare();
+    for (const one of judged) report("state", { ...one, isStopped: await this.#stopIfDiverged(one) });
+    const isSound = findings.every(({ outcome }) => outcome === "sound" || outcome === "skipped");
+    return { isSound, index, findings };
+  }
+
+  /**
+   * A store that is written to while it is read can seem damaged. So damage counts only if a second reading finds it
+   * too, and ends the peer only if a third does, after the peer has closed the store.
+   */
+  async #checkStore(id: PeerId): Promise<Finding> {
+    const { signal } = this.#abort;
+    const peer = this.#options.peers().get(id);
+    let isStopped = false;
+    let damage: RaftError | undefined;
+    try {
+      if (!peer?.isUp) throw new RaftError("ERR_PEER_DOWN", `the store of ${id} was not checked: it is not up`);
+      const read = () => findDamage(id, peer.path, signal);
+      damage = (await read()) && (await read());
+      if (this.#options.peers().get(id) !== peer) throw new RaftError("ERR_UNKNOWN_PEER", `${id} was removed`);
+      if (damage !== undefined && peer.isUp && this.#canSpare(id)) {
+        await peer.stop();
+        try {
+          damage = await read();
+          isStopped = damage !== undefined;
+        } finally {
+          // A failed start is reported as an event.
+          if (!isStopped && !signal.aborted) await peer.start().catch(() => {});
+        }
+      }
+    } catch (error) {
+      signal.throwIfAborted();
+      if (!(error instanceof RaftError)) throw error;
+      if (damage === undefined || error.code === "ERR_UNKNOWN_PEER") {
+        return { peer: id, outcome: "skipped", isStopped, error };
+      }
+    }
+    return { peer: id, outcome: damage === undefined ? "sound" : "damaged", isStopped, error: damage };
+  }
+
+  async #compare(): Promise<ReturnType<typeof judge>> {
+    const { settings, peers, voters } = this.#options;
+    const compare = settings === false ? undefined : settings.compare;
+    const ids = [...peers().keys()];
+    if (compare === false) return { index: undefined, judged: ids.map((id) => skipped(id, "`compare` is false")) };
+    this.#comparison = new Comparison({
+      isUp: (id) => peers().get(id)?.isUp === true,
+      send: (id, request) => peers().get(id)?.ask(request),
+    });
+    return judge(await this.#comparison.run(ids, compare === true, this.#abort.signal), voters());
+  }
+
+  /** @returns whether the peer was stopped. */
+  async #stopIfDiverged({ peer: id, outcome, error }: Judged): Promise<boolean> {
+    const peer = this.#options.peers().get(id);
+    if (outcome !== "diverged" || peer === undefined || !this.#canSpare(id)) return false;
+    // Without the marker, the first pass after the next start finds the divergence again. A thread that cannot be
+    // terminated is reported as `wedged`, and serves nothing either.
+    await Promise.allSettled([peer.stop(), markDiverged(peer.path, error?.message ?? "")]);
+    return true;
+  }
+
+  /** Whether a majority of the voters is up without this peer. */
+  #canSpare(id: PeerId): boolean {
+    const voters = this.#options.voters();
+    const others = voters.filter((voter) => voter !== id && this.#options.peers().get(voter)?.isUp);
+    return !voters.includes(id) || others.length >= majority(voters.length);
+  }
+}

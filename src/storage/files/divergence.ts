@@ -1,0 +1,24 @@
+import { existsSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+// A store whose state has diverged passes every checksum, so a file in its folder says that it must not be used.
+
+function markerOf(path: string): string {
+  return join(path, "diverged");
+}
+
+/**
+ * Marks the store in the folder `path` as diverged.
+ * @param why for the operator who reads the file.
+ * @throws file system errors.
+ */
+export function markDiverged(path: string, why: string): Promise<void> {
+  return writeFile(markerOf(path), `${why}\n`, { flush: true });
+}
+
+/** Why the store in the folder `path` must not be used, if it is marked as diverged. */
+export function divergenceOf(path: string): string | undefined {
+  const marker = markerOf(path);
+  return existsSync(marker) ? `its state differs from that of the other peers, as ${marker} records` : undefined;
+}
