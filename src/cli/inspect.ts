@@ -2,6 +2,7 @@ import { statSync } from "node:fs";
 import { inspectStore } from "../storage/inspection/inspect-store.ts";
 import { EMPTY_REPORT } from "../storage/inspection/store-report.ts";
 import { readWholeBackup } from "./inspect/backup.ts";
+import { comparedInText, compareReplicas } from "./inspect/compare.ts";
 import { type Entry, readEntry } from "./inspect/entries.ts";
 import { backupInText, backupToJson, type Inspected, inText, toJson } from "./inspect/report.ts";
 import { type FoundStore, findStores, problemsOf } from "./inspect/stores.ts";
@@ -15,6 +16,9 @@ store is read in a separate process, so that a broken store cannot crash the com
 
 Options:
   --entries <a..b>  also prints the log entries from index a to b; either may be left out
+  --compare         also compares the replicas' states. The cluster must be stopped; a temporary copy of it is run
+  --machine <name>  the state machine for --compare: durable-map, etcd, objects, or the path of its module. Default: the
+                    key-value map
   --json            prints one JSON document, with bytes as base64 and bigints as strings
   --help            this text
 
@@ -25,6 +29,8 @@ Exit codes: 0 everything is sound, 1 something is broken, 2 wrong usage.
 export async function inspect(args: string[]): Promise<number> {
   const { values, positionals } = parseWithArguments(args, {
     entries: { type: "string" },
+    compare: { type: "boolean", default: false },
+    machine: { type: "string" },
     json: { type: "boolean", default: false },
     help: { type: "boolean", default: false },
   });
@@ -36,7 +42,9 @@ export async function inspect(args: string[]): Promise<number> {
   if (directory === undefined) throw new UsageError("inspect: a directory is missing");
   if (others.length > 0) throw new UsageError(`inspect: expected one directory, got also "${others.join('", "')}"`);
   const range = values.entries === undefined ? undefined : parseRange(values.entries);
+  if (values.machine !== undefined && !values.compare) throw new UsageError("--machine: it needs --compare");
   if (directory === "-" || statSync(directory, { throwIfNoEntry: false })?.isFile()) {
+    if (values.compare) throw new UsageError("--compare: a backup has only one replica");
     const backup = await readWholeBackup(directory, range);
     process.stdout.write(values.json ? backupToJson(backup) : backupInText(backup));
     return backup.problems.length === 0 ? 0 : 1;
@@ -45,9 +53,11 @@ export async function inspect(args: string[]): Promise<number> {
   const stores: Inspected[] = [];
   for (const store of found.stores) stores.push(await inspectOne(store, range));
   const cluster = { directory: found.directory, cluster: found.cluster, problems: found.problems };
-  process.stdout.write(values.json ? toJson(cluster, stores) : inText(cluster, stores));
+  const compared = values.compare ? await compareReplicas(found, stores, values.machine) : undefined;
+  if (values.json) process.stdout.write(toJson({ ...cluster, ...(compared && { compared }) }, stores));
+  else process.stdout.write(inText(cluster, stores) + (compared === undefined ? "" : comparedInText(compared)));
   const isSound = found.problems.length === 0 && stores.every(({ report }) => report.problems.length === 0);
-  return isSound ? 0 : 1;
+  return isSound && compared?.equal !== false ? 0 : 1;
 }
 
 async function inspectOne(store: FoundStore, range: readonly [number, number] | undefined): Promise<Inspected> {

@@ -31,7 +31,7 @@ export interface Batch {
 
 /** The kind of an entry, which determines how its data is interpreted. */
 export const EntryKind = {
-  /** No data: the first entry of every leader (dissertation 6.4). */
+  /** Changes no state: the first entry of every leader (dissertation 6.4), or a mark. Its data, if any, is opaque. */
   noop: 0,
   /** A command for the state machine. It is opaque to the algorithm. */
   command: 1,

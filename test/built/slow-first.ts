@@ -13,6 +13,7 @@ export const SLOW: readonly string[] = [
   "test/actors/supervision/verification.test.ts",
   "test/cli/bench/benches.test.ts",
   "test/actors/backup.test.ts",
+  "test/actors/scrub.test.ts",
   "test/cli/objects.test.ts",
   "test/lab/persistence.test.ts",
   "test/examples.test.ts",

@@ -1,0 +1,120 @@
+import { cp, mkdir, mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join, sep } from "node:path";
+import type { SupervisorOptions } from "../../actors/options.ts";
+import type { ScrubFinding } from "../../actors/shared/scrubbing.ts";
+import { Supervisor } from "../../actors/supervisor.ts";
+import { ownModule } from "../../home.ts";
+import { copyFiles } from "../../storage/backup/copy-store.ts";
+import { isStore } from "../../storage/inspection/inspect-store.ts";
+import { findHolder, silenceTimeoutOf } from "../../storage/lock/holder.ts";
+import { delay } from "../../timers.ts";
+import { listenForInterrupt } from "../interrupt.ts";
+import { UsageError } from "../usage.ts";
+import type { Inspected } from "./report.ts";
+import { type FoundStores, findStores } from "./stores.ts";
+
+/** The names of the built-in durable state machines, and their modules. */
+const BUILT_IN = new Map([
+  ["durable-map", "kv/map/durable-key-value"],
+  ["etcd", "etcd/machine"],
+  ["objects", "object/store/object-store"],
+]);
+
+const POLL_MS = 20;
+
+/** The result of comparing the replicas' states. */
+export interface Compared {
+  readonly machine: string;
+  /** Whether at least two states were compared, and all that were are equal. */
+  readonly equal: boolean;
+  readonly index: number | undefined;
+  readonly peers: readonly (Pick<ScrubFinding, "peer" | "outcome"> & { readonly problem: string | undefined })[];
+}
+
+/**
+ * Compares the states of a stopped cluster's replicas. It runs a temporary copy of the cluster, since the wrong state
+ * machine would destroy the data.
+ * @param machine the name of a built-in state machine, or the path of a module. Default: the key-value map.
+ * @throws UsageError if the cluster is running or needs another machine; RaftError if the copy does not start.
+ */
+export async function compareReplicas(
+  found: FoundStores,
+  stores: readonly Inspected[],
+  machine: string | undefined,
+): Promise<Compared> {
+  await checkComparable(found, stores, machine);
+  const copy = await mkdtemp(join(tmpdir(), "flotilla-inspect-"));
+  const interrupt = listenForInterrupt();
+  try {
+    await copyCluster(found, copy);
+    const supervisor = await Supervisor.start({
+      directory: copy,
+      peers: found.stores.map(({ peer }) => peer),
+      machine: moduleOf(machine),
+      scrub: { compare: true },
+      snapshotEvery: 0,
+    });
+    interrupt.signal.addEventListener("abort", () => supervisor.stop().catch(() => {}));
+    try {
+      await catchUp(supervisor, interrupt.signal);
+      const { index, findings } = await supervisor.scrub();
+      const peers = findings
+        .filter(({ check }) => check === "state")
+        .map(({ peer, outcome, error }) => ({ peer, outcome, problem: error?.message }));
+      const equal = index !== undefined && peers.every(({ outcome }) => outcome === "sound" || outcome === "skipped");
+      return { machine: machine ?? "the key-value map", equal, index, peers };
+    } finally {
+      await supervisor.stop();
+    }
+  } finally {
+    interrupt.release();
+    await rm(copy, { recursive: true, force: true });
+  }
+}
+
+/** The lines that follow the report on the stores. */
+export function comparedInText({ machine, equal, peers }: Compared): string {
+  const lines = peers.map(({ peer, outcome, problem }) => `  ${peer}: ${problem ?? outcome}\n`);
+  return `\nstates, with ${machine}: ${equal ? "equal" : "not shown to be equal"}\n${lines.join("")}`;
+}
+
+async function checkComparable(found: FoundStores, stores: readonly Inspected[], machine: string | undefined) {
+  const { directory, cluster } = found;
+  if (cluster === undefined) throw new UsageError(`--compare: ${directory} is not a cluster's directory`);
+  const holder = findHolder(directory);
+  if (holder !== undefined && (await silenceTimeoutOf(directory, holder)) > 0) {
+    throw new UsageError(`--compare: the cluster in ${directory} is running. Stop it, or call scrub() in its app`);
+  }
+  if (machine === undefined && stores.some(({ report }) => report.applied !== undefined)) {
+    const names = [...BUILT_IN.keys()].join(", ");
+    throw new UsageError(`--compare: this cluster has a durable state machine. Pass --machine: ${names}, or its module`);
+  }
+}
+
+async function copyCluster({ directory, stores }: FoundStores, to: string): Promise<void> {
+  await cp(join(directory, "cluster.json"), join(to, "cluster.json"));
+  for (const { peer, path } of findStores(to).stores) {
+    if (!path.startsWith(to + sep)) {
+      throw new UsageError(`--compare: the store of ${peer} is outside ${directory}. Call scrub() in the app instead`);
+    }
+    const original = stores.find((store) => store.peer === peer)?.path;
+    await mkdir(path, { recursive: true });
+    if (original !== undefined && isStore(original)) await copyFiles(original, path);
+  }
+}
+
+function moduleOf(machine: string | undefined): SupervisorOptions["machine"] {
+  const builtIn = BUILT_IN.get(machine ?? "");
+  return builtIn === undefined ? machine : ownModule(builtIn);
+}
+
+/** Waits until each peer has failed, or has applied the leader's log. Replaying it can take longer than a pass waits. */
+async function catchUp(supervisor: Supervisor, signal: AbortSignal): Promise<void> {
+  for (; !signal.aborted; await delay(POLL_MS)) {
+    const statuses = await Promise.all(supervisor.peers.map((peer) => peer.status()));
+    const left = statuses.filter(({ state }) => state !== "given-up" && state !== "wedged");
+    const end = left.find(({ role }) => role === "leader")?.lastIndex ?? Number.POSITIVE_INFINITY;
+    if (2 * left.length <= statuses.length || left.every(({ lastApplied }) => lastApplied >= end)) return;
+  }
+}
