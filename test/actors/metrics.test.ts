@@ -196,6 +196,7 @@ it("EventMeter counts the events of each peer separately, and ignores those with
     snapshotsInstalled: 0,
     snapshotFailures: 0,
     snapshotBytes: 0,
+    scrubs: { sound: 0, damaged: 0, diverged: 0, disputed: 0, skipped: 0 },
   };
   expect(Object.fromEntries(meter.tallies())).toEqual({
     p1: { ...zeros, crashes: 1, restarts: 1 },

@@ -37,6 +37,7 @@ describe("parseOptions", () => {
       attach: false,
       cacheBytes: 16 << 20,
       record: undefined,
+      scrub: false,
       logger: undefined,
     };
     expect(parseOptions()).toStrictEqual(defaults);

@@ -9,8 +9,16 @@ import { etcdMachine } from "../../src/etcd/machine.ts";
 import { encode } from "../../src/etcd/proto/protobuf.ts";
 import { ownModule } from "../../src/home.ts";
 import { durableKeyValueMap } from "../../src/kv/map/durable-key-value.ts";
-import { ABSENT, COMMIT, ROWS } from "../../src/object/store/protocol.ts";
-import { allFollow, applied, othersOf, Recorder, raftError, startCluster, temporaryFolder } from "./fixtures/cluster.ts";
+import { ABSENT, COMMIT, lineOf, REMOVED, ROWS } from "../../src/object/store/protocol.ts";
+import {
+  allFollow,
+  applied,
+  othersOf,
+  Recorder,
+  raftError,
+  startCluster,
+  temporaryFolder,
+} from "./fixtures/cluster.ts";
 
 const DIVERGING = new URL("./fixtures/diverging.ts", import.meta.url);
 const COMPARED = { machine: DIVERGING, scrub: { compare: true } } as const;
@@ -188,7 +196,7 @@ function etcdCommand(n: number): unknown {
 }
 
 function objectCommand(n: number): unknown {
-  const rows = [`row${n % 7}`, n % 3 === 0 ? null : String(n)];
+  const rows = lineOf(`row${n % 7}`, n % 4 === 0 ? REMOVED : String(n));
   return [COMMIT, "executor", `v${n + 1}`, 0, n === 0 ? ABSENT : `v${n}`, n, [[ROWS, `object${n % 3}`, rows]]];
 }
 
@@ -197,38 +205,41 @@ it.each([
   ["the durable map", durableKeyValueMap, mapCommand],
   ["etcd", etcdMachine, etcdCommand],
   ["the object store", ownModule("object/store/object-store"), objectCommand],
-])("%s raises no false alarm after a restart and an installed snapshot, under load", async (_what, machine, command) => {
-  const supervisor = await startCluster({ machine, snapshotEvery: 20 });
-  const session = supervisor.session();
-  let count = 0;
-  const propose = async (more: number) => {
-    for (const end = count + more; count < end; ) {
-      const { result } = await session.propose(command(count++), { timeoutMs: 60_000 });
-      if (command === objectCommand) expect(result).toBe(true);
+])(
+  "%s raises no false alarm after a restart and an installed snapshot, under load",
+  async (_what, machine, command) => {
+    const supervisor = await startCluster({ machine, snapshotEvery: 20 });
+    const session = supervisor.session();
+    let count = 0;
+    const propose = async (more: number) => {
+      for (const end = count + more; count < end; ) {
+        const { result } = await session.propose(command(count++), { timeoutMs: 60_000 });
+        if (command === objectCommand) expect(result).toBe(true);
+      }
+    };
+    const [restarted, installed] = othersOf(supervisor, await allFollow(supervisor)) as [Peer, Peer];
+    const recorder = new Recorder(supervisor);
+    await installed.stop();
+    await propose(115);
+    await installed.start();
+    await recorder.wait("snapshot", (event) => event.peer === installed.id && event.installed);
+    await restarted.crash();
+    await allFollow(supervisor);
+    await propose(5);
+    let isScrubbing = true;
+    const load = (async () => {
+      while (isScrubbing) await propose(1);
+    })();
+    // A peer that falls behind and installs another snapshot is skipped.
+    for (let report: ScrubReport | undefined; report?.findings.every(({ outcome }) => outcome === "sound") !== true; ) {
+      report = await supervisor.scrub();
+      expect(report.isSound).toBe(true);
     }
-  };
-  const [restarted, installed] = othersOf(supervisor, await allFollow(supervisor)) as [Peer, Peer];
-  const recorder = new Recorder(supervisor);
-  await installed.stop();
-  await propose(115);
-  await installed.start();
-  await recorder.wait("snapshot", (event) => event.peer === installed.id && event.installed);
-  await restarted.crash();
-  await allFollow(supervisor);
-  await propose(5);
-  let isScrubbing = true;
-  const load = (async () => {
-    while (isScrubbing) await propose(1);
-  })();
-  // A peer that falls behind and installs another snapshot is skipped.
-  for (let report: ScrubReport | undefined; report?.findings.every(({ outcome }) => outcome === "sound") !== true; ) {
-    report = await supervisor.scrub();
-    expect(report.isSound).toBe(true);
-  }
-  isScrubbing = false;
-  await load;
-  expect(recorder.all("down")).toHaveLength(1);
-});
+    isScrubbing = false;
+    await load;
+    expect(recorder.all("down")).toHaveLength(1);
+  },
+);
 
 it("rejects a pass when the supervisor stops", async () => {
   const supervisor = await startCluster();

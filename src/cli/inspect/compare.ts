@@ -88,7 +88,9 @@ async function checkComparable(found: FoundStores, stores: readonly Inspected[],
   }
   if (machine === undefined && stores.some(({ report }) => report.applied !== undefined)) {
     const names = [...BUILT_IN.keys()].join(", ");
-    throw new UsageError(`--compare: this cluster has a durable state machine. Pass --machine: ${names}, or its module`);
+    throw new UsageError(
+      `--compare: this cluster has a durable state machine. Pass --machine: ${names}, or its module`,
+    );
   }
 }
 

@@ -322,6 +322,12 @@ function ofEvent(event: PlainEvent): Explanation {
         why: "The supervisor restarts crashed peers, with backoff.",
         rule,
       };
+    case "scrub":
+      return {
+        text: `is scrubbed: its ${event["check"]} is ${event["outcome"]}`,
+        why: "Stores are checked against their checksums, and states are compared at one log index.",
+        rule,
+      };
     case "disk-full":
       return { text: "is out of disk space", why: "It restarts when space is available.", rule };
     case "given-up":

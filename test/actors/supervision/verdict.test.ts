@@ -5,7 +5,9 @@ import { judge } from "../../../src/actors/supervision/verdict.ts";
 /** @param digests one letter for each peer: "-" is a skipped peer, and a capital a digest of a later entry. */
 function judged(digests: string, voters = digests.length) {
   const digestOf = (letter: string): Digest =>
-    letter === "-" ? { step: "skipped", reason: "down" } : { step: "done", index: letter < "a" ? 9 : 5, digest: letter };
+    letter === "-"
+      ? { step: "skipped", reason: "down" }
+      : { step: "done", index: letter < "a" ? 9 : 5, digest: letter };
   const all = new Map([...digests].map((letter, at) => [`p${at}`, digestOf(letter)]));
   return judge(all, [...all.keys()].slice(0, voters)).judged;
 }
