@@ -31,8 +31,13 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
   };
   const [rpc, channel] = [new MessageChannel(), new MessageChannel()];
   const settings: Settings = {
-    ...{ machine: { module: undefined, options: undefined }, durability: "disk", verify: false,
-    scrub: false, restart: false },
+    ...{
+      machine: { module: undefined, options: undefined },
+      durability: "disk",
+      verify: false,
+      scrub: false,
+      restart: false,
+    },
     ...{ heartbeatMs: 50, electionMs: [150, 300], maxClockDrift: 0, cacheBytes: 1 << 20, maxPendingBytes: 1 << 20 },
     ...{ seed: 1, trace: false, record: undefined, snapshotEvery: 0, stuckMs: 0 },
   };
