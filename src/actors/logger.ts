@@ -63,6 +63,13 @@ function toLine(event: ClusterEvent): Line | undefined {
     }
     case "leader":
       return { level: "info", message: `${event.peer} leads in term ${event.term}` };
+    case "transfer":
+      return { level: "info", message: `${event.peer} has handed the leadership to ${event.to}` };
+    case "membership": {
+      const did = { added: "added as a learner", promoted: "promoted to a voter", removed: "removed" }[event.change];
+      const voters = event.configuration.voters.join(", ");
+      return { level: "info", message: `${event.peer} was ${did}; the voters are ${voters}` };
+    }
     case "crash":
       return event.requested
         ? { level: "info", message: `${event.peer} was crashed on request` }

@@ -86,6 +86,11 @@ function peerMetrics({ statuses }: MetricSources): Metric[] {
       oneOf("role", ROLES, ({ role }) => role),
     ),
     gauge(
+      "flotilla_peer_learner",
+      "1 if the peer is a learner, and 0 if it is a voter.",
+      each(({ isLearner }) => (isLearner ? 1 : 0)),
+    ),
+    gauge(
       "flotilla_peer_current_term",
       "The latest term the peer has seen.",
       each(({ currentTerm }) => currentTerm),
@@ -141,6 +146,14 @@ function eventMetrics({ events }: AppMetricSources): Metric[] {
     counter("flotilla_elections_total", "Leader elections that this process observed.", [
       { labels: {}, value: events.elections },
     ]),
+    counter("flotilla_leadership_transfers_total", "Times a leader handed over to another voter.", [
+      { labels: {}, value: events.transfers },
+    ]),
+    counter(
+      "flotilla_membership_changes_total",
+      "Peers that were added as learners, promoted to voters, or removed.",
+      Object.entries(events.changes).map(([change, value]) => ({ labels: { change }, value })),
+    ),
     counter(
       "flotilla_crashes_total",
       "Times the peer's thread exited, through crash() or for another reason.",

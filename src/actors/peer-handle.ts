@@ -4,7 +4,8 @@ import type { PeerStatus } from "./shared/status-table.ts";
 
 /**
  * One peer of the cluster. The object remains valid across restarts of the peer's thread. Once the supervisor has
- * stopped, the methods that control the thread reject with `ERR_STOPPED`.
+ * stopped, the methods that control the thread reject with `ERR_STOPPED`. Once the peer has been removed, all methods
+ * reject with `ERR_UNKNOWN_PEER`.
  */
 export class Peer {
   /** The peer's name; see `SupervisorOptions.peers`. */
@@ -51,7 +52,8 @@ export class Peer {
   }
 
   /**
-   * Closes the peer's store and terminates its thread. The peer stays down until `start()`.
+   * Closes the peer's store and terminates its thread. The peer stays down until `start()`. A leader first hands
+   * over to another voter, if the others are a majority without it.
    * @throws RaftError `ERR_WEDGED` if the thread stays in native code for 10 seconds.
    */
   stop(): Promise<void> {

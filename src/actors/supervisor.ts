@@ -1,14 +1,16 @@
 import type { Writable } from "node:stream";
-import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
+import { MessageChannel, type MessagePort, receiveMessageOnPort, type Worker } from "node:worker_threads";
 import { RaftError } from "../base/errors.ts";
 import { hashSeed, seededRandom } from "../base/random.ts";
 import { checkHome } from "../home.ts";
 import type { AnswerOf, AnyStateMachine, CommandOf, QueryOf, ResultOf } from "../machine/state-machine.ts";
 import type { PeerId } from "../raft/message.ts";
+import { delay, performance } from "../timers.ts";
 import { Exchange } from "./attach/exchange.ts";
 // biome-ignore lint/suspicious/noImportCycles: that module imports only the type of this one.
 import { type SharedCluster, startShared } from "./attach/shared-cluster.ts";
 import type { BackupOptions, BackupResult } from "./backup/make-backup.ts";
+import { aborted } from "./client/call-errors.ts";
 import type { Proposed, ProposeOptions, QueryOptions, WaitOptions } from "./client/call-options.ts";
 import { Calls } from "./client/calls.ts";
 import { ClientNetwork } from "./client/client-network.ts";
@@ -23,32 +25,35 @@ import { type ClusterEvents, EventFeed, type EventsOptions } from "./event-feed.
 import type { Faults } from "./fault-control.ts";
 import { type LinkStatus, linkStatuses } from "./link-status.ts";
 import { logEnd, logEvent } from "./logger.ts";
+import { type AddPeerOptions, type ChangeOptions, checkId, checkVoterCount, type NewPeerOptions, parseAddedPeer, parseChangeOptions, parseNewPeer } from "./membership-options.ts";
 import { collectMetrics, type Metric } from "./metrics.ts";
 import { type ParsedOptions, parseOptions, type SupervisorOptions, settingsOf } from "./options.ts";
 import { type Internals, Peer } from "./peer-handle.ts";
+import { forgetAbort, whenAborted } from "./shared/abort.ts";
 import { AppEnd } from "./shared/channel-ends.ts";
 import { createFence, Fence } from "./shared/fence.ts";
 import { createGates, guardExit } from "./shared/gates.ts";
 import type { Glimpse } from "./shared/glimpse.ts";
 import { createMachineCalls, MachineCalls } from "./shared/machine-calls.ts";
 import {
+  type ClusterConfiguration,
   type ClusterEvent,
   eventOf,
   fromErrorData,
   type Notification,
   type SharedWords,
-  type SupervisorData,
   scrubReportOf,
 } from "./shared/protocol.ts";
 import type { ScrubReport } from "./shared/scrubbing.ts";
 import { createStatusTable, StatusTable } from "./shared/status-table.ts";
 import { Control } from "./supervision/control.ts";
-import type { SupervisorApi } from "./supervision/supervisor-thread.ts";
+import type { CallLimits, SupervisorApi, ThreadData } from "./supervision/supervisor-thread.ts";
 import { appFlags } from "./threads/app-flags.ts";
 import { spawnThread } from "./threads/thread.ts";
 import { FaultTable } from "./transport/faults.ts";
 import { createLinks, LinkTable } from "./transport/link-memory.ts";
 import type { Counters } from "./transport/network.ts";
+import { firstRoster, POSITIONS, type Roster } from "./transport/roster.ts";
 import { wake } from "./transport/wakeup.ts";
 
 /** Whether a supervisor is running and is certain to hold its directory's lock right now. */
@@ -65,8 +70,6 @@ export class Supervisor implements Engine {
     ownsDirectory = (supervisor) => supervisor.#stopped === undefined && supervisor.#fence.isOpen;
   }
 
-  /** All peers, in the order of the `peers` option. */
-  readonly peers: readonly Peer[];
   /** Injects faults into the network, for tests. */
   readonly faults: Faults;
   /** @internal Lets other processes use the channels to the peers. */
@@ -78,7 +81,7 @@ export class Supervisor implements Engine {
   readonly #worker: Worker;
   readonly #control: Control<SupervisorApi>;
   readonly #notifications: MessagePort;
-  readonly #machineCalls: readonly MachineCalls[];
+  readonly #machineCalls: SharedArrayBuffer;
   readonly #statusTable: StatusTable;
   readonly #fence: Fence;
   readonly #links: LinkTable;
@@ -88,6 +91,13 @@ export class Supervisor implements Engine {
   readonly #events: EventFeed;
   readonly #fullDisks = new FullDisks();
   readonly #endExitGuard: () => void;
+  readonly #clientFaults: FaultTable;
+  readonly #internals: Internals;
+  #roster: Roster;
+  #peers: readonly Peer[];
+  #configuration: ClusterConfiguration;
+  /** The number of changes and transfers so far. */
+  #changes = 0;
   #stopped: Promise<void> | undefined;
 
   /**
@@ -98,7 +108,7 @@ export class Supervisor implements Engine {
    */
   static start(options: SupervisorOptions & { readonly attach: true }): Promise<SharedCluster>;
   /**
-   * Starts a new cluster, or resumes the one in `directory`. Resolves once a majority of the peers is up. If it
+   * Starts a new cluster, or resumes the one in `directory`. Resolves once a majority of the voters is up. If it
    * rejects, nothing is left running.
    * @throws RaftError `ERR_INVALID_OPTION`, `ERR_DIRECTORY_IN_USE`, `ERR_MACHINE_MODULE`, `ERR_BUNDLED`, or the error
    * that keeps a majority from starting.
@@ -119,6 +129,7 @@ export class Supervisor implements Engine {
     const supervisor = await Supervisor.#create(parsed, directory);
     try {
       await supervisor.#control.call("start");
+      supervisor.#readNotifications();
     } catch (error) {
       await supervisor.stop();
       throw error;
@@ -128,7 +139,7 @@ export class Supervisor implements Engine {
 
   /** @internal Whether any peer is currently in a state machine call. */
   static isWorking(supervisor: Supervisor): boolean {
-    return supervisor.#machineCalls.some(({ current }) => current.call !== "none");
+    return supervisor.#roster.some(({ position }) => new MachineCalls(supervisor.#machineCalls, position).current.call !== "none");
   }
 
   /** @throws RaftError `ERR_STOPPED` if no thread can be started, after releasing the directory. */
@@ -145,27 +156,31 @@ export class Supervisor implements Engine {
     this.#options = options;
     this.#directory = directory;
     const ids = directory.peers.map(({ id }) => id);
+    const roster = firstRoster(ids);
+    this.#roster = roster;
+    this.#configuration = { voters: directory.initial, learners: [], removed: [] };
     const shared: SharedWords = {
       gates: createGates(),
-      statusTable: createStatusTable(ids),
-      calls: createMachineCalls(ids.length),
-      pauses: new SharedArrayBuffer(ids.length * Int32Array.BYTES_PER_ELEMENT),
-      wakeups: new SharedArrayBuffer(ids.length * Int32Array.BYTES_PER_ELEMENT),
+      statusTable: createStatusTable(roster),
+      calls: createMachineCalls(POSITIONS),
+      pauses: new SharedArrayBuffer(POSITIONS * Int32Array.BYTES_PER_ELEMENT),
+      wakeups: new SharedArrayBuffer(POSITIONS * Int32Array.BYTES_PER_ELEMENT),
       fence: createFence(),
       links: createLinks(ids.length),
       watchers: new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT),
     };
-    this.#machineCalls = ids.map((_, position) => new MachineCalls(shared.calls, position));
-    this.#statusTable = new StatusTable(shared.statusTable, ids);
+    this.#machineCalls = shared.calls;
+    this.#statusTable = new StatusTable(shared.statusTable, roster);
     this.#fence = new Fence(shared.fence);
-    this.#links = new LinkTable(shared.links, ids);
+    this.#links = new LinkTable(shared.links, roster);
     this.#wakeups = new Int32Array(shared.wakeups);
     const watchers = new Int32Array(shared.watchers);
     this.#events = new EventFeed(ids, (count) => Atomics.store(watchers, 0, count));
     const clientFaults = new FaultTable(ids);
+    this.#clientFaults = clientFaults;
     const clients = new ClientNetwork(clientFaults, seededRandom(hashSeed(options.seed, "clients")));
     this.#proposer = new Proposer(options.maxPendingBytes, clients, {
-      trouble: () => this.#fullDisks.trouble(ids.length, this.#proposer.leader !== undefined),
+      trouble: () => this.#fullDisks.trouble(this.#configuration.voters, this.#proposer.leader !== undefined),
       onLeader: (peer, term) => this.#publish({ type: "leader", peer, term }),
       onApplied: (peer, incarnation, entries) => {
         this.#report({ type: "applied", peer, incarnation, entries }, options.trace !== false);
@@ -184,8 +199,11 @@ export class Supervisor implements Engine {
     });
     const control = new MessageChannel();
     const notifications = new MessageChannel();
-    const data: SupervisorData = {
+    const data: ThreadData = {
       peers: directory.peers,
+      initial: directory.initial,
+      retired: directory.retired,
+      place: directory.place,
       directory: directory.path,
       lock: directory.handOver(),
       cluster: directory.cluster,
@@ -215,19 +233,25 @@ export class Supervisor implements Engine {
       this.#stopped.catch(() => {});
     });
 
-    const internals: Internals = {
-      propose: (command, callOptions, to) => this.#propose(command, callOptions, to),
-      query: (query, callOptions, to) => this.#calls.query(query, callOptions, to),
-      status: (id) => this.#statusTable.status(id),
+    this.#internals = {
+      propose: (command, callOptions, to) =>
+        this.#isRemoved(to) ? Promise.reject(removed(to)) : this.#propose(command, callOptions, to),
+      query: (query, callOptions, to) =>
+        this.#isRemoved(to) ? Promise.reject(removed(to)) : this.#calls.query(query, callOptions, to),
+      status: (id) => {
+        if (this.#isRemoved(id)) throw removed(id);
+        return this.#statusTable.status(id);
+      },
       control: async (name, id) => {
+        if (this.#isRemoved(id)) throw removed(id);
         // Resolve only once no call is still waiting for the exited thread.
         const ended = name === "crash" || name === "stopPeer" ? this.#proposer.channelEnd(id) : undefined;
         await this.#control.call(name, id);
         await ended;
       },
-      snapshot: (id) => this.#control.call("snapshot", id),
+      snapshot: (id) => (this.#isRemoved(id) ? Promise.reject(removed(id)) : this.#control.call("snapshot", id)),
     };
-    this.peers = ids.map((id) => new Peer(id, internals));
+    this.#peers = ids.map((id) => new Peer(id, this.#internals));
     this.faults = {
       partition: (...groups) => this.#control.call("partition", ...groups),
       isolate: (id) => this.#control.call("isolate", id),
@@ -245,6 +269,19 @@ export class Supervisor implements Engine {
       },
       labrpc: (profile) => this.#control.call("labrpc", profile),
     };
+  }
+
+  /**
+   * All peers, in the order of the `peers` option and then in the order in which they were added. A new peer is listed
+   * from its start, and a removed one until it has stopped. Each change makes a new array.
+   */
+  get peers(): readonly Peer[] {
+    return this.#peers;
+  }
+
+  /** The committed configuration: the voters, the learners, and the ids of former members. */
+  get configuration(): ClusterConfiguration {
+    return this.#configuration;
   }
 
   /** The absolute path of the cluster's folder. */
@@ -309,6 +346,78 @@ export class Supervisor implements Engine {
    */
   async leader({ signal }: { readonly signal?: AbortSignal } = {}): Promise<Peer> {
     return this.peer(await this.#proposer.waitForLeader(signal));
+  }
+
+  /**
+   * Makes another voter the leader. Commands wait meanwhile, and none fails. Resolves with the new leader, at once if
+   * `to` leads already.
+   * @param to default: the voter whose log is furthest ahead.
+   * @throws RaftError `ERR_MEMBERSHIP` if `to` is a learner or is not running, or if there is no other voter;
+   * `ERR_UNKNOWN_PEER`, `ERR_INVALID_OPTION`, `ERR_TIMEOUT`, `ERR_ABORTED` or `ERR_STOPPED`.
+   */
+  async transferLeadership(to?: PeerId, options: ChangeOptions = {}): Promise<Peer> {
+    if (to !== undefined) checkId("to", to);
+    const leader = this.peer(await this.#change(options, (limits) => this.#control.call("transfer", to, limits)));
+    // The news reaches this thread through the peers' channels, which may be slower.
+    const leads = () => !this.#isRemoved(leader.id) && this.#statusTable.status(leader.id).role === "leader";
+    const deadline = performance.now() + this.#options.electionMs[1];
+    while (this.#proposer.leader !== leader.id && leads() && performance.now() < deadline) await delay(1);
+    return leader;
+  }
+
+  /**
+   * Starts a new peer as a learner and, unless `learner` is set, makes it a voter once it has caught up. If this fails,
+   * the peer is removed again. Changes of the members run one after the other, while calls continue.
+   * @throws RaftError `ERR_MEMBERSHIP` if the id was used before or no majority of the voters is running; the error that
+   * keeps the peer from starting; `ERR_INVALID_OPTION`, `ERR_TIMEOUT`, `ERR_ABORTED` or `ERR_STOPPED`.
+   */
+  async addPeer(peer: AddPeerOptions = {}, options: ChangeOptions = {}): Promise<Peer> {
+    const parsed = parseAddedPeer(peer);
+    return this.#handleOf(await this.#change(options, (limits) => this.#control.call("add", parsed, limits)));
+  }
+
+  /**
+   * Makes a learner a voter, once it has caught up. Does nothing for a voter.
+   * @throws RaftError `ERR_MEMBERSHIP` if the learner, or a majority of the voters, is not running; `ERR_UNKNOWN_PEER`,
+   * `ERR_INVALID_OPTION`, `ERR_TIMEOUT`, `ERR_ABORTED` or `ERR_STOPPED`.
+   */
+  async promotePeer(id: PeerId, options: ChangeOptions = {}): Promise<void> {
+    checkId("id", id);
+    await this.#change(options, (limits) => this.#control.call("promote", id, limits));
+  }
+
+  /**
+   * Removes a voter or a learner for good, stops it and deletes its folder. A leader hands over first.
+   * @throws RaftError `ERR_MEMBERSHIP` if it is the only voter, or no majority of the remaining voters is running;
+   * `ERR_UNKNOWN_PEER`, `ERR_INVALID_OPTION`, `ERR_TIMEOUT`, `ERR_ABORTED` or `ERR_STOPPED`.
+   */
+  async removePeer(id: PeerId, options: ChangeOptions = {}): Promise<void> {
+    checkId("id", id);
+    await this.#change(options, (limits) => this.#control.call("remove", id, limits));
+  }
+
+  /**
+   * Replaces a peer, which need not be running, and deletes its folder. Resolves with the successor: a new peer, the
+   * learner that `peer.id` names or, if `peer` is empty, a running learner if there is one.
+   * @throws RaftError as {@link Supervisor.addPeer} and {@link Supervisor.removePeer} do.
+   */
+  async replacePeer(id: PeerId, peer: NewPeerOptions = {}, options: ChangeOptions = {}): Promise<Peer> {
+    checkId("id", id);
+    const parsed = parseNewPeer(peer);
+    const successor = await this.#change(options, (limits) => this.#control.call("replace", id, parsed, limits));
+    return this.#handleOf(successor.id);
+  }
+
+  /**
+   * Adds or removes voters, one at a time, until there are this many. It promotes running learners before it adds
+   * peers. It removes voters that are not running first, and then the newest followers. If it fails, the finished steps
+   * remain.
+   * @param voters 1 to 64.
+   * @throws RaftError as {@link Supervisor.addPeer} and {@link Supervisor.removePeer} do.
+   */
+  async resize(voters: number, options: ChangeOptions = {}): Promise<void> {
+    checkVoterCount(voters);
+    await this.#change(options, (limits) => this.#control.call("resize", voters, limits));
   }
 
   /**
@@ -392,10 +501,57 @@ export class Supervisor implements Engine {
     return tracePropose(() => this.#calls.propose(command, options, to), { supervisor: this, command, peer: to });
   }
 
+  /** Calls a procedure of the supervisor's thread. When it settles, `peers` and `configuration` show its effects. */
+  async #change<Result>(options: ChangeOptions, call: (limits: CallLimits) => Promise<Result>): Promise<Result> {
+    const { signal, timeoutMs } = parseChangeOptions(options);
+    if (this.#stopped !== undefined) throw new RaftError("ERR_STOPPED", "the supervisor was stopped");
+    if (signal?.aborted) throw aborted(signal);
+    const number = ++this.#changes;
+    const abort = () => void this.#control.call("abort", number).catch(() => {});
+    whenAborted(signal, abort);
+    try {
+      return await call({ call: number, timeoutMs });
+    } finally {
+      forgetAbort(signal, abort);
+      this.#readNotifications();
+    }
+  }
+
+  /** Handles the notifications that were sent before a result, which arrives through another port. */
+  #readNotifications(): void {
+    while (this.#stopped === undefined) {
+      const mail = receiveMessageOnPort(this.#notifications);
+      if (mail === undefined) return;
+      this.#onNotification(mail.message as Notification);
+    }
+  }
+
+  /** The handle of a peer, which a later change may have removed already. */
+  #handleOf(id: PeerId): Peer {
+    return this.#peers.find((peer) => peer.id === id) ?? new Peer(id, this.#internals);
+  }
+
+  #isRemoved(id: PeerId | undefined): boolean {
+    return !this.#roster.some((seat) => seat.id === id);
+  }
+
+  #follow(roster: Roster, configuration: ClusterConfiguration): void {
+    const ids = roster.map(({ id }) => id);
+    // A wedged thread reports no exit.
+    for (const { id } of this.#roster) if (!ids.includes(id)) this.#proposer.endChannel(id);
+    this.#roster = roster;
+    this.#configuration = configuration;
+    this.#peers = ids.map((id) => this.#handleOf(id));
+    this.#statusTable.setRoster(roster);
+    this.#links.setRoster(roster);
+    this.#clientFaults.setPeers(ids);
+    this.#events.meter.setPeers(ids);
+  }
+
   #onNotification(notification: Notification): void {
     switch (notification.kind) {
       case "channel": {
-        const position = this.#directory.peers.findIndex(({ id }) => id === notification.peer);
+        const position = this.#roster.find(({ id }) => id === notification.peer)?.position ?? 0;
         const port = new AppEnd(notification.port, notification.memory, () => wake(this.#wakeups, position));
         this.#proposer.addChannel(notification.peer, this.exchange.share(notification.peer, port));
         break;
@@ -405,6 +561,9 @@ export class Supervisor implements Engine {
         if (notification.event.type === "crash" || notification.event.type === "down")
           this.#proposer.endChannel(notification.event.peer);
         this.#publish(eventOf(notification.event));
+        break;
+      case "members":
+        this.#follow(notification.roster, notification.configuration);
         break;
       case "lost": {
         const cause = fromErrorData(notification.error);
@@ -457,6 +616,10 @@ export class Supervisor implements Engine {
     this.#markDown();
     await this.#directory.release();
   }
+}
+
+function removed(id: PeerId | undefined): RaftError {
+  return new RaftError("ERR_UNKNOWN_PEER", `${id} has been removed from the cluster; use one of supervisor.peers`);
 }
 
 /** A supervisor whose commands, queries and results are typed by a state machine. */

@@ -83,7 +83,12 @@ export class KvClient {
     this.#watcher = {
       session: this.#session,
       restarts: this.#session.restarts,
-      via: via ?? cluster.peers.map(({ id }) => id),
+      via: () => {
+        const peers = cluster.peers.map(({ id }) => id);
+        const remaining = via?.filter((id) => peers.includes(id)) ?? peers;
+        // If all of them were removed, the watch ends with the error of a query to one.
+        return remaining.length > 0 ? remaining : (via ?? peers);
+      },
       positions: new Positions(cluster.cluster),
       stopped: new StoppedWatches(),
     };

@@ -23,6 +23,7 @@ const FATAL_CODES: readonly RaftErrorCode[] = [
   "ERR_MACHINE_THREW",
   "ERR_INVALID_COMMAND",
   "ERR_INVALID_OPTION",
+  "ERR_UNKNOWN_PEER",
 ];
 
 /** A change to a key, as a watch returns it. */
@@ -57,8 +58,8 @@ export interface Watcher {
   readonly session: Pick<Session, "read" | "lastSeen">;
   /** The restarts of a host's replica. */
   readonly restarts?: Restarts | undefined;
-  /** The peers that the watch may query. */
-  readonly via: readonly PeerId[];
+  /** The peers that the watch may query now. */
+  readonly via: () => readonly PeerId[];
   readonly positions: Positions;
   readonly stopped: StoppedWatches;
 }
@@ -167,10 +168,11 @@ class Watch {
    * @throws RaftError `ERR_UNKNOWN_POSITION`
    */
   async #checkReached(index: number): Promise<void> {
-    const { session, via, restarts } = this.#watcher;
+    const { session, restarts } = this.#watcher;
     // On a host, what the session has seen may have been lost since.
     if (restarts === undefined && index <= session.lastSeen) return;
     for (let attempt = 0; !this.#isOver; attempt++) {
+      const via = this.#watcher.via();
       const peer = via[attempt % via.length];
       if (peer === undefined) return;
       const applied = await this.#query(
@@ -210,7 +212,6 @@ class Watch {
    * @throws RaftError `ERR_COMPACTED` if no reachable peer has all of these changes.
    */
   async #find({ after, told }: Place): Promise<{ answer: KeyValueChanges; index: number } | undefined> {
-    const { via } = this.#watcher;
     const { key, prefix } = this.#options;
     /** The peers that lack some of the changes, with the first index from which each has them all. */
     const lacking = new Map<PeerId, number>();
@@ -218,6 +219,7 @@ class Watch {
     const misses = new Map<PeerId, number>();
     const isUnreachable = (peer: PeerId) => lacking.has(peer) || (misses.get(peer) ?? 0) >= MAX_MISSES;
     while (!this.#isOver) {
+      const via = this.#watcher.via();
       const peer = via[this.#peerIndex % via.length];
       if (peer === undefined) return undefined;
       const query = { op: "changes", after, told, key, prefix } as const;

@@ -27,6 +27,8 @@ export interface Welcome {
   readonly kind: "welcome";
   readonly cluster: string;
   readonly peers: readonly PeerId[];
+  /** Undefined from an owner of an earlier version, whose peers all vote. */
+  readonly voters?: readonly PeerId[];
 }
 
 export interface Greeting {

@@ -1,4 +1,5 @@
 import { RaftError } from "../../base/errors.ts";
+import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { Proposed, ProposeOptions, QueryOptions } from "../client/call-options.ts";
 import { Calls } from "../client/calls.ts";
@@ -77,6 +78,7 @@ export class SharedCluster implements Engine {
   #fullDisks = new FullDisks();
   #cluster = "";
   #peers: readonly { readonly id: PeerId }[] = [];
+  #voters: readonly PeerId[] = [];
   #supervisor: Supervisor | undefined;
   #hasOwner = false;
   /** Settles when this process has left the cluster for good. */
@@ -102,7 +104,7 @@ export class SharedCluster implements Engine {
     const network = new ClientNetwork(new FaultTable(options.peers), Math.random);
     this.#proposer = new Proposer(options.maxPendingBytes, network, {
       trouble: () =>
-        this.#hasOwner ? this.#fullDisks.trouble(this.#peers.length, this.#proposer.leader !== undefined) : NO_OWNER,
+        this.#hasOwner ? this.#fullDisks.trouble(this.#voters, this.#proposer.leader !== undefined) : NO_OWNER,
       onLeader: (peer, term) => this.#events.push({ type: "leader", peer, term }),
     });
     this.#calls = new Calls({
@@ -118,7 +120,7 @@ export class SharedCluster implements Engine {
     return this.#cluster;
   }
 
-  /** The peers that the owner runs. */
+  /** The peers that the owner runs. They follow the changes of the members. */
   get peers(): readonly { readonly id: PeerId }[] {
     return this.#supervisor?.peers ?? this.#peers;
   }
@@ -232,7 +234,8 @@ export class SharedCluster implements Engine {
     const welcome = (): Welcome => ({
       kind: "welcome",
       cluster: supervisor.cluster,
-      peers: supervisor.peers.map(({ id }) => id),
+      peers: supervisor.peers.map(({ id }) => id).filter((id) => membersOf(supervisor.configuration).includes(id)),
+      voters: supervisor.configuration.voters,
     });
     const ports = new GuestPorts(this.#proposer, (channel, request) => exchange.send(guest, channel, request));
     const guest: Guest = { pendingBytes: 0, receive: (message) => ports.receive(message) };
@@ -273,12 +276,19 @@ export class SharedCluster implements Engine {
     ports.close();
   }
 
-  #adopt({ cluster, peers }: Welcome): void {
+  #adopt({ cluster, peers, voters = peers }: Welcome): void {
     this.#cluster = cluster;
+    this.#setMembers(peers, voters);
+  }
+
+  #setMembers(peers: readonly PeerId[], voters: readonly PeerId[]): void {
     this.#peers = peers.map((id) => ({ id }));
+    this.#voters = voters;
+    this.#events.meter.setPeers(peers);
   }
 
   #publish(event: ClusterEvent): void {
+    if (event.type === "membership") this.#setMembers(membersOf(event.configuration), event.configuration.voters);
     this.#fullDisks.note(event);
     this.#events.push(event);
   }

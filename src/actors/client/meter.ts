@@ -93,13 +93,22 @@ export class EventMeter {
   elections = 0;
   /** The number of events that were dropped because a reader had too many unread ones, for all readers together. */
   dropped = 0;
-  readonly #tallies: ReadonlyMap<PeerId, Writable<PeerTally>>;
+  /** The committed changes of the members. */
+  readonly changes = { added: 0, promoted: 0, removed: 0 };
+  /** The number of times that a leader has handed over. */
+  transfers = 0;
+  #tallies: ReadonlyMap<PeerId, Writable<PeerTally>> = new Map();
 
   constructor(peers: readonly PeerId[]) {
+    this.setPeers(peers);
+  }
+
+  /** Follows a change of the peers. The tallies of removed ones are dropped. */
+  setPeers(peers: readonly PeerId[]): void {
     this.#tallies = new Map(
       peers.map((peer) => [
         peer,
-        {
+        this.#tallies.get(peer) ??        {
           requestedCrashes: 0,
           crashes: 0,
           restarts: 0,
@@ -116,6 +125,8 @@ export class EventMeter {
 
   take(event: ClusterEvent): void {
     if (event.type === "leader") this.elections++;
+    else if (event.type === "membership") this.changes[event.change]++;
+    else if (event.type === "transfer") this.transfers++;
     const tally = this.#tallies.get(event.peer);
     if (tally === undefined) return;
     switch (event.type) {

@@ -3,6 +3,7 @@ import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { hashSeed, seededRandom } from "../../base/random.ts";
 import { watchProgress } from "../../machine/command-clock.ts";
 import { mayNeedPreloads } from "../../machine/load.ts";
+import type { Configuration } from "../../raft/entry.ts";
 import { DEFAULT_LIMITS } from "../../raft/options.ts";
 import { heldGate } from "../../storage/gate.ts";
 import { LmdbStore } from "../../storage/lmdb.ts";
@@ -19,13 +20,14 @@ import { type ChannelRequest, errorData, type PeerControl, type PeerData, type P
 import type { DigestRequest } from "../shared/scrubbing.ts";
 import { StatusTable } from "../shared/status-table.ts";
 import { endWhenFailed } from "../threads/end-when-failed.ts";
-import { deliverySources, Inbox, messagesOf } from "../transport/inbox.ts";
+import { deliverySources, Inbox, IncomingRings, messagesOf } from "../transport/inbox.ts";
 import { ThreadLinks } from "../transport/outbox.ts";
 import { sleep, spin, wakeupCount } from "../transport/wakeup.ts";
 import { handleDigestRequest } from "./digest-requests.ts";
 import { Driver } from "./driver.ts";
 import { fencedStore } from "./fenced-store.ts";
 import { freeBuffer } from "./free-buffer.ts";
+import { steer } from "./steering.ts";
 import { timingOf } from "./timing.ts";
 
 // A peer's thread: opens the store, loads the state machine, and then runs the driver in a loop.
@@ -49,7 +51,7 @@ const APP = 1;
 async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   const report = (message: PeerEvent) => supervisor.postMessage(message);
   const control = listen(supervisor);
-  const { id, peers, path, identity, configuration, born, settings, shared } = data;
+  const { id, path, identity, configuration, born, settings, shared } = data;
   const { durability, snapshotEvery, maxPendingBytes, cacheBytes, seed, trace } = settings;
   const gate = heldGate(new Int32Array(shared.gates), data.gate);
   const fence = new Fence(shared.fence);
@@ -59,7 +61,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   const flushesAtClose = false;
   const opening = LmdbStore.open({ path, identity, configuration, born, durability, flushesAtClose, gate });
   const store = fencedStore(await opening.finally(() => gate.release()), pass);
-  const position = peers.indexOf(id);
+  const position = data.roster.find((seat) => seat.id === id)?.position ?? 0;
   const calls = new MachineCalls(shared.calls, position);
   watchProgress(() => calls.progress());
   calls.enter("load", 0);
@@ -78,15 +80,18 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   report({ kind: "opened", incarnation: store.state.incarnation });
   await control.started;
 
-  const statusTable = new StatusTable(shared.statusTable, peers);
+  const { roster, links: memory } = control.lastRoster ?? { roster: data.roster, links: shared.links };
+  const statusTable = new StatusTable(shared.statusTable, roster);
   const pauses = new Int32Array(shared.pauses);
   const wakeups = new Int32Array(shared.wakeups);
   const watchers = new Int32Array(shared.watchers);
-  const endpoint = { memory: shared.links, peers, id, incarnation: store.state.incarnation, port: data.rpc };
+  const endpoint = { memory, roster, id, incarnation: store.state.incarnation, port: data.rpc };
   const links = new ThreadLinks({ ...endpoint, wakeups, now: monotonicNow });
+  const rings = new IncomingRings(endpoint);
   const channel = new PeerEnd(data.channel, data.channelMemory);
   let expectsQueries = false;
-  const driver = new Driver({
+  let reported: { readonly latest: Configuration; readonly committed: Configuration } | undefined;
+  const driver: Driver = new Driver({
     raft: {
       ...DEFAULT_LIMITS,
       ...timingOf(settings),
@@ -102,7 +107,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     links,
     // The threads of a process share a clock. Without a reachable majority the lease is not used, so that queries feel
     // the injected faults.
-    trustsLease: () => links.reachesMajority((other) => !isFrozen(pauses, other)),
+    trustsLease: () => links.reachesMajority(driver.raft.configuration.voters, (other) => !isFrozen(pauses, other)),
     release: freeBuffer,
     reply: (_client, replies) => {
       pass();
@@ -123,7 +128,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
 
   const inbox = new Inbox([
     { next: messagesOf(supervisor), receive: (message) => control.handle(message as PeerControl) },
-    ...deliverySources(endpoint, (delivery) => driver.deliver(delivery)),
+    ...deliverySources(data.rpc, rings, (delivery) => driver.deliver(delivery)),
     {
       next: () => channel.receive(),
       receive: (message) => driver.request(APP, message as ChannelRequest),
@@ -174,7 +179,15 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     }
   }
 
+  function reportConfiguration(): void {
+    const { configuration: latest, committedConfiguration: committed, log } = driver.raft;
+    if (reported?.latest === latest && reported.committed === committed) return;
+    reported = { latest, committed };
+    report({ kind: "configuration", latest, committed, lastTerm: log.lastTerm, lastIndex: log.lastIndex });
+  }
+
   function publish(): void {
+    reportConfiguration();
     const { role, currentTerm, votedFor, leader, commitIndex, log } = driver.raft;
     const { firstIndex, lastIndex, bytes: logBytes } = log;
     const { lastApplied } = driver;
@@ -199,6 +212,16 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   };
   control.onDigest = (request) => {
     if (!isStopped) reportingFailure(() => handleDigestRequest(request, driver, machine, report));
+  };
+  control.onRoster = ({ roster, links: memory }) => {
+    statusTable.setRoster(roster);
+    links.setRoster(roster, memory);
+    rings.setRoster(roster, memory);
+  };
+  control.onSteer = ({ request, term }) => {
+    const answer = isStopped ? "not-leader" : steer(driver, request, term, monotonicNow());
+    reportConfiguration();
+    report({ kind: "steered", answer });
   };
   control.onStop = () => {
     isStopped = true;
@@ -240,6 +263,9 @@ function listen(supervisor: MessagePort) {
     }),
     onSnapshot: () => {},
     onDigest: (_request: DigestRequest) => {},
+    lastRoster: undefined as (PeerControl & { kind: "roster" }) | undefined,
+    onRoster: (_message: PeerControl & { kind: "roster" }) => {},
+    onSteer: (_message: PeerControl & { kind: "steer" }) => {},
     onStop: () => {},
     handle(message: PeerControl): void {
       switch (message.kind) {
@@ -251,6 +277,13 @@ function listen(supervisor: MessagePort) {
           break;
         case "digest":
           control.onDigest(message.request);
+          break;
+        case "roster":
+          control.lastRoster = message;
+          control.onRoster(message);
+          break;
+        case "steer":
+          control.onSteer(message);
           break;
         case "stop":
           control.onStop();

@@ -34,7 +34,7 @@ export function createMachineCalls(peers: number): SharedArrayBuffer {
 export class MachineCalls {
   readonly #floats: Float64Array;
 
-  /** @param position the peer's position in the list of peers. */
+  /** @param position see `Seat.position`. */
   constructor(buffer: SharedArrayBuffer, position: number) {
     this.#floats = new Float64Array(buffer, position * BLOCK_FLOATS * 8, BLOCK_FLOATS);
   }

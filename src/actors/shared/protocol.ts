@@ -2,11 +2,13 @@ import type { MessagePort } from "node:worker_threads";
 import { type Outcome, RaftError, type RaftErrorCode } from "../../base/errors.ts";
 import type { FormerCluster } from "../../machine/command-clock.ts";
 import type { Configuration } from "../../raft/entry.ts";
+import type { MembershipChange, Refusal } from "../../raft/membership.ts";
 import type { AppendEntries, InstallSnapshot, Message, PeerId } from "../../raft/message.ts";
 import type { Role } from "../../raft/state.ts";
 import type { StoreIdentity } from "../../storage/store.ts";
 import type { LinkMemory } from "../transport/link-memory.ts";
 import type { Glimpse } from "./glimpse.ts";
+import type { Roster } from "../transport/roster.ts";
 import type { HeldLock } from "./held-lock.ts";
 import type { DigestReport, DigestRequest, ScrubFinding, ScrubReport } from "./scrubbing.ts";
 import type { Settings } from "./settings.ts";
@@ -190,9 +192,10 @@ export type UntimedStep =
 /** The `workerData` of a peer's thread. */
 export interface PeerData {
   readonly id: PeerId;
-  readonly peers: readonly PeerId[];
+  readonly roster: Roster;
   readonly path: string;
   readonly identity: StoreIdentity;
+  /** The cluster's first configuration. */
   readonly configuration: Configuration;
   /** See `seedCommands`. */
   readonly former: readonly FormerCluster[];
@@ -222,9 +225,9 @@ export interface SharedWords {
   readonly statusTable: SharedArrayBuffer;
   /** See machine-calls.ts. */
   readonly calls: SharedArrayBuffer;
-  /** One Int32 for each peer; see pause.ts. */
+  /** One Int32 for each position; see pause.ts. */
   readonly pauses: SharedArrayBuffer;
-  /** One Int32 for each peer; see wakeup.ts. */
+  /** One Int32 for each position; see wakeup.ts. */
   readonly wakeups: SharedArrayBuffer;
   /** See fence.ts. */
   readonly fence: SharedArrayBuffer;
@@ -250,7 +253,31 @@ export type PeerEvent =
   | { readonly kind: "snapshot-kept"; readonly index: number }
   | { readonly kind: "snapshot-failed"; readonly error: ErrorData }
   | { readonly kind: "digest"; readonly token: string; readonly report: DigestReport }
+  /** Sent before `up`, and whenever one of the two configurations has changed. */
+  | ({ readonly kind: "configuration" } & ConfigurationReport)
+  /** Answers the oldest unanswered `steer`. */
+  | { readonly kind: "steered"; readonly answer: SteeringAnswer }
   | { readonly kind: "stopped" };
+
+/** What a peer's log says about the members, and how up to date that log is. */
+export interface ConfigurationReport {
+  readonly latest: Configuration;
+  readonly committed: Configuration;
+  readonly lastTerm: number;
+  readonly lastIndex: number;
+}
+
+/** A request to the leader. */
+export type Steering =
+  | MembershipChange
+  | { readonly type: "transfer"; readonly to: PeerId | undefined }
+  /** Refused unless the peer has caught up. */
+  | { readonly type: "caught-up"; readonly peer: PeerId }
+  /** Refused while a configuration other than the committed one could still be committed. */
+  | { readonly type: "settled" };
+
+/** Undefined if the leader has accepted the request. A change is not yet committed then. */
+export type SteeringAnswer = Refusal | undefined;
 
 /** A message from the supervisor's thread to a peer's. */
 export type PeerControl =
@@ -258,6 +285,10 @@ export type PeerControl =
   /** Answered by `snapshot`, `snapshot-kept` or `snapshot-failed`. */
   | { readonly kind: "snapshot" }
   | { readonly kind: "digest"; readonly request: DigestRequest }
+  /** A peer was added or removed. `links` replaces `SharedWords.links`. */
+  | { readonly kind: "roster"; readonly roster: Roster; readonly links: LinkMemory }
+  /** A request to the leader of `term`. Answered by `steered`. */
+  | { readonly kind: "steer"; readonly request: Steering; readonly term: number }
   | { readonly kind: "stop" };
 
 // ---- between the app's thread and the supervisor's
@@ -270,6 +301,9 @@ export interface SupervisorData {
     readonly store: string;
     readonly born: boolean;
   }[];
+  /** See `ClusterDirectory`. */
+  readonly initial: readonly PeerId[];
+  readonly retired: readonly PeerId[];
   readonly cluster: string;
   readonly former: readonly FormerCluster[];
   readonly settings: Settings;
@@ -284,6 +318,16 @@ export interface SupervisorData {
   readonly control: MessagePort;
   /** The port for {@link Notification}s. */
   readonly notifications: MessagePort;
+}
+
+/** The members of a cluster; see `Supervisor.configuration`. */
+export interface ClusterConfiguration {
+  /** Every election and every commit needs a majority of these. */
+  readonly voters: readonly PeerId[];
+  /** Peers that receive the log and answer queries, but count for no majority and never lead. */
+  readonly learners: readonly PeerId[];
+  /** Former members, in the order of their removal. Their ids are never used again. */
+  readonly removed: readonly PeerId[];
 }
 
 /**
@@ -323,7 +367,19 @@ export type ClusterEvent =
   | { readonly type: "given-up"; readonly peer: PeerId; readonly error: RaftError }
   /** The peer's thread hangs in native code and cannot be terminated safely. */
   | { readonly type: "wedged"; readonly peer: PeerId }
-  /** The peer was stopped by its `stop()` method. */
+  /**
+   * A change of the members is committed: the peer was `added` as a learner, `promoted` to a voter, or `removed`. A new
+   * peer is `up` before it is added, and a removed one is `down` before this event.
+   */
+  | {
+      readonly type: "membership";
+      readonly peer: PeerId;
+      readonly change: "added" | "promoted" | "removed";
+      readonly configuration: ClusterConfiguration;
+    }
+  /** The peer has handed its leadership to `to`: on request, or because it is being stopped or removed. */
+  | { readonly type: "transfer"; readonly peer: PeerId; readonly to: PeerId }
+  /** The peer was stopped by its `stop()` method, or because it was removed. */
   | { readonly type: "down"; readonly peer: PeerId }
   /** The peer's thread was suspended by `pause()`. */
   | { readonly type: "paused"; readonly peer: PeerId }
@@ -411,6 +467,8 @@ export type Notification =
   /** A peer's thread was started. `port` and `memory` are the app's end of its client channel. */
   | { readonly kind: "channel"; readonly peer: PeerId; readonly port: MessagePort; readonly memory: SharedArrayBuffer }
   | { readonly kind: "event"; readonly event: EventData }
+  /** The peers that the supervisor runs, or the committed configuration, have changed. */
+  | { readonly kind: "members"; readonly roster: Roster; readonly configuration: ClusterConfiguration }
   /** Another process has taken the directory, so the cluster must stop. */
   | { readonly kind: "lost"; readonly error: ErrorData };
 

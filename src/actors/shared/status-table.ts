@@ -2,6 +2,7 @@ import { invariant } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { majority } from "../../raft/quorum.ts";
 import type { Role } from "../../raft/state.ts";
+import { POSITIONS, type Roster, type Seat } from "../transport/roster.ts";
 
 const STATES = ["down", "up", "paused", "wedged", "given-up"] as const;
 const ROLES: readonly Role[] = ["follower", "pre-candidate", "candidate", "leader"];
@@ -41,11 +42,13 @@ export interface PeerFields {
 export interface PeerStatus extends PeerFields {
   readonly id: PeerId;
   readonly state: PeerState;
+  /** Whether the peer is not a voter in the committed configuration: it receives the log, but neither votes nor leads. */
+  readonly isLearner: boolean;
 }
 
 /**
- * The order of a report's fields. Each takes one f64. A peer is written as its position in the list of peers plus one,
- * and 0 stands for none.
+ * The order of a report's fields. Each takes one f64. A peer is written as the serial of its seat, and 0 stands
+ * for none. A peer that was removed reads as none.
  */
 const FIELDS = [
   "role",
@@ -66,15 +69,27 @@ const FIELDS = [
  *
  *     0 i32 state      of the peer's thread, written by the supervisor
  *     4 i32 version    increases with each report; the current report is in slot `version & 1`
- *     8     two slots, each for one report
+ *     8 i32 serial     of the seat that has the block, written by the supervisor
+ *    12 i32 learner    1 or 0, written by the supervisor
+ *    16     two slots, each for one report
  */
 const VERSION_WORD = 1;
-const SLOTS_AT = 1;
+const SERIAL_WORD = 2;
+const LEARNER_WORD = 3;
+const SLOTS_AT = 2;
 const BLOCK_FLOATS = Math.ceil((SLOTS_AT + 2 * FIELDS.length) / 8) * 8;
 
+const NO_REPORT: PeerFields = {
+  ...{ role: "follower", currentTerm: 0, votedFor: undefined, leader: undefined, commitIndex: 0, lastApplied: 0 },
+  ...{ firstIndex: 0, lastIndex: 0, snapshotIndex: 0, logBytes: 0, incarnation: 0 },
+};
+
 /** Allocates the shared memory of a status table, in which all peers are down and have not reported yet. */
-export function createStatusTable(peers: readonly PeerId[]): SharedArrayBuffer {
-  return new SharedArrayBuffer(peers.length * BLOCK_FLOATS * 8);
+export function createStatusTable(roster: Roster): SharedArrayBuffer {
+  const buffer = new SharedArrayBuffer(POSITIONS * BLOCK_FLOATS * 8);
+  const table = new StatusTable(buffer, roster);
+  for (const seat of roster) table.reset(seat);
+  return buffer;
 }
 
 /**
@@ -86,25 +101,33 @@ export function createStatusTable(peers: readonly PeerId[]): SharedArrayBuffer {
  * changed while it read. All words are accessed with Atomics, since plain accesses may be reordered.
  */
 export class StatusTable {
-  readonly #peers: readonly PeerId[];
-  readonly #positions: ReadonlyMap<PeerId, number>;
+  #roster: Roster = [];
+  #seats: ReadonlyMap<PeerId, Seat> = new Map();
   readonly #words: Int32Array;
   readonly #floats: Float64Array;
   /** A buffer that splits a number into the two words that Atomics can write. */
   readonly #number = new Float64Array(1);
   readonly #numberWords = new Int32Array(this.#number.buffer);
 
-  /** @param peers the list for which the buffer was created, in the same order. */
-  constructor(buffer: SharedArrayBuffer, peers: readonly PeerId[]) {
-    const needed = peers.length * BLOCK_FLOATS * 8;
-    invariant(
-      buffer.byteLength === needed,
-      () => `a status table of ${peers.length} peers has ${needed} bytes, got ${buffer.byteLength}`,
-    );
-    this.#peers = [...peers];
-    this.#positions = new Map(peers.map((peer, position) => [peer, position]));
+  constructor(buffer: SharedArrayBuffer, roster: Roster) {
     this.#words = new Int32Array(buffer);
     this.#floats = new Float64Array(buffer);
+    this.setRoster(roster);
+  }
+
+  /** Follows a change of the peers. */
+  setRoster(roster: Roster): void {
+    this.#roster = roster;
+    this.#seats = new Map(roster.map((seat) => [seat.id, seat]));
+  }
+
+  /** Gives a block to a new peer, which is down and has not reported yet. Only the supervisor may call it. */
+  reset({ position, serial }: Seat): void {
+    const at = 2 * position * BLOCK_FLOATS;
+    Atomics.store(this.#words, at + SERIAL_WORD, serial);
+    for (let word = 0; word < 2 * BLOCK_FLOATS; word++) {
+      if (word !== SERIAL_WORD) Atomics.store(this.#words, at + word, 0);
+    }
   }
 
   /** Writes a report of a peer. Only the peer's own thread may call it. */
@@ -131,26 +154,36 @@ export class StatusTable {
     Atomics.store(this.#words, 2 * this.#block(peer), STATES.indexOf(state));
   }
 
-  /** The last report of a peer and the state of its thread. */
+  /** Only the supervisor may call it. */
+  setLearner(peer: PeerId, isLearner: boolean): void {
+    Atomics.store(this.#words, 2 * this.#block(peer) + LEARNER_WORD, isLearner ? 1 : 0);
+  }
+
+  /** The last report of a peer and the state of its thread. If its block has passed to another peer, it reads as down. */
   status(peer: PeerId): PeerStatus {
     const block = this.#block(peer);
     const state = STATES[Atomics.load(this.#words, 2 * block)] ?? "down";
     const report = this.#read(block);
+    const isLearner = Atomics.load(this.#words, 2 * block + LEARNER_WORD) === 1;
+    if (Atomics.load(this.#words, 2 * block + SERIAL_WORD) !== this.#toNumber(peer)) {
+      return { id: peer, state: "down", isLearner: false, ...NO_REPORT };
+    }
     const isAlive = state === "up" || state === "paused";
     return {
       id: peer,
       state,
+      isLearner,
       ...report,
       role: isAlive ? report.role : "follower",
       leader: isAlive ? report.leader : undefined,
     };
   }
 
-  /** Whether the peers other than `without` are enough to elect a leader, and none of them is the leader yet. */
+  /** Whether the voters other than `without` are enough to elect a leader, and none of them is the leader yet. */
   isElecting(without: PeerId): boolean {
-    const others = this.#peers.filter((peer) => peer !== without).map((peer) => this.status(peer));
-    const up = others.filter(({ state }) => state === "up");
-    return up.length >= majority(this.#peers.length) && up.every(({ role }) => role !== "leader");
+    const voters = this.#roster.map(({ id }) => this.status(id)).filter(({ isLearner }) => !isLearner);
+    const up = voters.filter(({ id, state }) => id !== without && state === "up");
+    return up.length >= majority(voters.length) && up.every(({ role }) => role !== "leader");
   }
 
   /** Reads the current report, and retries if the peer published another one meanwhile. */
@@ -194,21 +227,17 @@ export class StatusTable {
 
   /** The start of the peer's block, counted in f64. */
   #block(peer: PeerId): number {
-    return this.#position(peer) * BLOCK_FLOATS;
-  }
-
-  #position(peer: PeerId): number {
-    const position = this.#positions.get(peer);
-    invariant(position !== undefined, () => `the status table has no peer named "${peer}"`);
-    return position;
+    const seat = this.#seats.get(peer);
+    invariant(seat !== undefined, () => `the status table has no peer named "${peer}"`);
+    return seat.position * BLOCK_FLOATS;
   }
 
   #toNumber(peer: PeerId | undefined): number {
-    return peer === undefined ? 0 : this.#position(peer) + 1;
+    return peer === undefined ? 0 : (this.#seats.get(peer)?.serial ?? 0);
   }
 
   #toPeer(number: number): PeerId | undefined {
-    return this.#peers[number - 1];
+    return this.#roster.find(({ serial }) => serial === number)?.id;
   }
 }
 

@@ -1,7 +1,7 @@
 import type { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { majority } from "../../raft/quorum.ts";
-import { type ErrorData, type EventData, fromErrorData } from "../shared/protocol.ts";
+import { isQuorum } from "../../raft/quorum.ts";
+import { type ConfigurationReport, type ErrorData, type EventData, fromErrorData } from "../shared/protocol.ts";
 import type { RestartSettings } from "../shared/settings.ts";
 
 /** How many times a peer may die during the first start if the restart policy sets no limit. */
@@ -14,9 +14,15 @@ const MAX_DEATHS = 10;
  * limit. This class therefore counts all crashes until the peer is up.
  */
 export class FirstStart {
-  /** Resolves once a majority is up. Rejects with the error of a failed peer once that has become impossible. */
+  /** Resolves once a majority of the voters is up. Rejects with the error of a failed peer once that has become impossible. */
   readonly settled: Promise<void>;
-  readonly #peers: number;
+  readonly #peers: readonly PeerId[];
+  readonly #initial: readonly PeerId[];
+  /** What each peer's log says about the members. */
+  readonly #reports = new Map<PeerId, ConfigurationReport>();
+  readonly #confirm: (() => Promise<void>) | undefined;
+  #isConfirming = false;
+  #isOver = false;
   /**
    * How many times in a row a peer may die before it is up. One more than the restart policy tolerates, so that the
    * policy gets to mark it as failed first.
@@ -29,8 +35,19 @@ export class FirstStart {
   #resolve = (): void => {};
   #reject = (_reason: RaftError): void => {};
 
-  constructor(peers: number, restart: RestartSettings | false) {
+  /**
+   * @param peers the recorded peers.
+   * @param changes `initial` has the first voters. If the members have changed since, only a leader can tell who the
+   * voters are: `confirm` is then called once, and the start succeeds when it resolves.
+   */
+  constructor(
+    peers: readonly PeerId[],
+    restart: RestartSettings | false,
+    changes?: { readonly initial: readonly PeerId[]; readonly confirm: () => Promise<void> },
+  ) {
     this.#peers = peers;
+    this.#initial = changes?.initial ?? peers;
+    this.#confirm = changes?.confirm;
     this.#maxDeaths = restart === false ? 0 : 1 + (Number.isFinite(restart.intensity) ? restart.intensity : MAX_DEATHS);
     this.settled = new Promise((resolve, reject) => {
       this.#resolve = resolve;
@@ -38,7 +55,13 @@ export class FirstStart {
     });
   }
 
+  /** Call this before the peer's `up` event. */
+  report(peer: PeerId, report: ConfigurationReport): void {
+    if (!this.#isOver) this.#reports.set(peer, report);
+  }
+
   take(event: EventData): void {
+    if (this.#isOver) return;
     switch (event.type) {
       case "up":
         this.#up.add(event.peer);
@@ -64,11 +87,47 @@ export class FirstStart {
       default:
         return;
     }
-    const [reason] = this.#failed.values();
-    if (this.#up.size >= majority(this.#peers)) this.#resolve();
-    else if (this.#peers - this.#failed.size < majority(this.#peers) && reason !== undefined) {
-      this.#reject(fromErrorData(reason));
+    this.#decide();
+  }
+
+  #decide(): void {
+    const hasChanged = this.#hasChanged();
+    if (hasChanged && !this.#isConfirming) {
+      this.#isConfirming = true;
+      this.#confirm?.().then(() => this.#succeed(), this.#reject);
     }
+    if (!hasChanged && isQuorum(this.#initial, (peer) => this.#up.has(peer))) {
+      this.#succeed();
+      return;
+    }
+    const voters = hasChanged ? this.#latestVoters() : this.#initial;
+    const isPossible = (peer: PeerId) => this.#peers.includes(peer) && !this.#failed.has(peer);
+    if (voters === undefined || isQuorum(voters, isPossible)) return;
+    const [, reason] = [...this.#failed].find(([peer]) => voters.includes(peer)) ?? [...this.#failed][0] ?? [];
+    const lost = failure("ERR_STORAGE_LOST", `the voters are ${voters.join(", ")}, but most of them have no store here`);
+    this.#reject(fromErrorData(reason ?? lost));
+  }
+
+  #succeed(): void {
+    this.#isOver = true;
+    this.#resolve();
+  }
+
+  #hasChanged(): boolean {
+    const isInitial = (peers: readonly PeerId[]) =>
+      peers.length === this.#initial.length && peers.every((peer) => this.#initial.includes(peer));
+    const hasChange = ({ latest }: ConfigurationReport) =>
+      !isInitial(latest.voters) || (latest.learners?.length ?? 0) > 0;
+    return this.#isConfirming || !isInitial(this.#peers) || [...this.#reports.values()].some(hasChange);
+  }
+
+  /** The voters according to the most up-to-date log. Undefined while a peer that has not failed may have a later one. */
+  #latestVoters(): readonly PeerId[] | undefined {
+    if (this.#peers.some((peer) => !this.#reports.has(peer) && !this.#failed.has(peer))) return undefined;
+    const [best] = [...this.#reports.values()].sort(
+      (one, other) => other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex,
+    );
+    return best?.latest.voters ?? this.#peers;
   }
 
   #die(peer: PeerId, reason: ErrorData): void {

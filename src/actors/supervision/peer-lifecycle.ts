@@ -8,12 +8,15 @@ import { type CurrentCall, describeCall, type MachineCalls } from "../shared/mac
 import { monotonicNow } from "../shared/monotonic.ts";
 import { askToFreeze, isFrozen, thaw } from "../shared/pause.ts";
 import {
+  type ConfigurationReport,
   type EventData,
   errorData,
   fromErrorData,
   type PeerControl,
   type PeerData,
   type PeerEvent,
+  type Steering,
+  type SteeringAnswer,
 } from "../shared/protocol.ts";
 import type { DigestReport, DigestRequest } from "../shared/scrubbing.ts";
 import type { RestartSettings } from "../shared/settings.ts";
@@ -39,8 +42,10 @@ const FREEZE_TIMEOUT_MS = 10_000;
 /** The options of a {@link PeerLifecycle}. */
 export interface PeerLifecycleOptions {
   readonly id: PeerId;
-  /** The peer's position in the list of peers. */
+  /** See `Seat.position`. */
   readonly position: number;
+  /** Whether the peer starts with the supervisor. One that is added later joins a cluster whose leader holds a lease. */
+  readonly startsCold: boolean;
   readonly restart: RestartSettings | false;
   /**
    * Resolves once the store is safe to open. Called before the first thread starts, and again if it failed. Undefined
@@ -62,6 +67,7 @@ export interface PeerLifecycleOptions {
   readonly markInitialized: () => void;
   /** Called with the app's end of a new thread's client channel. */
   readonly channel: (port: MessagePort, memory: SharedArrayBuffer) => void;
+  readonly onConfiguration: (report: ConfigurationReport) => void;
   readonly emit: (event: EventData) => void;
   /** Called with the peer's answers to `ask`. */
   readonly onDigest?: (token: string, report: DigestReport) => void;
@@ -85,6 +91,12 @@ export class PeerLifecycle {
   #launching: Promise<void> | undefined;
   /** The number of `stop` calls so far. A pending start is cancelled if this changes while it waits. */
   #stops = 0;
+  /** Whether the peer has been started, and will be restarted if it has no thread. */
+  #isWanted = false;
+  #isRetired = false;
+  #hasSeat = true;
+  /** Receive the thread's answers to `steer`, in order. */
+  readonly #onSteered: ((answer: SteeringAnswer) => void)[] = [];
 
   constructor(options: PeerLifecycleOptions) {
     this.#options = options;
@@ -122,6 +134,38 @@ export class PeerLifecycle {
     if (this.#thread === undefined) this.#giveUp(error);
   }
 
+  /** Whether the peer is not up yet, but is being started or restarted. */
+  get isStarting(): boolean {
+    const { statusTable, id } = this.#options;
+    return this.#isWanted && statusTable.status(id).state === "down";
+  }
+
+  /** Whether a thread of the peer may still use its shared memory. */
+  get hasThread(): boolean {
+    return this.#thread !== undefined;
+  }
+
+  /** Tells the peer's thread of a new roster. A later thread starts with it. */
+  setRoster(message: PeerControl & { kind: "roster" }): void {
+    if (this.#thread !== undefined) this.#send(this.#thread, message);
+  }
+
+  /** Passes a request to a peer that is up. Resolves with `not-leader` if it has not answered within `timeoutMs`. */
+  async steer(request: Steering, term: number, timeoutMs: number): Promise<SteeringAnswer> {
+    const thread = this.#thread;
+    let answer: SteeringAnswer = "not-leader";
+    if (thread === undefined) return answer;
+    const answered = new Promise<void>((resolve) => {
+      this.#onSteered.push((given) => {
+        answer = given;
+        resolve();
+      });
+    });
+    this.#send(thread, { kind: "steer", request, term });
+    await withTimeout(answered, timeoutMs);
+    return answer;
+  }
+
   /** Delivers messages from the network. They are lost if the peer has no thread. */
   deliver(delivery: Delivery, transfer: readonly ArrayBuffer[]): void {
     if (this.#thread === undefined) return;
@@ -135,6 +179,7 @@ export class PeerLifecycle {
    * @throws RaftError if its thread exits first.
    */
   async start(): Promise<void> {
+    if (this.#isRetired) throw new RaftError("ERR_UNKNOWN_PEER", `${this.#options.id} has been removed`);
     const stops = this.#stops;
     while (this.#thread !== undefined && this.#state.kind !== "running") {
       if (this.#isWedged()) throw wedged(this.#options.id);
@@ -143,6 +188,7 @@ export class PeerLifecycle {
     if (this.#stops !== stops)
       throw new RaftError("ERR_PEER_DOWN", `${this.#options.id} was stopped before it started`);
     if (this.#thread === undefined) {
+      this.#isWanted = true;
       this.#restarter.renew();
       await this.#launch();
     }
@@ -159,7 +205,9 @@ export class PeerLifecycle {
 
   /** Shuts the thread down and keeps the peer down. If `orderly`, the peer closes its store first. */
   async stop(orderly = true): Promise<void> {
+    if (!this.#hasSeat) return;
     this.#stops++;
+    this.#isWanted = false;
     this.#restarter.cancel();
     const thread = this.#thread;
     if (thread === undefined) {
@@ -178,6 +226,15 @@ export class PeerLifecycle {
       await withTimeout(Promise.race([stopped, thread.exited]), STOP_TIMEOUT_MS);
     }
     await this.#kill(thread);
+  }
+
+  /** Stops the peer for good. From then on it does not touch the status table, even if its thread is wedged. */
+  async retire(): Promise<void> {
+    this.#isRetired = true;
+    // If this fails, `#kill` has emitted a `wedged` event.
+    if (!this.#isWedged()) await this.stop().catch(() => {});
+    this.#step({ kind: "stop" });
+    this.#hasSeat = false;
   }
 
   /** Freezes the peer's loop, so that messages to it queue up. Resolves once it is frozen. */
@@ -261,7 +318,7 @@ export class PeerLifecycle {
     const options: PeerThreadOptions = {
       // The directory lock rules out surviving threads of an earlier supervisor, so every start is a cold start until a
       // thread of this peer has been allowed to send.
-      data: { ...data(), gate, coldStart: !this.#hasJoined, leftOut: preloads.leftOut },
+      data: { ...data(), gate, coldStart: this.#options.startsCold && !this.#hasJoined, leftOut: preloads.leftOut },
       flags: preloads.flags,
       channel,
       onPackets: (packets) => {
@@ -305,6 +362,7 @@ export class PeerLifecycle {
   }
 
   #onEvent(thread: PeerThread, event: PeerEvent): void {
+    if (!this.#hasSeat) return;
     const { id, network, markInitialized, preloads, emit } = this.#options;
     switch (event.kind) {
       case "opened":
@@ -352,6 +410,12 @@ export class PeerLifecycle {
         break;
       case "digest":
         this.#options.onDigest?.(event.token, event.report);
+        break;
+      case "configuration":
+        this.#options.onConfiguration(event);
+        break;
+      case "steered":
+        this.#onSteered.shift()?.(event.answer);
         break;
       case "stopped":
         thread.onStopped();
@@ -406,6 +470,7 @@ export class PeerLifecycle {
         emit({ type: "down", peer: id });
         break;
       case "crashed":
+        if (this.#options.restart === false) this.#isWanted = false;
         if (!this.#restarter.isStillWaiting(state.error)) this.#emitCrash(thread, state);
         // A requested crash says nothing about the state machine call that it interrupted.
         this.#restarter.onExit(state.error, state.requested ? undefined : call);
@@ -425,6 +490,7 @@ export class PeerLifecycle {
   #release(thread: PeerThread): void {
     const { id, gates, pauses, position, calls, network } = this.#options;
     this.#thread = undefined;
+    for (const answer of this.#onSteered.splice(0)) answer("not-leader");
     calls.leave();
     retireGate(gates, thread.gate);
     thaw(pauses, position);
@@ -461,7 +527,7 @@ export class PeerLifecycle {
 
   #isWedged(): boolean {
     const { statusTable, id } = this.#options;
-    return statusTable.status(id).state === "wedged";
+    return this.#hasSeat && statusTable.status(id).state === "wedged";
   }
 
   /**
@@ -478,7 +544,7 @@ export class PeerLifecycle {
   }
 
   #setStatus(state: Parameters<StatusTable["setState"]>[1]): void {
-    this.#options.statusTable.setState(this.#options.id, state);
+    if (this.#hasSeat) this.#options.statusTable.setState(this.#options.id, state);
   }
 }
 

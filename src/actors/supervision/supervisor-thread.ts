@@ -1,9 +1,9 @@
 import { type MessagePort, workerData } from "node:worker_threads";
-import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
-import { markInitialized } from "../directory/directory.ts";
+import { markInitialized, type PeerDirectory, type Place } from "../directory/directory.ts";
 import { LockKeeper } from "../directory/lock-keeper.ts";
+import { recordPeer, retirePeer } from "../directory/peer-records.ts";
 import { removeAbandoned } from "../directory/temporary-folders.ts";
 import { Fence } from "../shared/fence.ts";
 import { closeGates, guardExit } from "../shared/gates.ts";
@@ -16,10 +16,16 @@ import { FaultTable, type LinkRule } from "../transport/faults.ts";
 import type { LabrpcProfile } from "../transport/labrpc.ts";
 import { LinkTable } from "../transport/link-memory.ts";
 import { type Counters, Network } from "../transport/network.ts";
+import { firstRoster, type Seat } from "../transport/roster.ts";
+import { TYPE_CODES } from "../transport/wire.ts";
 import { type ControlApi, serve } from "./control.ts";
 import { FirstStart } from "./first-start.ts";
+import { unknownPeer } from "./leadership.ts";
+import { Membership, type NewPeer } from "./membership.ts";
+import type { Limits } from "./operation.ts";
 import { PeerLifecycle } from "./peer-lifecycle.ts";
 import { Scrubber } from "./scrubber.ts";
+import { Seating } from "./seating.ts";
 import { Verification } from "./verification.ts";
 
 // The supervisor runs on a dedicated thread, so that an app that blocks its own thread for seconds does not cause an
@@ -30,36 +36,51 @@ const CLEANUP_AFTER_MS = 1_000;
 /** How long `stop` waits for that cleanup. */
 const CLEANUP_TIMEOUT_MS = 1_000;
 
+/** The `workerData` of this thread. */
+export type ThreadData = SupervisorData & { readonly place: Place };
+
 /** The peers and the network between them. */
 class Supervision {
   readonly scrubber: Scrubber;
-  readonly #data: SupervisorData;
+  readonly membership: Membership;
+  readonly #data: ThreadData;
   readonly #peers = new Map<PeerId, PeerLifecycle>();
   readonly #faults: FaultTable;
   readonly #network: Network;
   readonly #gates: Int32Array;
   readonly #firstStart: FirstStart;
+  readonly #seating: Seating;
+  readonly #links: LinkTable;
+  readonly #statusTable: StatusTable;
+  readonly #preloads: Preloads;
+  readonly #verification: Verification | undefined;
+  /** The leaders that are handing over before they stop. */
+  readonly #stopping = new Map<PeerId, Promise<void>>();
   #isLost = false;
   #cleanupTimer: NodeJS.Timeout | undefined;
   #cleanup: Promise<void> | undefined;
 
-  constructor(data: SupervisorData) {
+  constructor(data: ThreadData) {
     this.#data = data;
     this.scrubber = new Scrubber({
       settings: data.settings.scrub,
       peers: () => this.#peers,
-      voters: () => [...this.#peers.keys()],
+      voters: () => this.membership.configuration.voters,
       emit: (event) => this.#emit(event),
     });
-    this.#firstStart = new FirstStart(data.peers.length, data.settings.restart);
+    const { shared, settings, initial } = data;
+    const ids = data.peers.map(({ id }) => id);
+    const roster = firstRoster(ids);
+    this.#firstStart = new FirstStart(ids, settings.restart, { initial, confirm: () => this.membership.recover() });
     // If `start` was not called yet, a failure must not be an unhandled rejection.
     this.#firstStart.settled.catch(() => {});
-    const ids = data.peers.map(({ id }) => id);
+    this.#seating = new Seating(roster, shared.links);
+    this.#links = new LinkTable(shared.links, roster);
     this.#faults = new FaultTable(ids);
     this.#network = new Network({
       peers: ids,
       faults: this.#faults,
-      direct: new LinkTable(data.shared.links, ids),
+      direct: this.#links,
       seed: data.settings.seed,
       schedule: (delayMs, task) => {
         const timer = setTimeout(task, delayMs);
@@ -70,74 +91,166 @@ class Supervision {
         this.#peers.get(to)?.deliver(delivery, transfer);
       },
     });
-    const { shared } = data;
     this.#renewLock(new Fence(shared.fence));
-    const statusTable = new StatusTable(shared.statusTable, ids);
-    const gates = new Int32Array(shared.gates);
-    this.#gates = gates;
-    const pauses = new Int32Array(shared.pauses);
-    const wakeups = new Int32Array(shared.wakeups);
-    guardExit(gates);
-    const { cluster, former, settings } = data;
+    this.#statusTable = new StatusTable(shared.statusTable, roster);
+    this.#gates = new Int32Array(shared.gates);
+    guardExit(this.#gates);
     const { verify, durability } = settings;
-    const preloads = new Preloads(data.preloads);
-    const verification =
-      verify === false ? undefined : new Verification({ verify, durability, emit: (event) => this.#emit(event) });
-    data.peers.forEach(({ id, path, store, born }, position) => {
-      let isInitialized = born;
-      const peer = new PeerLifecycle({
-        id,
-        position,
-        restart: settings.restart,
-        // A new store has no content to verify. A missing one is found when the peer opens it.
-        verify: verification === undefined || !born ? undefined : (signal) => verification.verify(id, path, signal),
-        data: () => ({
-          id,
-          peers: ids,
-          path,
-          identity: { cluster, peer: id, store },
-          configuration: { voters: ids },
-          former,
-          born: isInitialized,
-          settings,
-          shared,
-        }),
-        preloads,
-        gates,
-        pauses,
-        wakeups,
-        statusTable,
-        calls: new MachineCalls(shared.calls, position),
-        stuckMs: settings.stuckMs,
-        network: this.#network,
-        markInitialized: () => {
-          if (!isInitialized) markInitialized(data.directory, id);
-          isInitialized = true;
-        },
-        channel: (port, memory) => this.#publish({ kind: "channel", peer: id, port, memory }, [port]),
-        emit: (event) => this.#emit(event),
-        onDigest: (token, report) => this.scrubber.take(id, token, report),
-      });
-      this.#peers.set(id, peer);
+    const emit = (event: EventData) => this.#emit(event);
+    this.#preloads = new Preloads(data.preloads);
+    this.#verification = verify === false ? undefined : new Verification({ verify, durability, emit });
+    for (const [at, peer] of data.peers.entries()) this.#manage(peer, roster[at] as Seat, true);
+    this.membership = new Membership({
+      peers: this.#peers,
+      statusTable: this.#statusTable,
+      settings,
+      initial,
+      retired: data.retired,
+      create: (id, directory) => this.#create(id, directory),
+      retire: (id, keepFolder) => this.#retire(id, keepFolder),
+      progressOf: (id) => this.#progressOf(id),
+      onConfiguration: () => this.#publishMembers(),
+      emit,
     });
   }
 
-  /** Starts all peers. Resolves when a majority is up, and rejects when that has become impossible. */
+  /** Creates the life cycle of a peer, without starting it. */
+  #manage({ id, path, store, born }: PeerDirectory, { position }: Seat, startsCold: boolean): void {
+    const data = this.#data;
+    const { cluster, former, settings, shared } = data;
+    const verification = this.#verification;
+    let isInitialized = born;
+    const peer = new PeerLifecycle({
+      id,
+      position,
+      startsCold,
+      restart: settings.restart,
+      // A new store has no content to verify. A missing one is found when the peer opens it.
+      verify: verification === undefined || !born ? undefined : (signal) => verification.verify(id, path, signal),
+      data: () => ({
+        id,
+        roster: this.#seating.roster,
+        path,
+        identity: { cluster, peer: id, store },
+        configuration: { voters: data.initial },
+        former,
+        born: isInitialized,
+        settings,
+        shared: { ...shared, links: this.#seating.links },
+      }),
+      preloads: this.#preloads,
+      gates: this.#gates,
+      pauses: new Int32Array(shared.pauses),
+      wakeups: new Int32Array(shared.wakeups),
+      statusTable: this.#statusTable,
+      calls: new MachineCalls(shared.calls, position),
+      stuckMs: settings.stuckMs,
+      network: this.#network,
+      markInitialized: () => {
+        if (!isInitialized) markInitialized(data.directory, id);
+        isInitialized = true;
+      },
+      channel: (port, memory) => this.#publish({ kind: "channel", peer: id, port, memory }, [port]),
+      onConfiguration: (report) => {
+        this.#firstStart.report(id, report);
+        this.membership.onCommitted(report.committed);
+      },
+      // The thread of a removed peer may have been wedged, and exit only now.
+      emit: (event) => void (this.#peers.has(id) && this.#emit(event)),
+      onDigest: (token, report) => this.scrubber.take(id, token, report),
+    });
+    this.#peers.set(id, peer);
+  }
+
+  /** See `MembershipOptions.create`. */
+  async #create(id: PeerId, directory: string | undefined): Promise<void> {
+    const seat = this.#seating.add(id);
+    const folder = await recordPeer(this.#data.place, id, directory).catch((error: unknown) => {
+      this.#seating.remove(id, true);
+      throw error;
+    });
+    this.#statusTable.reset(seat);
+    this.#manage(folder, seat, false);
+    this.#spreadRoster();
+    this.#network.add(id);
+  }
+
+  /** See `MembershipOptions.retire`. */
+  async #retire(id: PeerId, keepFolder: boolean): Promise<string | undefined> {
+    const peer = this.#peers.get(id);
+    if (peer !== undefined) {
+      // A wedged thread is left behind. The network ignores it.
+      await peer.retire();
+      this.#peers.delete(id);
+      this.#network.remove(id);
+      this.#seating.remove(id, !peer.hasThread);
+      this.#spreadRoster();
+    }
+    return retirePeer(this.#data.place, id, { keepFolder });
+  }
+
+  /** Tells every thread, and every table of this one, of a new roster. */
+  #spreadRoster(): void {
+    const { roster, links } = this.#seating;
+    this.#statusTable.setRoster(roster);
+    this.#links.setRoster(roster);
+    this.#faults.setPeers([...this.#peers.keys()]);
+    for (const peer of this.#peers.values()) peer.setRoster({ kind: "roster", roster, links });
+    this.#publishMembers();
+  }
+
+  #publishMembers(): void {
+    const { configuration } = this.membership;
+    const roster = this.#seating.roster.filter(({ id }) => this.#peers.has(id));
+    for (const { id } of roster) this.#statusTable.setLearner(id, !configuration.voters.includes(id));
+    this.#publish({ kind: "members", roster, configuration }, []);
+  }
+
+  /** See `MembershipOptions.progressOf`. */
+  #progressOf(id: PeerId): number {
+    const seat = this.#seating.roster.find((candidate) => candidate.id === id);
+    if (seat === undefined) return 0;
+    const links = this.#links;
+    const chunks = [...this.#peers.keys()].map((to) => links.arrived(links.link(id, to), TYPE_CODES.InstallSnapshotReply));
+    const calls = new MachineCalls(this.#data.shared.calls, seat.position).count;
+    return chunks.reduce((sum, count) => sum + count, calls + this.#statusTable.status(id).lastIndex);
+  }
+
+  /** Starts all peers. Resolves when a majority of the voters is up, and rejects when that has become impossible. */
   async start(): Promise<void> {
     // Failures are reported as events.
     for (const peer of this.#peers.values()) peer.start().catch(() => {});
     await this.#firstStart.settled;
     this.scrubber.start();
+    this.membership.onStarted();
     this.#cleanupTimer = setTimeout(() => this.#cleanUp(), CLEANUP_AFTER_MS);
   }
 
   peer(id: PeerId): PeerLifecycle {
     const peer = this.#peers.get(id);
     if (peer !== undefined) return peer;
-    throw new RaftError(
-      "ERR_UNKNOWN_PEER",
-      `no peer is named "${id}"; there are ${[...this.#peers.keys()].join(", ")}`,
-    );
+    throw unknownPeer(id, [...this.#peers.keys()]);
+  }
+
+  /** Starts a peer, after a stop that was requested earlier. */
+  async startPeer(id: PeerId): Promise<void> {
+    if (this.#stopping.has(id)) await this.#stopping.get(id)?.catch(() => {});
+    await this.peer(id).start();
+  }
+
+  /** Stops a peer. A leader hands over first. */
+  stopPeer(id: PeerId): Promise<void> {
+    const peer = this.peer(id);
+    const { leadership } = this.membership;
+    let stopping = this.#stopping.get(id);
+    if (stopping !== undefined) return stopping.finally(() => this.stopPeer(id));
+    if (leadership.leader !== id) return peer.stop();
+    stopping = leadership
+      .handOver(id)
+      .then(() => peer.stop())
+      .finally(() => this.#stopping.delete(id));
+    this.#stopping.set(id, stopping);
+    return stopping;
   }
 
   /** Changes the injected faults, and emits an event for each peer whose set of reachable peers has changed. */
@@ -164,11 +277,13 @@ class Supervision {
   async stop(): Promise<void> {
     closeGates(this.#gates);
     clearTimeout(this.#cleanupTimer);
+    const changes = this.membership.stop();
     const scrubbed = this.scrubber.stop();
     const [stops] = await Promise.all([
       Promise.allSettled([...this.#peers.values()].map((peer) => peer.stop(!this.#isLost))),
       withTimeout(this.#cleanUp(), CLEANUP_TIMEOUT_MS),
       withTimeout(scrubbed, CLEANUP_TIMEOUT_MS),
+      changes,
     ]);
     this.#network.close();
     for (const stop of stops) if (stop.status === "rejected") throw stop.reason;
@@ -187,6 +302,7 @@ class Supervision {
       onLost: (error) => {
         this.#isLost = true;
         fence.close();
+        void this.membership.stop();
         this.#publish({ kind: "lost", error: errorData(error, "ERR_DIRECTORY_IN_USE") }, []);
       },
     });
@@ -196,6 +312,8 @@ class Supervision {
   #emit(event: EventData): void {
     this.#publish({ kind: "event", event }, []);
     this.#firstStart.take(event);
+    // A change that failed for want of a quorum can be undone now.
+    if (event.type === "up" || event.type === "resumed" || event.type === "reach") this.membership.reconcileLater();
   }
 
   #publish(notification: Notification, transfer: readonly (ArrayBuffer | MessagePort)[]): void {
@@ -203,13 +321,34 @@ class Supervision {
   }
 }
 
+/** The limits of a procedure that the app has called. `call` is its number, for `abort`. */
+export interface CallLimits {
+  readonly call: number;
+  readonly timeoutMs: number | undefined;
+}
+
 /** The functions that the app's thread can call. */
 function api(supervision: Supervision) {
+  const { membership } = supervision;
+  const aborts = new Map<number, AbortController>();
+  /** A signal cannot be sent to this thread, so the app numbers its calls, and aborts them by number. */
+  const limited = <Result>({ call, timeoutMs }: CallLimits, procedure: (limits: Limits) => Promise<Result>) => {
+    const abort = new AbortController();
+    aborts.set(call, abort);
+    return procedure({ signal: abort.signal, timeoutMs }).finally(() => aborts.delete(call));
+  };
   return {
+    abort: (call: number) => aborts.get(call)?.abort(),
+    transfer: (to: PeerId | undefined, limits: CallLimits) => limited(limits, (it) => membership.transfer(to, it)),
+    add: (peer: NewPeer, limits: CallLimits) => limited(limits, (it) => membership.add(peer, it)),
+    promote: (id: PeerId, limits: CallLimits) => limited(limits, (it) => membership.promote(id, it)),
+    remove: (id: PeerId, limits: CallLimits) => limited(limits, (it) => membership.remove(id, {}, it)),
+    replace: (id: PeerId, peer: NewPeer, limits: CallLimits) => limited(limits, (it) => membership.replace(id, peer, it)),
+    resize: (voters: number, limits: CallLimits) => limited(limits, (it) => membership.resize(voters, it)),
     start: () => supervision.start(),
     stop: () => supervision.stop(),
-    startPeer: (id: PeerId) => supervision.peer(id).start(),
-    stopPeer: (id: PeerId) => supervision.peer(id).stop(),
+    startPeer: (id: PeerId) => supervision.startPeer(id),
+    stopPeer: (id: PeerId) => supervision.stopPeer(id),
     crash: (id: PeerId) => supervision.peer(id).crash(),
     pause: (id: PeerId) => supervision.peer(id).pause(),
     resume: (id: PeerId) => supervision.peer(id).resume(),
@@ -228,5 +367,5 @@ function api(supervision: Supervision) {
 }
 export type SupervisorApi = ReturnType<typeof api>;
 
-const data = workerData as SupervisorData;
+const data = workerData as ThreadData;
 serve(api(new Supervision(data)), data.control);

@@ -35,9 +35,9 @@ type Reach = { readonly peers: ReadonlySet<PeerId> } | { readonly rule: LinkRule
  * Clients are not peers, so only `client` applies to them.
  */
 export class FaultTable {
-  readonly #peers: readonly PeerId[];
-  /** Two peers reach each other if some group contains both. Undefined if there is no partition. */
-  #groups: readonly ReadonlySet<PeerId>[] | undefined;
+  #peers: readonly PeerId[];
+  /** Two peers reach each other if some group contains both. The last has those that were not named. Undefined if there is no partition. */
+  #groups: readonly Set<PeerId>[] | undefined;
   readonly #isolated = new Set<PeerId>();
   #all: LinkRule | undefined;
   readonly #links = new Map<PeerId, Map<PeerId, LinkRule>>();
@@ -45,6 +45,17 @@ export class FaultTable {
   #profile: LabrpcProfile | undefined;
 
   constructor(peers: readonly PeerId[]) {
+    this.#peers = [...peers];
+  }
+
+  /** Follows a change of the peers. In a partition, a new peer is among those that were not named. */
+  setPeers(peers: readonly PeerId[]): void {
+    for (const peer of peers) if (!this.#peers.includes(peer)) this.#groups?.at(-1)?.add(peer);
+    for (const peer of this.#peers.filter((known) => !peers.includes(known))) {
+      this.#isolated.delete(peer);
+      this.#links.delete(peer);
+      for (const others of [...(this.#groups ?? []), ...this.#links.values()]) others.delete(peer);
+    }
     this.#peers = [...peers];
   }
 

@@ -1,7 +1,8 @@
 import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import type { PeerId } from "../../raft/message.ts";
-import { type Endpoint, LinkTable } from "./link-memory.ts";
+import { type Endpoint, type LinkMemory, LinkTable } from "./link-memory.ts";
 import type { RingReader } from "./ring-buffer.ts";
+import type { Roster } from "./roster.ts";
 import { type Delivery, PacketHeader } from "./wire.ts";
 
 // The receiving end of a packet's path; see outbox.ts for an overview.
@@ -53,15 +54,14 @@ export function messagesOf(port: MessagePort): () => unknown {
  * The two routes by which deliveries reach a peer. The supervisor's port comes first, so that a leader-down
  * notification is processed before the RequestVotes that it triggers at other peers.
  */
-export function deliverySources(endpoint: Endpoint, deliver: (delivery: Delivery) => void): Source[] {
-  const rings = new IncomingRings(endpoint);
+export function deliverySources(port: MessagePort, rings: IncomingRings, deliver: (delivery: Delivery) => void): Source[] {
   const receive = (message: unknown) => deliver(message as Delivery);
   const weigh = (message: unknown) => {
     const delivery = message as Delivery;
     return delivery.kind === "packet" ? delivery.bytes.byteLength : 0;
   };
   return [
-    { next: messagesOf(endpoint.port), receive, weigh },
+    { next: messagesOf(port), receive, weigh },
     { next: () => rings.next(), receive, weigh },
   ];
 }
@@ -72,28 +72,36 @@ interface Sender {
   readonly reader: RingReader;
   /** The sender's link to itself, which holds its live incarnation; see `LinkMemory.receivers`. */
   readonly selfLink: number;
+  readonly tag: number;
 }
 
 /** The ring buffers of the links that lead to a peer. */
-class IncomingRings {
+export class IncomingRings {
   readonly #endpoint: Endpoint;
   readonly #table: LinkTable;
   readonly #header = new PacketHeader();
-  readonly #senders: readonly Sender[];
+  #senders: readonly Sender[] = [];
   /** The sender to poll next. Round robin keeps a busy one from starving the others. */
   #cursor = 0;
 
   constructor(endpoint: Endpoint) {
-    const { memory, peers, id } = endpoint;
-    const table = new LinkTable(memory, peers);
     this.#endpoint = endpoint;
-    this.#table = table;
-    this.#senders = peers
-      .filter((peer) => peer !== id)
-      .map((peer) => ({
-        id: peer,
-        reader: table.reader(table.link(peer, id), this.#header.bytes),
-        selfLink: table.link(peer, peer),
+    this.#table = new LinkTable(endpoint.memory, endpoint.roster);
+    this.setRoster(endpoint.roster, endpoint.memory);
+  }
+
+  /** Follows a change of the peers. */
+  setRoster(roster: Roster, memory: LinkMemory): void {
+    const { id: to } = this.#endpoint;
+    const table = new LinkTable(memory, roster);
+    this.#cursor = 0;
+    this.#senders = roster
+      .filter(({ id }) => id !== to)
+      .map(({ id }) => ({
+        id,
+        reader: table.reader(table.link(id, to), this.#header.bytes),
+        selfLink: table.link(id, id),
+        tag: table.tag(id, to),
       }));
   }
 
@@ -108,10 +116,12 @@ class IncomingRings {
     return undefined;
   }
 
-  #nextFrom({ id: from, reader, selfLink }: Sender): Delivery | undefined {
+  #nextFrom({ id: from, reader, selfLink, tag }: Sender): Delivery | undefined {
     const { id: to, incarnation } = this.#endpoint;
     for (let bytes = reader.read(); bytes !== undefined; bytes = reader.read()) {
       const { fromIncarnation, toIncarnation, isQuiet, sentAt: arrivedAt } = this.#header;
+      // Another peer had, or now has, one of the two positions.
+      if (this.#header.tag !== tag) continue;
       // Drop packets for an earlier incarnation of this peer, and those whose sender has died since.
       if (toIncarnation !== incarnation || fromIncarnation !== this.#table.receiver(selfLink)) continue;
       return { kind: "packet", from, to, fromIncarnation, toIncarnation, isQuiet, bytes, arrivedAt };

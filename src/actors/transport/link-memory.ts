@@ -1,6 +1,8 @@
 import type { MessagePort } from "node:worker_threads";
+import { invariant } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { RingReader, RingWriter, ringBufferBytes } from "./ring-buffer.ts";
+import { POSITIONS, type Roster, type Seat } from "./roster.ts";
 
 /*
  * The shared memory of the links between peers: for each link a ring buffer, its state and its counters.
@@ -9,7 +11,7 @@ import { RingReader, RingWriter, ringBufferBytes } from "./ring-buffer.ts";
  * checks this for every packet (outbox.ts).
  */
 
-/** The upper bound for all ring buffers of a cluster together. The OS commits only the pages that are written. */
+/** The upper bound for all ring buffers that a cluster starts with. The OS commits only the pages that are written. */
 const MAX_TOTAL_BYTES = 64 << 20;
 /** Enough for all entries that a leader may have in flight to one follower. */
 const MAX_RING_BYTES = 4 << 20;
@@ -39,53 +41,77 @@ export interface LinkMemory {
   readonly receivers: SharedArrayBuffer;
   /** BigInt64s, see `COUNTERS`. */
   readonly counters: SharedArrayBuffer;
-  /** One per link; see ring-buffer.ts. */
-  readonly rings: SharedArrayBuffer;
-  readonly ringBytes: number;
+  /**
+   * For each position that has been used, the ring buffers between it and the lower ones: to the first, from the first,
+   * to the second, and so on. See ring-buffer.ts.
+   */
+  readonly rings: readonly { readonly memory: SharedArrayBuffer; readonly ringBytes: number }[];
 }
 
 /** How one incarnation of a peer is connected to the others. */
 export interface Endpoint {
   readonly memory: LinkMemory;
-  readonly peers: readonly PeerId[];
+  readonly roster: Roster;
   readonly id: PeerId;
   readonly incarnation: number;
   /** The port to the network in the supervisor's thread. */
   readonly port: MessagePort;
 }
 
-/** Allocates the memory, with all links closed. */
+/** Allocates the memory for this many peers, with all links closed. */
 export function createLinks(peers: number): LinkMemory {
-  const links = peers * peers;
-  const ringBytes = Math.min(MAX_RING_BYTES, 2 ** Math.floor(Math.log2(MAX_TOTAL_BYTES / links)));
-  return {
-    receivers: new SharedArrayBuffer(links * Int32Array.BYTES_PER_ELEMENT),
-    counters: new SharedArrayBuffer(links * COUNTERS * BigInt64Array.BYTES_PER_ELEMENT),
-    rings: new SharedArrayBuffer(links * ringBufferBytes(ringBytes)),
-    ringBytes,
-  };
+  const links = POSITIONS * POSITIONS;
+  const receivers = new SharedArrayBuffer(links * Int32Array.BYTES_PER_ELEMENT);
+  const counters = new SharedArrayBuffer(links * COUNTERS * BigInt64Array.BYTES_PER_ELEMENT);
+  return withRingsFor({ receivers, counters, rings: [] }, peers);
+}
+
+/** The memory with ring buffers between the first `peers` positions. The more peers, the smaller the new ones are. */
+export function withRingsFor(links: LinkMemory, peers: number): LinkMemory {
+  const ringBytes = Math.min(MAX_RING_BYTES, 2 ** Math.floor(Math.log2(MAX_TOTAL_BYTES / peers ** 2)));
+  const rings = [...links.rings];
+  while (rings.length < peers) {
+    rings.push({ memory: new SharedArrayBuffer(2 * rings.length * ringBufferBytes(ringBytes)), ringBytes });
+  }
+  return { ...links, rings };
 }
 
 /** A view of a cluster's {@link LinkMemory}. */
 export class LinkTable {
-  readonly #positions: ReadonlyMap<PeerId, number>;
   readonly #receivers: Int32Array;
   readonly #counters: BigInt64Array;
-  readonly #rings: SharedArrayBuffer;
-  readonly #ringBytes: number;
+  readonly #rings: LinkMemory["rings"];
+  #seats: ReadonlyMap<PeerId, Seat> = new Map();
 
-  /** @param peers all peers, in an order that all threads share. */
-  constructor({ receivers, counters, rings, ringBytes }: LinkMemory, peers: readonly PeerId[]) {
-    this.#positions = new Map(peers.map((peer, position) => [peer, position]));
+  constructor({ receivers, counters, rings }: LinkMemory, roster: Roster) {
     this.#receivers = new Int32Array(receivers);
     this.#counters = new BigInt64Array(counters);
     this.#rings = rings;
-    this.#ringBytes = ringBytes;
+    this.setRoster(roster);
+  }
+
+  /** Follows a change of the peers. The ring buffers of new positions need a new table. */
+  setRoster(roster: Roster): void {
+    this.#seats = new Map(roster.map((seat) => [seat.id, seat]));
   }
 
   /** The index of a link. */
   link(from: PeerId, to: PeerId): number {
-    return (this.#positions.get(from) ?? 0) * this.#positions.size + (this.#positions.get(to) ?? 0);
+    return this.#seat(from).position * POSITIONS + this.#seat(to).position;
+  }
+
+  /**
+   * Tells these two peers from every other pair that uses the same ring buffer, before or after them: whichever of them
+   * is replaced, its successor has a higher serial than both.
+   */
+  tag(from: PeerId, to: PeerId): number {
+    return Math.max(this.#seat(from).serial, this.#seat(to).serial);
+  }
+
+  /** Closes a link and resets its counters, for the next peer at one of its ends. */
+  clear(link: number): void {
+    this.setReceiver(link, 0);
+    for (let counter = 0; counter < COUNTERS; counter++) Atomics.store(this.#counters, link * COUNTERS + counter, 0n);
   }
 
   /** The incarnation of the receiver; see {@link LinkMemory.receivers}. */
@@ -100,12 +126,12 @@ export class LinkTable {
 
   /** The sender's end of a link's ring buffer. */
   writer(link: number, header: Uint8Array): RingWriter {
-    return new RingWriter(this.#rings, link * ringBufferBytes(this.#ringBytes), this.#ringBytes, header);
+    return new RingWriter(...this.#ring(link), header);
   }
 
   /** The receiver's end of a link's ring buffer. */
   reader(link: number, header: Uint8Array): RingReader {
-    return new RingReader(this.#rings, link * ringBufferBytes(this.#ringBytes), this.#ringBytes, header);
+    return new RingReader(...this.#ring(link), header);
   }
 
   countMessage(link: number, type: number): void {
@@ -147,5 +173,19 @@ export class LinkTable {
   counts(link: number): number[] {
     const at = link * COUNTERS;
     return Array.from({ length: FAULT }, (_, counter) => Number(Atomics.load(this.#counters, at + counter)));
+  }
+
+  #seat(peer: PeerId): Seat {
+    const seat = this.#seats.get(peer);
+    invariant(seat !== undefined, () => `no link leads to a peer named "${peer}"`);
+    return seat;
+  }
+
+  #ring(link: number): [memory: SharedArrayBuffer, at: number, ringBytes: number] {
+    const [from, to] = [Math.floor(link / POSITIONS), link % POSITIONS];
+    const rings = this.#rings[Math.max(from, to)];
+    invariant(rings !== undefined, () => `no ring buffer leads from position ${from} to ${to}`);
+    const index = from > to ? 2 * to : 2 * from + 1;
+    return [rings.memory, index * ringBufferBytes(rings.ringBytes), rings.ringBytes];
   }
 }

@@ -84,12 +84,40 @@ export class Network {
   };
   /** Each function cancels one delayed delivery. */
   readonly #inFlight = new Set<() => void>();
+  /** The traffic of the peers that were removed. */
+  readonly #removed = { rpcs: 0, bytes: 0 };
   #closed = false;
 
   constructor(options: NetworkOptions) {
     this.#options = options;
-    for (const peer of options.peers) {
-      this.#ends.set(peer, { incarnation: 0, isUp: false, counters: { rpcs: 0, bytes: 0, received: 0 } });
+    for (const peer of options.peers) this.#ends.set(peer, newEnd());
+  }
+
+  /** Adds a peer that is down. The faults and the direct links must know it already. */
+  add(peer: PeerId): void {
+    this.#ends.set(peer, newEnd());
+    this.#clearLinks(peer);
+    this.updateLinks();
+  }
+
+  /** Removes a peer for good, while the direct links still know it. Packets from and to it are ignored from now on. */
+  remove(peer: PeerId): void {
+    const end = this.#end(peer);
+    this.down(peer, end.incarnation);
+    const byPeer = Object.fromEntries(Array.from(this.#ends, ([id, { counters }]) => [id, counters]));
+    this.#countDirect(this.#byType, byPeer, peer);
+    this.#clearLinks(peer);
+    this.#removed.rpcs += end.counters.rpcs;
+    this.#removed.bytes += end.counters.bytes;
+    this.#ends.delete(peer);
+    for (const link of this.#randoms.keys()) if (link.split("\0").includes(peer)) this.#randoms.delete(link);
+  }
+
+  #clearLinks(peer: PeerId): void {
+    const { direct } = this.#options;
+    for (const other of this.#ends.keys()) {
+      direct?.clear(direct.link(peer, other));
+      direct?.clear(direct.link(other, peer));
     }
   }
 
@@ -130,8 +158,8 @@ export class Network {
    * dead peer's links and suffer their faults as requests do, but are not counted.
    */
   down(peer: PeerId, incarnation: number): void {
-    const end = this.#end(peer);
-    if (this.#closed || !end.isUp || end.incarnation !== incarnation) return;
+    const end = this.#ends.get(peer);
+    if (this.#closed || end?.isUp !== true || end.incarnation !== incarnation) return;
     end.isUp = false;
     // The dead peer's packets must not arrive after the notification.
     this.updateLinks();
@@ -152,6 +180,8 @@ export class Network {
    */
   send(sent: Packet): void {
     if (this.#closed || !this.#isUp(sent.from, sent.fromIncarnation)) return;
+    // A peer whose configuration is out of date may address one that was removed.
+    if (!this.#ends.has(sent.to)) return;
     this.#countSent(sent);
     const { from, to, bytes } = sent;
     const packet = sent.toIncarnation === 0 ? { ...sent, toIncarnation: this.#end(to).incarnation } : sent;
@@ -191,7 +221,7 @@ export class Network {
     const byPeer: Record<PeerId, Writable<PeerCounters>> = {};
     for (const [peer, { counters }] of this.#ends) byPeer[peer] = { ...counters };
     this.#countDirect(byType, byPeer);
-    const total = { rpcs: 0, bytes: 0 };
+    const total = { ...this.#removed };
     for (const { rpcs, bytes } of Object.values(byPeer)) {
       total.rpcs += rpcs;
       total.bytes += bytes;
@@ -199,12 +229,13 @@ export class Network {
     return { ...total, byType, byPeer };
   }
 
-  /** Adds the traffic of the direct links. */
-  #countDirect(byType: Record<MessageType, number>, byPeer: Record<PeerId, Writable<PeerCounters>>): void {
+  /** Adds the traffic of the direct links, or of those from and to `only`. */
+  #countDirect(byType: Record<MessageType, number>, byPeer: Record<PeerId, Writable<PeerCounters>>, only?: PeerId): void {
     const { direct } = this.#options;
     if (direct === undefined) return;
     for (const [from, sender] of Object.entries(byPeer)) {
       for (const [to, receiver] of Object.entries(byPeer)) {
+        if (only !== undefined && from !== only && to !== only) continue;
         const [bytes = 0, ...messages] = direct.counts(direct.link(from, to));
         sender.bytes += bytes;
         for (const [at, count] of messages.entries()) {
@@ -233,8 +264,8 @@ export class Network {
   }
 
   #isUp(peer: PeerId, incarnation: number): boolean {
-    const end = this.#end(peer);
-    return end.isUp && end.incarnation === incarnation;
+    const end = this.#ends.get(peer);
+    return end?.isUp === true && end.incarnation === incarnation;
   }
 
   #isBlocked(from: PeerId, to: PeerId): boolean {
@@ -262,6 +293,7 @@ export class Network {
 
   /** Delivers a packet after its delay, unless the link was blocked or one of the peers has died since. */
   #arrive(packet: Packet): void {
+    if (!this.#ends.has(packet.from) || !this.#ends.has(packet.to)) return;
     if (this.#isPassable(packet)) {
       this.#pass(packet);
       return;
@@ -345,6 +377,10 @@ export class Network {
     });
     this.#inFlight.add(cancel);
   }
+}
+
+function newEnd(): End {
+  return { incarnation: 0, isUp: false, counters: { rpcs: 0, bytes: 0, received: 0 } };
 }
 
 /** When a message and its duplicate arrive, or when its loss is reported, in milliseconds from now. */

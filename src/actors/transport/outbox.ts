@@ -1,8 +1,9 @@
 import type { Outgoing } from "../../raft/effects.ts";
 import type { Message, PeerId } from "../../raft/message.ts";
 import { isQuorum } from "../../raft/quorum.ts";
-import { type Endpoint, LinkTable } from "./link-memory.ts";
+import { type Endpoint, type LinkMemory, LinkTable } from "./link-memory.ts";
 import type { RingWriter } from "./ring-buffer.ts";
+import type { Roster } from "./roster.ts";
 import { wake } from "./wakeup.ts";
 import { type Bundle, framesBytes, PacketHeader, packetOf, TYPE_CODES, writeFrames } from "./wire.ts";
 
@@ -92,6 +93,7 @@ interface Neighbour {
   readonly position: number;
   readonly linkTo: number;
   readonly linkFrom: number;
+  readonly tag: number;
   readonly writer: RingWriter;
 }
 
@@ -103,15 +105,21 @@ export class ThreadLinks implements Links {
   readonly #neighbours = new Map<PeerId, Neighbour>();
 
   constructor(options: ThreadLinksOptions) {
-    const { memory, peers, id } = options;
-    const table = new LinkTable(memory, peers);
     this.#options = options;
-    this.#table = table;
-    for (const [position, peer] of peers.entries()) {
+    this.#table = new LinkTable(options.memory, options.roster);
+    this.setRoster(options.roster, options.memory);
+  }
+
+  /** Follows a change of the peers. */
+  setRoster(roster: Roster, memory: LinkMemory): void {
+    const { id } = this.#options;
+    const table = new LinkTable(memory, roster);
+    this.#neighbours.clear();
+    for (const { id: peer, position } of roster) {
       if (peer === id) continue;
-      const linkTo = table.link(id, peer);
+      const [linkTo, linkFrom] = [table.link(id, peer), table.link(peer, id)];
       const writer = table.writer(linkTo, this.#header.bytes);
-      this.#neighbours.set(peer, { position, linkTo, linkFrom: table.link(peer, id), writer });
+      this.#neighbours.set(peer, { position, linkTo, linkFrom, tag: table.tag(id, peer), writer });
     }
   }
 
@@ -121,13 +129,13 @@ export class ThreadLinks implements Links {
   }
 
   /**
-   * Whether this peer has open links in both directions to enough running peers to form a majority with them.
+   * Whether this peer has open links in both directions to enough running voters to form a majority with them.
    * @param isRunning whether the peer at this position is not paused.
    */
-  reachesMajority(isRunning: (position: number) => boolean): boolean {
-    const { peers, id, incarnation } = this.#options;
+  reachesMajority(voters: readonly PeerId[], isRunning: (position: number) => boolean): boolean {
+    const { id, incarnation } = this.#options;
     const table = this.#table;
-    return isQuorum(peers, (peer) => {
+    return isQuorum(voters, (peer) => {
       const neighbour = this.#neighbours.get(peer);
       if (neighbour === undefined) return peer === id;
       const { linkTo, linkFrom, position } = neighbour;
@@ -139,11 +147,11 @@ export class ThreadLinks implements Links {
   #sendDirectly({ to, fromIncarnation, toIncarnation, isQuiet, messages }: Bundle): boolean {
     const neighbour = this.#neighbours.get(to);
     if (neighbour === undefined) return false;
-    const { linkTo, writer, position } = neighbour;
+    const { linkTo, writer, position, tag } = neighbour;
     const receiver = this.#table.receiver(linkTo);
     if (receiver === 0 || (toIncarnation !== 0 && toIncarnation !== receiver)) return false;
     const byteLength = framesBytes(messages);
-    this.#header.set(fromIncarnation, receiver, isQuiet, isQuiet ? this.#options.now() : 0);
+    this.#header.set(tag, fromIncarnation, receiver, isQuiet, isQuiet ? this.#options.now() : 0);
     const at = writer.begin(byteLength);
     if (at === undefined) return false;
     writeFrames(messages, writer.bytes, at);

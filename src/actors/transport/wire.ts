@@ -65,14 +65,20 @@ export function arrived(packet: Packet, arrivedAt: number): Delivery {
 
 /** The fields of a packet that precede its frames in a ring buffer. */
 export class PacketHeader {
-  readonly bytes = new Uint8Array(20);
+  readonly bytes = new Uint8Array(24);
   readonly #view = new DataView(this.bytes.buffer);
 
-  set(fromIncarnation: number, toIncarnation: number, isQuiet: boolean, sentAt: number): void {
+  set(tag: number, fromIncarnation: number, toIncarnation: number, isQuiet: boolean, sentAt: number): void {
     this.#view.setFloat64(0, sentAt);
     this.#view.setInt32(8, fromIncarnation);
     this.#view.setInt32(12, toIncarnation);
     this.#view.setInt32(16, isQuiet ? 1 : 0);
+    this.#view.setInt32(20, tag);
+  }
+
+  /** Names the two peers, since a ring buffer outlives them; see `LinkTable.tag`. */
+  get tag(): number {
+    return this.#view.getInt32(20);
   }
 
   /** When a quiet packet was sent. Undefined for other packets: they wake the receiver, which reads them at once. */

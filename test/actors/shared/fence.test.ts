@@ -14,6 +14,7 @@ import type { Settings } from "../../../src/actors/shared/settings.ts";
 import { createStatusTable } from "../../../src/actors/shared/status-table.ts";
 import { spawnThread } from "../../../src/actors/threads/thread.ts";
 import { createLinks } from "../../../src/actors/transport/link-memory.ts";
+import { firstRoster } from "../../../src/actors/transport/roster.ts";
 import { wake } from "../../../src/actors/transport/wakeup.ts";
 import { pack } from "../../../src/machine/codec.ts";
 import { EntryKind, packEntries } from "../../../src/raft/entry.ts";
@@ -25,7 +26,7 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
   const path = join(mkdtempSync(join(tmpdir(), "flotilla-fence-")), "a");
   const words = () => new SharedArrayBuffer(4);
   const shared = {
-    ...{ gates: createGates(), statusTable: createStatusTable(["a"]), calls: createMachineCalls(1) },
+    ...{ gates: createGates(), statusTable: createStatusTable(firstRoster(["a"])), calls: createMachineCalls(1) },
     ...{ pauses: words(), wakeups: words(), fence: createFence(), links: createLinks(1) },
     watchers: words(),
   };
@@ -42,7 +43,7 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
     ...{ seed: 1, trace: false, record: undefined, snapshotEvery: 0, stuckMs: 0 },
   };
   const data: PeerData = {
-    ...{ id: "a", peers: ["a"], path, born: false, coldStart: true, settings, shared, leftOut: [] },
+    ...{ id: "a", roster: firstRoster(["a"]), path, born: false, coldStart: true, settings, shared, leftOut: [] },
     ...{ identity: { cluster: "c", peer: "a", store: "s" }, former: [], configuration: { voters: ["a"] } },
     ...{ gate: nextGate(new Int32Array(shared.gates)) ?? 0, rpc: rpc.port2, channel: channel.port2 },
     channelMemory: createChannelMemory(),
@@ -57,7 +58,7 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
   const notices: PeerEvent["kind"][] = [];
   thread.on("error", (error) => notices.push(error.message as "failed"));
   thread.on("message", ({ kind }: PeerEvent) => {
-    notices.push(kind);
+    if (kind !== "configuration") notices.push(kind);
     if (kind === "opened") thread.postMessage({ kind: "speak" } satisfies PeerControl);
   });
   const replies: ChannelReply[] = [];

@@ -8,9 +8,10 @@ import {
   type PeerState,
   StatusTable,
 } from "../../../src/actors/shared/status-table.ts";
-import { InvariantError } from "../../../src/base/errors.ts";
+import { firstRoster } from "../../../src/actors/transport/roster.ts";
 
 const PEERS = ["a", "b", "c"];
+const ROSTER = firstRoster(PEERS);
 
 const FIELDS: PeerFields = {
   role: "leader",
@@ -44,15 +45,15 @@ const fields: fc.Arbitrary<PeerFields> = fc.record({
 
 /** Two status tables that share a buffer, like those of two threads. */
 function twoBoards() {
-  const buffer = createStatusTable(PEERS);
-  return { buffer, writer: new StatusTable(buffer, PEERS), reader: new StatusTable(buffer, PEERS) };
+  const buffer = createStatusTable(ROSTER);
+  return { buffer, writer: new StatusTable(buffer, ROSTER), reader: new StatusTable(buffer, ROSTER) };
 }
 
 describe("the status table", () => {
   test("shows a peer that has never run as down", () => {
     expect(twoBoards().reader.status("b")).toEqual({
       id: "b",
-      state: "down",
+      isLearner: false, state: "down",
       role: "follower",
       currentTerm: 0,
       votedFor: undefined,
@@ -77,7 +78,7 @@ describe("the status table", () => {
           writer.publish(id, report);
           last.set(id, report);
           for (const [known, expected] of last) {
-            expect(reader.status(known)).toEqual({ id: known, state: "up", ...expected });
+            expect(reader.status(known)).toEqual({ id: known, isLearner: false, state: "up", ...expected });
           }
         }
       }),
@@ -95,7 +96,7 @@ describe("the status table", () => {
     writer.publish("b", FIELDS);
     writer.setState("b", state);
     const shown = leads ? FIELDS : { ...FIELDS, role: "follower", leader: undefined };
-    expect(reader.status("b")).toEqual({ id: "b", state, ...shown });
+    expect(reader.status("b")).toEqual({ id: "b", isLearner: false, state, ...shown });
   });
 
   test("shows the last complete report if a thread dies while it writes one", () => {
@@ -113,7 +114,7 @@ describe("the status table", () => {
       const report = { ...FIELDS, currentTerm: term };
       writer.publish("b", report);
       expect(() => writer.publish("b", killed)).toThrow("killed");
-      expect(reader.status("b")).toEqual({ id: "b", state: "up", ...report });
+      expect(reader.status("b")).toEqual({ id: "b", isLearner: false, state: "up", ...report });
     }
   });
 
@@ -126,10 +127,10 @@ describe("the status table", () => {
       },
     };
     expect(() => writer.publish("b", killed)).toThrow("killed");
-    const restarted = new StatusTable(buffer, PEERS);
+    const restarted = new StatusTable(buffer, ROSTER);
     restarted.setState("b", "up");
     restarted.publish("b", { ...FIELDS, incarnation: 7 });
-    expect(reader.status("b")).toEqual({ id: "b", state: "up", ...FIELDS, incarnation: 7 });
+    expect(reader.status("b")).toEqual({ id: "b", isLearner: false, state: "up", ...FIELDS, incarnation: 7 });
   });
 
   test("still works when the number of reports exceeds 31 bits", () => {
@@ -142,11 +143,24 @@ describe("the status table", () => {
     }
   });
 
-  test("refuses a buffer for other peers, and unknown names", () => {
-    const { buffer, writer } = twoBoards();
-    expect(() => new StatusTable(buffer, ["a"])).toThrow(InvariantError);
-    expect(() => writer.status("x")).toThrow('"x"');
-    expect(() => writer.publish("a", { ...FIELDS, leader: "x" })).toThrow('"x"');
+  test("refuses unknown names", () => {
+    expect(() => twoBoards().writer.status("x")).toThrow('"x"');
+  });
+
+  test("never shows a peer's successor under its name, to a reader whose roster is out of date", () => {
+    const { writer, reader } = twoBoards();
+    writer.publish("b", FIELDS);
+    const seat = { id: "d", position: 1, serial: 4 };
+    writer.reset(seat);
+    writer.setRoster([...ROSTER.filter(({ id }) => id !== "b"), seat]);
+    expect(writer.status("d")).toMatchObject({ state: "down", currentTerm: 0 });
+    for (const id of ["a", "d"]) {
+      writer.setState(id, "up");
+      writer.publish(id, { ...FIELDS, leader: "d" });
+    }
+    expect(writer.status("a")).toMatchObject({ leader: "d", votedFor: undefined });
+    expect(reader.status("a").leader).toBeUndefined();
+    expect(reader.status("b")).toMatchObject({ state: "down", currentTerm: 0 });
   });
 });
 
@@ -169,7 +183,7 @@ test("a reader never sees a mixture of two reports, even if another thread write
       });
     }`;
   const worker = new Worker(new URL(`data:text/javascript,${encodeURIComponent(boot)}`), {
-    workerData: { buffer, peers: PEERS, reports: REPORTS },
+    workerData: { buffer, peers: ROSTER, reports: REPORTS },
   });
   const exited = once(worker, "exit");
   let running = true;

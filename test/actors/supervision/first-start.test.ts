@@ -23,7 +23,7 @@ async function outcome(start: FirstStart): Promise<unknown> {
 }
 
 it("succeeds as soon as a majority is up at the same time, even if peers died before", async () => {
-  const start = new FirstStart(3, RESTART);
+  const start = new FirstStart(["a", "b", "c"], RESTART);
   for (const event of [up("a"), crash("a"), crash("b"), up("b")]) start.take(event);
   expect(await outcome(start)).toBeUndefined();
   start.take(up("a"));
@@ -35,7 +35,7 @@ it.each([
   ["without room on its disk", (peer: string): EventData => ({ type: "disk-full", peer, error: REASON }), REASON.code],
   ["wedged", (peer: string): EventData => ({ type: "wedged", peer }), "ERR_WEDGED"],
 ])("fails if the second of three peers is %s", async (_what, event, code) => {
-  const start = new FirstStart(3, RESTART);
+  const start = new FirstStart(["a", "b", "c"], RESTART);
   start.take(up("a"));
   start.take(event("b"));
   expect(await outcome(start)).toBeUndefined();
@@ -51,7 +51,7 @@ it.each([
     [2, 3],
     [Number.POSITIVE_INFINITY, 11],
   ] as const) {
-    const start = new FirstStart(2, { ...RESTART, intensity });
+    const start = new FirstStart(["a", "b"], { ...RESTART, intensity });
     for (let time = 0; time < borne; time++) start.take(event("a"));
     expect(await outcome(start)).toBeUndefined();
     start.take(event("a"));
@@ -62,7 +62,7 @@ it.each([
 });
 
 it("fails with the first death if there are no restarts, and says why", async () => {
-  const start = new FirstStart(3, false);
+  const start = new FirstStart(["a", "b", "c"], false);
   start.take(crash("a"));
   start.take(crash("b"));
   expect(await raftError(start.settled)).toMatchObject({ code: REASON.code });

@@ -8,6 +8,7 @@ import { PeerLifecycle, type PeerLifecycleOptions } from "../../../src/actors/su
 import type { PeerThread } from "../../../src/actors/supervision/peer-thread.ts";
 import { Preloads } from "../../../src/actors/threads/preloads.ts";
 import type { Network } from "../../../src/actors/transport/network.ts";
+import { firstRoster } from "../../../src/actors/transport/roster.ts";
 import { raftError } from "../fixtures/cluster.ts";
 
 /** Whether the gate of the peer can be taken. If not, its thread hangs in native code. */
@@ -46,7 +47,8 @@ function lifecycle(emit: (event: EventData) => void, restart: PeerLifecycleOptio
   return new PeerLifecycle({
     ...{ id: "p1", position: 0, restart, verify: undefined, stuckMs: 0, markInitialized() {}, channel() {}, emit },
     ...{ gates: new Int32Array(createGates()), pauses: words(), wakeups: words() },
-    statusTable: new StatusTable(createStatusTable(["p1"]), ["p1"]),
+    statusTable: new StatusTable(createStatusTable(firstRoster(["p1"])), firstRoster(["p1"])),
+    ...{ startsCold: true, onConfiguration() {} },
     calls: new MachineCalls(createMachineCalls(1), 0),
     network: {} as Network,
     preloads: new Preloads([]),

@@ -1,10 +1,11 @@
 import { MessageChannel } from "node:worker_threads";
 import { expect, it, onTestFinished } from "vitest";
 import { FaultTable } from "../../../src/actors/transport/faults.ts";
-import { deliverySources, Inbox, messagesOf } from "../../../src/actors/transport/inbox.ts";
+import { deliverySources, Inbox, IncomingRings, messagesOf } from "../../../src/actors/transport/inbox.ts";
 import { createLinks, LinkTable } from "../../../src/actors/transport/link-memory.ts";
 import { Network } from "../../../src/actors/transport/network.ts";
 import { ThreadLinks } from "../../../src/actors/transport/outbox.ts";
+import { firstRoster } from "../../../src/actors/transport/roster.ts";
 import { type Bundle, type Delivery, decodeFrames, type Packet, packetOf } from "../../../src/actors/transport/wire.ts";
 import type { Message } from "../../../src/raft/message.ts";
 
@@ -19,7 +20,7 @@ function setUp() {
     faults,
     seed: 1,
     schedule: () => () => {},
-    direct: new LinkTable(memory, PEERS),
+    direct: new LinkTable(memory, firstRoster(PEERS)),
     deliver: () => {},
   });
   const wakeups = new Int32Array(new SharedArrayBuffer(12));
@@ -28,10 +29,10 @@ function setUp() {
     network.up(id, incarnation);
     const { port1: port, port2: supervisor } = new MessageChannel();
     onTestFinished(() => port.close());
-    const endpoint = { memory, peers: PEERS, id, incarnation, port };
+    const endpoint = { memory, roster: firstRoster(PEERS), id, incarnation, port };
     const links = new ThreadLinks({ ...endpoint, wakeups, now: () => clock.now });
     const deliveries: Delivery[] = [];
-    const inbox = new Inbox(deliverySources(endpoint, (delivery) => deliveries.push(delivery)));
+    const inbox = new Inbox(deliverySources(port, new IncomingRings(endpoint), (delivery) => deliveries.push(delivery)));
     return {
       supervisor,
       send: (bundles: readonly Bundle[]) => links.send(bundles),

@@ -1,0 +1,75 @@
+import { resolve } from "node:path";
+import * as v from "valibot";
+import type { PeerId } from "../raft/message.ts";
+import { invalidOption, parseStrictly } from "./parse-strictly.ts";
+import { MAX_PEERS, peerName } from "./shared/peer-names.ts";
+
+/** What ends a change of the members, or a transfer of the leadership, early. */
+export interface ChangeOptions {
+  /** Rejects the call with `ERR_ABORTED` when it is aborted. */
+  readonly signal?: AbortSignal | undefined;
+  /**
+   * Rejects the call with `ERR_TIMEOUT` after this many milliseconds, including the wait for earlier changes. Default:
+   * no limit while it makes progress, and 30 seconds without any.
+   */
+  readonly timeoutMs?: number | undefined;
+}
+
+/** The new peer of `Supervisor.replacePeer`. */
+export interface NewPeerOptions {
+  /** Its name, which no peer of this cluster has ever had. Default: the next unused `p<n>`. */
+  readonly id?: PeerId | undefined;
+  /** Where its folder is created: one of the cluster's `directories`, or a new one. */
+  readonly directory?: string | undefined;
+}
+
+/** The new peer of `Supervisor.addPeer`. */
+export interface AddPeerOptions extends NewPeerOptions {
+  /** Whether it stays a learner, which receives the log but neither votes nor leads. Default false. */
+  readonly learner?: boolean | undefined;
+}
+
+const EXPECTED_TIMEOUT = "a number of milliseconds, 0 or more";
+
+const change = {
+  signal: v.optional(v.custom<AbortSignal>((it) => typeof Object(it).addEventListener === "function", "an AbortSignal")),
+  timeoutMs: v.optional(v.pipe(v.number(EXPECTED_TIMEOUT), v.minValue(0, EXPECTED_TIMEOUT))),
+};
+
+const newPeer = {
+  id: v.optional(peerName),
+  directory: v.optional(
+    v.pipe(
+      v.string("a path"),
+      v.minLength(1, "a path"),
+      v.transform((path) => resolve(path)),
+    ),
+  ),
+};
+
+// Each of these throws RaftError `ERR_INVALID_OPTION`.
+
+export function parseChangeOptions(options: unknown): ChangeOptions {
+  return parse(change, options);
+}
+
+export function parseNewPeer(options: unknown): NewPeerOptions {
+  return parse(newPeer, options);
+}
+
+export function parseAddedPeer(options: unknown): AddPeerOptions {
+  return parse({ ...newPeer, learner: v.optional(v.boolean("true or false")) }, options);
+}
+
+export function checkId(name: string, id: unknown): void {
+  if (typeof id !== "string") throw invalidOption(name, "the name of a peer", id);
+}
+
+export function checkVoterCount(voters: number): void {
+  if (Number.isInteger(voters) && voters >= 1 && voters <= MAX_PEERS) return;
+  throw invalidOption("voters", `a count from 1 to ${MAX_PEERS}`, voters);
+}
+
+function parse<Entries extends v.ObjectEntries>(entries: Entries, options: unknown) {
+  return parseStrictly(v.strictObject(entries, "an object with options"), { "": Object.keys(entries) }, options);
+}

@@ -1,0 +1,26 @@
+import type { Steering, SteeringAnswer } from "../shared/protocol.ts";
+import type { Driver } from "./driver.ts";
+
+/**
+ * Carries out a request of the supervisor's thread to the leader of `term`. In any other term it is refused, since the
+ * supervisor may have given up on a request that waited in the inbox of a paused thread.
+ */
+export function steer(driver: Driver, request: Steering, term: number, now: number): SteeringAnswer {
+  const { raft } = driver;
+  if (raft.role !== "leader" || raft.currentTerm !== term) return "not-leader";
+  switch (request.type) {
+    case "transfer":
+      return driver.transferLeadership(request.to);
+    case "caught-up":
+      return raft.isCaughtUp(request.peer, now) ? undefined : "lagging";
+    case "settled":
+      // Once an entry of this term is committed, no change that an earlier leader left behind can be committed any more.
+      return raft.log.termAt(raft.commitIndex) === term && raft.configuration === raft.committedConfiguration
+        ? undefined
+        : "busy";
+    default: {
+      const outcome = driver.changeMembership(request);
+      return typeof outcome === "string" ? outcome : undefined;
+    }
+  }
+}

@@ -1,0 +1,173 @@
+import { RaftError } from "../../base/errors.ts";
+import { membersOf } from "../../raft/configurations.ts";
+import type { Configuration } from "../../raft/entry.ts";
+import type { PeerId } from "../../raft/message.ts";
+import { isQuorum, majority } from "../../raft/quorum.ts";
+import { delay, performance } from "../../timers.ts";
+import type { EventData, Steering, SteeringAnswer } from "../shared/protocol.ts";
+import type { Settings } from "../shared/settings.ts";
+import type { StatusTable } from "../shared/status-table.ts";
+import type { Obstacle, Operation } from "./operation.ts";
+import type { PeerLifecycle } from "./peer-lifecycle.ts";
+
+/** The longest that a peer's stop is delayed by each step of handing over, whatever the election timeout. */
+const MAX_HANDOVER_MS = 1_000;
+
+/** What {@link Leadership} needs from the supervisor's thread. */
+export interface LeadershipOptions {
+  /** The peers that the supervisor runs now. */
+  readonly peers: ReadonlyMap<PeerId, PeerLifecycle>;
+  readonly statusTable: StatusTable;
+  readonly settings: Pick<Settings, "heartbeatMs" | "electionMs">;
+  /** The latest configuration that is known to be committed. */
+  readonly configuration: () => Configuration;
+  readonly emit: (event: EventData) => void;
+}
+
+/** Finds the leader, passes requests to it, and moves the leadership. */
+export class Leadership {
+  readonly #options: LeadershipOptions;
+  /** The latest term in which a leader was seen. A leader of an earlier one has not yet learned that it was deposed. */
+  #term = 0;
+
+  constructor(options: LeadershipOptions) {
+    this.#options = options;
+  }
+
+  /** The leader, if its thread is up. */
+  get leader(): PeerId | undefined {
+    let leader: PeerId | undefined;
+    for (const id of this.#options.peers.keys()) {
+      const { role, currentTerm, state } = this.#options.statusTable.status(id);
+      if (role !== "leader" || currentTerm < this.#term) continue;
+      this.#term = currentTerm;
+      leader = state === "up" ? id : undefined;
+    }
+    return leader;
+  }
+
+  isUp(id: PeerId): boolean {
+    return this.#options.peers.has(id) && this.#options.statusTable.status(id).state === "up";
+  }
+
+  /** Whether a peer is up, or will be without an operator. */
+  isAvailable(id: PeerId): boolean {
+    return this.isUp(id) || this.#options.peers.get(id)?.isStarting === true;
+  }
+
+  /** Passes a request to the leader. `not-leader` also means that there is none, or that it has not answered in time. */
+  async ask(request: Steering): Promise<SteeringAnswer> {
+    const { leader } = this;
+    const peer = leader === undefined ? undefined : this.#options.peers.get(leader);
+    return peer === undefined ? "not-leader" : peer.steer(request, this.#term, this.#patienceMs);
+  }
+
+  /** @throws RaftError `ERR_MEMBERSHIP` unless a majority of these voters is up or starting. */
+  checkQuorum(operation: Operation, voters = this.#options.configuration().voters): void {
+    if (isQuorum(voters, (id) => this.isAvailable(id))) return;
+    const missing = voters.filter((id) => !this.isAvailable(id)).join(", ");
+    throw operation.refusal(
+      `it needs ${majority(voters.length)} of the voters ${voters.join(", ")}, but these are not running: ${missing}. ` +
+        "Start or resume them, or replace them while a majority is up",
+    );
+  }
+
+  /**
+   * Makes another voter the leader.
+   * @param to default: the voter that is furthest ahead.
+   * @returns the new leader.
+   */
+  async transfer(operation: Operation, to: PeerId | undefined): Promise<PeerId> {
+    let from: PeerId | undefined;
+    let leader: PeerId | undefined;
+    await operation.until(async () => {
+      ({ leader } = this);
+      from ??= leader;
+      if (leader !== undefined && (to === undefined ? leader !== from : leader === to)) return undefined;
+      this.#checkTarget(operation, from, to);
+      this.checkQuorum(operation);
+      const answer = await this.ask({ type: "transfer", to });
+      return describe(answer, to ?? "a voter") ?? `${to ?? "a voter"} to be elected`;
+    });
+    const successor = leader as PeerId;
+    if (from !== undefined && from !== successor) this.#options.emit({ type: "transfer", peer: from, to: successor });
+    return successor;
+  }
+
+  /**
+   * Before a peer is stopped: if it leads and the other voters can do without it, lets one of them take over. This is
+   * only an optimisation, so it soon gives up.
+   */
+  async handOver(id: PeerId): Promise<void> {
+    const { configuration, settings, emit } = this.#options;
+    const hasSuccessor = () => isQuorum(configuration().voters, (voter) => voter !== id && this.isUp(voter));
+    const began = performance.now();
+    const isWithin = (ms: number) => performance.now() < began + Math.min(ms, this.#patienceMs);
+    let hasBegun = false;
+    while (!hasBegun && this.leader === id && hasSuccessor() && isWithin(2 * settings.heartbeatMs)) {
+      hasBegun = (await this.ask({ type: "transfer", to: undefined })) === undefined;
+      await delay(1);
+    }
+    if (!hasBegun) return;
+    await this.#briefly(() => !hasSuccessor() || (this.leader ?? id) !== id);
+    const { leader } = this;
+    if (leader === undefined || leader === id) return;
+    emit({ type: "transfer", peer: id, to: leader });
+    await this.drain(id);
+  }
+
+  /**
+   * Lets a former leader answer the commands that it has appended, and refuse those that were on their way to it. If it
+   * were stopped at once, their outcome would be unknown.
+   */
+  async drain(id: PeerId): Promise<void> {
+    const { statusTable, settings } = this.#options;
+    if (!this.isUp(id)) return;
+    const { lastIndex } = statusTable.status(id);
+    await delay(Math.min(settings.heartbeatMs, MAX_HANDOVER_MS));
+    await this.#briefly(() => !this.isUp(id) || statusTable.status(id).lastApplied >= lastIndex);
+  }
+
+  get #patienceMs(): number {
+    return Math.min(this.#options.settings.electionMs[1], MAX_HANDOVER_MS);
+  }
+
+  async #briefly(isDone: () => boolean): Promise<void> {
+    const deadline = performance.now() + this.#patienceMs;
+    while (!isDone() && performance.now() < deadline) await delay(1);
+  }
+
+  #checkTarget(operation: Operation, from: PeerId | undefined, to: PeerId | undefined): void {
+    const configuration = this.#options.configuration();
+    const { voters } = configuration;
+    if (to === undefined) {
+      if (voters.length > 1 && voters.some((id) => id !== from && this.isAvailable(id))) return;
+      throw operation.refusal("no other voter is running. Start one, or add one with addPeer()");
+    }
+    if (!membersOf(configuration).includes(to)) throw unknownPeer(to, membersOf(configuration));
+    if (!voters.includes(to)) throw operation.refusal(`${to} is a learner. Make it a voter with promotePeer()`);
+    if (!this.isAvailable(to)) throw operation.refusal(`${to} is not running. Start or resume it, or choose another`);
+  }
+}
+
+/** What a request about a peer has to wait for after this answer. */
+export function describe(answer: SteeringAnswer, peer: string): Obstacle {
+  switch (answer) {
+    case undefined:
+      return undefined;
+    case "not-leader":
+      return "a leader";
+    case "lagging":
+      return `${peer} to catch up`;
+    case "no-quorum":
+      return "a majority of the new voters to answer the leader";
+    default:
+      // The other refusals mean that the leader's configuration is not the committed one.
+      return "a commit";
+  }
+}
+
+/** The error for an id that is not among `peers`. */
+export function unknownPeer(id: PeerId, peers: readonly PeerId[]): RaftError {
+  return new RaftError("ERR_UNKNOWN_PEER", `no peer is named "${id}"; there are ${peers.join(", ")}`);
+}

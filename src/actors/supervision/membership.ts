@@ -1,0 +1,428 @@
+import { RaftError } from "../../base/errors.ts";
+import { membersOf } from "../../raft/configurations.ts";
+import type { Configuration } from "../../raft/entry.ts";
+import type { MembershipChange } from "../../raft/membership.ts";
+import type { PeerId } from "../../raft/message.ts";
+import { MAX_PEERS } from "../shared/peer-names.ts";
+import type { ClusterConfiguration } from "../shared/protocol.ts";
+import { withTimeout } from "../shared/with-timeout.ts";
+import { describe, Leadership, type LeadershipOptions, unknownPeer } from "./leadership.ts";
+import { type Limits, Operation } from "./operation.ts";
+
+/** A step fails after this long without progress, or after `STALL_ELECTIONS` election timeouts if that is longer. */
+const STALL_MS = 30_000;
+const STALL_ELECTIONS = 20;
+/** How long a failed change delays its rejection, so that it is undone by then. Without a leader that takes longer. */
+const UNDO_MS = 3_000;
+/** How long a removed peer gets to show that its store opens, before its folder is kept as a damaged one. */
+const OPEN_MS = 5_000;
+
+/** The peer that a change creates. */
+export interface NewPeer {
+  /** Default: the next unused `p<n>`. */
+  readonly id?: PeerId | undefined;
+  /** See `recordPeer`. */
+  readonly directory?: string | undefined;
+}
+
+/** What {@link Membership} needs from the supervisor's thread. */
+export interface MembershipOptions extends Omit<LeadershipOptions, "configuration"> {
+  /** The voters of the cluster's first configuration. */
+  readonly initial: readonly PeerId[];
+  /** The ids that `cluster.json` had retired at the start. */
+  readonly retired: readonly PeerId[];
+  /** Records a peer in `cluster.json`, and puts it among `peers` without starting it. */
+  readonly create: (id: PeerId, directory: string | undefined) => Promise<void>;
+  /** Stops a peer, takes it from `peers` and retires it. May be repeated. @returns the path of the kept folder. */
+  readonly retire: (id: PeerId, keepFolder: boolean) => Promise<string | undefined>;
+  /** A number that changes while a peer receives or restores data. */
+  readonly progressOf: (id: PeerId) => number;
+  /** Called when `configuration` has changed. */
+  readonly onConfiguration: () => void;
+}
+
+/**
+ * The procedures that change the members of a running cluster, one change at a time.
+ *
+ * The log owns the configuration, and the supervisor runs a superset of its members: a peer is recorded before it is
+ * added, and retired after its removal is committed. `#reconcile` retires the surplus, whether it stems from a crash of
+ * the process or from a change that failed. Every step repeats its request until the committed configuration shows its
+ * effect, so it does not matter which attempt, under which leader, has succeeded.
+ *
+ * The procedures throw RaftError `ERR_MEMBERSHIP` or `ERR_UNKNOWN_PEER` if they refuse, and the errors of
+ * {@link Operation}, `recordPeer`, `retirePeer` and a peer's start.
+ */
+export class Membership {
+  readonly leadership: Leadership;
+  readonly #options: MembershipOptions;
+  #configuration: ClusterConfiguration;
+  /** Whether the start is over, so that a later configuration is news. */
+  #hasStarted = false;
+  /** The peers that are recorded in `cluster.json`. */
+  readonly #recorded: Set<PeerId>;
+  readonly #retired: Set<PeerId>;
+  /** The peers that a change has created, until it has succeeded. If it fails, they are removed again. */
+  readonly #provisional = new Set<PeerId>();
+  /** For the peers whose removal was requested, whether their folders are kept. */
+  readonly #keepsFolder = new Map<PeerId, boolean>();
+  readonly #operations = new Set<Operation>();
+  /** Resolve when all queued changes, and all queued transfers, are over. */
+  readonly #queues = { changes: Promise.resolve(), transfers: Promise.resolve() };
+  #stopped: RaftError | undefined;
+
+  constructor(options: MembershipOptions) {
+    this.#options = options;
+    this.#configuration = { voters: options.initial, learners: [], removed: [] };
+    this.#recorded = new Set(options.peers.keys());
+    this.#retired = new Set(options.retired);
+    this.leadership = new Leadership({ ...options, configuration: () => this.#configuration });
+  }
+
+  /** The latest configuration that any peer knows to be committed. */
+  get configuration(): ClusterConfiguration {
+    return this.#configuration;
+  }
+
+  /** Takes a configuration that a peer knows to be committed. It may be out of date. */
+  onCommitted({ voters, learners = [], removed = [] }: Configuration): void {
+    const before = this.#configuration;
+    const configuration = { voters, learners, removed };
+    if (ageOf(configuration) <= ageOf(before)) return;
+    this.#configuration = configuration;
+    this.#options.onConfiguration();
+    if (!this.#hasStarted) return;
+    for (const peer of membersOf(configuration)) {
+      const wasMember = membersOf(before).includes(peer);
+      if (!wasMember) this.#announce(peer, "added");
+      if (voters.includes(peer) && !before.voters.includes(peer)) this.#announce(peer, "promoted");
+    }
+    this.reconcileLater();
+  }
+
+  /**
+   * Finishes the start of a cluster whose members have changed: waits until a leader has confirmed the configuration,
+   * and retires what an interrupted change has left. Nothing but `stop` makes it fail.
+   */
+  recover(): Promise<void> {
+    return this.#run("changes", "the start", {}, Number.POSITIVE_INFINITY, async (operation) => {
+      await operation.until(async () => describe(await this.leadership.ask({ type: "settled" }), "a voter"));
+      await this.#reconcile(operation).catch(() => operation.check());
+    });
+  }
+
+  /** Call this when the cluster has started. */
+  onStarted(): void {
+    this.#hasStarted = true;
+  }
+
+  /** Queues the retirement of the peers that are left over, if there are any. A failure is retried by the next call. */
+  reconcileLater(): void {
+    if (!this.#hasStarted || this.#surplus().length === 0) return;
+    this.#run("changes", "undoing a change", {}, this.#stallMs, (it) => this.#reconcile(it)).catch(() => {});
+  }
+
+  /** Makes another voter the leader. It does not wait for changes of the members. @returns the new leader. */
+  transfer(to: PeerId | undefined, limits: Limits = {}): Promise<PeerId> {
+    const name = `transferring the leadership${to === undefined ? "" : ` to ${to}`}`;
+    return this.#run("transfers", name, limits, this.#stallMs, (it) => this.leadership.transfer(it, to));
+  }
+
+  /** Adds a learner and, unless `learner`, promotes it. @returns its id. */
+  add(peer: NewPeer & { readonly learner?: boolean | undefined }, limits: Limits = {}): Promise<PeerId> {
+    return this.#change(`adding ${peer.id ?? "a peer"}`, limits, async (operation) => {
+      const id = await this.#addLearner(operation, peer);
+      if (peer.learner !== true) await this.#promote(operation, id);
+      this.#provisional.delete(id);
+      return id;
+    });
+  }
+
+  /** Makes a learner a voter once it has caught up. Does nothing for a voter. */
+  promote(id: PeerId, limits: Limits = {}): Promise<void> {
+    return this.#change(`promoting ${id}`, limits, (operation) => this.#promote(operation, this.#member(id)));
+  }
+
+  /** Removes a member for good. @returns the path of its folder, if that is kept. */
+  remove(id: PeerId, { keepFolder = false } = {}, limits: Limits = {}): Promise<string | undefined> {
+    return this.#change(`removing ${id}`, limits, (operation) => this.#remove(operation, this.#member(id), keepFolder));
+  }
+
+  /**
+   * Replaces a member with a new peer, or with a learner that matches `peer`, so that repeating an interrupted
+   * replacement finishes it.
+   * @returns the id of the successor, and the path of the old peer's folder if that is kept.
+   */
+  replace(
+    id: PeerId,
+    { keepFolder = false, ...peer }: NewPeer & { readonly keepFolder?: boolean },
+    limits: Limits = {},
+  ): Promise<{ readonly id: PeerId; readonly kept: string | undefined }> {
+    return this.#change(`replacing ${id}`, limits, async (operation) => {
+      const { learners, removed } = this.#configuration;
+      const found = learners.includes(id) ? undefined : this.#findSuccessor(id, peer);
+      if (found !== undefined && removed.at(-1) === id) {
+        await this.#promote(operation, found);
+        return { id: found, kept: undefined };
+      }
+      this.#member(id);
+      const successor = found ?? (await this.#addLearner(operation, peer));
+      await this.#catchUp(operation, successor);
+      // A running voter stays until its successor votes, so that the cluster never tolerates fewer failures. A dead one
+      // goes first, or the larger majority would depend on the successor, which has only just started.
+      const isVoter = !learners.includes(id);
+      if (isVoter && this.leadership.isUp(id)) await this.#promote(operation, successor);
+      const kept = await this.#remove(operation, id, keepFolder).finally(() => {
+        if (this.#configuration.removed.includes(id)) this.#provisional.delete(successor);
+      });
+      if (isVoter) await this.#promote(operation, successor);
+      return { id: successor, kept };
+    });
+  }
+
+  /** Adds or removes voters until there are `count`. Running learners are promoted before new peers are added. */
+  resize(count: number, limits: Limits = {}): Promise<void> {
+    return this.#change(`resizing to ${count} voters`, limits, async (operation) => {
+      const { voters, learners } = this.#configuration;
+      const idle = learners.filter((id) => !this.leadership.isAvailable(id));
+      if (count > voters.length && count + idle.length > MAX_PEERS) {
+        throw operation.refusal(`a cluster has at most ${MAX_PEERS} peers. Start or remove ${idle.join(", ")}`);
+      }
+      while (this.#configuration.voters.length < count) {
+        const id = this.#spareLearner() ?? (await this.#addLearner(operation, {}));
+        await this.#promote(operation, id);
+        this.#provisional.delete(id);
+      }
+      while (this.#configuration.voters.length > count) await this.#remove(operation, this.#leastNeeded(), false);
+    });
+  }
+
+  /** Ends all procedures, and refuses further ones. Resolves when none of them is at work any more. */
+  async stop(): Promise<void> {
+    const message = "the supervisor was stopped";
+    this.#stopped ??= new RaftError("ERR_STOPPED", message, { outcome: "unknown" });
+    for (const operation of this.#operations) operation.end(this.#stopped);
+    await withTimeout(this.#queues.changes, UNDO_MS);
+  }
+
+  get #stallMs(): number {
+    return Math.max(STALL_MS, STALL_ELECTIONS * this.#options.settings.electionMs[1]);
+  }
+
+  /** Runs a procedure when the earlier ones of its queue are over. */
+  #run<Result>(
+    queue: "changes" | "transfers",
+    name: string,
+    limits: Limits,
+    stallMs: number,
+    procedure: (operation: Operation) => Promise<Result>,
+  ): Promise<Result> {
+    const operation = this.#begin(name, limits, stallMs);
+    const earlier = this.#queues[queue];
+    const result = operation
+      .wait(earlier)
+      .then(() => procedure(operation))
+      .finally(() => this.#finish(operation));
+    const afterEarlier = () => earlier;
+    this.#queues[queue] = result.then(afterEarlier, afterEarlier);
+    return result;
+  }
+
+  /** Queues a change. It begins from a configuration that a leader has confirmed, and is undone if it fails. */
+  #change<Result>(name: string, limits: Limits, procedure: (operation: Operation) => Promise<Result>): Promise<Result> {
+    return this.#run("changes", name, limits, this.#stallMs, async (operation) => {
+      await this.#settle(operation);
+      // What is left over from another change must not fail this one.
+      await this.#reconcile(operation).catch(() => operation.check());
+      try {
+        return await procedure(operation);
+      } catch (error) {
+        const undoing = this.#begin(`undoing ${name}`, { timeoutMs: UNDO_MS }, UNDO_MS);
+        await this.#reconcile(undoing).catch(() => this.reconcileLater());
+        this.#finish(undoing);
+        throw error;
+      }
+    });
+  }
+
+  #begin(name: string, limits: Limits, stallMs: number): Operation {
+    const operation = new Operation(name, limits, stallMs);
+    if (this.#stopped !== undefined) operation.end(this.#stopped);
+    this.#operations.add(operation);
+    return operation;
+  }
+
+  #finish(operation: Operation): void {
+    operation.close();
+    this.#operations.delete(operation);
+  }
+
+  /** Waits until a leader confirms that `#configuration` is its latest, and that no other can still be committed. */
+  #settle(operation: Operation): Promise<void> {
+    return operation.until(async () => {
+      this.leadership.checkQuorum(operation);
+      return describe(await this.leadership.ask({ type: "settled" }), "a voter");
+    });
+  }
+
+  /** The recorded peers that are not members, or should not be. */
+  #surplus(): PeerId[] {
+    const members = membersOf(this.#configuration);
+    return [...this.#recorded].filter((id) => this.#provisional.has(id) || !members.includes(id));
+  }
+
+  async #reconcile(operation: Operation): Promise<void> {
+    for (const id of this.#surplus()) {
+      if (!this.#configuration.removed.includes(id)) await this.#settle(operation);
+      if (!membersOf(this.#configuration).includes(id)) await this.#retire(id, await this.#mayBeDamaged(operation, id));
+      else if (this.#provisional.has(id)) await this.#remove(operation, id, false);
+    }
+  }
+
+  /** Whether to keep the folder of a peer that is left over. An earlier run may have removed it to repair the cluster. */
+  async #mayBeDamaged(operation: Operation, id: PeerId): Promise<boolean> {
+    if (this.#provisional.has(id) || !this.#configuration.removed.includes(id)) return false;
+    const requested = this.#keepsFolder.get(id);
+    if (requested !== undefined) return requested;
+    const started = this.#options.peers.get(id)?.start() ?? Promise.resolve();
+    await operation.wait(withTimeout(started, OPEN_MS).catch(() => {}));
+    return !this.leadership.isUp(id);
+  }
+
+  /** Creates a provisional peer and adds it. It starts first, so that one that cannot start never enters the log. */
+  async #addLearner(operation: Operation, { id = this.#nextId(), directory }: NewPeer): Promise<PeerId> {
+    if (this.#usedIds().some((used) => used.toLowerCase() === id.toLowerCase())) {
+      throw operation.refusal(`the id "${id}" is or was that of a peer, and is never used again. Choose another one`);
+    }
+    operation.check();
+    await this.#options.create(id, directory);
+    this.#recorded.add(id);
+    this.#provisional.add(id);
+    operation.check();
+    const peer = this.#options.peers.get(id);
+    let failure: unknown;
+    peer?.start().catch((error: unknown) => {
+      failure = error;
+    });
+    await operation.until(() => {
+      if (failure !== undefined) throw failure;
+      return this.leadership.isUp(id) ? undefined : `${id} to start`;
+    });
+    await this.#commit(operation, { type: "add", peer: id }, () => membersOf(this.#configuration).includes(id));
+    return id;
+  }
+
+  #catchUp(operation: Operation, id: PeerId): Promise<void> {
+    const attempt = async () => {
+      this.#checkRunning(operation, id);
+      this.leadership.checkQuorum(operation);
+      return describe(await this.leadership.ask({ type: "caught-up", peer: id }), id);
+    };
+    return operation.until(attempt, () => this.#options.progressOf(id));
+  }
+
+  #promote(operation: Operation, id: PeerId): Promise<void> {
+    const isDone = () => this.#configuration.voters.includes(id);
+    return this.#commit(operation, { type: "promote", peer: id }, isDone, async () => {
+      this.#checkRunning(operation, id);
+      this.leadership.checkQuorum(operation, [...this.#configuration.voters, id]);
+    });
+  }
+
+  async #remove(operation: Operation, id: PeerId, keepFolder: boolean): Promise<string | undefined> {
+    const { leadership } = this;
+    const isDone = () => this.#configuration.removed.includes(id);
+    const check = () => {
+      const others = this.#configuration.voters.filter((voter) => voter !== id);
+      if (others.length === 0) throw operation.refusal(`${id} is the only voter. Add another one first`);
+      leadership.checkQuorum(operation, others);
+    };
+    check();
+    this.#keepsFolder.set(id, keepFolder);
+    // The peer gets no more entries once its removal is appended, so it must have answered its calls by then.
+    if (leadership.leader !== id && this.#configuration.voters.includes(id)) await operation.wait(leadership.drain(id));
+    await this.#commit(operation, { type: "remove", peer: id }, isDone, async () => {
+      check();
+      while (leadership.leader === id) {
+        await leadership.transfer(operation, undefined);
+        await operation.wait(leadership.drain(id));
+      }
+    });
+    return this.#retire(id, keepFolder);
+  }
+
+  /** Requests a change until it is committed. @param prepare runs before each request, and may refuse it. */
+  #commit(operation: Operation, change: MembershipChange, isDone: () => boolean, prepare = async () => {}) {
+    const attempt = async () => {
+      if (isDone()) return undefined;
+      this.leadership.checkQuorum(operation);
+      await prepare();
+      // An attempt outlives an operation that was ended.
+      operation.check();
+      const answer = await this.leadership.ask(change);
+      return isDone() ? undefined : (describe(answer, change.peer) ?? "a commit");
+    };
+    return operation.until(attempt, () => (change.type === "promote" ? this.#options.progressOf(change.peer) : 0));
+  }
+
+  async #retire(id: PeerId, keepFolder: boolean): Promise<string | undefined> {
+    if (this.#stopped !== undefined) throw this.#stopped;
+    const kept = this.#recorded.has(id) ? await this.#options.retire(id, keepFolder) : undefined;
+    this.#recorded.delete(id);
+    this.#retired.add(id);
+    this.#provisional.delete(id);
+    this.#keepsFolder.delete(id);
+    if (this.#hasStarted && this.#configuration.removed.includes(id)) this.#announce(id, "removed");
+    return kept;
+  }
+
+  #announce(peer: PeerId, change: "added" | "promoted" | "removed"): void {
+    this.#options.emit({ type: "membership", peer, change, configuration: this.#configuration });
+  }
+
+  /** @throws RaftError `ERR_UNKNOWN_PEER` unless the peer is a member. */
+  #member(id: PeerId): PeerId {
+    const members = membersOf(this.#configuration);
+    if (!members.includes(id)) throw unknownPeer(id, members);
+    return id;
+  }
+
+  #checkRunning(operation: Operation, id: PeerId): void {
+    if (this.leadership.isAvailable(id)) return;
+    throw operation.refusal(`the learner ${id} is not running, so it cannot catch up. Start it, or add another one`);
+  }
+
+  #spareLearner(): PeerId | undefined {
+    return this.#configuration.learners.find((id) => this.leadership.isAvailable(id));
+  }
+
+  /** The member that an earlier attempt to replace `old` may have added. */
+  #findSuccessor(old: PeerId, { id, directory }: NewPeer): PeerId | undefined {
+    if (id === undefined) return directory === undefined ? this.#spareLearner() : undefined;
+    const { voters, learners } = this.#configuration;
+    const isNewestVoter = id === voters.at(-1) && !this.#options.initial.includes(id);
+    return id !== old && (learners.includes(id) || isNewestVoter) ? id : undefined;
+  }
+
+  /** The voter to remove first: one that is not running, or else the newest follower. */
+  #leastNeeded(): PeerId {
+    const { voters } = this.#configuration;
+    const { leadership } = this;
+    const { leader } = leadership;
+    const idle = voters.findLast((id) => !leadership.isAvailable(id));
+    return idle ?? (voters.findLast((id) => id !== leader) as PeerId);
+  }
+
+  #usedIds(): PeerId[] {
+    return [...membersOf(this.#configuration), ...this.#configuration.removed, ...this.#recorded, ...this.#retired];
+  }
+
+  #nextId(): PeerId {
+    const numbers = this.#usedIds().map((id) => Number(/^p(\d{1,15})$/i.exec(id)?.[1] ?? 0));
+    return `p${numbers.reduce((highest, number) => Math.max(highest, number), 0) + 1}`;
+  }
+}
+
+/** Grows with every change, since a peer only moves from learner to voter to removed. So it orders committed configurations. */
+function ageOf({ voters, learners, removed }: ClusterConfiguration): number {
+  return learners.length + 2 * voters.length + 3 * removed.length;
+}

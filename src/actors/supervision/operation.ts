@@ -1,0 +1,106 @@
+import { RaftError } from "../../base/errors.ts";
+import { clearTimeout, delay, performance, setTimeout } from "../../timers.ts";
+
+/** The longest delay that Node's timers accept. */
+const MAX_TIMER_MS = 2 ** 31 - 1;
+/** The pause between two attempts grows by a millisecond each time, up to this. */
+const MAX_PAUSE_MS = 20;
+/** One attempt counts for at most this long, so that an operation does not stall because the process was suspended. */
+const MAX_COUNTED_MS = 1_000;
+
+/** What ends an {@link Operation} early. */
+export interface Limits {
+  /** Ends it with `ERR_ABORTED`. */
+  readonly signal?: AbortSignal | undefined;
+  /** Ends it with `ERR_TIMEOUT` this many milliseconds after the call. Default: no limit while it makes progress. */
+  readonly timeoutMs?: number | undefined;
+}
+
+/** What an attempt is waiting for, as the end of "waiting for …". Undefined if it has succeeded. */
+export type Obstacle = string | undefined;
+
+/** One run of a procedure in the supervisor's thread. Whatever it waits for, it can be ended. */
+export class Operation {
+  readonly #name: string;
+  readonly #stallMs: number;
+  readonly #onEnd = new Set<(error: RaftError) => void>();
+  readonly #release: () => void;
+  #error: RaftError | undefined;
+  #awaited = "earlier changes";
+
+  /**
+   * @param name what is being done, such as "adding p4".
+   * @param stallMs how long {@link until} waits without progress.
+   */
+  constructor(name: string, { signal, timeoutMs = Number.POSITIVE_INFINITY }: Limits, stallMs: number) {
+    this.#name = name;
+    this.#stallMs = stallMs;
+    const abort = () => this.end(new RaftError("ERR_ABORTED", `${name} was aborted`, { outcome: "unknown" }));
+    const expire = () => this.end(this.#late(`did not finish within ${timeoutMs} ms`));
+    const timer = timeoutMs <= MAX_TIMER_MS ? setTimeout(expire, timeoutMs) : undefined;
+    signal?.addEventListener("abort", abort);
+    this.#release = () => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", abort);
+    };
+    if (signal?.aborted) abort();
+  }
+
+  /** Makes all its waits reject with this error, now and later. */
+  end(error: RaftError): void {
+    this.#error ??= error;
+    this.#release();
+    for (const reject of this.#onEnd) reject(this.#error);
+  }
+
+  /** Call this when the procedure has returned. */
+  close(): void {
+    this.#release();
+  }
+
+  /** @throws RaftError the error with which the operation was ended, if it was. */
+  check(): void {
+    if (this.#error !== undefined) throw this.#error;
+  }
+
+  /** The error with which the procedure refuses to go on. */
+  refusal(why: string): RaftError {
+    return new RaftError("ERR_MEMBERSHIP", `${this.#name} was refused: ${why}`);
+  }
+
+  /** Settles like the promise, unless the operation is ended first. */
+  wait<Value>(promise: Promise<Value>): Promise<Value> {
+    return new Promise((resolve, reject) => {
+      this.#onEnd.add(reject);
+      if (this.#error !== undefined) reject(this.#error);
+      promise.then(resolve, reject).finally(() => this.#onEnd.delete(reject));
+    });
+  }
+
+  /**
+   * Repeats an attempt until it succeeds.
+   * @param progress a number that changes while waiting is worthwhile.
+   * @throws RaftError `ERR_TIMEOUT` after `stallMs` without progress, and whatever the attempt throws.
+   */
+  async until(attempt: () => Obstacle | Promise<Obstacle>, progress = () => 0): Promise<void> {
+    let seen = progress();
+    let stalledMs = 0;
+    for (let round = 1; ; round++) {
+      this.check();
+      const began = performance.now();
+      const awaited = await this.wait(Promise.resolve(attempt()));
+      if (awaited === undefined) return;
+      this.#awaited = awaited;
+      if (stalledMs > this.#stallMs) throw this.#late(`made no progress for ${this.#stallMs} ms`);
+      await this.wait(delay(Math.min(round, MAX_PAUSE_MS)));
+      const now = progress();
+      stalledMs = now === seen ? stalledMs + Math.min(performance.now() - began, MAX_COUNTED_MS) : 0;
+      seen = now;
+    }
+  }
+
+  #late(how: string): RaftError {
+    const message = `${this.#name} ${how}: it was waiting for ${this.#awaited}`;
+    return new RaftError("ERR_TIMEOUT", message, { outcome: "unknown" });
+  }
+}
