@@ -17,7 +17,14 @@ export type { AddPeerOptions, ChangeOptions, NewPeerOptions } from "./actors/mem
 export type { HistogramValue, Metric, MetricLabels, MetricValue } from "./actors/metrics.ts";
 export type { MachineOptions, RestartOptions, ScrubOptions, SupervisorOptions } from "./actors/options.ts";
 export { Peer } from "./actors/peer-handle.ts";
-export type { AppliedEntry, ClusterConfiguration, ClusterEvent, Consistency, TracedMessage, TraceStep } from "./actors/shared/protocol.ts";
+export type {
+  AppliedEntry,
+  ClusterConfiguration,
+  ClusterEvent,
+  Consistency,
+  TracedMessage,
+  TraceStep,
+} from "./actors/shared/protocol.ts";
 export type { ScrubFinding, ScrubReport } from "./actors/shared/scrubbing.ts";
 export type { Trace } from "./actors/shared/settings.ts";
 export type { PeerFields, PeerState, PeerStatus } from "./actors/shared/status-table.ts";

@@ -32,7 +32,9 @@ export interface AddPeerOptions extends NewPeerOptions {
 const EXPECTED_TIMEOUT = "a number of milliseconds, 0 or more";
 
 const change = {
-  signal: v.optional(v.custom<AbortSignal>((it) => typeof Object(it).addEventListener === "function", "an AbortSignal")),
+  signal: v.optional(
+    v.custom<AbortSignal>((it) => typeof Object(it).addEventListener === "function", "an AbortSignal"),
+  ),
   timeoutMs: v.optional(v.pipe(v.number(EXPECTED_TIMEOUT), v.minValue(0, EXPECTED_TIMEOUT))),
 };
 

@@ -25,7 +25,16 @@ import { type ClusterEvents, EventFeed, type EventsOptions } from "./event-feed.
 import type { Faults } from "./fault-control.ts";
 import { type LinkStatus, linkStatuses } from "./link-status.ts";
 import { logEnd, logEvent } from "./logger.ts";
-import { type AddPeerOptions, type ChangeOptions, checkId, checkVoterCount, type NewPeerOptions, parseAddedPeer, parseChangeOptions, parseNewPeer } from "./membership-options.ts";
+import {
+  type AddPeerOptions,
+  type ChangeOptions,
+  checkId,
+  checkVoterCount,
+  type NewPeerOptions,
+  parseAddedPeer,
+  parseChangeOptions,
+  parseNewPeer,
+} from "./membership-options.ts";
 import { collectMetrics, type Metric } from "./metrics.ts";
 import { type ParsedOptions, parseOptions, type SupervisorOptions, settingsOf } from "./options.ts";
 import { type Internals, Peer } from "./peer-handle.ts";
@@ -139,7 +148,9 @@ export class Supervisor implements Engine {
 
   /** @internal Whether any peer is currently in a state machine call. */
   static isWorking(supervisor: Supervisor): boolean {
-    return supervisor.#roster.some(({ position }) => new MachineCalls(supervisor.#machineCalls, position).current.call !== "none");
+    return supervisor.#roster.some(
+      ({ position }) => new MachineCalls(supervisor.#machineCalls, position).current.call !== "none",
+    );
   }
 
   /** @throws RaftError `ERR_STOPPED` if no thread can be started, after releasing the directory. */
@@ -539,6 +550,7 @@ export class Supervisor implements Engine {
     const ids = roster.map(({ id }) => id);
     // A wedged thread reports no exit.
     for (const { id } of this.#roster) if (!ids.includes(id)) this.#proposer.endChannel(id);
+    for (const id of this.glimpses.keys()) if (!ids.includes(id)) this.glimpses.delete(id);
     this.#roster = roster;
     this.#configuration = configuration;
     this.#peers = ids.map((id) => this.#handleOf(id));

@@ -132,6 +132,10 @@ function describe(event: ClusterEvent, others: number): string | undefined {
       return event.installed ? `installs snapshot ${event.index}` : `snapshot ${event.index}, ${event.bytes} B`;
     case "scrub":
       return `scrubbed: its ${event.check} is ${event.outcome}`;
+    case "membership":
+      return `** ${event.change}`;
+    case "transfer":
+      return `** hands over to ${event.to}`;
     case "snapshot-failed":
       return `snapshot fails: ${event.error.message}`;
     default:

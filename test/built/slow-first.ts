@@ -14,6 +14,8 @@ export const SLOW: readonly string[] = [
   "test/cli/bench/benches.test.ts",
   "test/actors/backup.test.ts",
   "test/actors/scrub.test.ts",
+  "test/actors/membership.test.ts",
+  "test/actors/transfer.test.ts",
   "test/cli/objects.test.ts",
   "test/lab/persistence.test.ts",
   "test/examples.test.ts",

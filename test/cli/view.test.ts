@@ -16,6 +16,7 @@ const follower = {
   snapshotIndex: 0,
   logBytes: 45_678,
   incarnation: 2,
+  isLearner: false,
 } as const;
 
 const snapshot: Snapshot = {

@@ -34,7 +34,7 @@ function watcherOf(
       });
     },
   };
-  return { session, via: VIA, positions, stopped };
+  return { session, via: () => VIA, positions, stopped };
 }
 
 function changesFrom(firstIndex: number, changes: KeyValueChanges["changes"] = []): Reply {
@@ -186,7 +186,7 @@ describe("a watch", () => {
           return { answer: history.part(after, told, (key) => key.startsWith(prefix)) as Answer, index: 6 };
         },
       };
-      return { session, via: VIA, positions, stopped };
+      return { session, via: () => VIA, positions, stopped };
     };
     const read = async (watcher: Watcher, options: KvWatchOptions, count: number) => {
       const found: KvChange[] = [];

@@ -108,7 +108,7 @@ export class EventMeter {
     this.#tallies = new Map(
       peers.map((peer) => [
         peer,
-        this.#tallies.get(peer) ??        {
+        this.#tallies.get(peer) ?? {
           requestedCrashes: 0,
           crashes: 0,
           restarts: 0,

@@ -22,7 +22,10 @@ export class FullDisks {
     const full = [...this.#errors].filter(([peer]) => voters.includes(peer));
     const cause = full[0]?.[1];
     if (cause === undefined || (hasLeader && 2 * full.length < voters.length)) return undefined;
-    const names = full.map(([peer]) => peer).sort().join(", ");
+    const names = full
+      .map(([peer]) => peer)
+      .sort()
+      .join(", ");
     return new RaftError("ERR_STORAGE_FULL", `the disk of ${names} is full: ${cause.message}`, { cause });
   }
 }

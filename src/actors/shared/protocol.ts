@@ -7,8 +7,8 @@ import type { AppendEntries, InstallSnapshot, Message, PeerId } from "../../raft
 import type { Role } from "../../raft/state.ts";
 import type { StoreIdentity } from "../../storage/store.ts";
 import type { LinkMemory } from "../transport/link-memory.ts";
-import type { Glimpse } from "./glimpse.ts";
 import type { Roster } from "../transport/roster.ts";
+import type { Glimpse } from "./glimpse.ts";
 import type { HeldLock } from "./held-lock.ts";
 import type { DigestReport, DigestRequest, ScrubFinding, ScrubReport } from "./scrubbing.ts";
 import type { Settings } from "./settings.ts";

@@ -104,7 +104,10 @@ export class FirstStart {
     const isPossible = (peer: PeerId) => this.#peers.includes(peer) && !this.#failed.has(peer);
     if (voters === undefined || isQuorum(voters, isPossible)) return;
     const [, reason] = [...this.#failed].find(([peer]) => voters.includes(peer)) ?? [...this.#failed][0] ?? [];
-    const lost = failure("ERR_STORAGE_LOST", `the voters are ${voters.join(", ")}, but most of them have no store here`);
+    const lost = failure(
+      "ERR_STORAGE_LOST",
+      `the voters are ${voters.join(", ")}, but most of them have no store here`,
+    );
     this.#reject(fromErrorData(reason ?? lost));
   }
 

@@ -113,6 +113,7 @@ export class Membership {
   /** Call this when the cluster has started. */
   onStarted(): void {
     this.#hasStarted = true;
+    this.reconcileLater();
   }
 
   /** Queues the retirement of the peers that are left over, if there are any. A failure is retried by the next call. */

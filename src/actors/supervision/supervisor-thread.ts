@@ -211,7 +211,9 @@ class Supervision {
     const seat = this.#seating.roster.find((candidate) => candidate.id === id);
     if (seat === undefined) return 0;
     const links = this.#links;
-    const chunks = [...this.#peers.keys()].map((to) => links.arrived(links.link(id, to), TYPE_CODES.InstallSnapshotReply));
+    const chunks = [...this.#peers.keys()].map((to) =>
+      links.arrived(links.link(id, to), TYPE_CODES.InstallSnapshotReply),
+    );
     const calls = new MachineCalls(this.#data.shared.calls, seat.position).count;
     return chunks.reduce((sum, count) => sum + count, calls + this.#statusTable.status(id).lastIndex);
   }
@@ -343,7 +345,8 @@ function api(supervision: Supervision) {
     add: (peer: NewPeer, limits: CallLimits) => limited(limits, (it) => membership.add(peer, it)),
     promote: (id: PeerId, limits: CallLimits) => limited(limits, (it) => membership.promote(id, it)),
     remove: (id: PeerId, limits: CallLimits) => limited(limits, (it) => membership.remove(id, {}, it)),
-    replace: (id: PeerId, peer: NewPeer, limits: CallLimits) => limited(limits, (it) => membership.replace(id, peer, it)),
+    replace: (id: PeerId, peer: NewPeer, limits: CallLimits) =>
+      limited(limits, (it) => membership.replace(id, peer, it)),
     resize: (voters: number, limits: CallLimits) => limited(limits, (it) => membership.resize(voters, it)),
     start: () => supervision.start(),
     stop: () => supervision.stop(),

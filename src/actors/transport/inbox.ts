@@ -54,7 +54,11 @@ export function messagesOf(port: MessagePort): () => unknown {
  * The two routes by which deliveries reach a peer. The supervisor's port comes first, so that a leader-down
  * notification is processed before the RequestVotes that it triggers at other peers.
  */
-export function deliverySources(port: MessagePort, rings: IncomingRings, deliver: (delivery: Delivery) => void): Source[] {
+export function deliverySources(
+  port: MessagePort,
+  rings: IncomingRings,
+  deliver: (delivery: Delivery) => void,
+): Source[] {
   const receive = (message: unknown) => deliver(message as Delivery);
   const weigh = (message: unknown) => {
     const delivery = message as Delivery;

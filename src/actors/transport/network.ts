@@ -230,7 +230,11 @@ export class Network {
   }
 
   /** Adds the traffic of the direct links, or of those from and to `only`. */
-  #countDirect(byType: Record<MessageType, number>, byPeer: Record<PeerId, Writable<PeerCounters>>, only?: PeerId): void {
+  #countDirect(
+    byType: Record<MessageType, number>,
+    byPeer: Record<PeerId, Writable<PeerCounters>>,
+    only?: PeerId,
+  ): void {
     const { direct } = this.#options;
     if (direct === undefined) return;
     for (const [from, sender] of Object.entries(byPeer)) {

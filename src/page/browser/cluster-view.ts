@@ -5,7 +5,15 @@ import type { Moment, PlainEvent } from "../frame.ts";
 /** The status of a peer that has not started yet. */
 export function blankPeer(id: string): PeerStatus {
   return {
-    ...{ id, state: "down", role: "follower", currentTerm: 0, votedFor: undefined, leader: undefined },
+    ...{
+      id,
+      state: "down",
+      isLearner: false,
+      role: "follower",
+      currentTerm: 0,
+      votedFor: undefined,
+      leader: undefined,
+    },
     ...{ commitIndex: 0, lastApplied: 0, firstIndex: 1, lastIndex: 0, snapshotIndex: 0, logBytes: 0, incarnation: 0 },
   };
 }

@@ -328,6 +328,18 @@ function ofEvent(event: PlainEvent): Explanation {
         why: "Stores are checked against their checksums, and states are compared at one log index.",
         rule,
       };
+    case "membership":
+      return {
+        text: `is ${event["change"]}`,
+        why: "The change of the configuration is committed.",
+        rule: "dissertation 4.1",
+      };
+    case "transfer":
+      return {
+        text: `has handed over to ${event["to"]}`,
+        why: "It told that peer to campaign at once.",
+        rule: "dissertation 3.10",
+      };
     case "disk-full":
       return { text: "is out of disk space", why: "It restarts when space is available.", rule };
     case "given-up":

@@ -53,7 +53,8 @@ describe("the status table", () => {
   test("shows a peer that has never run as down", () => {
     expect(twoBoards().reader.status("b")).toEqual({
       id: "b",
-      isLearner: false, state: "down",
+      isLearner: false,
+      state: "down",
       role: "follower",
       currentTerm: 0,
       votedFor: undefined,

@@ -32,7 +32,9 @@ function setUp() {
     const endpoint = { memory, roster: firstRoster(PEERS), id, incarnation, port };
     const links = new ThreadLinks({ ...endpoint, wakeups, now: () => clock.now });
     const deliveries: Delivery[] = [];
-    const inbox = new Inbox(deliverySources(port, new IncomingRings(endpoint), (delivery) => deliveries.push(delivery)));
+    const inbox = new Inbox(
+      deliverySources(port, new IncomingRings(endpoint), (delivery) => deliveries.push(delivery)),
+    );
     return {
       supervisor,
       send: (bundles: readonly Bundle[]) => links.send(bundles),
