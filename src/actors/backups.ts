@@ -9,7 +9,7 @@ import { parseOptions } from "./options.ts";
 export interface RestoreOptions {
   /**
    * The peers of the new cluster: their number or their names, as in `SupervisorOptions.peers`. They may differ from
-   * those of the old cluster. Default: the peers of the backup.
+   * those of the old cluster. Default: the voters of the backup, or numbered peers if there are more or fewer directories.
    */
   readonly peers?: number | readonly string[] | undefined;
   /** Cancels the restore with `ERR_ABORTED`. Nothing of the new cluster is left behind. */
@@ -20,19 +20,19 @@ export interface RestoreOptions {
  * Writes a backup of a cluster, which may be stopped or running, in this process or another. The backup contains every
  * command that was acknowledged before the call. It may also contain later commands, and commands whose outcome is
  * unknown.
- * @param directory the cluster's folder.
+ * @param directory the cluster's folder, or any of its `directories`. The others are looked for where they were last.
  * @param target a file path or a stream. A stream is ended after the backup, and destroyed if the backup fails. Partial
  * output has no end marker, so `restore` rejects it.
  * @throws RaftError
  * - `ERR_INVALID_OPTION` if the file exists and `overwrite` is not set,
  * - `ERR_STORAGE_LOST` if there is no cluster in the directory, or its stores are lost,
  * - `ERR_DIRECTORY_IN_USE` if the cluster is running on another machine; take the backup there,
- * - `ERR_STORAGE_CORRUPT` if a majority of the stores cannot be read, or no peer has ever run,
+ * - `ERR_STORAGE_CORRUPT` if a majority of the voters' stores cannot be read, or no peer has ever run,
  * - `ERR_STORAGE_FULL` or `ERR_STORAGE_FAILED` if the file cannot be written,
  * - `ERR_ABORTED` if the signal is aborted.
  */
 export async function backup(
-  directory: string,
+  directory: string | readonly string[],
   target: string | Writable,
   options: BackupOptions = {},
 ): Promise<BackupResult> {
@@ -47,7 +47,8 @@ export async function backup(
  * in which no peer has voted. The old cluster may therefore keep running: neither accepts the other's peers, messages
  * or clients.
  * @param source the path of a backup, or its bytes.
- * @param directory a folder that is empty or does not exist. The remains of an interrupted restore are removed.
+ * @param directory a folder that is empty or does not exist. The remains of an interrupted restore are removed. Or an array, as
+ * in the option `directories`: folders that exist and are empty, each of which gets one peer.
  * @throws RaftError
  * - `ERR_INVALID_OPTION` if the directory is not empty or `peers` is invalid,
  * - `ERR_STORAGE_CORRUPT` if the backup is damaged or incomplete; the message says where,
@@ -57,7 +58,7 @@ export async function backup(
  */
 export async function restore(
   source: string | AsyncIterable<Uint8Array>,
-  directory: string,
+  directory: string | readonly string[],
   { peers, signal }: RestoreOptions = {},
 ): Promise<RestoreResult> {
   const names = peers === undefined ? undefined : parseOptions({ peers }).peers;

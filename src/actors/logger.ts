@@ -74,6 +74,8 @@ function toLine(event: ClusterEvent): Line | undefined {
       return event.requested
         ? { level: "info", message: `${event.peer} was crashed on request` }
         : { level: "warn", message: `${event.peer} died: ${event.error?.message ?? "the reason is unknown"}` };
+    case "directory-absent":
+      return { level: "error", message: `${event.peer} is waiting for its directory: ${event.error.message}` };
     case "disk-full":
       return { level: "error", message: `${event.peer} is waiting for free disk space: ${event.error.message}` };
     case "restart":

@@ -1,11 +1,11 @@
 import { randomInt } from "node:crypto";
-import { resolve } from "node:path";
+import { join, resolve, sep } from "node:path";
 import { pathToFileURL } from "node:url";
 import * as v from "valibot";
 import type { MachineSpec } from "../machine/load.ts";
 import type { Logger } from "./logger.ts";
-import { MAX_PEERS, peerName } from "./shared/peer-names.ts";
 import type { RestartSettings, ScrubSettings, Trace, Verify } from "./shared/settings.ts";
+import { MAX_PEERS, numberedPeers, peerName } from "./shared/peer-names.ts";
 
 /** The upper limit of `maxCommandBytes`. */
 export const MAX_COMMAND_BYTES = 64 << 20;
@@ -40,16 +40,25 @@ const path = v.pipe(
   v.transform((relative) => resolve(relative)),
 );
 
+const EXPECTED_PATHS = `an array of 1 to ${MAX_PEERS} paths`;
+
+const paths = v.pipe(
+  v.array(path, EXPECTED_PATHS),
+  where((all) => all.length >= 1 && all.length <= MAX_PEERS, EXPECTED_PATHS),
+  where(
+    (all) =>
+      all.every((one, at) => all.every((other, to) => at === to || !join(other, sep).startsWith(join(one, sep)))),
+    "paths that differ, none of them inside another",
+  ),
+);
+
 function bounds(min: number) {
   return v.strictTuple([milliseconds(min), milliseconds(min)], "two bounds in milliseconds");
 }
 
 const EXPECTED_PEERS = `a count from 1 to ${MAX_PEERS}, or as many names`;
 
-const peerCount = v.pipe(
-  integerIn(1, MAX_PEERS, EXPECTED_PEERS),
-  v.transform((count) => Array.from({ length: count }, (_, at) => `p${at + 1}`)),
-);
+const peerCount = v.pipe(integerIn(1, MAX_PEERS, EXPECTED_PEERS), v.transform(numberedPeers));
 
 const peerNames = v.pipe(
   v.array(peerName, EXPECTED_PEERS),
@@ -139,6 +148,7 @@ export const optionsSchema = v.strictObject(
       3,
     ),
     directory: v.optional(path),
+    directories: v.optional(paths),
     attach: v.optional(v.boolean("true or false"), false),
     machine: v.optional(
       v.lazy(

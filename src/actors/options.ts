@@ -60,6 +60,13 @@ export interface SupervisorOptions {
    */
   readonly directory?: string | undefined;
   /**
+   * Instead of `directory`: a directory for each peer, usually each on a disk of its own. The cluster starts and serves
+   * with those of a majority. They are never created. A new cluster is created only if all exist and are empty, and
+   * `peers` then defaults to their number. Later they may be given in any order and at other paths. The peer of one that
+   * is missing or empty stays down with `ERR_DIRECTORY_ABSENT` until it is back. Not available with `attach`.
+   */
+  readonly directories?: readonly string[] | undefined;
+  /**
    * Whether several processes or threads of this machine share `directory`. The first becomes its owner and runs the
    * peers; the others attach to it, and one takes over when it ends. All must pass this option, and `Supervisor.start`
    * then resolves with a `SharedCluster`. It requires `directory`, and is not available on Windows. Default false.
@@ -198,6 +205,8 @@ export interface ParsedOptions extends Settings {
   readonly peers: readonly string[];
   /** An absolute path. Undefined: a temporary directory. */
   readonly directory: string | undefined;
+  /** Absolute paths, instead of `directory`. */
+  readonly directories: readonly string[] | undefined;
   readonly attach: boolean;
   readonly maxCommandBytes: number;
   readonly logger: Logger | undefined;
@@ -208,6 +217,7 @@ export function settingsOf(options: ParsedOptions): Settings {
   const {
     peers: _peers,
     directory: _directory,
+    directories: _directories,
     attach: _attach,
     maxCommandBytes: _bytes,
     logger: _logger,
@@ -230,6 +240,16 @@ export function parseOptions(options: unknown = {}): ParsedOptions {
   if (maxPendingBytes < maxCommandBytes) {
     throw invalidOption("maxPendingBytes", `at least maxCommandBytes, ${maxCommandBytes}`, maxPendingBytes);
   }
+  if (output.directories !== undefined && output.directory !== undefined) {
+    throw invalidOption("directory", "no value, since directories is given", output.directory);
+  }
+  if (output.directories !== undefined && output.attach) {
+    throw invalidOption(
+      "attach",
+      "false with directories, since processes find each other in a single directory",
+      true,
+    );
+  }
   if (output.attach && output.directory === undefined) {
     throw invalidOption("directory", "a path, since attach is true", output.directory);
   }
@@ -237,6 +257,7 @@ export function parseOptions(options: unknown = {}): ParsedOptions {
   return {
     ...output,
     directory: output.directory,
+    directories: output.directories,
     record: output.record,
     logger: output.logger,
     machine: output.machine ?? { module: undefined, options: undefined },

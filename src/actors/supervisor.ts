@@ -20,6 +20,7 @@ import type { SessionOptions } from "./client/session-options.ts";
 import { FullDisks } from "./client/troubles.ts";
 import { isProposeTraced, publishEvent, tracePropose } from "./diagnostics-channels.ts";
 import { type ClusterDirectory, type DirectoryOptions, openDirectory } from "./directory/directory.ts";
+import { openDirectories } from "./directory/disks/open-directories.ts";
 import type { Engine } from "./engine.ts";
 import { type ClusterEvents, EventFeed, type EventsOptions } from "./event-feed.ts";
 import type { Faults } from "./fault-control.ts";
@@ -40,6 +41,7 @@ import { type ParsedOptions, parseOptions, type SupervisorOptions, settingsOf } 
 import { type Internals, Peer } from "./peer-handle.ts";
 import { forgetAbort, whenAborted } from "./shared/abort.ts";
 import { AppEnd } from "./shared/channel-ends.ts";
+import { Control } from "./shared/control.ts";
 import { createFence, Fence } from "./shared/fence.ts";
 import { createGates, guardExit } from "./shared/gates.ts";
 import type { Glimpse } from "./shared/glimpse.ts";
@@ -51,12 +53,12 @@ import {
   fromErrorData,
   type Notification,
   type SharedWords,
+  type SupervisorData,
   scrubReportOf,
 } from "./shared/protocol.ts";
 import type { ScrubReport } from "./shared/scrubbing.ts";
 import { createStatusTable, StatusTable } from "./shared/status-table.ts";
-import { Control } from "./supervision/control.ts";
-import type { CallLimits, SupervisorApi, ThreadData } from "./supervision/supervisor-thread.ts";
+import type { CallLimits, SupervisorApi } from "./supervision/supervisor-thread.ts";
 import { appFlags } from "./threads/app-flags.ts";
 import { spawnThread } from "./threads/thread.ts";
 import { FaultTable } from "./transport/faults.ts";
@@ -134,7 +136,9 @@ export class Supervisor implements Engine {
   static async startPrepared(options: SupervisorOptions, prepare: DirectoryOptions["prepare"]): Promise<Supervisor> {
     checkHome();
     const parsed = parseOptions(options);
-    const directory = await openDirectory({ ...parsed, prepare });
+    const directory = await (parsed.directories === undefined
+      ? openDirectory({ ...parsed, prepare })
+      : openDirectories(parsed.directories, options.peers === undefined ? undefined : parsed.peers, parsed.durability));
     const supervisor = await Supervisor.#create(parsed, directory);
     try {
       await supervisor.#control.call("start");
@@ -210,12 +214,12 @@ export class Supervisor implements Engine {
     });
     const control = new MessageChannel();
     const notifications = new MessageChannel();
-    const data: ThreadData = {
+    const data: SupervisorData = {
       peers: directory.peers,
       initial: directory.initial,
       retired: directory.retired,
-      place: directory.place,
       directory: directory.path,
+      place: directory.place,
       lock: directory.handOver(),
       cluster: directory.cluster,
       former: directory.former,
@@ -228,7 +232,7 @@ export class Supervisor implements Engine {
     this.#worker = spawnThread("supervision/supervisor-thread", {
       name: "flotilla supervisor",
       workerData: data,
-      transferList: [control.port2, notifications.port2],
+      transferList: [control.port2, notifications.port2, ...(directory.place.disks ? [directory.place.disks] : [])],
     });
     this.#endExitGuard = guardExit(new Int32Array(shared.gates));
     this.#control = new Control(control.port1, this.#worker);
@@ -295,7 +299,7 @@ export class Supervisor implements Engine {
     return this.#configuration;
   }
 
-  /** The absolute path of the cluster's folder. */
+  /** The absolute path of the cluster's folder. With `directories`: one of those that were present at the start. */
   get directory(): string {
     return this.#directory.path;
   }
@@ -470,7 +474,10 @@ export class Supervisor implements Engine {
    */
   async backup(target: string | Writable, options: BackupOptions = {}): Promise<BackupResult> {
     const { makeBackup } = await import("./backup/make-backup.ts");
-    return makeBackup(this.directory, target, options, this.#options.machine.module);
+    return makeBackup(this.directory, target, options, {
+      machine: this.#options.machine.module,
+      stored: this.#directory.stored,
+    });
   }
 
   /**

@@ -65,6 +65,8 @@ export type RaftErrorCode =
   | "ERR_STORAGE_FAILED"
   /** Another supervisor has this directory open. */
   | "ERR_DIRECTORY_IN_USE"
+  /** One of the `directories` is missing, unmarked, unreadable or hung. Its stores may be intact. */
+  | "ERR_DIRECTORY_ABSENT"
   /** flotilla was bundled, and cannot find the files that its threads start from. */
   | "ERR_BUNDLED"
   /** A history of calls is invalid; the message says where. */

@@ -1,8 +1,11 @@
 import { backup as writeBackup } from "../actors/backups.ts";
 import { listenForInterrupt } from "./interrupt.ts";
+import { isDirectory } from "./is-directory.ts";
 import { parseWithArguments, UsageError } from "./usage.ts";
 
-const HELP = `flotilla backup <directory> <file>: copies a cluster to one file
+const HELP = `flotilla backup <directory>... <file>: copies a cluster to one file
+
+If the cluster has several directories, one is enough, unless they have moved since it last ran.
 
 The cluster may be running. It is not disturbed, since its stores are only read. The backup holds every command that was
 acknowledged before it began. With "-" as the file it goes to stdout, for example to be compressed:
@@ -25,16 +28,19 @@ export async function backup(args: string[]): Promise<number> {
     process.stdout.write(HELP);
     return 0;
   }
-  const [directory, file, ...others] = positionals;
-  if (directory === undefined) throw new UsageError("backup: a directory is missing");
-  if (file === undefined) throw new UsageError('backup: say which file to write, or "-" for stdout');
-  if (others.length > 0)
-    throw new UsageError(`backup: expected a directory and a file, got also "${others.join('", "')}"`);
+  if (positionals.length === 0) throw new UsageError("backup: a directory is missing");
+  if (positionals.length === 1) throw new UsageError('backup: say which file to write, or "-" for stdout');
+  const directories = positionals.slice(0, -1);
+  const file = positionals.at(-1) as string;
+  // A mistyped command must not take a second file for an absent directory.
+  if (!directories.slice(1).every(isDirectory)) {
+    throw new UsageError(`backup: expected existing directories and a file, got also "${file}"`);
+  }
   const interrupt = listenForInterrupt();
   try {
     const { signal } = interrupt;
     const target = file === "-" ? process.stdout : file;
-    const { cluster, peer, lastIndex, bytes } = await writeBackup(directory, target, { ...values, signal });
+    const { cluster, peer, lastIndex, bytes } = await writeBackup(directories, target, { ...values, signal });
     const text = `cluster ${cluster} up to entry ${lastIndex}, from the store of ${peer}, in ${bytes} bytes\n`;
     // Not to stdout: the backup may go there.
     process.stderr.write(text);

@@ -6,13 +6,15 @@ import { comparedInText, compareReplicas } from "./inspect/compare.ts";
 import { type Entry, readEntry } from "./inspect/entries.ts";
 import { backupInText, backupToJson, type Inspected, inText, toJson } from "./inspect/report.ts";
 import { type FoundStore, findStores, problemsOf } from "./inspect/stores.ts";
+import { isDirectory } from "./is-directory.ts";
 import { parseWithArguments, UsageError } from "./usage.ts";
 
-const HELP = `flotilla inspect <directory>: shows what is in the stores of a cluster, and whether they are sound
+const HELP = `flotilla inspect <directory>...: shows what is in the stores of a cluster, and whether they are sound
 flotilla inspect <file>: shows the same for a backup; "-" reads it from stdin
 
 The directory is that of a cluster, or of a single peer's store. The cluster may be running. Its data is not changed. Each
-store is read in a separate process, so that a broken store cannot crash the command.
+store is read in a separate process, so that a broken store cannot crash the command. If the cluster has several
+directories, one is enough, unless they have moved since it last ran.
 
 Options:
   --entries <a..b>  also prints the log entries from index a to b; either may be left out
@@ -40,7 +42,9 @@ export async function inspect(args: string[]): Promise<number> {
   }
   const [directory, ...others] = positionals;
   if (directory === undefined) throw new UsageError("inspect: a directory is missing");
-  if (others.length > 0) throw new UsageError(`inspect: expected one directory, got also "${others.join('", "')}"`);
+  const stray = others.find((path) => !isDirectory(path) || !isDirectory(directory));
+  if (stray !== undefined)
+    throw new UsageError(`inspect: expected a file or existing directories, got also "${stray}"`);
   const range = values.entries === undefined ? undefined : parseRange(values.entries);
   if (values.machine !== undefined && !values.compare) throw new UsageError("--machine: it needs --compare");
   if (directory === "-" || statSync(directory, { throwIfNoEntry: false })?.isFile()) {
@@ -49,7 +53,7 @@ export async function inspect(args: string[]): Promise<number> {
     process.stdout.write(values.json ? backupToJson(backup) : backupInText(backup));
     return backup.problems.length === 0 ? 0 : 1;
   }
-  const found = findStores(directory);
+  const found = findStores(directory, others);
   const stores: Inspected[] = [];
   for (const store of found.stores) stores.push(await inspectOne(store, range));
   const cluster = { directory: found.directory, cluster: found.cluster, problems: found.problems };
@@ -62,6 +66,8 @@ export async function inspect(args: string[]): Promise<number> {
 
 async function inspectOne(store: FoundStore, range: readonly [number, number] | undefined): Promise<Inspected> {
   const { peer, path } = store;
+  if (store.absence !== undefined)
+    return { peer, path, report: { ...EMPTY_REPORT, problems: [store.absence] }, entries: [] };
   if (store.isUninitialized)
     return { peer, path, report: { ...EMPTY_REPORT, remarks: ["it was never started"] }, entries: [] };
   const entries: Entry[] = [];

@@ -1,9 +1,10 @@
 import { readFile } from "node:fs/promises";
 import { type EtcdOptions, moveFromEtcd, moveToEtcd } from "../hosts/index.ts";
 import { listenForInterrupt } from "./interrupt.ts";
+import { isDirectory } from "./is-directory.ts";
 import { parseWithArguments, UsageError } from "./usage.ts";
 
-const HELP = `flotilla move <directory> --etcd <addresses> --prefix <prefix>: moves a stopped cluster to etcd
+const HELP = `flotilla move <directory>... --etcd <addresses> --prefix <prefix>: moves a stopped cluster to etcd
 
 The prefix must be empty. The directory stays as it is, so you can go back to it as long as nothing was written in etcd.
 With --back it creates a new cluster in an empty directory from the data in etcd. Stop all hosts first;
@@ -38,9 +39,11 @@ export async function move(args: string[]): Promise<number> {
     process.stdout.write(HELP);
     return 0;
   }
-  const [directory, ...others] = positionals;
-  if (directory === undefined) throw new UsageError("move: a directory is missing");
-  if (others.length > 0) throw new UsageError(`move: expected one directory, got also "${others.join('", "')}"`);
+  const [first, ...others] = positionals;
+  if (first === undefined) throw new UsageError("move: a directory is missing");
+  const stray = others.find((path) => !isDirectory(path));
+  if (stray !== undefined) throw new UsageError(`move: expected one directory or existing ones, got also "${stray}"`);
+  const directory = others.length === 0 ? first : positionals;
   if (values.etcd === undefined) throw new UsageError("move: --etcd is missing: the addresses of the etcd cluster");
   if (values.prefix === undefined) throw new UsageError("move: --prefix is missing: the prefix of the keys in etcd");
   const { user: username, cacert, cert, key } = values;

@@ -3,9 +3,12 @@ import { parseWithArguments, UsageError } from "./usage.ts";
 
 const HELP = `flotilla rebuild <directory> <peer>...: creates new stores for peers that have lost theirs
 
-The cluster in the directory must be stopped. Fewer than a majority of its peers may be lost, and all other stores must be
+The cluster in the directory must be stopped. Fewer than a majority of its voters may be lost, and the others' stores must be
 sound. Each lost peer gets a copy of the most up-to-date log, and a term in which no peer has voted. What is left of its
 old folder is moved aside, not deleted.
+
+If the cluster has several directories, one is enough, unless they have moved since it last ran. Name further ones after the
+first, with a slash as in ./b, which tells them from peers.
 
 Options:
   --help  this text
@@ -20,10 +23,12 @@ export async function rebuild(args: string[]): Promise<number> {
     process.stdout.write(HELP);
     return 0;
   }
-  const [directory, ...lost] = positionals;
+  const [directory, ...others] = positionals;
+  const directories = others.filter((word) => /[\\/]/.test(word));
+  const lost = others.filter((word) => !directories.includes(word));
   if (directory === undefined) throw new UsageError("rebuild: a directory is missing");
   if (lost.length === 0) throw new UsageError("rebuild: name the peers that are lost");
-  for (const { peer, from, lastIndex, currentTerm, aside } of await rebuildPeers(directory, lost)) {
+  for (const { peer, from, lastIndex, currentTerm, aside } of await rebuildPeers([directory, ...directories], lost)) {
     const old = aside === undefined ? "" : `; what was left of it is in ${aside}`;
     process.stdout.write(`${peer} has the log of ${from}, to entry ${lastIndex}, and term ${currentTerm}${old}\n`);
   }

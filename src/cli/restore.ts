@@ -6,13 +6,16 @@ import { isEtcdSnapshot } from "../etcd/snapshot/as-backup.ts";
 import { withSource } from "../etcd/snapshot/source.ts";
 import { storageError } from "../storage/tables/codec.ts";
 import { listenForInterrupt } from "./interrupt.ts";
+import { isDirectory } from "./is-directory.ts";
 import { parseWithArguments, UsageError } from "./usage.ts";
 
-const HELP = `flotilla restore <file> <directory>: creates a new cluster from a backup or from a snapshot of etcd
+const HELP = `flotilla restore <file> <directory>...: creates a new cluster from a backup or from a snapshot of etcd
 
 The directory must be empty or not exist yet. The new cluster holds everything that is in the backup. It has a new
 identity, so the old cluster may keep running. With "-" as the file the backup is read from stdin:
   zstd -dc data.backup.zst | flotilla restore - ./data
+
+Several directories get one peer each, as with the option "directories". They must exist.
 
 A snapshot of etcd is the file of "etcdctl snapshot save", or member/snap/db of an etcd that has stopped. Its keys, history,
 leases, users and roles are imported, and "flotilla etcd --data-dir <directory>" serves them.
@@ -38,8 +41,10 @@ export async function restore(args: string[]): Promise<number> {
   const [file, directory, ...others] = positionals;
   if (file === undefined) throw new UsageError("restore: a backup is missing");
   if (directory === undefined) throw new UsageError("restore: a directory is missing");
-  if (others.length > 0)
-    throw new UsageError(`restore: expected a file and a directory, got also "${others.join('", "')}"`);
+  const stray = others.find((path) => !isDirectory(path));
+  if (stray !== undefined)
+    throw new UsageError(`restore: expected a file and existing directories, got also "${stray}"`);
+  const target = others.length === 0 ? directory : [directory, ...others];
   const interrupt = listenForInterrupt();
   try {
     const source = file === "-" ? process.stdin : file;
@@ -47,9 +52,9 @@ export async function restore(args: string[]): Promise<number> {
     const names = peers === undefined ? undefined : parseOptions({ peers }).peers;
     const restored = await withSource(source, interrupt.signal, (backup) => {
       const isNumbered = typeof peers === "number" && isEtcdSnapshot(backup.header);
-      return restoreInto(resolve(directory), backup, isNumbered ? memberNames(peers) : names, interrupt.signal);
+      return restoreInto(target, backup, isNumbered ? memberNames(peers) : names, interrupt.signal);
     });
-    process.stdout.write(report(restored, directory));
+    process.stdout.write(report(restored, target));
     return 0;
   } catch (error) {
     if (!interrupt.signal.aborted) throw storageError(`${resolve(directory)} cannot be restored`, error);
@@ -60,8 +65,8 @@ export async function restore(args: string[]): Promise<number> {
   }
 }
 
-function report({ cluster, lastIndex, peers, backup }: RestoreResult, directory: string): string {
-  if (!isEtcdSnapshot(backup)) {
+function report({ cluster, lastIndex, peers, backup }: RestoreResult, directory: string | string[]): string {
+  if (!isEtcdSnapshot(backup) || typeof directory !== "string") {
     return (
       `cluster ${cluster} up to entry ${lastIndex}, with the peers ${peers.join(", ")}\n` +
       `restored from cluster ${backup.cluster}, as it was at ${backup.time}\n`

@@ -5,6 +5,7 @@ import { RaftError } from "../base/errors.ts";
 import type { Fields } from "../etcd/proto/messages.ts";
 import { type Batch, EntryKind, packEntries, sliceBatch, stampBatch } from "../raft/entry.ts";
 import type { OpenBackup } from "../storage/backup/read-backup.ts";
+import { withoutMembers } from "../storage/backup/without-members.ts";
 import { occupied } from "./join.ts";
 import { decodeJson, encodeBatch, encodeJson, type Guard } from "./layout.ts";
 import type { Place } from "./stored-log.ts";
@@ -54,7 +55,9 @@ export class Mover {
     if (header.state === null) await this.#addBatch(stampBatch(packEntries(EntryKind.noop, [new Uint8Array()]), FIRST));
     for await (const part of parts) {
       if (part.kind === "state") await this.#addChunk(part.data);
-      else for (const batch of part.batches) for (const piece of inPieces(batch)) await this.#addBatch(piece);
+      else
+        for (const batch of part.batches)
+          for (const piece of inPieces(withoutMembers(batch))) await this.#addBatch(piece);
     }
     await this.#check();
     const generation = this.#guard;

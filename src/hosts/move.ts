@@ -1,8 +1,8 @@
 import { PassThrough } from "node:stream";
 import { makeBackup } from "../actors/backup/make-backup.ts";
 import { makeCluster, type RestoreResult } from "../actors/backup/make-cluster.ts";
-import { readCluster } from "../actors/directory/directory.ts";
-import { lockDirectory } from "../actors/directory/directory-lock.ts";
+import { type DirectoryLock, lockDirectory } from "../actors/directory/directory-lock.ts";
+import { findCluster } from "../actors/directory/stored-cluster.ts";
 import { RaftError } from "../base/errors.ts";
 import { EtcdError } from "../etcd/errors.ts";
 import { openBackup } from "../storage/backup/read-backup.ts";
@@ -28,14 +28,15 @@ const CLOCK = { now: performance.now, wall: wallNow, delay };
  * respond for 15 seconds.
  */
 export async function moveToEtcd(
-  directory: string,
+  directory: string | readonly string[],
   etcd: EtcdOptions,
   { signal = new AbortController().signal }: { readonly signal?: AbortSignal } = {},
 ): Promise<MoveResult> {
-  readCluster(directory);
+  const paths = Object.values(findCluster(directory).present);
   return at(etcd, signal, async (place) => {
-    const lock = await lockDirectory(directory);
+    const locks: DirectoryLock[] = [];
     try {
+      for (const path of paths) locks.push(await lockDirectory(path));
       const stream = new PassThrough();
       // A failure destroys the stream, so the reader reports it.
       const written = makeBackup(directory, stream, { signal });
@@ -44,7 +45,7 @@ export async function moveToEtcd(
       await written;
       return moved;
     } finally {
-      await lock.release();
+      for (const lock of locks) await lock.release();
     }
   });
 }
@@ -58,7 +59,7 @@ export async function moveToEtcd(
  */
 export async function moveFromEtcd(
   etcd: EtcdOptions,
-  directory: string,
+  directory: string | readonly string[],
   { signal = new AbortController().signal }: { readonly signal?: AbortSignal } = {},
 ): Promise<RestoreResult> {
   return at(etcd, signal, (place) => makeCluster(backupOf(place), directory, undefined, signal));

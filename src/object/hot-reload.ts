@@ -6,13 +6,15 @@ import { type Served, stopServing } from "./serve.ts";
 /**
  * Opens the objects in a directory, first stopping those that this thread opened there in the same way. A hot reload
  * re-evaluates a module without stopping what it started.
+ * @param keyOf gives the same string for all names of one directory.
  */
 export function replacing<Opened extends { readonly served: Served }>(
   directory: string,
   open: () => Promise<Opened>,
+  keyOf = realPathOf,
 ): Promise<Opened> {
   const { opened } = perThread();
-  const path = realPathOf(directory);
+  const path = keyOf(directory);
   const opening = (opened.get(path)?.() ?? Promise.resolve()).then(open);
   const reason = `a later replicate() or open() of ${directory} has replaced this object`;
   // Its errors are reported to the caller that opened it.

@@ -3,7 +3,7 @@ import { parseOptions, type SupervisorOptions } from "../actors/options.ts";
 import { ownsDirectory, Supervisor } from "../actors/supervisor.ts";
 import { replacing } from "./hot-reload.ts";
 import type { Upgrade } from "./legacy/options.ts";
-import { startUpgraded } from "./legacy/upgrade-directory.ts";
+import { startSpread, startUpgraded } from "./legacy/upgrade-directory.ts";
 import { type Code, loadClasses } from "./load-classes.ts";
 import type { ObjectSettings } from "./options.ts";
 import { backendOf, type Served, serve } from "./serve.ts";
@@ -17,11 +17,15 @@ export async function serveInDirectory(
   upgrade: Upgrade,
 ): Promise<{ readonly served: Served; readonly engine: Supervisor | SharedCluster }> {
   const parsed = parseOptions(options);
-  const { directory, stuckMs, attach } = parsed;
+  const { directory, directories, stuckMs, attach } = parsed;
   const loaded = await loadClasses(code, settings.cacheBytes, parsed);
   const storeOptions = withObjectStore(options, stuckMs, { isShared: attach });
-  const start = (own: SupervisorOptions) =>
-    directory === undefined ? Supervisor.start(own) : startUpgraded(directory, { options: own, stuckMs, upgrade });
+  const start = (own: SupervisorOptions) => {
+    if (directories !== undefined) return startSpread({ options: own, stuckMs, upgrade });
+    return directory === undefined
+      ? Supervisor.start(own)
+      : startUpgraded(directory, { options: own, stuckMs, upgrade });
+  };
   const open = async () => {
     try {
       const engine = await (attach ? startShared({ ...storeOptions, attach }, start) : start(storeOptions));
@@ -32,5 +36,8 @@ export async function serveInDirectory(
       throw error;
     }
   };
-  return typeof code.source === "string" || directory === undefined ? open() : replacing(directory, open);
+  if (typeof code.source === "string") return open();
+  // Resolving the links of a hung disk would block this thread.
+  if (directories !== undefined) return replacing(directories.toSorted().join(", "), open, (paths) => paths);
+  return directory === undefined ? open() : replacing(directory, open);
 }

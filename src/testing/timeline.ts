@@ -114,6 +114,8 @@ function describe(event: ClusterEvent, others: number): string | undefined {
       return `verified ${Math.round(event.fraction * 100)} %`;
     case "crash":
       return event.requested ? "** crash" : `** dies: ${event.error?.message ?? "unknown reason"}`;
+    case "directory-absent":
+      return "** waits for its directory";
     case "disk-full":
       return "** waits for disk space";
     case "restart":

@@ -21,6 +21,7 @@ describe("parseOptions", () => {
     const defaults = {
       peers: ["p1", "p2", "p3"],
       directory: undefined,
+      directories: undefined,
       machine: { module: undefined, options: undefined },
       durability: "disk",
       heartbeatMs: 50,

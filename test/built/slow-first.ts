@@ -16,6 +16,8 @@ export const SLOW: readonly string[] = [
   "test/actors/scrub.test.ts",
   "test/actors/membership.test.ts",
   "test/actors/transfer.test.ts",
+  "test/actors/directories.test.ts",
+  "test/actors/backup/members.test.ts",
   "test/cli/objects.test.ts",
   "test/lab/persistence.test.ts",
   "test/examples.test.ts",

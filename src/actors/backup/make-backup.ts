@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { realpathSync, rmSync, statSync } from "node:fs";
 import { open } from "node:fs/promises";
-import { join, resolve } from "node:path";
+import { resolve } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { RaftError } from "../../base/errors.ts";
@@ -14,10 +14,11 @@ import { findHolder, isElsewhere } from "../../storage/lock/holder.ts";
 import { storageError } from "../../storage/tables/codec.ts";
 import { delay, wallNow } from "../../timers.ts";
 import { VERSION } from "../../version.ts";
-import { readCluster } from "../directory/directory.ts";
+import type { StoredCluster } from "../directory/directory.ts";
 import { type DirectoryLock, lockDirectory } from "../directory/directory-lock.ts";
 import { renameSynced } from "../directory/durable-files.ts";
 import type { Identity } from "../directory/identity.ts";
+import { type Directories, findCluster, pathsOf, type StoredPeer, storedPeersOf } from "../directory/stored-cluster.ts";
 import { mostUpToDate, readStoredLog, type StoredLog } from "./stored-logs.ts";
 
 /** The options of `backup`. All are optional. */
@@ -56,28 +57,39 @@ const PAUSE_MS = 200;
  * An acknowledged command is in the logs of a majority (§5.4), and any two majorities intersect. The most up-to-date
  * log of any majority therefore has all acknowledged commands, for the same reason that a leader does (§5.4.3). It does
  * not matter when each store is read, because no log ever loses a committed entry.
- * @param machine the URL of the state machine's module, if known.
+ *
+ * The majority is one of the voters in the latest configuration of that log, committed or not, as in an election
+ * (dissertation 4.1). A learner's log may be the one that is copied, but counts for no majority.
+ * @param running what the supervisor knows, if it is the caller: the URL of the state machine's module, and which
+ * directories are present.
  */
 export async function makeBackup(
-  directory: string,
+  directories: Directories,
   target: string | Writable,
   { overwrite = false, signal }: BackupOptions,
-  machine?: string,
+  {
+    machine,
+    stored,
+  }: { readonly machine?: string | undefined; readonly stored?: (() => Promise<StoredCluster>) | undefined } = {},
 ): Promise<BackupResult> {
   try {
     const output = typeof target === "string" ? new FileOutput(target, overwrite) : new StreamOutput(target);
-    let lock: DirectoryLock | undefined;
+    const locks: DirectoryLock[] = [];
     try {
-      lock = await lockAgainstOtherMachine(directory);
-      return await write(resolve(directory), output, machine, signal);
+      const find = stored ?? (async () => findCluster(directories));
+      for (const directory of Object.values((await find()).present)) {
+        const lock = await lockAgainstOtherMachine(directory);
+        if (lock !== undefined) locks.push(lock);
+      }
+      return await write(new ClusterStores(find, signal), output, machine, signal);
     } catch (error) {
       output.discard(error);
       throw error;
     } finally {
-      await lock?.release();
+      for (const lock of locks) await lock.release();
     }
   } catch (error) {
-    throw storageError(`${directory} cannot be backed up`, error);
+    throw storageError(`${pathsOf(directories).join(", ")} cannot be backed up`, error);
   }
 }
 
@@ -92,17 +104,17 @@ async function lockAgainstOtherMachine(directory: string): Promise<DirectoryLock
 }
 
 async function write(
-  directory: string,
+  stores: ClusterStores,
   output: Output,
   machine: string | undefined,
   signal: AbortSignal | undefined,
 ): Promise<BackupResult> {
   const time = new Date(wallNow()).toISOString();
-  const { cluster, former, peers } = readCluster(directory);
-  const stores = new ClusterStores(directory, { cluster, peers }, signal);
   for (let attempt = 1; ; attempt++) {
-    const { best, currentTerm } = await stores.choose();
-    const origin = { flotilla: VERSION, time, cluster, former, peers: Object.keys(peers), machine, currentTerm };
+    const { best, currentTerm, identity } = await stores.choose();
+    const { cluster, former, began = identity.initial } = identity;
+    const peers = best.configuration.voters;
+    const origin = { flotilla: VERSION, time, cluster, former, peers, began, machine, currentTerm };
     const { report, bytes } = await output.take(origin, best, signal);
     const [problem] = report.problems;
     if (problem === undefined) {
@@ -120,15 +132,13 @@ async function write(
 
 /** The stores of a cluster that may be running. */
 class ClusterStores {
-  readonly #directory: string;
-  readonly #identity: Pick<Identity, "cluster" | "peers">;
+  readonly #find: () => Promise<StoredCluster>;
   readonly #signal: AbortSignal | undefined;
   /** The damaged stores, with what is wrong with each. */
   readonly #broken = new Map<PeerId, string>();
 
-  constructor(directory: string, identity: Pick<Identity, "cluster" | "peers">, signal: AbortSignal | undefined) {
-    this.#directory = directory;
-    this.#identity = identity;
+  constructor(find: () => Promise<StoredCluster>, signal: AbortSignal | undefined) {
+    this.#find = find;
     this.#signal = signal;
   }
 
@@ -140,34 +150,42 @@ class ClusterStores {
    * Finds the store that has every acknowledged command.
    * @returns also the latest term found in any of the stores.
    */
-  async choose(): Promise<{ best: StoredLog; currentTerm: number }> {
+  async choose(): Promise<{ best: StoredLog; currentTerm: number; identity: Identity }> {
     for (let attempt = 1; ; attempt++) {
+      // The members may have changed since the last attempt.
+      const cluster = await this.#find();
+      const { identity } = cluster;
+      const peers = storedPeersOf(cluster);
       const problems = [...this.#broken.values()];
-      const logs = await this.#read(problems);
-      const peers = Object.values(this.#identity.peers);
+      const logs = await this.#read(identity.cluster, peers, problems);
       // A peer that has never run has acknowledged nothing, so its store is not needed.
-      const accountedFor = logs.length + peers.filter(({ born }) => !born).length;
+      const accountedFor = [...logs, ...peers.filter(({ born, absence }) => !born && absence === undefined)];
       const best = mostUpToDate(logs);
-      if (best !== undefined && accountedFor >= majority(peers.length)) {
-        return { best, currentTerm: Math.max(...logs.map(({ currentTerm }) => currentTerm)) };
+      const voters = best?.configuration.voters ?? peers.map(({ id }) => id);
+      if (
+        best !== undefined &&
+        accountedFor.filter(({ id }) => voters.includes(id)).length >= majority(voters.length)
+      ) {
+        return { best, currentTerm: Math.max(...logs.map(({ currentTerm }) => currentTerm)), identity };
       }
-      if (problems.length === 0) throw new RaftError("ERR_STORAGE_CORRUPT", "none of its peers has ever run");
+      if (best === undefined && problems.length === 0) {
+        throw new RaftError("ERR_STORAGE_CORRUPT", "none of its peers has ever run");
+      }
       if (attempt === MAX_ATTEMPTS) {
         const text = `${problems.length} of ${peers.length} stores cannot be read: ${problems.join("; ")}`;
-        throw new RaftError("ERR_STORAGE_CORRUPT", text);
+        throw new RaftError("ERR_STORAGE_CORRUPT", `${text}. A majority of ${voters.join(", ")} is needed`);
       }
       await delay(PAUSE_MS);
     }
   }
 
-  async #read(problems: string[]): Promise<StoredLog[]> {
-    const { cluster, peers } = this.#identity;
+  async #read(cluster: string, peers: readonly StoredPeer[], problems: string[]): Promise<StoredLog[]> {
     const logs: StoredLog[] = [];
-    for (const [id, { store, born }] of Object.entries(peers)) {
-      if (!born || this.#broken.has(id)) continue;
+    for (const peer of peers) {
       try {
-        const path = join(this.#directory, id);
-        logs.push(await readStoredLog(cluster, { id, path, store }, { depth: "ends", signal: this.#signal }));
+        if (peer.absence !== undefined) throw peer.absence;
+        if (!peer.born || this.#broken.has(peer.id)) continue;
+        logs.push(await readStoredLog(cluster, peer, { depth: "ends", signal: this.#signal }));
       } catch (error) {
         if (this.#signal?.aborted) throw error;
         problems.push((error as Error).message);

@@ -1,7 +1,6 @@
-import { randomUUID } from "node:crypto";
 import { createReadStream, existsSync } from "node:fs";
 import { rmdir } from "node:fs/promises";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { addAbortSignal, Readable } from "node:stream";
 import { RaftError } from "../../base/errors.ts";
 import type { FormerCluster } from "../../machine/command-clock.ts";
@@ -11,11 +10,14 @@ import { copyStore } from "../../storage/backup/copy-store.ts";
 import { type OpenBackup, openBackup } from "../../storage/backup/read-backup.ts";
 import { restoreStore } from "../../storage/backup/restore-store.ts";
 import { storageError } from "../../storage/tables/codec.ts";
-import { writeCluster } from "../directory/directory.ts";
+import { copyFor, homeOf, newSpreadIdentity, peersIn } from "../directory/copies.ts";
 import { type DirectoryLock, lockDirectory } from "../directory/directory-lock.ts";
 import { makeDirectorySynced } from "../directory/durable-files.ts";
 import { refuseEtcdDirectory } from "../directory/etcd-directory.ts";
+import { type Identity, newIdentity, writeIdentity } from "../directory/identity.ts";
+import { type Directories, pathsOf } from "../directory/stored-cluster.ts";
 import { beginRestore, discardRestore, endRestore } from "../directory/unfinished-restore.ts";
+import { numberedPeers } from "../shared/peer-names.ts";
 
 /** The cluster that `restore` has created. */
 export interface RestoreResult {
@@ -35,16 +37,16 @@ export interface RestoreResult {
  */
 export async function makeCluster(
   source: string | AsyncIterable<Uint8Array>,
-  directory: string,
+  directories: Directories,
   peers: readonly PeerId[] | undefined,
   signal: AbortSignal | undefined,
 ): Promise<RestoreResult> {
-  const path = resolve(directory);
+  const path = pathsOf(directories).join(", ");
   try {
     const stream = streamOf(source);
     if (signal !== undefined) addAbortSignal(signal, stream);
     try {
-      return await restoreInto(path, await openBackup(stream), peers, signal);
+      return await restoreInto(directories, await openBackup(stream), peers, signal);
     } finally {
       stream.destroy();
     }
@@ -54,14 +56,41 @@ export async function makeCluster(
   }
 }
 
-/** Like {@link makeCluster}, for an open backup and an absolute path. File system errors are not wrapped. */
-export function restoreInto(
-  path: string,
+/** Like {@link makeCluster}, for an open backup. File system errors are not wrapped. */
+export async function restoreInto(
+  directories: Directories,
   backup: OpenBackup,
   peers: readonly PeerId[] | undefined,
   signal: AbortSignal | undefined,
 ): Promise<RestoreResult> {
-  return inDirectory(path, (lock) => fillDirectory(path, lock, peers ?? backup.header.peers, backup, signal));
+  const paths = pathsOf(directories);
+  const { header } = backup;
+  const began = peers === undefined ? header.began?.slice() : undefined;
+  if (typeof directories === "string") {
+    const names = peers ?? header.peers;
+    const identity = { ...newIdentity(names), began };
+    return inDirectory(paths[0], (lock) =>
+      fill(new Map([[identity.cluster, { path: paths[0], lock }]]), identity, names, backup, signal),
+    );
+  }
+  const names = peers ?? (header.peers.length === paths.length ? header.peers : numberedPeers(paths.length));
+  const identity = { ...newSpreadIdentity(names, paths), began };
+  const targets = new Map<string, Target>();
+  try {
+    for (const [id, path] of Object.entries(identity.directories ?? {})) {
+      if (!existsSync(path)) throw new RaftError("ERR_INVALID_OPTION", `${path} does not exist; mount or create it`);
+      targets.set(id, { path, lock: await lockDirectory(path) });
+    }
+    return await fill(targets, identity, names, backup, signal);
+  } finally {
+    for (const { lock } of targets.values()) await lock.release();
+  }
+}
+
+/** A locked directory of the new cluster. */
+interface Target {
+  readonly path: string;
+  readonly lock: DirectoryLock;
 }
 
 function streamOf(source: string | AsyncIterable<Uint8Array>): Readable {
@@ -71,14 +100,14 @@ function streamOf(source: string | AsyncIterable<Uint8Array>): Readable {
 }
 
 /** Creates and locks a directory, and fills it. If that fails, a directory that was created is removed. */
-async function inDirectory<Result>(path: string, fill: (lock: DirectoryLock) => Promise<Result>): Promise<Result> {
+async function inDirectory<Result>(path: string, use: (lock: DirectoryLock) => Promise<Result>): Promise<Result> {
   refuseEtcdDirectory(path);
   const isNew = !existsSync(path);
   makeDirectorySynced(path);
   try {
     const lock = await lockDirectory(path);
     try {
-      return await fill(lock);
+      return await use(lock);
     } finally {
       await lock.release();
     }
@@ -89,23 +118,40 @@ async function inDirectory<Result>(path: string, fill: (lock: DirectoryLock) => 
 }
 
 /** Creates the cluster in a locked, empty directory. If this fails or the process dies, no cluster exists. */
-export async function fillDirectory(
+export function fillDirectory(
   path: string,
   lock: DirectoryLock,
   peers: readonly PeerId[],
   backup: OpenBackup,
   signal: AbortSignal | undefined,
 ): Promise<RestoreResult> {
+  const identity = newIdentity(peers);
+  return fill(new Map([[identity.cluster, { path, lock }]]), identity, peers, backup, signal);
+}
+
+/** @param targets the directories, by their ids. */
+async function fill(
+  targets: ReadonlyMap<string, Target>,
+  blank: Identity,
+  peers: readonly PeerId[],
+  backup: OpenBackup,
+  signal: AbortSignal | undefined,
+): Promise<RestoreResult> {
   const { currentTerm, lastIndex } = backup.header;
-  const cluster = randomUUID();
-  const stores = new Map(peers.map((peer) => [peer, randomUUID()]));
-  beginRestore(path, peers);
+  const { cluster } = blank;
+  const records = Object.entries(blank.peers).map(([peer, record]) => [peer, { ...record, born: true }] as const);
+  const created = { ...blank, peers: Object.fromEntries(records), former: [...formerOf(backup.header)] };
+  const begun = new Map<string, Target>();
   try {
+    for (const [id, target] of targets) {
+      beginRestore(target.path, peersIn(created, id));
+      begun.set(id, target);
+    }
     let firstStore: string | undefined;
-    for (const [peer, store] of stores) {
+    for (const [peer, record] of records) {
       signal?.throwIfAborted();
-      const to = join(path, peer);
-      const identity = { cluster, peer, store };
+      const to = join((targets.get(homeOf(created, record)) as Target).path, peer);
+      const identity = { cluster, peer, store: record.store };
       // No peer of the old cluster has seen this term, so it has no votes and no entries.
       const hardState = { currentTerm: currentTerm + 1, votedFor: undefined };
       if (firstStore === undefined)
@@ -113,13 +159,13 @@ export async function fillDirectory(
       else await copyStore(firstStore, to, { identity, hardState, incarnation: 1 });
       firstStore ??= to;
     }
-    await checkOurs(path, lock);
-    writeCluster(path, { cluster, former: formerOf(backup.header) }, stores);
+    for (const { path, lock } of targets.values()) await checkOurs(path, lock);
+    for (const [id, { path }] of targets) writeIdentity(path, copyFor(created, id));
   } catch (error) {
-    if (await lock.takeBack()) discardRestore(path, peers);
+    for (const [id, { path, lock }] of begun) if (await lock.takeBack()) discardRestore(path, peersIn(created, id));
     throw error;
   }
-  endRestore(path);
+  for (const { path } of targets.values()) endRestore(path);
   return { cluster, peers, lastIndex, backup: backup.header };
 }
 

@@ -1,19 +1,18 @@
 import { randomUUID } from "node:crypto";
-import { readdirSync, renameSync } from "node:fs";
+import { existsSync, readdirSync, renameSync } from "node:fs";
 import { rm } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { majority } from "../../raft/quorum.ts";
 import { copyStore } from "../../storage/backup/copy-store.ts";
-import {
-  assignStore,
-  type ClusterDirectory,
-  openDirectory,
-  type PeerDirectory,
-  readCluster,
-} from "../directory/directory.ts";
+import { renewLockFile } from "../../storage/lmdb/lmdb-file.ts";
+import { copyFor, peersIn } from "../directory/copies.ts";
+import { explainErrors, prepareStores, type StoredCluster } from "../directory/directory.ts";
+import { type DirectoryLock, lockDirectory } from "../directory/directory-lock.ts";
 import { syncNames } from "../directory/durable-files.ts";
+import { type Identity, peerOf, readIdentity, writeIdentity } from "../directory/identity.ts";
+import { type Directories, findCluster, pathsOf, type StoredPeer, storedPeersOf } from "../directory/stored-cluster.ts";
 import { mostUpToDate, readStoredLog, type StoredLog } from "./stored-logs.ts";
 
 /** A peer whose store was rebuilt. */
@@ -37,64 +36,133 @@ export interface Rebuilt {
  *   survivor in a term above all of theirs. A vote for itself either had no effect, or a survivor has that term.
  * - Entries (§5.4). A committed entry is on a majority. Fewer than a majority are lost, so a survivor has it, and the
  *   survivor with the most up-to-date log has all of them, for the same reason that a leader does (§5.4.3).
- * @param lost fewer than a majority of the peers. The stores of all others must be intact.
+ *
+ * The majorities are those of the voters in the latest configuration of that log. The next configuration may be known to
+ * lost peers only, so they must not be a majority of that one either.
+ * @param lost fewer than a majority of the voters, and any learners. The stores of all other voters must be intact.
  * @throws RaftError `ERR_INVALID_OPTION` if they are too many or are not peers of the cluster; `ERR_STORAGE_CORRUPT` if
- * another store is damaged, or no other peer has ever run; and the errors of `openDirectory`. In these cases the
- * directory is unchanged.
+ * another voter's store is damaged, or no other peer has ever run; `ERR_DIRECTORY_ABSENT`; and the errors of
+ * `openDirectory`. In these cases the stores are unchanged.
  */
-export async function rebuildPeers(directory: string, lost: readonly PeerId[]): Promise<Rebuilt[]> {
-  const peers = Object.keys(readCluster(directory).peers);
-  checkLost(peers, lost);
-  const opened = await openDirectory({ directory, peers, durability: "disk" });
-  try {
-    const survivors: StoredLog[] = [];
-    for (const peer of opened.peers) {
-      // A peer that has never run has cast no vote and holds no entry.
-      if (!lost.includes(peer.id) && peer.born) survivors.push(await readStoredLog(opened.cluster, peer));
+export async function rebuildPeers(directories: Directories, lost: readonly PeerId[]): Promise<Rebuilt[]> {
+  const found = findCluster(directories);
+  checkNames(found.identity, lost);
+  const locks: DirectoryLock[] = [];
+  return explainErrors(`cannot rebuild peers of ${pathsOf(directories).join(", ")}`, async () => {
+    try {
+      for (const [id, path] of Object.entries(found.present)) {
+        const lock = await lockDirectory(path);
+        locks.push(lock);
+        const copy = readIdentity(path);
+        await prepareStores(path, copy, peersIn(copy, id), "disk");
+        if (lock.isFormerSilent) for (const peer of peersIn(copy, id)) renewLockFile(join(path, peer));
+      }
+      // The cluster may have run until a moment ago.
+      return await rebuildLocked({ ...found, identity: findCluster(Object.values(found.present)).identity }, lost);
+    } finally {
+      for (const lock of locks) await lock.release();
     }
-    const rebuilt: Rebuilt[] = [];
-    for (const peer of opened.peers) if (lost.includes(peer.id)) rebuilt.push(await rebuild(opened, peer, survivors));
-    return rebuilt;
-  } finally {
-    await opened.release({ remove: false });
-  }
+  });
 }
 
-function checkLost(peers: readonly PeerId[], lost: readonly PeerId[]): void {
-  const unknown = lost.find((id) => !peers.includes(id));
-  if (unknown !== undefined) {
-    throw new RaftError("ERR_INVALID_OPTION", `"${unknown}" is not one of the peers: ${peers.join(", ")}`);
+async function rebuildLocked(cluster: StoredCluster, lost: readonly PeerId[]): Promise<Rebuilt[]> {
+  let { identity } = cluster;
+  const peers = storedPeersOf(cluster);
+  const { survivors, failures } = await readSurvivors(
+    identity.cluster,
+    peers.filter(({ id }) => !lost.includes(id)),
+  );
+  const best = mostUpToDate(survivors);
+  const voters = best?.configuration.voters ?? Object.keys(identity.peers);
+  checkLost(identity, voters, lost, failures.size > 0);
+  for (const [id, failure] of failures) if (voters.includes(id)) throw failure;
+  if (best === undefined) throw new RaftError("ERR_STORAGE_CORRUPT", "no other peer of the cluster has ever run");
+  const targets = peers.filter(({ id }) => lost.includes(id));
+  for (const { absence } of targets) if (absence !== undefined) throw absence;
+  const rebuilt: Rebuilt[] = [];
+  for (const peer of targets) {
+    const store = randomUUID();
+    rebuilt.push(await rebuild({ ...peer, store }, identity.cluster, best, survivors));
+    // `cluster.json` names the store that belongs to the peer. Before this write the new one is refused, and after it the
+    // old one.
+    identity = withStore(identity, peer, store);
+    for (const [id, path] of Object.entries(cluster.present)) writeIdentity(path, copyFor(identity, id));
   }
-  const { size } = new Set(lost);
-  if (size > 0 && size < majority(peers.length) && size < peers.length) return;
-  throw new RaftError(
+  return rebuilt;
+}
+
+async function readSurvivors(cluster: string, peers: readonly StoredPeer[]) {
+  const survivors: StoredLog[] = [];
+  const failures = new Map<PeerId, unknown>();
+  for (const peer of peers) {
+    try {
+      if (peer.absence !== undefined) throw peer.absence;
+      // A peer that has never run has cast no vote and holds no entry.
+      if (peer.born) survivors.push(await readStoredLog(cluster, peer));
+    } catch (error) {
+      failures.set(peer.id, error);
+    }
+  }
+  return { survivors, failures };
+}
+
+function checkNames({ peers }: Identity, lost: readonly PeerId[]): void {
+  const names = Object.keys(peers);
+  const unknown = lost.find((id) => !names.includes(id));
+  if (unknown !== undefined) {
+    throw new RaftError("ERR_INVALID_OPTION", `"${unknown}" is not one of the peers: ${names.join(", ")}`);
+  }
+  if (lost.length === 0) throw tooMany(0, names.length);
+}
+
+/** @param hasFailures whether further stores are unreadable. */
+function checkLost(
+  { leaving = [] }: Identity,
+  voters: readonly PeerId[],
+  lost: readonly PeerId[],
+  hasFailures: boolean,
+): void {
+  const count = voters.filter((id) => lost.includes(id)).length;
+  // One voter more or less matters if exactly half are lost: with a promoted learner they are a majority, and so they are
+  // without a survivor.
+  const mayHaveChanged =
+    leaving.some((id) => voters.includes(id) && !lost.includes(id)) ||
+    lost.some((id) => !voters.includes(id)) ||
+    hasFailures;
+  const isMinority = mayHaveChanged ? count * 2 < voters.length : count < majority(voters.length);
+  if (!isMinority) throw tooMany(count, voters.length);
+}
+
+function tooMany(lost: number, voters: number): RaftError {
+  return new RaftError(
     "ERR_INVALID_OPTION",
-    `${size} of ${peers.length} peers cannot be rebuilt: only their stores may have had some of the acknowledged commands`,
+    `${lost} of ${voters} peers cannot be rebuilt: only their stores may have had some of the acknowledged commands`,
   );
 }
 
+function withStore(identity: Identity, { id, path }: StoredPeer, store: string): Identity {
+  const known = peerOf(dirname(path), identity, id);
+  const rebuilds = identity.format === 1 ? undefined : (known.rebuilds ?? 0) + 1;
+  return { ...identity, peers: { ...identity.peers, [id]: { ...known, store, rebuilds } } };
+}
+
 async function rebuild(
-  { cluster, path: directory }: ClusterDirectory,
-  { id, path }: PeerDirectory,
+  { id, path, store }: StoredPeer,
+  cluster: string,
+  best: StoredLog,
   survivors: readonly StoredLog[],
 ): Promise<Rebuilt> {
-  const best = mostUpToDate(survivors);
-  if (best === undefined) throw new RaftError("ERR_STORAGE_CORRUPT", `no peer of ${directory} has ever run`);
-  const store = randomUUID();
+  const directory = dirname(path);
   const temporary = join(directory, `.${id}.new`);
   await rm(temporary, { recursive: true, force: true });
   const currentTerm = Math.max(...survivors.map((survivor) => survivor.currentTerm)) + 1;
   const incarnation = Math.max(...survivors.map((survivor) => survivor.incarnation)) + 1;
   const identity = { cluster, peer: id, store };
   await copyStore(best.path, temporary, { identity, hardState: { currentTerm, votedFor: undefined }, incarnation });
-  // `openDirectory` has created an empty folder if there was none.
-  const aside = readdirSync(path).length === 0 ? undefined : `${path}.lost-${store}`;
-  if (aside === undefined) await rm(path, { recursive: true });
+  const aside = existsSync(path) && readdirSync(path).length > 0 ? `${path}.lost-${store}` : undefined;
+  if (aside === undefined) await rm(path, { recursive: true, force: true });
   else renameSync(path, aside);
   renameSync(temporary, path);
   syncNames(directory);
-  // `cluster.json` names the store that belongs to the peer. Before this write the new one is refused, and after it the
-  // old one.
-  assignStore(directory, id, store);
   return { peer: id, from: best.id, lastIndex: best.lastIndex, currentTerm, aside };
 }

@@ -1,4 +1,5 @@
 import { RaftError } from "../../base/errors.ts";
+import type { Configuration } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { inspectStore, type StoreInspection } from "../../storage/inspection/inspect-store.ts";
 import type { PeerDirectory } from "../directory/directory.ts";
@@ -11,6 +12,8 @@ export interface StoredLog {
   readonly incarnation: number;
   readonly lastTerm: number;
   readonly lastIndex: number;
+  /** The latest configuration in the store, committed or not. */
+  readonly configuration: Configuration;
 }
 
 /**
@@ -24,7 +27,7 @@ export async function readStoredLog(
   { id, path, store }: Pick<PeerDirectory, "id" | "path" | "store">,
   options: Pick<StoreInspection, "depth" | "signal"> = {},
 ): Promise<StoredLog> {
-  const { problems, hardState, incarnation, identity, log } = await inspectStore(path, options);
+  const { problems, hardState, incarnation, identity, log, configuration } = await inspectStore(path, options);
   const unsound = (why: string) =>
     new RaftError("ERR_STORAGE_CORRUPT", `the store of ${id} at ${path} cannot be used: ${why}`);
   const [problem] = problems;
@@ -33,11 +36,11 @@ export async function readStoredLog(
     throw unsound("it belongs to another peer");
   }
   const last = log?.terms.at(-1);
-  if (hardState === undefined || incarnation === undefined || log === undefined || last === undefined) {
+  if (!hardState || incarnation === undefined || !log || !last || !configuration) {
     throw unsound("it cannot be read");
   }
   const { currentTerm } = hardState;
-  return { id, path, currentTerm, incarnation, lastTerm: last.term, lastIndex: log.lastIndex };
+  return { id, path, currentTerm, incarnation, lastTerm: last.term, lastIndex: log.lastIndex, configuration };
 }
 
 /** The most up-to-date of these logs (§5.4.1). Undefined if there are none. */

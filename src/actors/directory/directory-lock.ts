@@ -1,10 +1,11 @@
 import { randomUUID } from "node:crypto";
 import { rmSync } from "node:fs";
+import { isShortage } from "../../storage/files/shortage.ts";
 import { heldHere, readHolder } from "../../storage/lock/holder.ts";
 import { type LivenessSocket, openLivenessSocket } from "../../storage/lock/liveness-socket.ts";
 import type { HeldLock } from "../shared/held-lock.ts";
 import { becomeHolder, lockFile, socketName } from "./lock-chain.ts";
-import { LockKeeper } from "./lock-keeper.ts";
+import { type KeeperOptions, LockKeeper } from "./lock-keeper.ts";
 
 /** The exclusive right to use a directory. It ends with `release`, or with the thread that locked the directory. */
 export interface DirectoryLock {
@@ -21,6 +22,8 @@ export interface DirectoryLock {
    * @returns whether the lock is still held. If not, this process must no longer write to the directory.
    */
   takeBack(): Promise<boolean>;
+  /** Whether the directory at the locked path has this lock. It has not if it was unmounted, emptied or taken. */
+  isInPlace(): boolean;
   /** Releases the directory. Call it when nothing in this process writes to it any more. */
   release(): Promise<void>;
 }
@@ -37,7 +40,11 @@ export interface DirectoryLock {
  */
 export async function lockDirectory(
   directory: string,
-  { isTemporary }: { readonly isTemporary?: boolean } = {},
+  {
+    isTemporary,
+    onConfirmed = () => {},
+    onLost = () => {},
+  }: { readonly isTemporary?: boolean } & Partial<KeeperOptions> = {},
 ): Promise<DirectoryLock> {
   const owner = randomUUID();
   let socket: LivenessSocket | undefined;
@@ -61,7 +68,7 @@ export async function lockDirectory(
     leave();
     throw error;
   }
-  const keeper = new LockKeeper(lock, { onConfirmed: () => {}, onLost: () => {} });
+  const keeper = new LockKeeper(lock, { onConfirmed, onLost });
   await keeper.start();
   return {
     isFormerSilent,
@@ -72,6 +79,14 @@ export async function lockDirectory(
     async takeBack() {
       await keeper.start();
       return !keeper.isLost;
+    },
+    isInPlace() {
+      try {
+        return !keeper.isLost && readHolder(lockFile(directory))?.owner === owner;
+      } catch (error) {
+        // Without a free file descriptor nothing can be read, which says nothing about the disk.
+        return isShortage(error);
+      }
     },
     async release() {
       await keeper.stop();

@@ -2,6 +2,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { mkdtemp, rm, rmdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { inspect } from "node:util";
 import { RaftError } from "../../base/errors.ts";
 import type { FormerCluster } from "../../machine/command-clock.ts";
 import { isFull } from "../../storage/files/free-space.ts";
@@ -10,7 +11,7 @@ import { flushDataFile } from "../../storage/lmdb/flush.ts";
 import { hasDataFile, renewLockFile } from "../../storage/lmdb/lmdb-file.ts";
 import { readBootId } from "../../storage/lock/holder.ts";
 import type { Durability } from "../../storage/store.ts";
-import type { HeldLock } from "../shared/held-lock.ts";
+import type { HeldLock, Place } from "../shared/held-lock.ts";
 import { readBootMarker, writeBootMarker } from "./boot-marker.ts";
 import { type DirectoryLock, lockDirectory } from "./directory-lock.ts";
 import { keepSynced, makeDirectorySynced, syncNames } from "./durable-files.ts";
@@ -26,6 +27,7 @@ import {
   readIdentity,
   writeIdentity,
 } from "./identity.ts";
+import { keptName } from "./peer-folders.ts";
 import { discardUnfinished, isRestoreUnfinished } from "./unfinished-restore.ts";
 
 /** A peer's folder, as it was when the cluster's directory was opened. */
@@ -42,9 +44,11 @@ export interface PeerDirectory {
   readonly born: boolean;
 }
 
-/** Identifies the folders of an open cluster, as plain data for another thread. */
-export interface Place {
-  readonly directory: string;
+/** What is known of a cluster and its folders, as plain data. */
+export interface StoredCluster {
+  readonly identity: Identity;
+  /** The paths of the directories that are present, by their ids. */
+  readonly present: Readonly<Record<string, string>>;
 }
 
 /** The folder of a cluster, which this process has locked. */
@@ -68,8 +72,10 @@ export interface ClusterDirectory {
   readonly retired: readonly string[];
   /** For the functions of peer-records.ts. */
   readonly place: Place;
-  /** Returns the lock for another thread; see `DirectoryLock`. */
-  handOver(): HeldLock;
+  /** With `directories`: those that are present now. */
+  readonly stored?: () => Promise<StoredCluster>;
+  /** Returns the lock for another thread; see `DirectoryLock`. Undefined with `directories`, which have their own. */
+  handOver(): HeldLock | undefined;
   /**
    * Releases the directory. Call this once nothing writes to the stores any more. With durability "process" it first
    * flushes the stores to disk.
@@ -150,7 +156,7 @@ async function lockAndOpen(path: string, temporary: boolean, options: DirectoryO
         released ??= explainErrors(`cannot release ${path}`, async () => {
           if (!(await lock.takeBack())) await lock.release();
           else if (remove) await removeAll(path, lock, peers);
-          else await close(path, lock);
+          else await closeDirectory(path, lock);
         });
         return released;
       },
@@ -161,7 +167,8 @@ async function lockAndOpen(path: string, temporary: boolean, options: DirectoryO
   }
 }
 
-async function close(path: string, lock: DirectoryLock): Promise<void> {
+/** Flushes the stores if they were written without flushes, and releases the lock. */
+export async function closeDirectory(path: string, lock: DirectoryLock): Promise<void> {
   try {
     // Without a flush the marker stays, as after a crash.
     if (readBootMarker(path) === undefined || !canFlush()) return;
@@ -205,11 +212,6 @@ function recordedFolders(path: string): string[] {
   }
 }
 
-/** The name under which the folder of a removed peer is kept. No peer can have it. */
-export function keptName(peer: string): string {
-  return `${peer}@removed`;
-}
-
 /**
  * Durably records that a peer's store exists. Call this after the store is on disk and before the peer sends anything.
  * Only one thread of the process that has the directory open may call it.
@@ -236,53 +238,44 @@ export function markInitialized(directory: string, peer: string): void {
 export function readCluster(directory: string): Identity {
   const identity = findIdentity(directory);
   if (identity === undefined) throw new RaftError("ERR_STORAGE_LOST", `${directory} is not a cluster's directory`);
-  refuseOtherBoot(directory, identity, readBootId());
+  refuseOtherBoot(directory, identity);
   return identity;
-}
-
-/**
- * Writes the `cluster.json` of a new cluster to the disk. The caller has locked the directory, and all stores are on
- * disk.
- * @param stores the id of each peer's store.
- */
-export function writeCluster(
-  directory: string,
-  { cluster, former }: Pick<ClusterDirectory, "cluster" | "former">,
-  stores: ReadonlyMap<string, string>,
-): void {
-  const peers = Array.from(stores, ([peer, store]) => [peer, { store, born: true }] as const);
-  writeIdentity(directory, { format: 1, cluster, former: [...former], peers: Object.fromEntries(peers) });
-}
-
-/**
- * Durably assigns a new store to a peer; rebuild.ts explains when that is safe. The caller must have the directory
- * open.
- */
-export function assignStore(directory: string, peer: string, store: string): void {
-  const identity = readIdentity(directory);
-  const known = peerOf(directory, identity, peer);
-  writeIdentity(directory, { ...identity, peers: { ...identity.peers, [peer]: { ...known, store } } });
 }
 
 /** Reads and checks `cluster.json`, or creates it, and creates the missing folders of peers. */
 async function openIdentity(path: string, { peers: given, durability }: DirectoryOptions): Promise<Identity> {
   const found = findIdentity(path);
-  const peers = found === undefined ? given : peersToOpen(path, found, given);
-  const bootId = readBootId();
-  if (found === undefined) refuseOrphanedStores(path, peers);
-  else refuseOtherBoot(path, found, bootId);
-  const folders = peers.map((peer) => join(path, peer));
-  const unsynced = durability === "process" ? bootId : undefined;
-  if (found !== undefined && unflushedBootOf(path, found) !== undefined && unsynced === undefined) {
-    for (const folder of folders) await syncStore(folder);
+  if (found?.self !== undefined) {
+    const all = inspect(Object.values(found.directories ?? {}));
+    throw new RaftError(
+      "ERR_INVALID_OPTION",
+      `directory: ${path} is one of several directories of its cluster; pass them as the option directories: ${all}`,
+    );
   }
-  // The marker comes first: it replaces the boot id in `cluster.json`, and a new cluster must not inherit a stale one.
-  writeBootMarker(path, unsynced);
+  const peers = found === undefined ? given : peersToOpen(path, found, given);
+  if (found === undefined) refuseOrphanedStores(path, peers);
+  else refuseOtherBoot(path, found);
+  await prepareStores(path, found, peers, durability);
   const identity = { ...(found ?? newIdentity(peers)), bootId: undefined };
   if (found === undefined || found.bootId !== undefined) writeIdentity(path, identity);
   else keepSynced(join(path, IDENTITY_FILE));
-  for (const folder of folders) makeDirectorySynced(folder);
+  for (const peer of peers) makeDirectorySynced(join(path, peer));
   return identity;
+}
+
+/** Prepares the stores of a locked directory for a run with this durability. Call it before `cluster.json` is written. */
+export async function prepareStores(
+  path: string,
+  found: Identity | undefined,
+  peers: readonly string[],
+  durability: Durability,
+): Promise<void> {
+  const unsynced = durability === "process" ? readBootId() : undefined;
+  if (found !== undefined && unflushedBootOf(path, found) !== undefined && unsynced === undefined) {
+    for (const peer of peers) await syncStore(join(path, peer));
+  }
+  // The marker comes first: it replaces the boot id in `cluster.json`, and a new cluster must not inherit a stale one.
+  writeBootMarker(path, unsynced);
 }
 
 /** The boot in which the stores were written without flushes. Undefined if they are on disk. */
@@ -290,9 +283,10 @@ function unflushedBootOf(path: string, identity: Identity): string | undefined {
   return identity.bootId ?? readBootMarker(path);
 }
 
-function refuseOtherBoot(path: string, identity: Identity, bootId: string | undefined): void {
+/** @throws RaftError `ERR_STORAGE_LOST` if the machine went down during a run with durability "process". */
+export function refuseOtherBoot(path: string, identity: Identity): void {
   const unflushed = unflushedBootOf(path, identity);
-  if (unflushed === undefined || unflushed === bootId) return;
+  if (unflushed === undefined || unflushed === readBootId()) return;
   throw new RaftError(
     "ERR_STORAGE_LOST",
     `${path} was written with durability "process", and the machine went down before it was stopped: writes that ` +

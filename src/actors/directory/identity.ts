@@ -16,7 +16,14 @@ import { replaceSynced } from "./durable-files.ts";
 const FORMAT = 2;
 export const IDENTITY_FILE = "cluster.json";
 
-const peerSchema = v.object({ store: v.string(), born: v.boolean() });
+const peerSchema = v.object({
+  store: v.string(),
+  born: v.boolean(),
+  /** The id of the directory that holds its folder. Default: the cluster's first, or only, directory. */
+  directory: v.optional(v.string()),
+  /** How often it was given another store. Only counted in a cluster with several directories. */
+  rebuilds: v.optional(v.number()),
+});
 /** What `cluster.json` says about a peer; see `PeerDirectory`. */
 export type PeerRecord = v.InferOutput<typeof peerSchema>;
 
@@ -29,6 +36,16 @@ const identitySchema = v.pipe(
     initial: v.optional(v.array(v.string())),
     /** Format 2: the ids of former peers, which are never used again. */
     retired: v.optional(v.array(v.string())),
+    /** Format 2: the peers whose removal may be in a log. */
+    leaving: v.optional(v.array(v.string())),
+    /** With several directories (see copies.ts): the last known path of each, by its id. */
+    directories: v.optional(v.record(v.string(), v.string())),
+    /** With several directories: the id of the one that holds this copy. */
+    self: v.optional(v.string()),
+    /** With several directories: set until all directories of a new cluster have their copies. */
+    isUnfinished: v.optional(v.boolean()),
+    /** In a restored cluster: the first peers of the original, which its app may still pass as the option `peers`. */
+    began: v.optional(v.array(v.string())),
     /** Present only in a cluster that was restored from a backup. */
     former: v.optional(v.array(v.object({ cluster: v.string(), lastIndex: v.number() }))),
     /** Only in directories of earlier versions, in place of the boot marker; see boot-marker.ts. */
@@ -88,8 +105,16 @@ export function withPeer(identity: Identity, id: string, record: PeerRecord): Id
 /** The identity after one of its peers has been retired. */
 export function withoutPeer(identity: Identity, id: string): Identity {
   const peers = Object.fromEntries(Object.entries(identity.peers).filter(([other]) => other !== id));
-  const retired = [...(identity.retired ?? []), id];
-  return { ...identity, format: FORMAT, initial: initialOf(identity), peers, retired };
+  const retired = [...new Set([...(identity.retired ?? []), id])];
+  const leaving = identity.leaving?.filter((other) => other !== id);
+  return { ...identity, format: FORMAT, initial: initialOf(identity), peers, retired, leaving };
+}
+
+/** The identity before the removal of a peer is proposed. */
+export function withLeaving(identity: Identity, id: string): Identity {
+  if (findPeer(identity, id) === undefined) return identity;
+  const leaving = [...new Set([...(identity.leaving ?? []), id])];
+  return { ...identity, format: FORMAT, initial: initialOf(identity), leaving };
 }
 
 /**
@@ -101,14 +126,15 @@ export function peersToOpen(path: string, identity: Identity, given: readonly st
   const recorded = Object.keys(identity.peers);
   const sorted = (names: readonly string[]) => inspect([...names].sort());
   const isGiven = (names: readonly string[]) => sorted(names) === sorted(given);
-  const { initial } = identity;
+  const { initial, began } = identity;
+  if (began !== undefined && isGiven(began)) return recorded;
   if (initial === undefined && isGiven(recorded)) return given;
   if (initial !== undefined && [recorded, initial, DEFAULT_PEERS].some(isGiven)) return recorded;
-  const began =
+  const first =
     initial === undefined || sorted(initial) === sorted(recorded) ? "" : ` or ${sorted(initial)}, as it began,`;
   throw new RaftError(
     "ERR_INVALID_OPTION",
-    `peers: expected ${sorted(recorded)}, as ${path} has,${began} got ${sorted(given)}`,
+    `peers: expected ${sorted(recorded)}, as ${path} has,${first} got ${sorted(given)}`,
   );
 }
 
@@ -156,5 +182,10 @@ function refuseNewerFormat(file: string, content: unknown): void {
 
 /** Replaces `cluster.json` atomically and durably. The caller has locked the directory. */
 export function writeIdentity(path: string, identity: Identity): void {
-  replaceSynced(join(path, IDENTITY_FILE), `${JSON.stringify(identity, undefined, 2)}\n`);
+  replaceSynced(join(path, IDENTITY_FILE), textOf(identity));
+}
+
+/** The content of `cluster.json`, with its fields in a fixed order. */
+export function textOf(identity: Identity): string {
+  return `${JSON.stringify(v.parse(identitySchema, identity), undefined, 2)}\n`;
 }

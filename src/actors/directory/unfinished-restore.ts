@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
+import { writeBootMarker } from "./boot-marker.ts";
 import { replaceSynced } from "./durable-files.ts";
 
 /*
@@ -24,13 +25,14 @@ export function isRestoreUnfinished(directory: string): boolean {
  */
 export function beginRestore(directory: string, peers: readonly PeerId[]): void {
   discardUnfinished(directory);
-  const found = readdirSync(directory).find((name) => !mayStay(name));
+  const found = readdirSync(directory).find((name) => !countsAsEmpty(name));
   if (found !== undefined) {
     throw new RaftError(
       "ERR_INVALID_OPTION",
       `${directory} is not empty: it contains ${found}; restore into a new directory`,
     );
   }
+  writeBootMarker(directory, undefined);
   replaceSynced(join(directory, MARKER_FILE), JSON.stringify({ peers }));
 }
 
@@ -56,6 +58,6 @@ export function discardRestore(directory: string, peers: readonly PeerId[]): voi
  * Whether a directory with this file still counts as empty: a lock, a temporary file of flotilla, or the `lost+found`
  * of a new disk.
  */
-function mayStay(name: string): boolean {
-  return /^(lock|\.lock-.*|\..*\.new|lost\+found)$/.test(name);
+export function countsAsEmpty(name: string): boolean {
+  return /^(lock|\.lock-.*|\.boot-id|\..*\.new|lost\+found)$/.test(name);
 }

@@ -1,5 +1,6 @@
 import { availableParallelism } from "node:os";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
+import { RaftError } from "../../base/errors.ts";
 import { hashSeed, seededRandom } from "../../base/random.ts";
 import { watchProgress } from "../../machine/command-clock.ts";
 import { mayNeedPreloads } from "../../machine/load.ts";
@@ -54,9 +55,11 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   const { id, path, identity, configuration, born, settings, shared } = data;
   const { durability, snapshotEvery, maxPendingBytes, cacheBytes, seed, trace } = settings;
   const gate = heldGate(new Int32Array(shared.gates), data.gate);
-  const fence = new Fence(shared.fence);
+  const fence = new Fence(data.ownFence ?? shared.fence);
   const pass = () => fence.pass();
-  pass();
+  // This thread holds its gate, so it could not be terminated while it waited for a fence that never opens again.
+  if (data.ownFence === undefined) pass();
+  else if (!fence.isOpen) throw new RaftError("ERR_DIRECTORY_ABSENT", `the directory of ${path} does not answer`);
   // The supervisor flushes the files when all peers have stopped.
   const flushesAtClose = false;
   const opening = LmdbStore.open({ path, identity, configuration, born, durability, flushesAtClose, gate });

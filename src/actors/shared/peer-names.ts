@@ -5,7 +5,12 @@ import { RaftError } from "../../base/errors.ts";
 /** How many peers a cluster may have at one time. */
 export const MAX_PEERS = 64;
 /** The names that the default of the option `peers` stands for. */
-export const DEFAULT_PEERS: readonly string[] = ["p1", "p2", "p3"];
+export const DEFAULT_PEERS: readonly string[] = numberedPeers(3);
+
+/** The names p1, p2, and so on. */
+export function numberedPeers(count: number): string[] {
+  return Array.from({ length: count }, (_, at) => `p${at + 1}`);
+}
 
 /** Valid peer names, which are also valid folder names on every system. */
 const PEER_NAME = /^[A-Za-z0-9_-][A-Za-z0-9_.-]{0,63}$/;

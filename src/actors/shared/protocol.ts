@@ -9,8 +9,8 @@ import type { StoreIdentity } from "../../storage/store.ts";
 import type { LinkMemory } from "../transport/link-memory.ts";
 import type { Roster } from "../transport/roster.ts";
 import type { Glimpse } from "./glimpse.ts";
-import type { HeldLock } from "./held-lock.ts";
 import type { DigestReport, DigestRequest, ScrubFinding, ScrubReport } from "./scrubbing.ts";
+import type { HeldLock, Place } from "./held-lock.ts";
 import type { Settings } from "./settings.ts";
 
 // Every message between the threads of a cluster, except those between peers, which travel as packets: see wire.ts.
@@ -201,6 +201,8 @@ export interface PeerData {
   readonly former: readonly FormerCluster[];
   /** Whether the peer's store has been initialized. If so and it is missing, the peer does not start. */
   readonly born: boolean;
+  /** With the option `directories`: the fence of its directory, which replaces the shared one. */
+  readonly ownFence?: SharedArrayBuffer;
   /** See `RaftOptions.coldStart`. */
   readonly coldStart: boolean;
   readonly settings: Settings;
@@ -312,8 +314,9 @@ export interface SupervisorData {
   readonly preloads: readonly string[];
   /** The path of the cluster's folder. */
   readonly directory: string;
-  /** The directory's lock, which the supervisor's thread renews from now on. */
-  readonly lock: HeldLock;
+  readonly place: Place;
+  /** The directory's lock, which the supervisor's thread renews from now on. Undefined with `directories`. */
+  readonly lock: HeldLock | undefined;
   /** The port for calls from the app's thread. */
   readonly control: MessagePort;
   /** The port for {@link Notification}s. */
@@ -355,6 +358,11 @@ export type ClusterEvent =
    * no further events, and do not count as crashes. An `up` event signals that there is free space again.
    */
   | { readonly type: "disk-full"; readonly peer: PeerId; readonly error: RaftError }
+  /**
+   * The peer is down because its directory is missing, empty, unreadable or hung; `error` is `ERR_DIRECTORY_ABSENT`. Its
+   * store may be intact. It starts by itself when the directory is back, which an `up` event signals.
+   */
+  | { readonly type: "directory-absent"; readonly peer: PeerId; readonly error: RaftError }
   /** The peer will be restarted after `delayMs` milliseconds, according to the `restart` option. */
   | {
       readonly type: "restart";
@@ -455,6 +463,7 @@ export function eventOf(event: EventData): ClusterEvent {
       return { ...event, error: event.error === undefined ? undefined : fromErrorData(event.error) };
     case "given-up":
     case "disk-full":
+    case "directory-absent":
     case "snapshot-failed":
       return { ...event, error: fromErrorData(event.error) };
     default:

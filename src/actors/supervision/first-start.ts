@@ -70,6 +70,7 @@ export class FirstStart {
         break;
       case "given-up":
       case "disk-full":
+      case "directory-absent":
         this.#fail(event.peer, event.error);
         break;
       case "wedged":

@@ -32,7 +32,9 @@ export interface MembershipOptions extends Omit<LeadershipOptions, "configuratio
   /** The ids that `cluster.json` had retired at the start. */
   readonly retired: readonly PeerId[];
   /** Records a peer in `cluster.json`, and puts it among `peers` without starting it. */
-  readonly create: (id: PeerId, directory: string | undefined) => Promise<void>;
+  readonly create: (id: PeerId, directory: string | undefined, beside: PeerId | undefined) => Promise<void>;
+  /** See `recordLeaving`. */
+  readonly onLeaving: (id: PeerId) => Promise<void>;
   /** Stops a peer, takes it from `peers` and retires it. May be repeated. @returns the path of the kept folder. */
   readonly retire: (id: PeerId, keepFolder: boolean) => Promise<string | undefined>;
   /** A number that changes while a peer receives or restores data. */
@@ -166,7 +168,7 @@ export class Membership {
         return { id: found, kept: undefined };
       }
       this.#member(id);
-      const successor = found ?? (await this.#addLearner(operation, peer));
+      const successor = found ?? (await this.#addLearner(operation, peer, id));
       await this.#catchUp(operation, successor);
       // A running voter stays until its successor votes, so that the cluster never tolerates fewer failures. A dead one
       // goes first, or the larger majority would depend on the successor, which has only just started.
@@ -290,12 +292,12 @@ export class Membership {
   }
 
   /** Creates a provisional peer and adds it. It starts first, so that one that cannot start never enters the log. */
-  async #addLearner(operation: Operation, { id = this.#nextId(), directory }: NewPeer): Promise<PeerId> {
+  async #addLearner(operation: Operation, { id = this.#nextId(), directory }: NewPeer, beside?: PeerId): Promise<PeerId> {
     if (this.#usedIds().some((used) => used.toLowerCase() === id.toLowerCase())) {
       throw operation.refusal(`the id "${id}" is or was that of a peer, and is never used again. Choose another one`);
     }
     operation.check();
-    await this.#options.create(id, directory);
+    await this.#options.create(id, directory, beside);
     this.#recorded.add(id);
     this.#provisional.add(id);
     operation.check();
@@ -339,6 +341,7 @@ export class Membership {
     };
     check();
     this.#keepsFolder.set(id, keepFolder);
+    await operation.wait(this.#options.onLeaving(id));
     // The peer gets no more entries once its removal is appended, so it must have answered its calls by then.
     if (leadership.leader !== id && this.#configuration.voters.includes(id)) await operation.wait(leadership.drain(id));
     await this.#commit(operation, { type: "remove", peer: id }, isDone, async () => {

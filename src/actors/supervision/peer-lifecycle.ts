@@ -3,6 +3,7 @@ import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { takeGate } from "../../storage/gate.ts";
 import { performance, setTimeout } from "../../timers.ts";
+import type { Claim } from "../directory/disks/disks.ts";
 import { nextGate, retireGate } from "../shared/gates.ts";
 import { type CurrentCall, describeCall, type MachineCalls } from "../shared/machine-calls.ts";
 import { monotonicNow } from "../shared/monotonic.ts";
@@ -27,6 +28,7 @@ import type { Network } from "../transport/network.ts";
 import { wake } from "../transport/wakeup.ts";
 import { arrived, type Delivery } from "../transport/wire.ts";
 import { HiddenShortage } from "./hidden-shortage.ts";
+import type { DirectoryClaims } from "./directory-claims.ts";
 import { INITIAL, isFatal, type LifecycleInput, type LifecycleState, transition } from "./lifecycle-state.ts";
 import { type PeerThread, type PeerThreadOptions, type SnapshotOutcome, startPeerThread } from "./peer-thread.ts";
 import { Restarter } from "./restarter.ts";
@@ -51,7 +53,9 @@ export interface PeerLifecycleOptions {
    * Resolves once the store is safe to open. Called before the first thread starts, and again if it failed. Undefined
    * if there is nothing to verify.
    */
-  readonly verify: ((signal: AbortSignal) => Promise<void>) | undefined;
+  readonly verify: ((signal: AbortSignal, claimedPath?: string) => Promise<void>) | undefined;
+  /** With the option `directories`. A claim overrides the folder in `data`, and these replace `markInitialized`. */
+  readonly claims?: DirectoryClaims | undefined;
   /** The `workerData` for a new thread, without the fields that differ from thread to thread. */
   readonly data: () => Omit<PeerData, "gate" | "coldStart" | "leftOut" | "rpc" | "channel" | "channelMemory">;
   readonly preloads: Preloads;
@@ -97,10 +101,14 @@ export class PeerLifecycle {
   #hasSeat = true;
   /** Receive the thread's answers to `steer`, in order. */
   readonly #onSteered: ((answer: SteeringAnswer) => void)[] = [];
+  /** The claim of the last start. */
+  #claim: Claim | undefined;
 
   constructor(options: PeerLifecycleOptions) {
     this.#options = options;
-    this.#verification = new VerifyOnce(options.verify);
+    const { verify, claims } = options;
+    this.#verification = new VerifyOnce(verify && ((signal) => verify(signal, this.#claim?.path)));
+    claims?.onEnd((error) => void this.#evict(error));
     const { id, restart, emit, statusTable } = options;
     this.#restarter = new Restarter({
       id,
@@ -115,7 +123,7 @@ export class PeerLifecycle {
 
   /** The folder of the peer's store. */
   get path(): string {
-    return this.#options.data().path;
+    return this.#claim?.path ?? this.#options.data().path;
   }
 
   /** Whether the peer takes part in the cluster, and is neither paused nor being stopped. */
@@ -131,7 +139,7 @@ export class PeerLifecycle {
 
   /** Marks a stopped peer as failed. */
   fail(error: RaftError): void {
-    if (this.#thread === undefined) this.#giveUp(error);
+    if (this.#thread === undefined) this.#giveUpUnlessAbsent(error);
   }
 
   /** Whether the peer is not up yet, but is being started or restarted. */
@@ -285,7 +293,7 @@ export class PeerLifecycle {
 
   /** Starts the thread, after verifying the store if this is the first start. */
   async #launch(): Promise<void> {
-    if (this.#verification.isDone) this.#spawn();
+    if (this.#verification.isDone && this.#options.claims === undefined) this.#spawn();
     else {
       this.#launching ??= this.#verifyAndSpawn().finally(() => {
         this.#launching = undefined;
@@ -297,13 +305,53 @@ export class PeerLifecycle {
   async #verifyAndSpawn(): Promise<void> {
     const { id } = this.#options;
     const stops = this.#stops;
-    const failure = await this.#verification.verify().then(() => undefined, asRaftError);
+    const failure = await this.#claimAndVerify().then(() => undefined, asRaftError);
     if (this.#stops !== stops) throw new RaftError("ERR_PEER_DOWN", `${id} was stopped before it started`);
     if (failure !== undefined) {
       this.#failedToStart(failure);
       throw failure;
     }
     this.#spawn();
+  }
+
+  async #claimAndVerify(): Promise<void> {
+    const { claims } = this.#options;
+    if (claims === undefined) return this.#verification.verify();
+    const stops = this.#stops;
+    this.#claim = await claims.claim();
+    if (this.#verification.isDone || this.#stops !== stops) return;
+    // The directory may disappear while the store is read. Its error then replaces that of the verification.
+    await this.#verification.verify().finally(async () => {
+      this.#claim = await claims.claim();
+    });
+  }
+
+  /** Terminates the thread of a peer whose directory has become absent. On a hung disk that succeeds once it answers. */
+  async #evict(error: RaftError): Promise<void> {
+    const thread = this.#thread;
+    if (thread === undefined) return;
+    thread.error = error;
+    // If this fails, the peer is reported as wedged.
+    await this.#kill(thread).catch(() => {});
+    while (this.#thread === thread) {
+      if (await takeGate(this.#options.gates, thread.gate, GATE_TIMEOUT_MS)) await thread.worker.terminate();
+    }
+  }
+
+  /** Gives up on a peer, unless its store only seemed lost or damaged because its directory has become absent. */
+  #giveUpUnlessAbsent(error: RaftError): void {
+    const { claims } = this.#options;
+    if (claims === undefined) {
+      this.#giveUp(error);
+      return;
+    }
+    const stops = this.#stops;
+    const isCurrent = () => this.#stops === stops && this.#thread === undefined && this.#launching === undefined;
+    const hold = this.#claim?.hold;
+    claims.claim().then(
+      (claim) => isCurrent() && (claim.hold === hold ? this.#giveUp(error) : this.#launch().catch(() => {})),
+      (absence) => isCurrent() && this.#restarter.onFailedStart(asRaftError(absence)),
+    );
   }
 
   #spawn(): void {
@@ -318,7 +366,7 @@ export class PeerLifecycle {
     const options: PeerThreadOptions = {
       // The directory lock rules out surviving threads of an earlier supervisor, so every start is a cold start until a
       // thread of this peer has been allowed to send.
-      data: { ...data(), gate, coldStart: this.#options.startsCold && !this.#hasJoined, leftOut: preloads.leftOut },
+      data: { ...withClaim(data(), this.#claim), gate, coldStart: this.#options.startsCold && !this.#hasJoined, leftOut: preloads.leftOut },
       flags: preloads.flags,
       channel,
       onPackets: (packets) => {
@@ -363,23 +411,12 @@ export class PeerLifecycle {
 
   #onEvent(thread: PeerThread, event: PeerEvent): void {
     if (!this.#hasSeat) return;
-    const { id, network, markInitialized, preloads, emit } = this.#options;
+    const { id, emit } = this.#options;
     switch (event.kind) {
       case "opened":
         this.#step({ kind: "progress", phase: "opened" });
         thread.incarnation = event.incarnation;
-        try {
-          markInitialized();
-        } catch (error) {
-          thread.error =
-            error instanceof RaftError ? error : new RaftError("ERR_STORAGE_FAILED", String(error), { cause: error });
-          this.#kill(thread).catch(() => {});
-          break;
-        }
-        network.up(id, event.incarnation);
-        this.#hasJoined = true;
-        preloads.haveWorked();
-        this.#send(thread, { kind: "speak" });
+        this.#join(thread);
         break;
       case "up":
         this.#step({ kind: "progress", phase: "up" });
@@ -423,6 +460,34 @@ export class PeerLifecycle {
       default:
         event satisfies never;
     }
+  }
+
+  /** Records that the store exists, and then lets the thread send. */
+  #join(thread: PeerThread): void {
+    const { id, network, markInitialized, claims, preloads } = this.#options;
+    const speak = () => {
+      if (this.#thread !== thread || !this.#hasSeat) return;
+      network.up(id, thread.incarnation);
+      this.#hasJoined = true;
+      preloads.haveWorked();
+      this.#send(thread, { kind: "speak" });
+    };
+    const fail = (error: unknown) => {
+      thread.error =
+        error instanceof RaftError ? error : new RaftError("ERR_STORAGE_FAILED", String(error), { cause: error });
+      this.#kill(thread).catch(() => {});
+    };
+    if (claims !== undefined) {
+      claims.markInitialized().then(speak, fail);
+      return;
+    }
+    try {
+      markInitialized();
+    } catch (error) {
+      fail(error);
+      return;
+    }
+    speak();
   }
 
   async #kill(thread: PeerThread): Promise<void> {
@@ -477,7 +542,7 @@ export class PeerLifecycle {
         break;
       case "failed":
         this.#emitCrash(thread, state);
-        this.#giveUp(state.error);
+        this.#giveUpUnlessAbsent(state.error);
         break;
       default:
         state satisfies never;
@@ -546,6 +611,12 @@ export class PeerLifecycle {
   #setStatus(state: Parameters<StatusTable["setState"]>[1]): void {
     if (this.#hasSeat) this.#options.statusTable.setState(this.#options.id, state);
   }
+}
+
+function withClaim<Data extends Pick<PeerData, "identity">>(data: Data, claim: Claim | undefined): Data {
+  if (claim === undefined) return data;
+  const { path, born, store, fence } = claim;
+  return { ...data, path, born, identity: { ...data.identity, store }, ownFence: fence };
 }
 
 function wedged(id: PeerId): RaftError {

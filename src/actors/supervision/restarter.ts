@@ -14,6 +14,8 @@ const MAX_ELECTION_MS = 100;
 /** How much longer the restart waits after an election, for the new leader's first commits. */
 const FIRST_COMMITS_MS = 20;
 const POLL_MS = 5;
+/** How often a peer looks whether its directory is back. */
+const ABSENT_POLL_MS = 500;
 
 /** What a {@link Restarter} needs from the owner of the thread. */
 export interface RestarterOptions {
@@ -37,6 +39,8 @@ export class Restarter {
   #isFull = false;
   /** Whether the last attempt failed for lack of file descriptors, memory or threads. */
   #isShort = false;
+  /** Whether the absence of its directory has been reported. */
+  #isAbsent = false;
 
   constructor(options: RestarterOptions) {
     this.#options = options;
@@ -58,6 +62,7 @@ export class Restarter {
 
   /** Call this when the peer is up, which shows that its disk has free space. */
   onUp(): void {
+    this.#isAbsent = false;
     this.#isFull = false;
     this.#isShort = false;
   }
@@ -75,6 +80,7 @@ export class Restarter {
    * @param call the state machine call in which it exited, or undefined if that is irrelevant.
    */
   onExit(error: RaftError | undefined, call: CurrentCall | undefined): void {
+    if (this.#waitsForDirectory(error)) return;
     if (this.#policy === undefined) return;
     if (error !== undefined && isFull(error)) this.#waitForSpace(this.#policy, error);
     else if (isShortage(error)) this.#outlastShortage(this.#policy, this.#isShort ? error : undefined);
@@ -89,10 +95,21 @@ export class Restarter {
 
   /** Call this if the thread could not be started. The `restart` or `given-up` event then carries the error. */
   onFailedStart(error: RaftError): void {
+    if (this.#waitsForDirectory(error)) return;
     if (this.#policy === undefined) this.#options.giveUp(error);
     else if (isFull(error)) this.#waitForSpace(this.#policy, error);
     else if (isShortage(error)) this.#outlastShortage(this.#policy, error);
     else this.#execute(this.#policy.onExit(performance.now(), undefined, error), errorData(error, "ERR_STOPPED"));
+  }
+
+  /** Retries until an absent directory is back. That is no crash, so the restart policy does not apply. */
+  #waitsForDirectory(error: RaftError | undefined): boolean {
+    if (error?.code !== "ERR_DIRECTORY_ABSENT") return false;
+    const { id, emit } = this.#options;
+    if (!this.#isAbsent) emit({ type: "directory-absent", peer: id, error: errorData(error, error.code) });
+    this.#isAbsent = true;
+    this.#launchIn(ABSENT_POLL_MS);
+    return true;
   }
 
   /** Retries until the disk has free space. A full disk is not the peer's fault, so there is no limit on retries. */

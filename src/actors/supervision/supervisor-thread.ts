@@ -1,14 +1,13 @@
 import { type MessagePort, workerData } from "node:worker_threads";
 import type { PeerId } from "../../raft/message.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
-import { markInitialized, type PeerDirectory, type Place } from "../directory/directory.ts";
-import { LockKeeper } from "../directory/lock-keeper.ts";
-import { recordPeer, retirePeer } from "../directory/peer-records.ts";
+import { markInitialized, type PeerDirectory } from "../directory/directory.ts";
+import { recordLeaving, recordPeer, retirePeer } from "../directory/peer-records.ts";
 import { removeAbandoned } from "../directory/temporary-folders.ts";
-import { Fence } from "../shared/fence.ts";
+import { type ControlApi, serve } from "../shared/control.ts";
 import { closeGates, guardExit } from "../shared/gates.ts";
 import { MachineCalls } from "../shared/machine-calls.ts";
-import { type EventData, errorData, type Notification, type SupervisorData } from "../shared/protocol.ts";
+import type { EventData, Notification, SupervisorData } from "../shared/protocol.ts";
 import { StatusTable } from "../shared/status-table.ts";
 import { withTimeout } from "../shared/with-timeout.ts";
 import { Preloads } from "../threads/preloads.ts";
@@ -18,7 +17,8 @@ import { LinkTable } from "../transport/link-memory.ts";
 import { type Counters, Network } from "../transport/network.ts";
 import { firstRoster, type Seat } from "../transport/roster.ts";
 import { TYPE_CODES } from "../transport/wire.ts";
-import { type ControlApi, serve } from "./control.ts";
+import { claimsOf } from "./directory-claims.ts";
+import { keepLock } from "./keep-lock.ts";
 import { FirstStart } from "./first-start.ts";
 import { unknownPeer } from "./leadership.ts";
 import { Membership, type NewPeer } from "./membership.ts";
@@ -36,14 +36,11 @@ const CLEANUP_AFTER_MS = 1_000;
 /** How long `stop` waits for that cleanup. */
 const CLEANUP_TIMEOUT_MS = 1_000;
 
-/** The `workerData` of this thread. */
-export type ThreadData = SupervisorData & { readonly place: Place };
-
 /** The peers and the network between them. */
 class Supervision {
   readonly scrubber: Scrubber;
   readonly membership: Membership;
-  readonly #data: ThreadData;
+  readonly #data: SupervisorData;
   readonly #peers = new Map<PeerId, PeerLifecycle>();
   readonly #faults: FaultTable;
   readonly #network: Network;
@@ -60,7 +57,7 @@ class Supervision {
   #cleanupTimer: NodeJS.Timeout | undefined;
   #cleanup: Promise<void> | undefined;
 
-  constructor(data: ThreadData) {
+  constructor(data: SupervisorData) {
     this.#data = data;
     this.scrubber = new Scrubber({
       settings: data.settings.scrub,
@@ -91,8 +88,7 @@ class Supervision {
         this.#peers.get(to)?.deliver(delivery, transfer);
       },
     });
-    this.#renewLock(new Fence(shared.fence));
-    this.#statusTable = new StatusTable(shared.statusTable, roster);
+        this.#statusTable = new StatusTable(shared.statusTable, roster);
     this.#gates = new Int32Array(shared.gates);
     guardExit(this.#gates);
     const { verify, durability } = settings;
@@ -106,11 +102,17 @@ class Supervision {
       settings,
       initial,
       retired: data.retired,
-      create: (id, directory) => this.#create(id, directory),
+      create: (id, directory, beside) => this.#create(id, directory, beside),
+ onLeaving: (id) => recordLeaving(data.place, id),
       retire: (id, keepFolder) => this.#retire(id, keepFolder),
       progressOf: (id) => this.#progressOf(id),
       onConfiguration: () => this.#publishMembers(),
       emit,
+    });
+    keepLock(data, (error) => {
+      this.#isLost = true;
+      void this.membership.stop();
+      this.#publish({ kind: "lost", error }, []);
     });
   }
 
@@ -126,7 +128,8 @@ class Supervision {
       startsCold,
       restart: settings.restart,
       // A new store has no content to verify. A missing one is found when the peer opens it.
-      verify: verification === undefined || !born ? undefined : (signal) => verification.verify(id, path, signal),
+      verify: verification === undefined || !born ? undefined : (signal, at = path) => verification.verify(id, at, signal),
+ claims: claimsOf(data.place, id),
       data: () => ({
         id,
         roster: this.#seating.roster,
@@ -163,9 +166,9 @@ class Supervision {
   }
 
   /** See `MembershipOptions.create`. */
-  async #create(id: PeerId, directory: string | undefined): Promise<void> {
+  async #create(id: PeerId, directory: string | undefined, beside: PeerId | undefined): Promise<void> {
     const seat = this.#seating.add(id);
-    const folder = await recordPeer(this.#data.place, id, directory).catch((error: unknown) => {
+    const folder = await recordPeer(this.#data.place, id, directory, beside).catch((error: unknown) => {
       this.#seating.remove(id, true);
       throw error;
     });
@@ -297,20 +300,6 @@ class Supervision {
     return this.#cleanup;
   }
 
-  /** Keeps renewing the directory's lock. While its ownership is uncertain, the fence blocks the peers. */
-  #renewLock(fence: Fence): void {
-    const keeper = new LockKeeper(this.#data.lock, {
-      onConfirmed: (at) => fence.open(at),
-      onLost: (error) => {
-        this.#isLost = true;
-        fence.close();
-        void this.membership.stop();
-        this.#publish({ kind: "lost", error: errorData(error, "ERR_DIRECTORY_IN_USE") }, []);
-      },
-    });
-    keeper.start();
-  }
-
   #emit(event: EventData): void {
     this.#publish({ kind: "event", event }, []);
     this.#firstStart.take(event);
@@ -370,5 +359,5 @@ function api(supervision: Supervision) {
 }
 export type SupervisorApi = ReturnType<typeof api>;
 
-const data = workerData as ThreadData;
+const data = workerData as SupervisorData;
 serve(api(new Supervision(data)), data.control);

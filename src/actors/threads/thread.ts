@@ -12,6 +12,8 @@ import { asModule, loaderForThreads } from "./loader.ts";
 export function spawnThread(
   module:
     | "supervision/supervisor-thread"
+    | "directory/disks/disks-thread"
+    | "directory/disks/keeper-thread"
     | "peer/peer"
     | "threads/task-thread"
     | "hosts/replica-thread"

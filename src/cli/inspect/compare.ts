@@ -1,6 +1,8 @@
-import { cp, mkdir, mkdtemp, rm } from "node:fs/promises";
+import type { StoredCluster } from "../../actors/directory/directory.ts";
+import { writeIdentity } from "../../actors/directory/identity.ts";
+import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join, sep } from "node:path";
+import { join } from "node:path";
 import type { SupervisorOptions } from "../../actors/options.ts";
 import type { ScrubFinding } from "../../actors/shared/scrubbing.ts";
 import { Supervisor } from "../../actors/supervisor.ts";
@@ -12,7 +14,7 @@ import { delay } from "../../timers.ts";
 import { listenForInterrupt } from "../interrupt.ts";
 import { UsageError } from "../usage.ts";
 import type { Inspected } from "./report.ts";
-import { type FoundStores, findStores } from "./stores.ts";
+import type { FoundStores } from "./stores.ts";
 
 /** The names of the built-in durable state machines, and their modules. */
 const BUILT_IN = new Map([
@@ -82,9 +84,11 @@ export function comparedInText({ machine, equal, peers }: Compared): string {
 async function checkComparable(found: FoundStores, stores: readonly Inspected[], machine: string | undefined) {
   const { directory, cluster } = found;
   if (cluster === undefined) throw new UsageError(`--compare: ${directory} is not a cluster's directory`);
-  const holder = findHolder(directory);
-  if (holder !== undefined && (await silenceTimeoutOf(directory, holder)) > 0) {
-    throw new UsageError(`--compare: the cluster in ${directory} is running. Stop it, or call scrub() in its app`);
+  for (const path of Object.values(found.stored?.present ?? {})) {
+    const holder = findHolder(path);
+    if (holder !== undefined && (await silenceTimeoutOf(path, holder)) > 0) {
+      throw new UsageError(`--compare: the cluster in ${path} is running. Stop it, or call scrub() in its app`);
+    }
   }
   if (machine === undefined && stores.some(({ report }) => report.applied !== undefined)) {
     const names = [...BUILT_IN.keys()].join(", ");
@@ -94,15 +98,14 @@ async function checkComparable(found: FoundStores, stores: readonly Inspected[],
   }
 }
 
-async function copyCluster({ directory, stores }: FoundStores, to: string): Promise<void> {
-  await cp(join(directory, "cluster.json"), join(to, "cluster.json"));
-  for (const { peer, path } of findStores(to).stores) {
-    if (!path.startsWith(to + sep)) {
-      throw new UsageError(`--compare: the store of ${peer} is outside ${directory}. Call scrub() in the app instead`);
-    }
-    const original = stores.find((store) => store.peer === peer)?.path;
-    await mkdir(path, { recursive: true });
-    if (original !== undefined && isStore(original)) await copyFiles(original, path);
+/** Copies the cluster into one directory, also if it has several. */
+async function copyCluster({ stored, stores }: FoundStores, to: string): Promise<void> {
+  const { identity } = stored as StoredCluster;
+  const peers = Object.entries(identity.peers).map(([peer, { store, born }]) => [peer, { store, born }]);
+  writeIdentity(to, { ...identity, peers: Object.fromEntries(peers), directories: undefined });
+  for (const { peer, path, absence } of stores) {
+    await mkdir(join(to, peer));
+    if (absence === undefined && isStore(path)) await copyFiles(path, join(to, peer));
   }
 }
 

@@ -1,4 +1,5 @@
 import { inspect as show } from "node:util";
+import type { Configuration } from "../../raft/entry.ts";
 import type { BackupHeader } from "../../storage/backup/backup-format.ts";
 import type { StoreReport } from "../../storage/inspection/store-report.ts";
 import type { InspectedBackup } from "./backup.ts";
@@ -111,7 +112,9 @@ function fields(report: StoreReport): Field[] {
   add("store", identity, ({ store, peer }) => `${store} of ${peer}, format ${format ?? "?"}`);
   add("incarnation", incarnation, String);
   add("term", hardState, ({ currentTerm, votedFor }) => `${currentTerm}, voted for ${votedFor ?? "nobody"}`);
-  add("configuration", configuration, ({ voters }) => voters.join(", "));
+  add("configuration", configuration, membersInText);
+  for (const change of report.changes)
+    lines.push(["change", `entry ${change.index}: ${membersInText(change.configuration)}`]);
   add("log", log, ({ firstIndex, lastIndex, terms, batches, bytes }) => {
     const range = lastIndex < firstIndex ? `empty, after entry ${lastIndex}` : `entries ${firstIndex}..${lastIndex}`;
     const runs = terms.map((run) => `${run.term} from ${run.firstIndex}`).join(", ");
@@ -131,6 +134,11 @@ function fields(report: StoreReport): Field[] {
   const unused = records.unused === 0 ? "" : `, ${records.unused} of them in records awaiting removal`;
   lines.push(["checksums", `${records.good} good, ${records.bad} bad${unused}`]);
   return lines;
+}
+
+function membersInText({ voters, learners = [], removed = [] }: Configuration): string {
+  const others = Object.entries({ learners, removed }).filter(([, ids]) => ids.length > 0);
+  return [voters.join(", "), ...others.map(([name, ids]) => `${name} ${ids.join(", ")}`)].join("; ");
 }
 
 function entryLine({ index, term, time, kind, session, undecodable, ...entry }: Entry): string {

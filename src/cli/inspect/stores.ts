@@ -1,6 +1,8 @@
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
-import { findIdentity, type Identity } from "../../actors/directory/identity.ts";
+import type { StoredCluster } from "../../actors/directory/directory.ts";
+import { findIdentity, readIdentity } from "../../actors/directory/identity.ts";
+import { findCluster, storedPeersOf } from "../../actors/directory/stored-cluster.ts";
 import { isStore } from "../../storage/inspection/inspect-store.ts";
 import type { StoreReport } from "../../storage/inspection/store-report.ts";
 import { UsageError } from "../usage.ts";
@@ -13,6 +15,8 @@ export interface FoundStore {
   readonly expected: { readonly cluster: string; readonly peer: string; readonly store: string } | undefined;
   /** Whether the peer has never started, so that it has no store yet. */
   readonly isUninitialized: boolean;
+  /** Why its directory is absent, if it is. */
+  readonly absence?: string | undefined;
 }
 
 /** The stores in a directory. */
@@ -20,6 +24,8 @@ export interface FoundStores {
   readonly directory: string;
   /** The cluster's id; undefined when the directory is a single store, or has no readable cluster.json. */
   readonly cluster: string | undefined;
+  /** Undefined if `cluster` is. */
+  readonly stored?: StoredCluster | undefined;
   readonly stores: readonly FoundStore[];
   /** What is wrong with the directory itself. */
   readonly problems: readonly string[];
@@ -27,9 +33,10 @@ export interface FoundStores {
 
 /**
  * Finds the stores in the directory of a cluster, or the single store if `given` is one.
+ * @param others further directories of the same cluster.
  * @throws UsageError when there are none.
  */
-export function findStores(given: string): FoundStores {
+export function findStores(given: string, others: readonly string[] = []): FoundStores {
   const directory = resolve(given);
   if (!existsSync(directory) || !statSync(directory).isDirectory()) {
     throw new UsageError(`inspect: there is no directory ${directory}`);
@@ -37,19 +44,20 @@ export function findStores(given: string): FoundStores {
   if (isStore(directory)) {
     return { directory, cluster: undefined, stores: [unknownStore(directory)], problems: [] };
   }
-  let identity: Identity | undefined;
+  let found: StoredCluster | undefined;
   const problems: string[] = [];
   try {
-    identity = findIdentity(directory);
+    if (others.length > 0 || findIdentity(directory) !== undefined)
+      found = findCluster([directory, ...others], readIdentity);
   } catch (error) {
     problems.push(error instanceof Error ? error.message : String(error));
   }
-  const stores = identity === undefined ? storesWithoutIdentity(directory) : storesOf(directory, identity);
-  if (identity === undefined && problems.length === 0) {
+  const stores = found === undefined ? storesWithoutIdentity(directory) : storesOf(found);
+  if (found === undefined && problems.length === 0) {
     if (stores.length === 0) throw new UsageError(`inspect: ${directory} is neither a cluster's directory nor a store`);
     problems.push("there are stores, but no cluster.json");
   }
-  return { directory, cluster: identity?.cluster, stores, problems };
+  return { directory, cluster: found?.identity.cluster, stored: found, stores, problems };
 }
 
 /** Compares a store's identity with that in cluster.json. @returns a problem for each difference. */
@@ -59,10 +67,11 @@ export function problemsOf({ expected }: FoundStore, { identity }: StoreReport):
   return differs.map((field) => `it belongs to ${field} "${identity[field]}", expected "${expected[field]}"`);
 }
 
-function storesOf(directory: string, { cluster, peers }: Identity): FoundStore[] {
-  return Object.entries(peers).map(([peer, { store, born }]) => {
-    const path = join(directory, peer);
-    return { peer, path, expected: { cluster, peer, store }, isUninitialized: !born && !isStore(path) };
+function storesOf(found: StoredCluster): FoundStore[] {
+  const { cluster } = found.identity;
+  return storedPeersOf(found).map(({ id: peer, path, store, born, absence }) => {
+    const isUninitialized = !born && !isStore(path);
+    return { peer, path, expected: { cluster, peer, store }, isUninitialized, absence: absence?.message };
   });
 }
 

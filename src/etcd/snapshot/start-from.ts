@@ -15,6 +15,10 @@ const ETCD_MACHINE = /\/etcd\/machine\.[jt]s$/;
  * `Supervisor.start`.
  */
 export function startFrom(file: string, options: SupervisorOptions): Promise<Supervisor> {
+  if (options.directories !== undefined) {
+    const advice = `run \`flotilla restore ${file} <directory>...\` once, and omit the snapshot option`;
+    throw new RaftError("ERR_INVALID_OPTION", `snapshot: not available with the option directories; ${advice}`);
+  }
   return withSource(file, undefined, (backup) => {
     const { cluster, lastIndex, machine } = backup.header;
     if (machine !== undefined && !ETCD_MACHINE.test(machine)) {

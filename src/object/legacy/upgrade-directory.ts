@@ -1,5 +1,5 @@
 import { rm } from "node:fs/promises";
-import { findIdentity } from "../../actors/directory/identity.ts";
+import { findIdentity, readIdentity } from "../../actors/directory/identity.ts";
 import type { SupervisorOptions } from "../../actors/options.ts";
 import { Supervisor } from "../../actors/supervisor.ts";
 import type { PeerId } from "../../raft/message.ts";
@@ -45,6 +45,31 @@ export async function startUpgraded(directory: string, upgrading: Upgrading): Pr
   } catch (error) {
     await supervisor.stop();
     throw error;
+  }
+}
+
+/**
+ * Starts the object store with the option `directories`. Only a cluster that is still all in its first directory can be
+ * of format 1, and is upgraded there.
+ */
+export async function startSpread(upgrading: Upgrading): Promise<Supervisor> {
+  const { options } = upgrading;
+  const supervisor = await Supervisor.start(options);
+  const { directory, cluster } = supervisor;
+  if (isSpread(directory) || readMarker(directory, cluster)?.format === 2) return supervisor;
+  const peers = supervisor.peers.map(({ id }) => id);
+  await supervisor.stop();
+  const alone = { ...options, peers, directory, directories: undefined };
+  await upgradeDirectory(directory, cluster, { ...upgrading, options: alone });
+  return Supervisor.start(options);
+}
+
+/** Also true for a directory that has just become absent. */
+function isSpread(directory: string): boolean {
+  try {
+    return readIdentity(directory).self !== undefined;
+  } catch {
+    return true;
   }
 }
 

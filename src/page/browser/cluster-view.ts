@@ -70,6 +70,7 @@ function afterEvent(peer: PeerStatus, event: PlainEvent): PeerStatus {
     case "crash":
     case "down":
     case "disk-full":
+    case "directory-absent":
       return { ...without, state: "down" };
     case "given-up":
     case "wedged":

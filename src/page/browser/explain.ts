@@ -340,6 +340,8 @@ function ofEvent(event: PlainEvent): Explanation {
         why: "It told that peer to campaign at once.",
         rule: "dissertation 3.10",
       };
+    case "directory-absent":
+      return { text: "has lost its directory", why: "It restarts when the directory is back.", rule };
     case "disk-full":
       return { text: "is out of disk space", why: "It restarts when space is available.", rule };
     case "given-up":

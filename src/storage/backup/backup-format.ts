@@ -51,8 +51,10 @@ export interface BackupHeader {
   readonly cluster: string;
   /** The clusters that this one descends from through successive restores. Absent if there are none. */
   readonly former?: readonly { readonly cluster: string; readonly lastIndex: number }[] | undefined;
-  /** The peers of the cluster that was backed up. */
+  /** The voters of the cluster that was backed up. */
   readonly peers: readonly string[];
+  /** The peers that it began with. Absent if its membership has never changed. */
+  readonly began?: readonly string[] | undefined;
   /** The URL of the state machine's module. Missing for the key-value map, and if the URL is unknown. */
   readonly machine?: string | undefined;
   /** The highest term that any peer had seen. */

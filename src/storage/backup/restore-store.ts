@@ -7,6 +7,7 @@ import { corrupt } from "../tables/codec.ts";
 import type { BackupHeader } from "./backup-format.ts";
 import { storeFirstEntry } from "./first-entry.ts";
 import type { OpenBackup } from "./read-backup.ts";
+import { withoutMembers } from "./without-members.ts";
 
 /** The store to create. */
 export interface RestoredStore {
@@ -35,7 +36,7 @@ export async function restoreStore(
     const loader = new BackupLoader(store, header, configuration);
     for await (const part of parts) {
       if (part.kind === "state") loader.addState(part.data);
-      else loader.addLog(part.batches);
+      else loader.addLog(part.batches.map(withoutMembers));
     }
     loader.end(hardState);
   } finally {

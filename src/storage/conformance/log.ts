@@ -36,6 +36,22 @@ function truncationCase(name: string, truncateFrom: number): CaseBody {
 /** Tests of appending, truncating and reading entries. */
 export const logCases: readonly CaseBody[] = [
   {
+    name: "lists the configurations in the log after the snapshot, if it lists them at all",
+    async body(fixture) {
+      const subject = await begin(fixture);
+      appendTwoBatches(subject);
+      subject.appendConfiguration({ voters: ["a", "b", "c"], learners: ["d"] });
+      subject.appendConfiguration({ voters: ["a", "b", "c", "d"] });
+      await crashAndCheck(fixture, subject);
+      subject.append([], { truncateFrom: 9 });
+      await crashAndCheck(fixture, subject);
+      subject.appendConfiguration({ voters: ["a", "b", "c"], removed: ["d"] });
+      const chunks = [dataOf(1, 10)];
+      subject.append([], { chunks: subject.numbered(chunks), snapshot: subject.infoOf(chunks, 8) });
+      await crashAndCheck(fixture, subject);
+    },
+  },
+  {
     name: "returns the appended entries, before and after a crash",
     async body(fixture) {
       const subject = await begin(fixture);

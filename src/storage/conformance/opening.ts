@@ -10,7 +10,9 @@ export const openingCases: readonly CaseBody[] = [
     async body(fixture) {
       const store = await fixture.open(NEW_STORE);
       const bootstrap = bootstrapBatch(NEW_STORE.configuration);
-      assert.deepEqual(store.state, {
+      const { configurations = [], ...state } = store.state;
+      assert.deepEqual(configurations, [], "the configurations after entry 1");
+      assert.deepEqual(state, {
         incarnation: 1,
         used: false,
         applied: undefined,

@@ -4,6 +4,8 @@ import { EMPTY_SAVE, type Save, type SnapshotChunk } from "../../raft/effects.ts
 import {
   type Batch,
   batchPosition,
+  type Configuration,
+  configurationIn,
   EntryKind,
   forEachEntry,
   packEntries,
@@ -159,10 +161,16 @@ export class Subject {
     this.store.save({ ...save, batches });
   }
 
+  /** Saves a change of membership. */
+  appendConfiguration(configuration: Configuration): void {
+    const data = new TextEncoder().encode(JSON.stringify(configuration));
+    this.store.save({ ...EMPTY_SAVE, batches: [this.prepare([data], this.lastTerm, EntryKind.configuration)] });
+  }
+
   /** Creates the next batch of the log and adds it to the model. */
-  prepare(data: readonly Uint8Array[], term: number): Batch {
+  prepare(data: readonly Uint8Array[], term: number, kind: EntryKind = EntryKind.command): Batch {
     const at = { firstIndex: this.lastIndex + 1, term, time: 1_000 + this.lastIndex };
-    const batch = stampBatch(packEntries(EntryKind.command, data), at);
+    const batch = stampBatch(packEntries(kind, data), at);
     stampPosition(batch, this.endPosition);
     if (term !== this.lastTerm) this.#terms.push({ firstIndex: batch.firstIndex, term });
     this.batches.push(...copyOf([batch]));
@@ -180,7 +188,12 @@ export class Subject {
     assert.deepEqual([...this.store.readSnapshot()].map(plain), this.chunks.map(plain), "the chunks of the snapshot");
     if (!fresh) return;
     const last = this.batches.at(-1);
-    const { incarnation, used, hardState, ...state } = this.store.state;
+    const { incarnation, used, hardState, configurations, ...state } = this.store.state;
+    if (configurations !== undefined) {
+      const later = this.batches.filter((batch) => batch.firstIndex > (this.info?.index ?? 1));
+      const expected = later.flatMap((batch) => configurationIn(batch) ?? []);
+      assert.deepEqual(configurations, expected, "the configurations in the log after the snapshot");
+    }
     assert.deepEqual(state, {
       configuration: this.info?.configuration ?? NEW_STORE.configuration,
       snapshot: this.info,

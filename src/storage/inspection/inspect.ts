@@ -1,5 +1,6 @@
+import { isDeepStrictEqual } from "node:util";
 import { RaftError } from "../../base/errors.ts";
-import { type Batch, batchPosition, forEachEntry } from "../../raft/entry.ts";
+import { type Batch, batchPosition, type ConfigurationEntry, configurationIn, forEachEntry } from "../../raft/entry.ts";
 import { decodeRecord, unsealBatch, unsealChunk, unsealMachineRecord } from "../tables/codec.ts";
 import { type LogPointer, type MachinePointer, type Meta, readMeta, type SnapshotPointer } from "../tables/layout.ts";
 import { termAt } from "../tables/log-records.ts";
@@ -78,6 +79,7 @@ class Inspection {
     yield 0;
     const pointer = this.#meta("log");
     this.#log(snapshot);
+    this.#changes();
     const { log, applied } = this.#report;
     if (log !== undefined && applied !== undefined && applied.index > log.lastIndex) {
       this.#problem(
@@ -137,6 +139,33 @@ class Inspection {
     }
   }
 
+  /** Reads the index of the log's configurations, which only a store with a change of membership has. */
+  #changes(): void {
+    let changes: readonly ConfigurationEntry[] | undefined;
+    try {
+      if (this.#records.get("meta", "configurations") === undefined) return;
+      changes = this.#meta("configurations");
+    } catch (error) {
+      this.#problem(error);
+    }
+    const { log, snapshot, configuration } = this.#report;
+    this.#set({ changes: changes ?? [], configuration: changes && (changes.at(-1)?.configuration ?? configuration) });
+    const stray = changes?.find(({ index }) => index <= (snapshot?.index ?? 1) || index > (log?.lastIndex ?? index));
+    if (stray !== undefined) this.#problem(`the index of configurations has entry ${stray.index}, which it should not`);
+  }
+
+  /** A starting peer trusts the index, so it must list exactly the configurations in the log. */
+  #checkChanges(inLog: readonly ConfigurationEntry[]): void {
+    const { changes, snapshot, problems } = this.#report;
+    const expected = inLog.filter(({ index }) => index > (snapshot?.index ?? 1));
+    const plain = (entries: unknown) => JSON.parse(JSON.stringify(entries));
+    if (problems.length > 0 || isDeepStrictEqual(plain(changes), plain(expected))) return;
+    const indices = (entries: readonly ConfigurationEntry[]) => `[${entries.map(({ index }) => index).join(", ")}]`;
+    this.#problem(
+      `the index of configurations, with the entries ${indices(changes)}, disagrees with those in the log, ${indices(expected)}`,
+    );
+  }
+
   *#walkLog(pointer: LogPointer): Generator<number, void> {
     const { firstIndex, shift, position, time } = pointer;
     const { log } = this.#report;
@@ -144,6 +173,7 @@ class Inspection {
     let next = { index: firstIndex, position, term: 0, time };
     let isFirst = true;
     let [batches, bytes] = [0, 0];
+    const configurations: ConfigurationEntry[] = [];
     for (const key of this.#keys("log")) {
       const isUsed = key >= firstIndex + shift;
       const batch = this.#check(() => this.#batch(key, isUsed ? key - shift : undefined), isUsed);
@@ -165,6 +195,8 @@ class Inspection {
         isFirst = false;
         batches++;
         bytes += batch.bytes.byteLength;
+        const change = configurationIn(batch);
+        if (change !== undefined) configurations.push(change);
         this.#reportEntries(batch);
       }
       if (++this.#read % PAUSE_EVERY === 0) yield this.#read / this.#total;
@@ -175,6 +207,7 @@ class Inspection {
       return;
     }
     if (next.index !== log.lastIndex + 1) this.#problem(`the log ends with entry ${next.index - 1}`);
+    this.#checkChanges(configurations);
     this.#set({ log: { ...log, batches, bytes } });
   }
 

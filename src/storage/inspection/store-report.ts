@@ -1,5 +1,5 @@
 import type { HardState } from "../../raft/effects.ts";
-import type { Configuration, EntryKind } from "../../raft/entry.ts";
+import type { Configuration, ConfigurationEntry, EntryKind } from "../../raft/entry.ts";
 import type { TermRun } from "../../raft/log.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import type { AppliedState, StoreIdentity } from "../store.ts";
@@ -12,8 +12,10 @@ export interface StoreReport {
   /** How many times a peer has opened the store. */
   readonly incarnation: number | undefined;
   readonly hardState: HardState | undefined;
-  /** The current configuration: that of the snapshot, or without one, the configuration that the cluster began with. */
+  /** The configuration that the peer uses: the latest in its snapshot and log, whether or not it is committed. */
   readonly configuration: Configuration | undefined;
+  /** The changes of membership in the log after the snapshot. */
+  readonly changes: readonly ConfigurationEntry[];
   readonly log: LogReport | undefined;
   /** The current snapshot. Also undefined if there is none. */
   readonly snapshot: SnapshotInfo | undefined;
@@ -65,6 +67,7 @@ export const EMPTY_REPORT: StoreReport = {
   incarnation: undefined,
   hardState: undefined,
   configuration: undefined,
+  changes: [],
   log: undefined,
   snapshot: undefined,
   applied: undefined,

@@ -1,7 +1,7 @@
 import type { MessagePort, Worker } from "node:worker_threads";
 import { type Endpoint, expose, type Remote, wrap } from "comlink";
 import { RaftError } from "../../base/errors.ts";
-import { errorData, fromErrorData, type Settled } from "../shared/protocol.ts";
+import { errorData, fromErrorData, type Settled } from "./protocol.ts";
 
 /** Functions that another thread can call by name. Arguments and results must be plain data. */
 export type ControlApi = Record<string, (...args: never[]) => unknown>;
@@ -28,17 +28,20 @@ export class Control<Api extends ControlApi> {
   readonly #waiting = new Set<(error: RaftError) => void>();
   #dead: RaftError | undefined;
 
-  constructor(port: MessagePort, worker: Worker) {
+  /** @param worker the other thread, if this one has started it. Otherwise the closing of the port shows its end. */
+  constructor(port: MessagePort, worker?: Worker) {
     this.#port = port;
     this.#remote = wrap(port as unknown as Endpoint);
     let cause: unknown;
-    worker.once("error", (error) => {
-      cause = error;
-    });
-    worker.once("exit", () => {
+    const onEnd = () => {
       this.#dead = new RaftError("ERR_STOPPED", "the supervisor's thread has ended", { outcome: "unknown", cause });
       for (const reject of this.#waiting) reject(this.#dead);
+    };
+    worker?.once("error", (error) => {
+      cause = error;
     });
+    if (worker === undefined) port.once("close", onEnd);
+    else worker.once("exit", onEnd);
   }
 
   /**

@@ -1,0 +1,182 @@
+import { randomUUID } from "node:crypto";
+import { MessageChannel } from "node:worker_threads";
+import type { RaftError } from "../../../base/errors.ts";
+import type { Durability } from "../../../storage/store.ts";
+import { Control } from "../../shared/control.ts";
+import { createFence, Fence } from "../../shared/fence.ts";
+import type { Moment } from "../../shared/moment.ts";
+import { fromErrorData } from "../../shared/protocol.ts";
+import { spawnThread } from "../../threads/thread.ts";
+import { absent } from "../copies.ts";
+import { IDENTITY_FILE, type Identity } from "../identity.ts";
+import type { KeeperApi, KeeperData, KeeperEvent, Wanted } from "./keeper-thread.ts";
+
+/** After this many calls of `tick` without a sign of life, a directory counts as absent. A busy disk can take seconds. */
+const HUNG_TICKS = 10;
+
+/** A period in which a directory is locked, and its copy of `cluster.json` is kept up to date. */
+export interface Hold {
+  readonly id: string;
+  /** The directory's id. */
+  readonly directory: string;
+  /** The fence of its peers. It stays closed once the hold has ended, since the stores may change afterwards. */
+  readonly fence: SharedArrayBuffer;
+  /** Resolves with `ERR_DIRECTORY_ABSENT`. */
+  readonly ended: Promise<RaftError>;
+}
+
+/** A path at which one of the cluster's directories may be, and the thread that uses it; see keeper-thread.ts. */
+export class Disk {
+  readonly path: string;
+  readonly #control: Control<KeeperApi>;
+  readonly #exited: Promise<unknown>;
+  readonly #onChange: () => void;
+  #hold: (Hold & { readonly end: (error: RaftError) => void }) | undefined;
+  #failure: RaftError;
+  #confirmedAt: Moment | undefined;
+  #silentTicks = 0;
+  /** Rejects each call that waits for the thread. */
+  readonly #waiting = new Set<(error: RaftError) => void>();
+  /** The calls that the thread has not answered, including those that were given up. */
+  #unanswered = 0;
+
+  /** @param onChange called when the lock was confirmed, and when a hold has ended. */
+  constructor(path: string, durability: Durability, onChange: () => void) {
+    this.path = path;
+    this.#onChange = onChange;
+    this.#failure = this.#hung();
+    const { port1, port2 } = new MessageChannel();
+    const worker = spawnThread("directory/disks/keeper-thread", {
+      name: `flotilla ${path}`,
+      workerData: { path, durability, control: port2 } satisfies KeeperData,
+      transferList: [port2],
+    });
+    this.#control = new Control(port1, worker);
+    this.#exited = new Promise((resolve) => worker.once("exit", resolve));
+    worker.on("error", (cause) => this.#fail(absent(path, "its thread has died", cause)));
+    worker.on("message", (event: KeeperEvent) => {
+      if ("lost" in event) this.#fail(fromErrorData(event.lost));
+      else this.#confirm(event.confirmedAt);
+    });
+  }
+
+  get hold(): Hold | undefined {
+    return this.#hold;
+  }
+
+  /** Why there is no hold. */
+  get failure(): RaftError {
+    return this.#failure;
+  }
+
+  /** The same as `ERR_DIRECTORY_ABSENT`. */
+  get absence(): RaftError {
+    const failure = this.#failure;
+    return failure.code === "ERR_DIRECTORY_ABSENT" ? failure : absent(this.path, failure.message, failure);
+  }
+
+  /** When the lock was last confirmed. */
+  get confirmedAt(): Moment | undefined {
+    return this.#confirmedAt;
+  }
+
+  /** Whether the thread has answered all calls. */
+  get isIdle(): boolean {
+    return this.#unanswered === 0;
+  }
+
+  /** Call this once a second. Ticks are counted instead of time, so that a suspended process does not blame its disks. */
+  tick(): void {
+    if (this.#hold === undefined && this.isIdle) this.#silentTicks = 0;
+    else if (++this.#silentTicks >= HUNG_TICKS) this.#fail(this.#hung());
+  }
+
+  /** Locks the directory; see `Keeper.take`. */
+  async take(wanted: Wanted): Promise<Identity | undefined> {
+    try {
+      const copy = await this.call("take", wanted);
+      if (copy === undefined) this.#failure = absent(this.path, `it is empty, without a ${IDENTITY_FILE}`);
+      return copy;
+    } catch (error) {
+      this.#fail(error as RaftError);
+      throw error;
+    }
+  }
+
+  /** Begins to use the directory, which `take` has locked. */
+  begin(directory: string): void {
+    if (this.#hold !== undefined) return;
+    let end = (_error: RaftError): void => {};
+    const ended = new Promise<RaftError>((resolve) => {
+      end = resolve;
+    });
+    this.#hold = { id: randomUUID(), directory, fence: createFence(), ended, end };
+  }
+
+  /** Brings the directory's copy up to date. If that fails, the hold ends. */
+  async write(copy: Identity): Promise<void> {
+    try {
+      const at = await this.call("write", copy);
+      if (at !== undefined) this.#confirm(at);
+    } catch (error) {
+      this.#fail(error as RaftError);
+      throw error;
+    }
+  }
+
+  /** Calls the thread. @throws RaftError its error, or `ERR_DIRECTORY_ABSENT` if it hangs. */
+  call<Name extends keyof KeeperApi>(
+    name: Name,
+    ...args: Parameters<KeeperApi[Name]>
+  ): Promise<Awaited<ReturnType<KeeperApi[Name]>>> {
+    this.#unanswered++;
+    return new Promise((resolve, reject) => {
+      this.#waiting.add(reject);
+      const answered = () => {
+        this.#unanswered--;
+        this.#silentTicks = 0;
+        this.#waiting.delete(reject);
+      };
+      this.#control
+        .call(name, ...args)
+        .finally(answered)
+        .then(resolve, reject);
+    });
+  }
+
+  /**
+   * Releases the directory and ends the thread. If the disk hangs, that happens once it answers.
+   * @returns whether the thread has ended.
+   */
+  async close(): Promise<boolean> {
+    this.#unanswered++;
+    const closed = this.#control.call("close").finally(() => {
+      this.#control.close();
+      return this.#exited;
+    });
+    const hung = new Promise<boolean>((resolve) => this.#waiting.add(() => resolve(false)));
+    return Promise.race([closed.then(() => true), hung]);
+  }
+
+  #confirm(at: Moment): void {
+    this.#silentTicks = 0;
+    this.#confirmedAt = at;
+    if (this.#hold !== undefined) new Fence(this.#hold.fence).open(at);
+    this.#onChange();
+  }
+
+  #fail(error: RaftError): void {
+    this.#failure = error;
+    const hold = this.#hold;
+    this.#hold = undefined;
+    if (hold !== undefined) new Fence(hold.fence).close();
+    hold?.end(this.absence);
+    // A thread that hangs answers nothing.
+    if (this.#silentTicks >= HUNG_TICKS) for (const reject of this.#waiting) reject(error);
+    this.#onChange();
+  }
+
+  #hung(): RaftError {
+    return absent(this.path, "its disk does not answer");
+  }
+}

@@ -1,0 +1,276 @@
+import { randomUUID } from "node:crypto";
+import { join } from "node:path";
+import { RaftError } from "../../../base/errors.ts";
+import { majority } from "../../../raft/quorum.ts";
+import type { Durability } from "../../../storage/store.ts";
+import { clearInterval, setInterval } from "../../../timers.ts";
+import { Fence } from "../../shared/fence.ts";
+import { msSince } from "../../shared/moment.ts";
+import {
+  absent,
+  copyFor,
+  describeDirectory,
+  directoryIdOf,
+  homeOf,
+  mergeCopy,
+  pathsOfPeers,
+  peersIn,
+} from "../copies.ts";
+import type { PeerDirectory, StoredCluster } from "../directory.ts";
+import { findPeer, type Identity, peerOf, withLeaving, withoutPeer, withPeer } from "../identity.ts";
+import { Disk, type Hold } from "./disk.ts";
+import { openDisks } from "./open-disks.ts";
+
+const TICK_MS = 1_000;
+
+/** The right to run a peer, until the hold on its directory ends. */
+export interface Claim extends PeerDirectory {
+  /** The id and the fence of the hold. */
+  readonly hold: string;
+  readonly fence: SharedArrayBuffer;
+}
+
+/**
+ * The `directories` of a running cluster. It holds those that are present, keeps their copies of `cluster.json` up to
+ * date (see copies.ts), and takes the others back when they return. It does no I/O itself.
+ */
+export class Disks {
+  readonly #durability: Durability;
+  readonly #disks = new Map<string, Disk>();
+  readonly #timer = setInterval(() => this.#tick(), TICK_MS);
+  #known: Identity | undefined;
+  #guard: { readonly fence: Fence; readonly onTaken: (error: RaftError) => void } | undefined;
+  #isClosed = false;
+
+  constructor(durability: Durability) {
+    this.#durability = durability;
+  }
+
+  /** Opens or creates the cluster. Call `close` also if this fails. @throws RaftError as `openDisks` does. */
+  async open(paths: readonly string[], peers: readonly string[] | undefined): Promise<StoredCluster> {
+    this.#known = await openDisks(paths, peers, (path) => this.#diskAt(path));
+    void this.#writeAll();
+    return this.stored();
+  }
+
+  stored(): StoredCluster {
+    const present = this.#held().map(([{ path }, { directory }]) => [directory, path]);
+    return { identity: this.#identity, present: Object.fromEntries(present) };
+  }
+
+  /**
+   * Keeps a fence open while the directories of all peers are held, so that no other supervisor can be running.
+   * @returns never resolves, unless other processes have taken the directories of a majority.
+   */
+  guard(fence: SharedArrayBuffer): Promise<RaftError> {
+    return new Promise((onTaken) => {
+      this.#guard = { fence: new Fence(fence), onTaken };
+      this.#updateGuard();
+    });
+  }
+
+  /** Checks that a peer's directory is present right now. @throws RaftError `ERR_DIRECTORY_ABSENT` */
+  async claim(id: string): Promise<Claim> {
+    const [disk, hold] = await this.#writeHome(id);
+    return { ...this.#peerAt(disk.path, id), hold: hold.id, fence: hold.fence };
+  }
+
+  /** Resolves with `ERR_DIRECTORY_ABSENT` once a hold has ended. */
+  async holdEnd(id: string): Promise<RaftError> {
+    return (
+      this.#held().find(([, hold]) => hold.id === id)?.[1].ended ?? absent("of this peer", "it has just disappeared")
+    );
+  }
+
+  /** See `markInitialized`. It waits only for the peer's own directory. */
+  async markInitialized(id: string): Promise<void> {
+    const identity = this.#identity;
+    this.#known = { ...identity, peers: { ...identity.peers, [id]: { ...this.#record(id), born: true } } };
+    void this.#writeAll();
+    await this.#writeHome(id);
+  }
+
+  /** See `recordPeer`. */
+  async record(id: string, path: string | undefined, beside: string | undefined): Promise<PeerDirectory> {
+    if (findPeer(this.#identity, id) === undefined) {
+      const record = { store: randomUUID(), born: false };
+      // The id is checked before a directory is initialized for it.
+      withPeer(this.#identity, id, record);
+      this.#refuseMinority(id);
+      const [disk, { directory }] = path === undefined ? this.#choose(beside) : await this.#initialize(path);
+      await disk.call("refuseTakenFolder", id);
+      const home = directory === this.#identity.cluster ? {} : { directory };
+      this.#known = withPeer(this.#identity, id, { ...record, ...home });
+    }
+    await this.#writeAll();
+    const [disk] = await this.#writeHome(id);
+    return this.#peerAt(disk.path, id);
+  }
+
+  /** See `recordLeaving`. */
+  async recordLeaving(id: string): Promise<void> {
+    this.#known = withLeaving(this.#identity, id);
+    await this.#writeAll();
+  }
+
+  /** See `retirePeer`. A folder in an absent directory is left as it is. */
+  async retire(id: string, keepFolder: boolean): Promise<string | undefined> {
+    if (this.#identity.retired?.includes(id)) {
+      const kept = await Promise.all(this.#held().map(([disk]) => disk.call("findKept", id).catch(() => undefined)));
+      return keepFolder ? kept.find((path) => path !== undefined) : undefined;
+    }
+    const home = await this.#writeHome(id).catch(() => undefined);
+    this.#record(id);
+    // A failing disk must not keep its peer in the cluster.
+    const kept = await home?.[0].call("clearFolder", id, keepFolder).catch(() => undefined);
+    this.#known = withoutPeer(this.#identity, id);
+    await this.#writeAll();
+    return kept;
+  }
+
+  /** Releases all directories. @returns whether all threads have ended; those of hung disks have not. */
+  async close(): Promise<boolean> {
+    this.#isClosed = true;
+    this.#guard?.fence.close();
+    this.#guard = undefined;
+    const results = await Promise.allSettled(Array.from(this.#disks.values(), (disk) => disk.close()));
+    clearInterval(this.#timer);
+    for (const result of results) if (result.status === "rejected") throw result.reason;
+    return results.every((result) => result.status === "fulfilled" && result.value);
+  }
+
+  get #identity(): Identity {
+    return this.#known as Identity;
+  }
+
+  #record(id: string) {
+    return peerOf(`the cluster ${this.#identity.cluster}`, this.#identity, id);
+  }
+
+  #peerAt(directory: string, id: string): PeerDirectory {
+    const { store, born } = this.#record(id);
+    return { id, path: join(directory, id), store, born };
+  }
+
+  #diskAt(path: string): Disk {
+    if (this.#isClosed) throw new RaftError("ERR_STOPPED", "the supervisor was stopped");
+    const disk = this.#disks.get(path) ?? new Disk(path, this.#durability, () => this.#updateGuard());
+    this.#disks.set(path, disk);
+    return disk;
+  }
+
+  #held(): [Disk, Hold][] {
+    return [...this.#disks.values()].flatMap((disk): [Disk, Hold][] => (disk.hold ? [[disk, disk.hold]] : []));
+  }
+
+  #findHeld(directory: string): [Disk, Hold] | undefined {
+    return this.#held().find(([, hold]) => hold.directory === directory);
+  }
+
+  /** The disk at which a directory is, or was last. */
+  #lastDiskOf(directory: string): Disk | undefined {
+    return this.#disks.get(this.#identity.directories?.[directory] ?? "");
+  }
+
+  /** @throws RaftError `ERR_DIRECTORY_ABSENT` */
+  #homeOf(id: string): [Disk, Hold] {
+    const directory = homeOf(this.#identity, this.#record(id));
+    const held = this.#findHeld(directory);
+    if (held !== undefined) return held;
+    const disk = this.#lastDiskOf(directory);
+    if (disk !== undefined && disk.hold === undefined) throw disk.absence;
+    throw absent(describeDirectory(this.#identity, directory), "it was not found");
+  }
+
+  async #writeHome(id: string): Promise<[Disk, Hold]> {
+    const [disk, hold] = this.#homeOf(id);
+    await disk.write(copyFor(this.#identity, hold.directory)).catch(() => {});
+    if (disk.hold !== hold) throw await hold.ended;
+    return [disk, hold];
+  }
+
+  /** Afterwards, each directory either has the present identity or is no longer held. */
+  async #writeAll(): Promise<void> {
+    await Promise.allSettled(
+      this.#held().map(([disk, { directory }]) => disk.write(copyFor(this.#identity, directory))),
+    );
+  }
+
+  /** Directories that no later start needs must not be the only ones to know that an id is taken. */
+  #refuseMinority(id: string): void {
+    const born = Object.values(this.#identity.peers).filter((peer) => peer.born);
+    const present = born.filter((peer) => this.#findHeld(homeOf(this.#identity, peer)) !== undefined);
+    if (present.length * 2 >= born.length) return;
+    throw new RaftError(
+      "ERR_MEMBERSHIP",
+      `${id} cannot be added while the directories of most peers are absent; bring them back, or remove those peers`,
+    );
+  }
+
+  /** The directory of the peer `beside`, or else the one with the fewest peers. */
+  #choose(beside: string | undefined): [Disk, Hold] {
+    if (beside !== undefined) return this.#homeOf(beside);
+    const count = ([, { directory }]: [Disk, Hold]) => peersIn(this.#identity, directory).length;
+    const [emptiest] = this.#held().sort((one, other) => count(one) - count(other));
+    if (emptiest === undefined) throw absent([...this.#disks.keys()].join(", "), "none of them can be used");
+    return emptiest;
+  }
+
+  /** The cluster's directory at a path. An empty one becomes a new directory of the cluster. */
+  async #initialize(path: string): Promise<[Disk, Hold]> {
+    const isNew = !this.#disks.has(path);
+    const disk = this.#diskAt(path);
+    // The directory may have been emptied a moment ago.
+    if (disk.hold !== undefined) await disk.write(copyFor(this.#identity, disk.hold.directory)).catch(() => {});
+    try {
+      if (disk.hold === undefined) await this.#take(disk, true);
+      if (disk.hold === undefined) throw disk.failure;
+      return [disk, disk.hold];
+    } catch (cause) {
+      if (isNew) {
+        this.#disks.delete(path);
+        disk.close().catch(() => {});
+      }
+      const why = (cause as Error).message.replace(/\. If its disk .*/, "");
+      const message = `directory: expected an empty directory or one of this cluster, got ${path}: ${why}`;
+      throw new RaftError("ERR_INVALID_OPTION", message, { cause });
+    }
+  }
+
+  /** Locks a directory, and learns what its copy knows. */
+  async #take(disk: Disk, orEmpty: boolean): Promise<void> {
+    const copy = await disk.take({ cluster: this.#identity.cluster, orEmpty });
+    if (disk.hold !== undefined || this.#isClosed || (copy === undefined && !orEmpty)) return;
+    const directory = copy === undefined ? randomUUID() : directoryIdOf(copy);
+    const twin = this.#findHeld(directory);
+    if (twin !== undefined) {
+      await disk.call("drop");
+      throw absent(disk.path, `it is a copy of ${twin[0].path}`);
+    }
+    const identity = copy === undefined ? this.#identity : mergeCopy(this.#identity, copy, disk.path);
+    this.#known = { ...identity, directories: { ...identity.directories, [directory]: disk.path } };
+    disk.begin(directory);
+    await this.#writeAll();
+  }
+
+  #tick(): void {
+    for (const disk of this.#disks.values()) disk.tick();
+    if (this.#known === undefined || this.#isClosed) return;
+    for (const path of pathsOfPeers(this.#known)) this.#diskAt(path);
+    // The disk remembers why it is absent.
+    for (const disk of this.#disks.values()) if (!disk.hold && disk.isIdle) this.#take(disk, false).catch(() => {});
+  }
+
+  #updateGuard(): void {
+    if (this.#guard === undefined) return;
+    const homes = Object.values(this.#identity.peers).map((peer) => homeOf(this.#identity, peer));
+    const moments = homes.flatMap((home) => this.#findHeld(home)?.[0].confirmedAt ?? []);
+    const [oldest] = moments.sort((one, other) => msSince(other) - msSince(one));
+    if (oldest !== undefined && moments.length === homes.length) this.#guard.fence.open(oldest);
+    else this.#guard.fence.close();
+    const taken = homes
+      .flatMap((home) => this.#lastDiskOf(home) ?? [])
+      .filter(({ hold, failure }) => hold === undefined && failure.code === "ERR_DIRECTORY_IN_USE");
+    if (taken[0] !== undefined && taken.length >= majority(homes.length)) this.#guard.onTaken(taken[0].failure);
+  }
+}

@@ -1,0 +1,37 @@
+import { existsSync, readdirSync, rmdirSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { RaftError } from "../../base/errors.ts";
+import { renameSynced } from "./durable-files.ts";
+
+/** The name under which the folder of a removed peer is kept. No peer can have it. */
+export function keptName(peer: string): string {
+  return `${peer}@removed`;
+}
+
+/** @throws RaftError `ERR_MEMBERSHIP` if the folder for a new peer holds something. */
+export function refuseTakenFolder(path: string): void {
+  if (!existsSync(path) || readdirSync(path).length === 0) return;
+  throw new RaftError("ERR_MEMBERSHIP", `${path} exists and is not empty; move it away, or choose another id`);
+}
+
+/**
+ * Sets a peer's folder aside in one step, so that no partial store remains, and deletes it unless it is kept.
+ * @returns the path of the kept folder, if there is one.
+ */
+export async function clearFolder(directory: string, id: string, keepFolder: boolean): Promise<string | undefined> {
+  const path = join(directory, id);
+  const kept = join(directory, keptName(id));
+  if (existsSync(path)) {
+    if (readdirSync(path).length === 0) rmdirSync(path);
+    else renameSynced(path, kept);
+  }
+  if (!keepFolder) await rm(kept, { recursive: true, force: true });
+  return findKept(directory, id);
+}
+
+/** The path of a removed peer's folder. Undefined if it was not kept in this directory. */
+export function findKept(directory: string, id: string): string | undefined {
+  const kept = join(directory, keptName(id));
+  return existsSync(kept) ? kept : undefined;
+}

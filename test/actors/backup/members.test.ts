@@ -1,0 +1,111 @@
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { rebuildPeers } from "../../../src/actors/backup/rebuild.ts";
+import { backup, restore } from "../../../src/actors/backups.ts";
+import { markInitialized, openDirectory } from "../../../src/actors/directory/directory.ts";
+import { recordLeaving, recordPeer } from "../../../src/actors/directory/peer-records.ts";
+import { inText } from "../../../src/cli/inspect/report.ts";
+import { EMPTY_SAVE } from "../../../src/raft/effects.ts";
+import { type Configuration, packConfiguration, stampBatch, stampPosition } from "../../../src/raft/entry.ts";
+import { noGate } from "../../../src/storage/gate.ts";
+import { inspectStore } from "../../../src/storage/inspection/inspect-store.ts";
+import { openJournaled } from "../../../src/storage/journal/journaled.ts";
+import { LmdbStore } from "../../../src/storage/lmdb.ts";
+import { metaWrite } from "../../../src/storage/tables/layout.ts";
+import { raftError, startCluster, temporaryFolder } from "../fixtures/cluster.ts";
+
+const ABC = ["a", "b", "c"];
+const LEARNER: Configuration = { voters: ABC, learners: ["d"] };
+const PROMOTED: Configuration = { voters: [...ABC, "d"] };
+
+/** A stopped cluster that began with `first`, in which each peer's log has the given changes as entries 2 and up. */
+async function clusterWith(first: string[], logs: Record<string, Configuration[]>, leaving?: string): Promise<string> {
+  const directory = temporaryFolder();
+  const opened = await openDirectory({ directory, peers: first, durability: "disk" });
+  for (const [peer, changes] of Object.entries(logs)) {
+    const { path, store: id } = await recordPeer(opened.place, peer);
+    const identity = { cluster: opened.cluster, peer, store: id };
+    const options = { path, identity, configuration: { voters: first }, born: false, gate: noGate };
+    const store = await LmdbStore.open({ ...options, durability: "disk" });
+    let position = store.state.endPosition;
+    const batches = changes.map((change, at) => {
+      const batch = stampBatch(packConfiguration(change), { firstIndex: at + 2, term: 1, time: 1 });
+      stampPosition(batch, position);
+      position += batch.bytes.byteLength;
+      return batch;
+    });
+    store.save({ ...EMPTY_SAVE, hardState: { currentTerm: 1, votedFor: undefined }, batches });
+    await store.close();
+    markInitialized(directory, peer);
+  }
+  if (leaving !== undefined) await recordLeaving(opened.place, leaving);
+  await opened.release();
+  return directory;
+}
+
+function lose(directory: string, ...peers: string[]): void {
+  for (const peer of peers) rmSync(join(directory, peer), { recursive: true });
+}
+
+const newFile = () => join(temporaryFolder(), "backup");
+
+test("learners count for no majority", async () => {
+  const log = [LEARNER, { voters: ABC, learners: ["d", "e"] }];
+  const many = await clusterWith(ABC, { a: log, b: log, c: log, d: log, e: log });
+  lose(many, "a", "b");
+  expect((await raftError(backup(many, newFile()))).message).toContain("A majority of a, b, c is needed");
+  expect((await raftError(rebuildPeers(many, ["a", "b"]))).message).toContain("2 of 3 peers cannot be rebuilt");
+  const few = await clusterWith(ABC, { a: log, b: log, c: log, d: log, e: log });
+  lose(few, "a", "d", "e");
+  expect(await backup(few, newFile())).toMatchObject({ lastIndex: 3 });
+  expect(await rebuildPeers(few, ["a", "d"])).toMatchObject([{ peer: "a" }, { peer: "d" }]);
+});
+
+test("in the middle of a change, the configuration of the most up-to-date log counts", async () => {
+  const directory = await clusterWith(ABC, { a: [LEARNER, PROMOTED], b: [LEARNER], c: [LEARNER], d: [LEARNER] });
+  lose(directory, "c");
+  expect(await backup(directory, newFile())).toMatchObject({ peer: "a", lastIndex: 3 });
+  lose(directory, "d");
+  expect((await raftError(backup(directory, newFile()))).message).toContain("A majority of a, b, c, d is needed");
+});
+
+test("half of the voters are not rebuilt if they may have removed another one", async () => {
+  const four = [...ABC, "d"];
+  const logs = { a: [], b: [], c: [], d: [] };
+  expect(await rebuildPeers(await clusterWith(four, logs), ["a", "b"])).toHaveLength(2);
+  const refusal = await raftError(rebuildPeers(await clusterWith(four, logs, "d"), ["a", "b"]));
+  expect(refusal.message).toContain("2 of 4 peers cannot be rebuilt");
+});
+
+test("a restored cluster has its own peers, whatever the log of the backup says", async () => {
+  const log = [LEARNER, PROMOTED];
+  const file = newFile();
+  await backup(await clusterWith(ABC, { a: log, b: log, c: log, d: log }), file);
+  const [alone, same] = [temporaryFolder(), temporaryFolder()];
+  await restore(file, alone, { peers: ["x"] });
+  expect(await inspectStore(join(alone, "x"))).toMatchObject({
+    configuration: { voters: ["x"] },
+    changes: [],
+    log: { lastIndex: 3 },
+    problems: [],
+  });
+  await (await startCluster({ directory: alone, peers: ["x"] })).propose({ op: "put", key: "k", value: 1 });
+  expect((await restore(file, same)).peers).toEqual(PROMOTED.voters);
+  const opened = await openDirectory({ directory: same, peers: ABC, durability: "disk" });
+  await opened.release();
+  expect(opened.initial).toEqual(PROMOTED.voters);
+});
+
+test("inspection shows the changes, and finds an index of configurations that disagrees with the log", async () => {
+  const path = join(await clusterWith(ABC, { a: [LEARNER, { voters: ABC, removed: ["d"] }] }), "a");
+  const report = await inspectStore(path);
+  const text = inText({ directory: "", cluster: undefined, problems: [] }, [{ peer: "a", path, report, entries: [] }]);
+  expect(text).toMatch(/a: sound.*configuration +a, b, c; removed d\n +change +entry 2: a, b, c; learners d\n/s);
+  const records = await openJournaled({ path, durability: "disk", gate: noGate });
+  records.commit([metaWrite("configurations", [{ index: 2, configuration: LEARNER }])]);
+  await records.close();
+  expect((await inspectStore(path)).problems).toEqual([
+    expect.stringContaining("[2], disagrees with those in the log"),
+  ]);
+});
