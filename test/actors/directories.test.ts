@@ -10,19 +10,7 @@ import { ownsDirectory, Supervisor } from "../../src/actors/supervisor.ts";
 import { findStores } from "../../src/cli/inspect/stores.ts";
 import { until } from "../soak/load.ts";
 import { allUp, applied, Recorder, raftError, startCluster, temporaryFolder } from "./fixtures/cluster.ts";
-
-type Three = [string, string, string];
-
-function emptyDirectories(): Three {
-  const root = temporaryFolder();
-  const paths = ["a", "b", "c"].map((name) => join(root, name));
-  for (const path of paths) fs.mkdirSync(path);
-  return paths as Three;
-}
-
-const put = (cluster: Supervisor, value: string) =>
-  cluster.session().propose({ op: "put", key: "k", value }, { timeoutMs: 60_000 });
-const get = (cluster: Supervisor) => cluster.query({ op: "get", key: "k" });
+import { emptyDirectories, get, put, type Three, unmount } from "./fixtures/directories.ts";
 
 /** The directories of a stopped cluster in which "k" is "first". */
 async function usedDirectories(): Promise<Three> {
@@ -32,17 +20,6 @@ async function usedDirectories(): Promise<Three> {
   await put(cluster, "first");
   await cluster.stop();
   return directories;
-}
-
-/** Leaves an empty mount point. @returns a function that mounts the disk again. */
-function unmount(path: string): () => void {
-  fs.renameSync(path, `${path}.away`);
-  fs.mkdirSync(path);
-  return () => {
-    expect(fs.readdirSync(path)).toEqual([]);
-    fs.rmdirSync(path);
-    fs.renameSync(`${path}.away`, path);
-  };
 }
 
 /** Makes every read of a file block, by putting a pipe in its place. @returns a function that ends this. */

@@ -17,6 +17,7 @@ export const SLOW: readonly string[] = [
   "test/actors/membership.test.ts",
   "test/actors/transfer.test.ts",
   "test/actors/directories.test.ts",
+  "test/actors/directories-members.test.ts",
   "test/actors/backup/members.test.ts",
   "test/cli/objects.test.ts",
   "test/lab/persistence.test.ts",

@@ -1,0 +1,70 @@
+import * as fs from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { readIdentity } from "../../src/actors/directory/identity.ts";
+import { Supervisor } from "../../src/actors/supervisor.ts";
+import { open } from "../../src/index.ts";
+import { allUp, applied, raftError, startCluster } from "./fixtures/cluster.ts";
+import { emptyDirectories, get, put, unmount } from "./fixtures/directories.ts";
+
+const foldersIn = (path: string) => fs.readdirSync(path).filter((name) => /^p\d/.test(name));
+
+test("a cluster moves from one directory to three, and then does without the first", async () => {
+  const [a, b, c] = emptyDirectories();
+  const single = await startCluster({ directory: a });
+  await put(single, "first");
+  expect((await raftError(single.addPeer({ directory: b }))).message).toContain("the option directories");
+  await single.stop();
+  const moving = await startCluster({ directories: [a] });
+  expect((await raftError(moving.addPeer({ directory: join(b, "missing") }))).code).toBe("ERR_INVALID_OPTION");
+  await allUp(moving);
+  await moving.replacePeer("p2", { directory: b });
+  await moving.replacePeer("p3", { directory: c });
+  await moving.stop();
+  expect([a, b, c].map(foldersIn)).toEqual([["p1"], ["p4"], ["p5"]]);
+  expect((await raftError(Supervisor.start({ directory: a }))).code).toBe("ERR_INVALID_OPTION");
+  // The added directories are found where they were.
+  const unchanged = await startCluster({ directories: [a] });
+  await allUp(unchanged);
+  await unchanged.stop();
+  unmount(a);
+  expect(await get(await startCluster({ directories: [a, b, c] }))).toBe("first");
+});
+
+test("a replacement stays in its directory, a new disk must be named, and an absent one learns what it missed", async () => {
+  const directories = emptyDirectories();
+  const [a, b, c] = directories;
+  const first = await startCluster({ directories });
+  await allUp(first);
+  await first.stop();
+  const mount = unmount(a);
+  const second = await startCluster({ directories });
+  expect((await raftError(second.replacePeer("p1"))).code).toBe("ERR_DIRECTORY_ABSENT");
+  await second.replacePeer("p3");
+  await second.stop();
+  expect(foldersIn(c)).toEqual(["p4"]);
+  mount();
+  const third = await startCluster({ directories });
+  await allUp(third);
+  expect(readIdentity(a).retired).toEqual(["p3"]);
+  unmount(b);
+  const successor = await third.replacePeer("p2", { directory: b });
+  await applied(successor, (await put(third, "last")).index);
+  expect(directories.map(foldersIn)).toEqual([["p1"], ["p5"], ["p4"]]);
+});
+
+test("objects outlive a directory", async () => {
+  class Counter {
+    count = 0;
+    add(): number {
+      return ++this.count;
+    }
+  }
+  const directories = emptyDirectories();
+  for (const expected of [1, 2]) {
+    const objects = await open({ Counter }, { directories });
+    expect(await objects.Counter.get("one").add()).toBe(expected);
+    await objects.stop();
+    if (expected === 1) unmount(directories[0]);
+  }
+});
