@@ -4,8 +4,8 @@ import { pathToFileURL } from "node:url";
 import * as v from "valibot";
 import type { MachineSpec } from "../machine/load.ts";
 import type { Logger } from "./logger.ts";
-import type { RestartSettings, ScrubSettings, Trace, Verify } from "./shared/settings.ts";
 import { MAX_PEERS, numberedPeers, peerName } from "./shared/peer-names.ts";
+import type { RestartSettings, ScrubSettings, Trace, Verify } from "./shared/settings.ts";
 
 /** The upper limit of `maxCommandBytes`. */
 export const MAX_COMMAND_BYTES = 64 << 20;

@@ -9,8 +9,8 @@ import type { StoreIdentity } from "../../storage/store.ts";
 import type { LinkMemory } from "../transport/link-memory.ts";
 import type { Roster } from "../transport/roster.ts";
 import type { Glimpse } from "./glimpse.ts";
-import type { DigestReport, DigestRequest, ScrubFinding, ScrubReport } from "./scrubbing.ts";
 import type { HeldLock, Place } from "./held-lock.ts";
+import type { DigestReport, DigestRequest, ScrubFinding, ScrubReport } from "./scrubbing.ts";
 import type { Settings } from "./settings.ts";
 
 // Every message between the threads of a cluster, except those between peers, which travel as packets: see wire.ts.

@@ -292,7 +292,11 @@ export class Membership {
   }
 
   /** Creates a provisional peer and adds it. It starts first, so that one that cannot start never enters the log. */
-  async #addLearner(operation: Operation, { id = this.#nextId(), directory }: NewPeer, beside?: PeerId): Promise<PeerId> {
+  async #addLearner(
+    operation: Operation,
+    { id = this.#nextId(), directory }: NewPeer,
+    beside?: PeerId,
+  ): Promise<PeerId> {
     if (this.#usedIds().some((used) => used.toLowerCase() === id.toLowerCase())) {
       throw operation.refusal(`the id "${id}" is or was that of a peer, and is never used again. Choose another one`);
     }

@@ -27,8 +27,8 @@ import type { Preloads } from "../threads/preloads.ts";
 import type { Network } from "../transport/network.ts";
 import { wake } from "../transport/wakeup.ts";
 import { arrived, type Delivery } from "../transport/wire.ts";
-import { HiddenShortage } from "./hidden-shortage.ts";
 import type { DirectoryClaims } from "./directory-claims.ts";
+import { HiddenShortage } from "./hidden-shortage.ts";
 import { INITIAL, isFatal, type LifecycleInput, type LifecycleState, transition } from "./lifecycle-state.ts";
 import { type PeerThread, type PeerThreadOptions, type SnapshotOutcome, startPeerThread } from "./peer-thread.ts";
 import { Restarter } from "./restarter.ts";
@@ -366,7 +366,12 @@ export class PeerLifecycle {
     const options: PeerThreadOptions = {
       // The directory lock rules out surviving threads of an earlier supervisor, so every start is a cold start until a
       // thread of this peer has been allowed to send.
-      data: { ...withClaim(data(), this.#claim), gate, coldStart: this.#options.startsCold && !this.#hasJoined, leftOut: preloads.leftOut },
+      data: {
+        ...withClaim(data(), this.#claim),
+        gate,
+        coldStart: this.#options.startsCold && !this.#hasJoined,
+        leftOut: preloads.leftOut,
+      },
       flags: preloads.flags,
       channel,
       onPackets: (packets) => {

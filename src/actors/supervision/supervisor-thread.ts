@@ -18,8 +18,8 @@ import { type Counters, Network } from "../transport/network.ts";
 import { firstRoster, type Seat } from "../transport/roster.ts";
 import { TYPE_CODES } from "../transport/wire.ts";
 import { claimsOf } from "./directory-claims.ts";
-import { keepLock } from "./keep-lock.ts";
 import { FirstStart } from "./first-start.ts";
+import { keepLock } from "./keep-lock.ts";
 import { unknownPeer } from "./leadership.ts";
 import { Membership, type NewPeer } from "./membership.ts";
 import type { Limits } from "./operation.ts";
@@ -88,7 +88,7 @@ class Supervision {
         this.#peers.get(to)?.deliver(delivery, transfer);
       },
     });
-        this.#statusTable = new StatusTable(shared.statusTable, roster);
+    this.#statusTable = new StatusTable(shared.statusTable, roster);
     this.#gates = new Int32Array(shared.gates);
     guardExit(this.#gates);
     const { verify, durability } = settings;
@@ -103,7 +103,7 @@ class Supervision {
       initial,
       retired: data.retired,
       create: (id, directory, beside) => this.#create(id, directory, beside),
- onLeaving: (id) => recordLeaving(data.place, id),
+      onLeaving: (id) => recordLeaving(data.place, id),
       retire: (id, keepFolder) => this.#retire(id, keepFolder),
       progressOf: (id) => this.#progressOf(id),
       onConfiguration: () => this.#publishMembers(),
@@ -128,8 +128,9 @@ class Supervision {
       startsCold,
       restart: settings.restart,
       // A new store has no content to verify. A missing one is found when the peer opens it.
-      verify: verification === undefined || !born ? undefined : (signal, at = path) => verification.verify(id, at, signal),
- claims: claimsOf(data.place, id),
+      verify:
+        verification === undefined || !born ? undefined : (signal, at = path) => verification.verify(id, at, signal),
+      claims: claimsOf(data.place, id),
       data: () => ({
         id,
         roster: this.#seating.roster,

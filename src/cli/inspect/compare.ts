@@ -1,8 +1,8 @@
-import type { StoredCluster } from "../../actors/directory/directory.ts";
-import { writeIdentity } from "../../actors/directory/identity.ts";
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { StoredCluster } from "../../actors/directory/directory.ts";
+import { writeIdentity } from "../../actors/directory/identity.ts";
 import type { SupervisorOptions } from "../../actors/options.ts";
 import type { ScrubFinding } from "../../actors/shared/scrubbing.ts";
 import { Supervisor } from "../../actors/supervisor.ts";
