@@ -13,6 +13,8 @@ export const MAX_OBJECT_LENGTH = 64 << 20;
 /** How many objects a call may use, and how deeply their methods may nest. */
 export const MAX_REACH = 256;
 export const MAX_DEPTH = 64;
+/** How often a call may be interrupted for loading. Only one that picks other objects in each run gets near this. */
+export const MAX_INTERRUPTIONS = 2_048;
 /** The arguments of a scheduled call, in bytes. */
 export const MAX_TIMER_BYTES = 1 << 20;
 

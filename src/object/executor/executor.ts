@@ -38,7 +38,7 @@ const TRANSIENT: ReadonlySet<RaftErrorCode> = new Set([
   "ERR_SESSION_EXPIRED",
 ]);
 
-const NOT_RUN: Batch = { outcomes: [], effects: [], missing: [] };
+const NOT_RUN: Batch = { outcomes: [], effects: [], missing: [], assumed: [] };
 const NOTHING_READ: Pick<View, "timers" | "receipts"> = { timers: [], receipts: [] };
 
 /** The dependencies and limits of an {@link Executor}. */
@@ -204,13 +204,15 @@ export class Executor {
       receipts: new Map(receipts.map((receipt, at) => [needs.receipts[at] as string, receipt])),
     };
     const began = this.#clock.now();
-    const batch = await this.#paused(() => this.#run(work, taken));
+    const ran = await this.#paused(() => this.#run(work, taken));
+    const timeouts = this.#timeoutsOf(taken, timers.length > 0);
+    const batch = ran.assumed.length === 0 ? ran : await this.#checkAssumptions(ran, timeouts);
     const calls = taken.slice(0, batch.outcomes.length);
     const isEmpty = batch.effects.length === 0;
     this.#missing = batch.missing;
     queue.putBack(calls.length);
     if (isEmpty) await this.#releaseUnchanged(calls, batch.outcomes);
-    else if (await this.#commitCalls(batch, calls, began, this.#timeoutsOf(taken, timers.length > 0))) {
+    else if (await this.#commitCalls(batch, calls, began, timeouts)) {
       this.#release(calls, batch.outcomes);
     }
     queue.putBack();
@@ -237,6 +239,19 @@ export class Executor {
       if (!this.#blame(error, work.timers, calls)) throw error;
       return NOT_RUN;
     }
+  }
+
+  /** @returns the batch if the objects that it took for absent were so. Otherwise it is rolled back, and they are missing. */
+  async #checkAssumptions(batch: Batch, timeouts: Timeouts): Promise<Batch> {
+    const objects = batch.assumed.map((object): Cursor => [object, ""]);
+    let areAbsent = false;
+    try {
+      areAbsent = await this.#store.areAbsent(objects, timeouts.timeoutMs());
+    } finally {
+      if (!areAbsent) await this.#runner.rollBack();
+      else if (batch.effects.length === 0) this.#runner.keep();
+    }
+    return areAbsent ? batch : { ...NOT_RUN, missing: objects };
   }
 
   /** Follows what others have committed. If this executor is queued, it keeps following until it has the turn. */

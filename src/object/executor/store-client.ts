@@ -7,6 +7,7 @@ import {
   COMMIT,
   type Command,
   type Commit,
+  type Cursor,
   type Effect,
   EVENT,
   FINISH,
@@ -71,6 +72,14 @@ export class StoreClient {
   async view(needs: Needs, options: QueryOptions): Promise<View & { readonly index: number }> {
     const { answer, index } = await this.#channel.read({ ask: "view", since: this.version, ...needs }, options);
     return { ...(answer as View), index };
+  }
+
+  /** Whether none of these objects exists in `version`: none does in a later one, and none has changed in between. */
+  async areAbsent(objects: readonly Cursor[], timeoutMs: number): Promise<boolean> {
+    const needs = { objects, receipts: [], classes: [], dueBy: undefined };
+    const { pages, changes } = await this.view(needs, { consistency: "local", timeoutMs });
+    const absent = new Set(pages.flatMap(([object, , rows]) => (rows === "" ? [object] : [])));
+    return absent.size === objects.length && changes?.every(([, object]) => !absent.has(object)) === true;
   }
 
   /** Notes that the executor's objects now have this version. */

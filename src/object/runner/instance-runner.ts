@@ -1,4 +1,5 @@
 import type { Catalog } from "../catalog.ts";
+import { Interruptions } from "./interruptions.ts";
 import { MethodScope } from "./method-scope.ts";
 import { ObjectCache } from "./object-cache.ts";
 import { OpenBatch, type Surroundings } from "./open-batch.ts";
@@ -21,9 +22,12 @@ export class InstanceRunner implements Runner {
   protected readonly cache: ObjectCache;
   readonly #options: InstanceRunnerOptions;
   readonly #scope: MethodScope;
+  readonly #interruptions = new Interruptions();
   #batch: OpenBatch | undefined;
   /** Timers and calls take turns at the head of a request, since its answer may have room for one object only. */
   #areTimersFirst = false;
+  /** Not while nothing gets through: the next attempt may need what an earlier one has loaded. */
+  #mayEvict = true;
 
   constructor(options: InstanceRunnerOptions) {
     this.#options = options;
@@ -40,37 +44,40 @@ export class InstanceRunner implements Runner {
 
   update(update: Update): void {
     this.cache.update(update);
+    this.#interruptions.loaded(update.pages);
   }
 
   run(work: Work): Batch {
-    const batch = this.#begin(work, false);
+    const batch = this.#begin(work, this.#interruptions);
     const outcomes: Outcome[] = [];
     const forTimers = batch.runTimers();
     const forCalls = batch.runCalls(outcomes);
-    const { effects } = batch;
+    const { effects, assumed } = batch;
     this.#batch = undefined;
+    this.#mayEvict = outcomes.length > 0 || !this.#interruptions.isStuck;
     this.cache.seal(effects);
-    if (effects.length === 0) this.keep();
+    if (effects.length + assumed.length === 0) this.keep();
     this.#areTimersFirst = !this.#areTimersFirst;
     const missing = this.#areTimersFirst ? forTimers.concat(forCalls) : forCalls.concat(forTimers);
-    return { outcomes, effects, missing: missing.slice(0, MAX_MISSING) };
+    return { outcomes, effects, assumed, missing: missing.slice(0, MAX_MISSING) };
   }
 
   peek(calls: readonly Invocation[]): readonly Outcome[] {
     const outcomes: Outcome[] = [];
     this.cache.show("before");
-    this.#begin({ ...NO_WORK, calls }, true).runCalls(outcomes);
+    this.#begin({ ...NO_WORK, calls }, undefined).runCalls(outcomes);
     this.#batch = undefined;
     this.cache.show("after");
     return outcomes;
   }
 
   keep(): void {
-    this.cache.settle(true);
+    this.cache.settle(true, this.#mayEvict);
+    this.#interruptions.kept();
   }
 
   rollBack(): void {
-    this.cache.settle(false);
+    this.cache.settle(false, false);
   }
 
   /** A method in the app's own thread cannot be interrupted. */
@@ -80,8 +87,8 @@ export class InstanceRunner implements Runner {
     this.cache.clear();
   }
 
-  #begin(work: Work, isPeeking: boolean): OpenBatch {
-    this.#batch = new OpenBatch(work, this.cache, this.#scope, this.#options, isPeeking);
+  #begin(work: Work, interruptions: Interruptions | undefined): OpenBatch {
+    this.#batch = new OpenBatch(work, this.cache, this.#scope, this.#options, interruptions);
     return this.#batch;
   }
 }

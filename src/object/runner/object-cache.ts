@@ -64,15 +64,15 @@ export class ObjectCache {
     for (const object of this.#used) if (object.inBatch === "changed") object.state?.show(side);
   }
 
-  /** Keeps or rolls back the sealed batch, and evicts. */
-  settle(isCommitted: boolean): void {
+  /** Keeps or rolls back the sealed batch. */
+  settle(isCommitted: boolean, mayEvict: boolean): void {
     for (const object of this.#used) {
       const isValid =
         object.inBatch === "no" ? object.state?.isSound !== false : isCommitted ? object.keep() : object.rollBack();
       if (isValid) this.#charge(object);
       else this.#drop(object);
     }
-    if (this.#bytes > this.#maxBytes) this.#evict();
+    if (mayEvict && this.#bytes > this.#maxBytes) this.#evict();
     this.#used = [];
     this.#batch++;
   }

@@ -1,4 +1,5 @@
 import { RaftError } from "../../base/errors.ts";
+import { MAX_INTERRUPTIONS } from "../limits.ts";
 import { perThread, type Scope } from "../per-thread.ts";
 import {
   type Cursor,
@@ -16,6 +17,7 @@ import { NO_CLASSES } from "../values/classes.ts";
 import { serialize } from "../values/copy.ts";
 import { isObject } from "../values/format.ts";
 import type { CachedObject } from "./cached-object.ts";
+import type { Interruptions, Lane } from "./interruptions.ts";
 import { hasThrown } from "./invoke.ts";
 import type { ObjectCache } from "./object-cache.ts";
 import { type Builtin, type Idempotency, type Invocation, type Outcome, timerName, type Work } from "./runner.ts";
@@ -26,6 +28,8 @@ import { Transaction, type TransactionHost } from "./transaction.ts";
 const BATCH_LENGTH = 256 << 10;
 const BATCH_EVENTS = 1_024;
 const BATCH_MS = 20;
+/** With those of one more call, the assumptions of a batch fit into one request. */
+const BATCH_ASSUMED = 512;
 /** What an effect counts besides its text, in characters. */
 const EFFECT_LENGTH = 32;
 /** Probing ends after this many calls in a row that lack nothing. */
@@ -52,11 +56,15 @@ export class OpenBatch implements TransactionHost {
   readonly argument: unknown;
   readonly isPeeking: boolean;
   readonly effects: Effect[] = [];
+  /** See `Batch.assumed`. */
+  readonly assumed: string[] = [];
   /** The running or latest call. */
   transaction = new Transaction(this);
   readonly #work: Work;
   readonly #surroundings: Surroundings;
   readonly #scope: Scope;
+  readonly #interruptions: Interruptions | undefined;
+  readonly #assumesAbsent: boolean;
   readonly #thread = perThread();
   readonly #began: number;
   /** The receipts that this batch has added. */
@@ -67,10 +75,19 @@ export class OpenBatch implements TransactionHost {
   #events = 0;
   #keys = 0;
 
-  constructor(work: Work, cache: ObjectCache, scope: Scope, surroundings: Surroundings, isPeeking: boolean) {
+  /** @param interruptions undefined for a batch that only peeks. */
+  constructor(
+    work: Work,
+    cache: ObjectCache,
+    scope: Scope,
+    surroundings: Surroundings,
+    interruptions: Interruptions | undefined,
+  ) {
     this.cache = cache;
     this.argument = surroundings.argument;
-    this.isPeeking = isPeeking;
+    this.isPeeking = interruptions === undefined;
+    this.#interruptions = interruptions;
+    this.#assumesAbsent = interruptions?.begin() === true;
     this.#work = work;
     this.#surroundings = surroundings;
     this.#scope = scope;
@@ -127,6 +144,13 @@ export class OpenBatch implements TransactionHost {
     }
   }
 
+  assumeAbsent(object: CachedObject): void {
+    if (!this.#assumesAbsent) return;
+    object.clear();
+    object.inBatch = "replaced";
+    this.assumed.push(object.name);
+  }
+
   addEffects(effects: readonly Effect[]): void {
     for (const effect of effects) {
       this.effects.push(effect);
@@ -136,6 +160,7 @@ export class OpenBatch implements TransactionHost {
   }
 
   #isFull(share: number): boolean {
+    if (this.assumed.length >= share * BATCH_ASSUMED) return true;
     if (this.#length >= share * BATCH_LENGTH || this.#events >= share * BATCH_EVENTS) return true;
     return this.#surroundings.now() - this.#began >= share * BATCH_MS;
   }
@@ -187,8 +212,24 @@ export class OpenBatch implements TransactionHost {
       this.#length += transaction.changedLength;
       return outcome;
     } catch (thrown) {
-      return transaction.missing.length > 0 ? STALLED : { thrown };
+      return transaction.missing.length > 0 ? this.#interrupted(call) : { thrown };
     }
+  }
+
+  #interrupted({ method }: Invocation): Outcome | typeof STALLED {
+    const { missing, reach } = this.transaction;
+    const { length: timers } = this.#work.timers;
+    const lane: Lane = this.#position < timers ? "timers" : "calls";
+    // Each page of a large object is progress.
+    const isFirst = (this.#position === 0 || this.#position === timers) && !missing[0]?.next;
+    if (isFirst && this.#interruptions?.isHopeless(lane)) {
+      const problem = `${method}() was interrupted ${MAX_INTERRUPTIONS} times, and needs other objects in each run`;
+      return {
+        thrown: new RaftError("ERR_LIMIT_EXCEEDED", `${problem}: choose them before the call, and pass their ids`),
+      };
+    }
+    this.#interruptions?.interrupted(lane, isFirst, reach > 1);
+    return STALLED;
   }
 
   #runBuiltin({ object, method, given: [key] }: Invocation): Outcome {

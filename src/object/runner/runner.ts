@@ -66,6 +66,8 @@ export interface Batch {
   readonly effects: readonly Effect[];
   /** What must be loaded for the remaining work, the most urgent first. */
   readonly missing: readonly Cursor[];
+  /** The objects that it has taken for absent without loading them. If one exists, the batch must be rolled back. */
+  readonly assumed: readonly string[];
 }
 
 /** What an app knows of a class. */
@@ -80,7 +82,7 @@ export type Update = Pick<View, "changes" | "pages">;
 
 /**
  * Caches objects and runs their methods, in this thread or another. Operations take effect in the order in which they
- * are called. A batch with effects is followed by `keep` or `rollBack`, and until then only by `peek`.
+ * are called. A batch with effects or assumptions is followed by `keep` or `rollBack`, and until then only by `peek`.
  *
  * Invariant: apart from that batch, all cached objects have the same version of the store.
  */

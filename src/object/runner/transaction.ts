@@ -21,6 +21,8 @@ export interface TransactionHost {
   readonly isPeeking: boolean;
   /** Runs the user's code, unless some is running already. */
   enter<Result>(code: () => Result): Result;
+  /** May make an object that is not loaded an absent one; see interruptions.ts. */
+  assumeAbsent(object: CachedObject): void;
   /** Adds effects to the batch, whether or not the call succeeds. */
   addEffects(effects: readonly Effect[]): void;
 }
@@ -135,6 +137,7 @@ export class Transaction {
       throw this.#exceed(`a call may use ${MAX_REACH} objects, and ${object.title} is one more`);
     }
     if (isFirstUse) object.catchUp();
+    if (object.next === "" && this.#frames.length > 0 && !this.#isProbing) this.#host.assumeAbsent(object);
     const isSound = object.state?.isSound !== false;
     if (!isSound && !isFirstUse && !this.missing.includes(object)) {
       throw this.abort(

@@ -249,3 +249,31 @@ test("what cannot work is refused with its cause", async () => {
   await expect(openInMemory({ "a/b": Actor })).rejects.toThrow("expected an identifier");
   await expect(openInMemory(Actor as never)).rejects.toThrow("expected classes by name");
 });
+
+test("a method may make up the ids of new objects", async () => {
+  await using app = await openInMemory({ Actor, Account }, { cacheBytes: 0 });
+  await app.Account.get("stored").add(5);
+  await app.Account.get("evicts it").add(1);
+  let runs = 0;
+  script = (self, isLater) => {
+    runs++;
+    for (let at = 0; at < 50; at++) objectOf(Account, `new ${runs} ${at}`).add(1);
+    if (!isLater) schedule(self, "run", { in: 1 }, true);
+    return objectOf(Account, "stored").add(1);
+  };
+  expect(await app.Actor.get("a").run()).toBe(6);
+  expect(runs).toBeLessThan(5);
+  await app.clock.advance(1);
+  expect((await app.Account.list({ prefix: "new" })).ids).toHaveLength(100);
+  expect(await app.Account.get("stored").total()).toBe(7);
+});
+
+test("a method that needs another stored object in each run is refused in the end", async () => {
+  await using app = await openInMemory({ Actor, Account }, { cacheBytes: 0 });
+  await Promise.all(Array.from({ length: 2_200 }, (_, id) => app.Account.get(`${id}`).add(1)));
+  await app.Actor.get("a").note(1);
+  let runs = 0;
+  script = () => objectOf(Account, `${runs++}`).add(1);
+  await expect(app.Actor.get("a").run()).rejects.toThrow("was interrupted 2048 times");
+  expect(await app.Account.get("0").total()).toBe(1);
+});
