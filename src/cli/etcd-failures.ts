@@ -24,7 +24,7 @@ export async function untilNoneIsLeft(supervisor: Supervisor, signal: AbortSigna
   // Subscribe before reading the states, so that no change is missed.
   const events = supervisor.events({ signal });
   const isAnyLeft = async () => {
-    const statuses = await Promise.all(supervisor.peers.map((peer) => peer.status()));
+    const statuses = (await Promise.all(supervisor.peers.map((peer) => peer.status()))).filter((one) => !one.isLearner);
     const left = statuses.filter(({ state }) => state !== "given-up" && state !== "wedged").length;
     if (left > 0 && left < majority(statuses.length)) {
       report(

@@ -116,7 +116,7 @@ async function serve(values: ReturnType<typeof parseFlags>): Promise<number> {
   const peers = parseInteger("peers", values.peers, 1, 64);
   const intervalFlag = values[INTERVAL] === undefined ? (`experimental-${INTERVAL}` as const) : INTERVAL;
   const interval = values[intervalFlag];
-  const stored = storedPeers(directory, undefined);
+  const stored = storedPeers(directory, peers) ?? storedPeers(directory, undefined);
   if (stored !== undefined && stored.length !== peers) {
     const message = `${directory} has ${stored.length} members, not ${peers}: give --peers ${stored.length}`;
     throw new RaftError("ERR_INVALID_OPTION", message);

@@ -1,23 +1,26 @@
+import type { ClusterEvents } from "../actors/event-feed.ts";
 import type { Faults } from "../actors/fault-control.ts";
 import type { Peer } from "../actors/peer-handle.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
 import type { PeerId } from "../raft/message.ts";
-import { type Address, isLoopback, metricsAddresses, urlOf } from "./addresses.ts";
+import { type Address, isLoopback, metricsAddresses } from "./addresses.ts";
 import { Passwords } from "./auth/passwords.ts";
 import { Tokens } from "./auth/tokens.ts";
+import { refusal } from "./errors.ts";
 import { gateway, metricsGateway } from "./gateway/gateway.ts";
 import { limitsOf } from "./limits.ts";
 import { Alarms } from "./member/alarms.ts";
 import { AutoCompaction } from "./member/auto-compaction.ts";
+import { Endpoints } from "./member/endpoints.ts";
 import { Front } from "./member/front.ts";
 import { Lessor } from "./member/lessor.ts";
 import { Member } from "./member/member.ts";
+import { Membership } from "./member/membership.ts";
 import { Purger } from "./member/purger.ts";
 import type { ServeOptions } from "./options.ts";
-import type { Fields } from "./proto/messages.ts";
 import { grpcMethods } from "./services/grpc-methods.ts";
 import { compactTo } from "./services/kv.ts";
-import { servicesOf } from "./services/services.ts";
+import { type Shared, servicesOf } from "./services/services.ts";
 import { Budget } from "./transport/budget.ts";
 import { Pause } from "./transport/pause.ts";
 import { Port } from "./transport/port.ts";
@@ -28,12 +31,10 @@ export class Etcd {
   readonly #options: ServeOptions;
   readonly #lessor: Lessor;
   readonly #passwords = new Passwords();
-  readonly #fronts: readonly Front[];
-  readonly #hosts: string[] = [];
+  readonly #endpoints: Endpoints;
   readonly #address: Address;
-  readonly #budget: Budget;
-  readonly #metricsPorts: Port[] = [];
-  readonly #metricsUrls: string[] = [];
+  /** The latest term in which the cluster had a leader. */
+  #term = 0;
   #autoCompaction: AutoCompaction | undefined;
   readonly #stopCluster: () => Promise<void>;
   readonly #end = new AbortController();
@@ -41,12 +42,13 @@ export class Etcd {
 
   /** @internal */
   static async serve(supervisor: Supervisor, options: ServeOptions, stop: () => Promise<void>): Promise<Etcd> {
-    const etcd = new Etcd(supervisor, options, stop);
+    let etcd: Etcd | undefined;
     try {
+      etcd = new Etcd(supervisor, options, stop);
       await etcd.#listen();
       return etcd;
     } catch (error) {
-      await etcd.stop();
+      await (etcd?.stop() ?? stop());
       throw error;
     }
   }
@@ -59,33 +61,55 @@ export class Etcd {
     this.#address = { hosts: [host].flat(), port, isTls: tls !== undefined };
     const limits = limitsOf(options.limits);
     this.#lessor = new Lessor(supervisor.session());
-    this.#budget = new Budget(limits);
+    const budget = new Budget(limits);
     const tokens = new Tokens();
     const alarms = new Alarms();
     const purger = new Purger();
-    const shared = { lessor: this.#lessor, tokens, passwords: this.#passwords, members: () => this.#members() };
-    this.#fronts = supervisor.peers.map((peer) => {
-      const member = new Member(supervisor, peer, limits, alarms, purger);
-      const services = servicesOf(member, shared);
-      const methods = grpcMethods(member, tokens, services);
-      const json = gateway(member, tokens, services, { ...options, ...this.#address });
-      return new Front(supervisor, member, new Port(methods, json, limits, tls, member.pause, this.#budget));
+    this.#endpoints = new Endpoints(supervisor, {
+      address: this.#address,
+      metricsAddresses: metricsAddresses(options.metricsUrls ?? [], tls !== undefined),
+      advertise: options.advertise,
+      createFront: (peer) => {
+        const member = new Member(supervisor, peer, limits, alarms, purger);
+        member.term = this.#term;
+        const services = servicesOf(member, shared);
+        const methods = grpcMethods(member, tokens, services);
+        const json = gateway(member, tokens, services, { ...options, ...this.#address });
+        return new Front(supervisor, member, new Port(methods, json, limits, tls, member.pause, budget));
+      },
+      // These ports stay open while a peer is down or paused, so that its health checks can report that.
+      createMetricsPort: (member, address) => {
+        const never = new Pause();
+        const pages = metricsGateway(member, { ...options, ...address }, never);
+        return new Port(new Map(), pages, limits, address.isTls ? tls : undefined, never, budget);
+      },
     });
+    const membership = new Membership(supervisor, this.#endpoints);
+    const shared: Shared = { lessor: this.#lessor, tokens, passwords: this.#passwords, membership };
   }
 
-  /** The peers' URLs, in peer order. Pass them as the `hosts` or `endpoints` option of an etcd client. */
+  /** The current members' URLs, in peer order. Pass them as the `hosts` or `endpoints` option of an etcd client. */
   get hosts(): readonly string[] {
-    return this.#hosts;
+    return this.#endpoints.all.map(({ url }) => url);
   }
 
   /** The URLs of the `metricsUrls` option with their actual ports: one per peer for each configured URL. */
   get metricsUrls(): readonly string[] {
-    return this.#metricsUrls;
+    const { all } = this.#endpoints;
+    return (this.#options.metricsUrls ?? []).flatMap((_, at) => all.flatMap(({ metrics }) => metrics[at]?.url ?? []));
   }
 
   /** The URL of one peer's port. @throws RaftError `ERR_UNKNOWN_PEER` */
   host(id: PeerId): string {
-    return this.#hosts[this.#positionOf(id)] ?? "";
+    return this.#endpoints.of(id).url;
+  }
+
+  /**
+   * Resolves once the ports match the membership: those of new members are open, and those of removed ones closed. They
+   * follow by themselves; await this after a change through `supervisor`, before you read `hosts`.
+   */
+  settled(): Promise<void> {
+    return this.#endpoints.update();
   }
 
   /** Injects faults between the peers. A request to a peer's port can reach only the peers that this peer can reach. */
@@ -98,7 +122,7 @@ export class Etcd {
    * @throws RaftError `ERR_UNKNOWN_PEER`
    */
   setReachable(id: PeerId, isReachable: boolean): void {
-    this.#fronts[this.#positionOf(id)]?.setReachable(isReachable);
+    this.#endpoints.of(id).front.setReachable(isReachable);
   }
 
   /** Resolves with the leader, as soon as one is known. */
@@ -113,7 +137,7 @@ export class Etcd {
 
   /** Compacts the history up to the current revision, so that earlier revisions can no longer be read or watched. */
   async compact(): Promise<void> {
-    const { member } = this.#fronts[0] as Front;
+    const member = this.#anyMember();
     await compactTo(member, await member.revision());
   }
 
@@ -128,56 +152,33 @@ export class Etcd {
   }
 
   async #listen(): Promise<void> {
-    const { tls, metricsUrls = [] } = this.#options;
+    const { tls, keepHistory } = this.#options;
     const open = this.#address.hosts.filter((host) => !isLoopback(host));
     if (tls === undefined && open.length > 0) {
       const message = `Other machines may reach etcd at ${open.join(" and ")}, and there is no TLS: set the tls option.`;
       process.emitWarning(message);
     }
-    for (const [at, { port }] of this.#fronts.entries()) this.#hosts.push(await listen(port, this.#address, at));
-    for (const address of metricsAddresses(metricsUrls, tls !== undefined)) await this.#listenForMetrics(address);
-    this.#follow();
-    const { keepHistory } = this.#options;
-    const [front] = this.#fronts;
-    if (keepHistory !== undefined && front !== undefined) {
-      this.#autoCompaction = new AutoCompaction(front.member, keepHistory);
-    }
-  }
-
-  /** These ports stay open while a peer is down or paused, so that its health checks can report that. */
-  async #listenForMetrics(address: Address): Promise<void> {
-    const tls = address.isTls ? this.#options.tls : undefined;
-    const never = new Pause();
-    for (const [at, { member }] of this.#fronts.entries()) {
-      const pages = metricsGateway(member, { ...this.#options, ...address }, never);
-      const port = new Port(new Map(), pages, member.limits, tls, never, this.#budget);
-      this.#metricsPorts.push(port);
-      this.#metricsUrls.push(await listen(port, address, at));
-    }
-  }
-
-  #positionOf(id: PeerId): number {
-    return this.supervisor.peers.indexOf(this.supervisor.peer(id));
-  }
-
-  #members(): Fields<"Member">[] {
-    return this.#fronts.map(({ member: { ID, peer } }, at) => ({
-      ID,
-      name: peer.id,
-      clientURLs: (this.#options.advertise ?? this.#hosts).slice(at, at + 1),
-      // The members communicate in memory, but clients expect a URL.
-      peerURLs: this.#hosts.slice(at, at + 1),
-    }));
-  }
-
-  async #follow(): Promise<void> {
     // Subscribe before reading the states, so that no change is missed.
     const events = this.supervisor.events({ signal: this.#end.signal });
-    for (const front of this.#fronts) front.begin(await front.member.peer.status());
+    await this.#endpoints.begin();
+    this.#follow(events);
+    if (keepHistory !== undefined) this.#autoCompaction = new AutoCompaction(() => this.#anyMember(), keepHistory);
+  }
+
+  /** @throws EtcdError if no member has a port. */
+  #anyMember(): Member {
+    const [first] = this.#endpoints.all;
+    if (first === undefined) throw refusal("stopped");
+    return first.front.member;
+  }
+
+  async #follow(events: ClusterEvents): Promise<void> {
     for await (const event of events) {
-      this.#fronts.find(({ member }) => member.peer.id === event.peer)?.take(event);
+      this.#endpoints.frontOf(event.peer)?.take(event);
+      if (event.type === "membership") this.#endpoints.update();
       if (event.type !== "leader") continue;
-      for (const { member } of this.#fronts) member.term = event.term;
+      this.#term = event.term;
+      for (const { front } of this.#endpoints.all) front.member.term = event.term;
       this.#lessor.onNewLeader();
     }
   }
@@ -186,14 +187,8 @@ export class Etcd {
     this.#end.abort();
     this.#lessor.close();
     this.#autoCompaction?.close();
-    const ports = [...this.#fronts.map(({ port }) => port), ...this.#metricsPorts];
-    await Promise.all(ports.map((port) => port.close()));
+    await this.#endpoints.close();
     await this.#passwords.close();
     await this.#stopCluster();
   }
-}
-
-/** Opens the port of the peer at `position`. @returns its URL. */
-async function listen(port: Port, address: Address, position: number): Promise<string> {
-  return urlOf(address, await port.listen(address.hosts, address.port === 0 ? 0 : address.port + position));
 }

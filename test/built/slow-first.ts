@@ -99,6 +99,7 @@ export const SLOW: readonly string[] = [
   "test/cli/etcd.test.ts",
   "test/object/plain-instance.test.ts",
   "test/etcd/maintenance.test.ts",
+  "test/etcd/members.test.ts",
   "test/etcd/permissions.test.ts",
   "test/testing/linearizability/twin.test.ts",
   "test/object/caller.test.ts",

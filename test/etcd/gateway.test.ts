@@ -51,7 +51,7 @@ describe("the JSON gateway", () => {
     expect(await plain.json()).toMatchObject({ error: 'illegal base64 data at input byte 4: "hello"' });
     expect((await fetch(`${etcd.hosts[0]}/v3/kv/range`)).status).toBe(405);
     expect(await ask("kv/range", { key: base64("a"), sort_order: "UP" })).toMatchObject({ code: 3 });
-    expect((await post("cluster/member/add", {})).status).toBe(501);
+    expect((await post("cluster/member/update", {})).status).toBe(501);
     const token = await ask("auth/authenticate", { name: "root", password: "x" });
     expect(token.error).toBe("etcdserver: authentication is not enabled");
   });

@@ -47,7 +47,7 @@ describe("a compaction", () => {
     const member = await startMember();
     for (let round = 0; round < 3; round++) await member.propose("Put", encode("PutRequest", { key: "k" }), null);
     vi.spyOn(member, "propose").mockRejectedValueOnce(new Error("no leader"));
-    const compaction = new AutoCompaction(member, { ms: 10 });
+    const compaction = new AutoCompaction(() => member, { ms: 10 });
     onTestFinished(() => compaction.close());
     await expect.poll(async () => (await member.revisions()).compacted, { timeout: 20_000 }).toBe(4);
   });

@@ -116,13 +116,16 @@ it("builds four listings at a time, and none for a client that has gone or does 
 
 describe("maintenance", () => {
   const serviceOf = (query: (name: string) => Promise<Uint8Array>) =>
-    maintenanceService({
-      query,
-      alarms: new Alarms(),
-      header: () => EMPTY,
-      revision: async () => 1,
-      holdHistory: async () => ({ current: 1, compacted: -1, touch() {}, release() {} }),
-    } as unknown as Member);
+    maintenanceService(
+      {
+        query,
+        alarms: new Alarms(),
+        header: () => EMPTY,
+        revision: async () => 1,
+        holdHistory: async () => ({ current: 1, compacted: -1, touch() {}, release() {} }),
+      } as unknown as Member,
+      {} as never,
+    );
 
   it.each(["Hash", "HashKV"])("stops %s when the client has gone", async (method) => {
     const client = new Client();

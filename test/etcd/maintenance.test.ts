@@ -108,9 +108,9 @@ describe("etcd's service Maintenance", () => {
 
   it("says what to do instead of what is missing", async () => {
     const client = await start({ peers: 1 });
-    await expect(client.call("Cluster", "MemberAdd")).rejects.toMatchObject({
+    await expect(client.call("Cluster", "MemberUpdate")).rejects.toMatchObject({
       code: 12,
-      details: expect.stringMatching(/the members of a cluster are fixed: start a new one/),
+      details: expect.stringMatching(/there are no peer URLs to update/),
     });
   });
 });

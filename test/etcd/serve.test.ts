@@ -101,7 +101,7 @@ test("what is no message, too long or compressed is refused, and other calls go 
   expect(await call("Watch/Watch", 0, 0, 0, 0, 2, 0xff, 0xff)).toBe(13);
   expect(await call("KV/Put", 0, 0xff, 0, 0, 0)).toBe(8);
   expect(await call("KV/Put", 1, 0, 0, 0, 0)).toBe(12);
-  expect(await call("Cluster/MemberAdd", 0, 0, 0, 0, 0)).toBe(12);
+  expect(await call("Cluster/MemberUpdate", 0, 0, 0, 0, 0)).toBe(12);
   expect(await call("KV/Range", 0, 0, 0, 0, 3, 10, 1, 97)).toBe(0);
 });
 

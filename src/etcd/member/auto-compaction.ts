@@ -16,14 +16,15 @@ const CHECKS_PER_PERIOD = 10;
 
 /** Compacts the history periodically, so that it does not grow without bound. */
 export class AutoCompaction {
-  readonly #member: Member;
+  readonly #member: () => Member;
   readonly #timer: NodeJS.Timeout;
   /** The revisions at the most recent checks, oldest first. */
   readonly #seen: number[] = [];
   #compacted = 0;
   #isBusy = false;
 
-  constructor(member: Member, keep: KeptHistory) {
+  /** @param member returns any current member. */
+  constructor(member: () => Member, keep: KeptHistory) {
     this.#member = member;
     const check = () => this.#check(keep);
     this.#timer = setInterval(check, "ms" in keep ? Math.max(1, keep.ms / CHECKS_PER_PERIOD) : CHECK_MS).unref();
@@ -37,10 +38,10 @@ export class AutoCompaction {
     if (this.#isBusy) return;
     this.#isBusy = true;
     try {
-      const current = await this.#member.revision();
+      const current = await this.#member().revision();
       const last = "revisions" in keep ? current - keep.revisions : this.#before(current);
       if (last > this.#compacted) {
-        await compactTo(this.#member, last).catch(unlessRefused);
+        await compactTo(this.#member(), last).catch(unlessRefused);
         this.#compacted = last;
       }
     } catch {

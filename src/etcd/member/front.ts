@@ -1,8 +1,12 @@
 import type { ClusterEvent } from "../../actors/shared/protocol.ts";
 import type { PeerStatus } from "../../actors/shared/status-table.ts";
 import type { Supervisor } from "../../actors/supervisor.ts";
+import { delay } from "../../timers.ts";
 import type { Port } from "../transport/port.ts";
 import type { Member } from "./member.ts";
+
+/** How long the port of a member that has removed itself stays open for the response, in milliseconds. */
+const LINGER_MS = 100;
 
 /**
  * A member and its port. The port mirrors the peer's state to clients: connections are dropped while its thread is
@@ -14,6 +18,8 @@ export class Front {
   readonly #supervisor: Supervisor;
   #isUp = true;
   #isReachable = true;
+  /** The requests at this port to remove this member. Each resolves once its response has had time to leave. */
+  readonly #farewells = new Set<Promise<void>>();
 
   constructor(supervisor: Supervisor, member: Member, port: Port) {
     this.#supervisor = supervisor;
@@ -37,7 +43,7 @@ export class Front {
         this.#isUp = event.type === "up";
         // Requests held at a paused peer die with it.
         this.member.pause.drop();
-        this.port.setOpen(this.#isUp && this.#isReachable);
+        if (this.#farewells.size === 0) this.#update();
         break;
       case "paused":
         this.member.pause.begin();
@@ -46,17 +52,49 @@ export class Front {
         this.member.pause.end();
         break;
       case "reach":
-        // `Member` makes its calls under its peer's name. `faults.heal()` removes this rule once the peer can reach all
-        // others again.
-        this.#supervisor.faults.client(event.peer, [event.peer, ...event.peers]);
+        this.followLinks();
         break;
       default:
     }
   }
 
+  /** Lets requests reach the peers that this one can reach now. `Member` makes its calls under its peer's name. */
+  followLinks(): void {
+    const { id } = this.member.peer;
+    const links = this.#supervisor.links().filter(({ from }) => from === id);
+    const open = links.filter(({ fault }) => fault !== "blocked").map(({ to }) => to);
+    this.#supervisor.faults.client(id, open.length === links.length ? {} : [id, ...open]);
+  }
+
   /** Blocks or readmits clients at the port. */
   setReachable(isReachable: boolean): void {
     this.#isReachable = isReachable;
-    this.port.setOpen(this.#isUp && isReachable);
+    this.#update();
+  }
+
+  /** Keeps the connections open until the outcome of this member's removal can be sent, although its peer stops. */
+  outlast(removal: Promise<unknown>): void {
+    const farewell = Promise.allSettled([removal]).then(async () => {
+      await delay(LINGER_MS);
+      this.#farewells.delete(farewell);
+      if (!this.#isUp) this.#update();
+    });
+    this.#farewells.add(farewell);
+  }
+
+  /** Closes the port of a removed member. */
+  async retire(): Promise<void> {
+    await Promise.all(this.#farewells);
+    await this.close();
+  }
+
+  /** Closes the port at once. */
+  async close(): Promise<void> {
+    await this.port.close();
+    this.member.close();
+  }
+
+  #update(): void {
+    this.port.setOpen(this.#isUp && this.#isReachable);
   }
 }

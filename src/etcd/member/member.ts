@@ -19,7 +19,7 @@ import { Pause } from "../transport/pause.ts";
 import { Feed } from "../watch/feed.ts";
 import { History } from "../watch/history.ts";
 import type { Alarms } from "./alarms.ts";
-import type { Hold, Holds } from "./holds.ts";
+import type { Hold, Holds, Objection } from "./holds.ts";
 import { type UntimedOptions, withIdleTimeout } from "./idle-timeout.ts";
 import { fillGaps } from "./pages.ts";
 import type { Purger } from "./purger.ts";
@@ -96,13 +96,25 @@ export class Member {
     this.#session = supervisor.session({ client: peer.id });
     this.#batcher = new RequestBatcher(this.#session);
     this.feed = new Feed(new History(this.#session, peer.id));
-    this.holds.objections.add((compacted, waitedMs) => this.feed.needs(compacted, waitedMs));
-    purger.barriers.add((timeoutMs) => this.#barrier(timeoutMs));
+    this.holds.objections.add(this.#objection);
+    purger.barriers.add(this.#barrier);
+  }
+
+  /** Whether the peer is a learner in the committed configuration. */
+  get isLearner(): boolean {
+    return this.#supervisor.configuration.learners.includes(this.peer.id);
+  }
+
+  /** To be called when the member's port has closed: purges no longer wait for it. */
+  close(): void {
+    this.holds.objections.delete(this.#objection);
+    this.purger.barriers.delete(this.#barrier);
   }
 
   /** Whether the peer is the leader, or knows one. */
   async hasLeader(): Promise<boolean> {
-    return (await this.peer.status()).leader !== undefined;
+    // A removed peer has no status.
+    return (await this.peer.status().catch(() => undefined))?.leader !== undefined;
   }
 
   /**
@@ -314,9 +326,10 @@ export class Member {
   }
 
   /** Resolves once the peer has applied all that is committed. It rejects at once if the peer is down. */
-  #barrier(timeoutMs: number): Promise<unknown> {
-    return this.peer.query(["Status", new Uint8Array(), null] satisfies EtcdQuery, { timeoutMs });
-  }
+  readonly #barrier = (timeoutMs: number): Promise<unknown> =>
+    this.peer.query(["Status", new Uint8Array(), null] satisfies EtcdQuery, { timeoutMs });
+
+  readonly #objection: Objection = (compacted, waitedMs) => this.feed.needs(compacted, waitedMs);
 
   #queryPeer(query: EtcdQuery | EtcdStep, consistency: Consistency, options?: UntimedOptions): Promise<EtcdResult> {
     return this.#session.query<EtcdResult>(query, { consistency, via: [this.peer.id], ...options });

@@ -2,6 +2,7 @@ import { authorize } from "../auth/authorize.ts";
 import { EtcdError, refusal } from "../errors.ts";
 import type { Alarms } from "../member/alarms.ts";
 import type { Member } from "../member/member.ts";
+import type { Membership } from "../member/membership.ts";
 import type { Fields, Message } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
 import type { Client, UnaryMethods } from "../transport/call.ts";
@@ -9,7 +10,7 @@ import { ETCD_VERSION } from "./cluster.ts";
 import { purge } from "./kv.ts";
 
 /** A member's Maintenance service. */
-export function maintenanceService(member: Member): UnaryMethods {
+export function maintenanceService(member: Member, membership: Membership): UnaryMethods {
   return {
     async Status(bytes, user) {
       const response = await member.query("Status", bytes, user, "local");
@@ -22,9 +23,16 @@ export function maintenanceService(member: Member): UnaryMethods {
         raftIndex: commitIndex,
         raftTerm: currentTerm,
         raftAppliedIndex: lastApplied,
+        isLearner: member.isLearner,
         errors: member.alarms.get("NONE").map(({ memberID, alarm }) => `memberID:${memberID} alarm:${alarm} `),
       });
       return Buffer.concat([response, status]);
+    },
+    async MoveLeader(bytes, user) {
+      await authorize(member, user, "root", "local");
+      if ((await member.peer.status()).role !== "leader") throw refusal("notLeader");
+      await membership.moveLeader(decode("MoveLeaderRequest", bytes).targetID);
+      return encode("MoveLeaderResponse", { header: member.header() });
     },
     async Alarm(bytes, user) {
       const request = decode("AlarmRequest", bytes);

@@ -1,5 +1,5 @@
 import type { Member } from "../member/member.ts";
-import type { Fields } from "../proto/messages.ts";
+import type { Membership } from "../member/membership.ts";
 import { snapshotMethod } from "../snapshot/save.ts";
 import type { Method, UnaryMethod } from "../transport/call.ts";
 import { watchMethod } from "../watch/watch.ts";
@@ -8,6 +8,7 @@ import { clusterService } from "./cluster.ts";
 import { electionService, observeMethod } from "./election.ts";
 import { healthService, watchHealth } from "./health.ts";
 import { kvService } from "./kv.ts";
+import { guardStream, guardUnary } from "./learner.ts";
 import { keepAliveMethod, leaseService } from "./lease.ts";
 import { Listings } from "./listings.ts";
 import { lockService } from "./lock.ts";
@@ -21,11 +22,11 @@ export interface Services {
 
 /** What the members of a cluster share. */
 export interface Shared extends AuthShared {
-  readonly members: () => Fields<"Member">[];
+  readonly membership: Membership;
 }
 
 export function servicesOf(member: Member, shared: Shared): Services {
-  const { lessor, tokens, members } = shared;
+  const { lessor, tokens, membership } = shared;
   const listings = new Listings();
   const KV = kvService(member);
   const Lease = leaseService(member, lessor, listings);
@@ -37,8 +38,8 @@ export function servicesOf(member: Member, shared: Shared): Services {
     Lease,
     Lock: lockService(backing),
     Election: electionService(backing),
-    Cluster: clusterService(member, members),
-    Maintenance: maintenanceService(member),
+    Cluster: clusterService(member, membership),
+    Maintenance: maintenanceService(member, membership),
     Health: healthService,
   };
   const streams = {
@@ -48,13 +49,20 @@ export function servicesOf(member: Member, shared: Shared): Services {
     Health: { Watch: watchHealth },
     Maintenance: { Snapshot: snapshotMethod(member, tokens) },
   };
-  return { unary: byName(unary), streams: byName(streams) };
+  return {
+    unary: byName<UnaryMethod>(unary, (name, method) => guardUnary(member, name, method)),
+    streams: byName<Method>(streams, (name, method) => guardStream(member, name, method)),
+  };
 }
 
-function byName<Kind>(services: Readonly<Record<string, Readonly<Record<string, Kind>>>>): Map<string, Kind> {
+function byName<Kind>(
+  services: Readonly<Record<string, Readonly<Record<string, Kind>>>>,
+  guard: (name: string, method: Kind) => Kind,
+): Map<string, Kind> {
   const all = new Map<string, Kind>();
   for (const [service, methods] of Object.entries(services)) {
-    for (const [name, method] of Object.entries(methods)) all.set(`${service}/${name}`, method);
+    for (const [name, method] of Object.entries(methods))
+      all.set(`${service}/${name}`, guard(`${service}/${name}`, method));
   }
   return all;
 }

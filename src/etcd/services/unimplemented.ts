@@ -1,19 +1,12 @@
 import { EtcdError } from "../errors.ts";
 
-const FIXED = "the members of a cluster are fixed: start a new one with the number of members that you need";
-
 /** The etcd methods that flotilla does not implement, and what to do instead. */
 const UNIMPLEMENTED: Readonly<Record<string, string>> = {
-  "Cluster/MemberAdd": FIXED,
-  "Cluster/MemberRemove": FIXED,
-  "Cluster/MemberUpdate": FIXED,
-  "Cluster/MemberPromote": FIXED,
-  "Maintenance/MoveLeader":
-    "leadership cannot be transferred: pause or crash the leader, and the others elect a new one",
+  "Cluster/MemberUpdate": "the members communicate in memory, so there are no peer URLs to update",
   "Maintenance/Downgrade": "there is no earlier version of the store to downgrade to",
 };
 
-/** @param path such as "/etcdserverpb.Cluster/MemberAdd", or the JSON gateway's path. */
+/** @param path such as "/etcdserverpb.Cluster/MemberUpdate", or the JSON gateway's path. */
 export function unimplemented(path: string): EtcdError {
   const advice = UNIMPLEMENTED[path.slice(path.indexOf(".") + 1)];
   return new EtcdError(
