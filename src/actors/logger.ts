@@ -104,6 +104,17 @@ function toLine(event: ClusterEvent): Line | undefined {
     }
     case "snapshot-failed":
       return { level: "warn", message: `${event.peer} could not take a snapshot: ${event.error.message}` };
+    case "repair": {
+      const { peer, stage, replacement, kept, error } = event;
+      if (stage === "started")
+        return { level: "warn", message: `${peer} is being replaced, since its store is unusable` };
+      if (stage === "failed")
+        return { level: "error", message: `replacing ${peer} has failed, and is retried: ${error?.message}` };
+      return {
+        level: "warn",
+        message: `${replacement} has replaced ${peer}${kept === undefined ? "" : `, whose folder is kept as ${kept}`}`,
+      };
+    }
     case "scrub": {
       const { peer, check, outcome, error, isStopped } = event;
       if (error === undefined) return { level: "debug", message: `the ${check} of ${peer} is sound` };

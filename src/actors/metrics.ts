@@ -150,6 +150,11 @@ function eventMetrics({ events }: AppMetricSources): Metric[] {
       { labels: {}, value: events.transfers },
     ]),
     counter(
+      "flotilla_repairs_total",
+      "Replacements of damaged peers that were started, are done, or have failed.",
+      Object.entries(events.repairs).map(([stage, value]) => ({ labels: { stage }, value })),
+    ),
+    counter(
       "flotilla_membership_changes_total",
       "Peers that were added as learners, promoted to voters, or removed.",
       Object.entries(events.changes).map(([change, value]) => ({ labels: { change }, value })),

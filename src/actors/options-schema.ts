@@ -132,9 +132,11 @@ const scrubPolicy = v.strictObject(
   "true, false, or an object with everyMs and compare",
 );
 
+export const DEFAULT_SCRUB: ScrubSettings = v.parse(scrubPolicy, {});
+
 const scrubSwitch = v.pipe(
   v.boolean(),
-  v.transform((isOn) => isOn && v.parse(scrubPolicy, {})),
+  v.transform((isOn) => isOn && DEFAULT_SCRUB),
 );
 
 /**
@@ -194,8 +196,8 @@ export const optionsSchema = v.strictObject(
         (input): v.GenericSchema<unknown, ScrubSettings | false> =>
           typeof input === "boolean" ? scrubSwitch : scrubPolicy,
       ),
-      false,
     ),
+    repair: v.optional(v.boolean("true or false"), false),
     stuckMs: v.optional(milliseconds(0), 10_000),
     trace: v.optional(v.custom<Trace>(isTrace, 'true, "applied" or false'), false),
     record: v.optional(path),

@@ -1,6 +1,6 @@
 import type { Durability } from "../storage/store.ts";
 import type { Logger } from "./logger.ts";
-import { KNOWN_OPTIONS, optionsSchema } from "./options-schema.ts";
+import { DEFAULT_SCRUB, KNOWN_OPTIONS, optionsSchema } from "./options-schema.ts";
 import { invalidOption, parseStrictly } from "./parse-strictly.ts";
 import type { Settings, Trace, Verify } from "./shared/settings.ts";
 
@@ -153,9 +153,14 @@ export interface SupervisorOptions {
   readonly verify?: Verify | undefined;
   /**
    * Whether the stores are checked against their checksums in the background, and the replicas' states compared; see
-   * `Supervisor.scrub`. With true, the defaults of {@link ScrubOptions} apply. Default false.
+   * `Supervisor.scrub`. With true, the defaults of {@link ScrubOptions} apply. Default: the value of `repair`.
    */
   readonly scrub?: ScrubOptions | boolean | undefined;
+  /**
+   * Whether a peer whose store is lost, corrupt or diverged is replaced by a new one, which the others fill while calls
+   * continue. The damaged folder is kept. Nothing is done without a healthy majority. Default false.
+   */
+  readonly repair?: boolean | undefined;
   /**
    * How long one state machine call may take, in milliseconds, or 0 for no limit. After that, the peer's thread is
    * terminated with `ERR_MACHINE_STUCK` and restarted. The third consecutive timeout at the same entry marks the peer
@@ -258,6 +263,7 @@ export function parseOptions(options: unknown = {}): ParsedOptions {
     ...output,
     directory: output.directory,
     directories: output.directories,
+    scrub: output.scrub ?? (output.repair && DEFAULT_SCRUB),
     record: output.record,
     logger: output.logger,
     machine: output.machine ?? { module: undefined, options: undefined },

@@ -39,6 +39,7 @@ describe("parseOptions", () => {
       cacheBytes: 16 << 20,
       record: undefined,
       scrub: false,
+      repair: false,
       logger: undefined,
     };
     expect(parseOptions()).toStrictEqual(defaults);

@@ -97,6 +97,8 @@ export class EventMeter {
   readonly changes = { added: 0, promoted: 0, removed: 0 };
   /** The number of times that a leader has handed over. */
   transfers = 0;
+  /** The repairs that have reached each stage. */
+  readonly repairs = { started: 0, done: 0, failed: 0 };
   #tallies: ReadonlyMap<PeerId, Writable<PeerTally>> = new Map();
 
   constructor(peers: readonly PeerId[]) {
@@ -127,6 +129,7 @@ export class EventMeter {
     if (event.type === "leader") this.elections++;
     else if (event.type === "membership") this.changes[event.change]++;
     else if (event.type === "transfer") this.transfers++;
+    else if (event.type === "repair") this.repairs[event.stage]++;
     const tally = this.#tallies.get(event.peer);
     if (tally === undefined) return;
     switch (event.type) {

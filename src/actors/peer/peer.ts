@@ -29,6 +29,7 @@ import { Driver } from "./driver.ts";
 import { fencedStore } from "./fenced-store.ts";
 import { freeBuffer } from "./free-buffer.ts";
 import { steer } from "./steering.ts";
+import { timedStore } from "./timed-store.ts";
 import { timingOf } from "./timing.ts";
 
 // A peer's thread: opens the store, loads the state machine, and then runs the driver in a loop.
@@ -63,7 +64,10 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   // The supervisor flushes the files when all peers have stopped.
   const flushesAtClose = false;
   const opening = LmdbStore.open({ path, identity, configuration, born, durability, flushesAtClose, gate });
-  const store = fencedStore(await opening.finally(() => gate.release()), pass);
+  const fenced = fencedStore(await opening.finally(() => gate.release()), pass);
+  // Peers that share a directory share a disk, so there is nothing to compare.
+  const hasOwnDisk = data.ownFence !== undefined;
+  const store = hasOwnDisk ? timedStore(fenced, monotonicNow, (writeMs) => report({ kind: "disk", writeMs })) : fenced;
   const position = data.roster.find((seat) => seat.id === id)?.position ?? 0;
   const calls = new MachineCalls(shared.calls, position);
   watchProgress(() => calls.progress());

@@ -254,6 +254,8 @@ export type PeerEvent =
   /** Nothing was applied since the last snapshot, so that one is kept. */
   | { readonly kind: "snapshot-kept"; readonly index: number }
   | { readonly kind: "snapshot-failed"; readonly error: ErrorData }
+  /** How long the fastest of its latest writes took; see timed-store.ts. */
+  | { readonly kind: "disk"; readonly writeMs: number }
   | { readonly kind: "digest"; readonly token: string; readonly report: DigestReport }
   /** Sent before `up`, and whenever one of the two configurations has changed. */
   | ({ readonly kind: "configuration" } & ConfigurationReport)
@@ -412,6 +414,16 @@ export type ClusterEvent =
     }
   /** The state machine failed to produce a snapshot. The previous one is kept, and the log continues to grow. */
   | { readonly type: "snapshot-failed"; readonly peer: PeerId; readonly error: RaftError }
+  /** With the `repair` option: the replacement of this peer has begun, has succeeded, or has failed and will be retried. */
+  | {
+      readonly type: "repair";
+      readonly peer: PeerId;
+      readonly stage: "started" | "done" | "failed";
+      /** When it is done: the new peer, and the path of the damaged folder, unless there was none. */
+      readonly replacement?: PeerId | undefined;
+      readonly kept?: string | undefined;
+      readonly error?: RaftError | undefined;
+    }
   /** Scrubbing has checked the peer's store, or compared its state. If `isStopped`, a `given-up` event follows. */
   | ({ readonly type: "scrub" } & ScrubFinding)
   /** With the `trace` option: the entries that the peer applied in one loop iteration. */
@@ -459,6 +471,7 @@ export function eventOf(event: EventData): ClusterEvent {
   switch (event.type) {
     case "crash":
     case "restart":
+    case "repair":
     case "scrub":
       return { ...event, error: event.error === undefined ? undefined : fromErrorData(event.error) };
     case "given-up":

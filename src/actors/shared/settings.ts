@@ -37,6 +37,7 @@ export interface Settings {
   readonly snapshotEvery: number;
   readonly verify: Verify;
   readonly scrub: ScrubSettings | false;
+  readonly repair: boolean;
   readonly stuckMs: number;
   readonly trace: Trace;
   /** The absolute path of the folder for recordings. Undefined: nothing is recorded. */

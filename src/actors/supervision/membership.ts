@@ -85,6 +85,11 @@ export class Membership {
     return this.#configuration;
   }
 
+  /** The ids that a new peer cannot have. */
+  usedIds(): PeerId[] {
+    return [...membersOf(this.#configuration), ...this.#configuration.removed, ...this.#recorded, ...this.#retired];
+  }
+
   /** Takes a configuration that a peer knows to be committed. It may be out of date. */
   onCommitted({ voters, learners = [], removed = [] }: Configuration): void {
     const before = this.#configuration;
@@ -297,7 +302,7 @@ export class Membership {
     { id = this.#nextId(), directory }: NewPeer,
     beside?: PeerId,
   ): Promise<PeerId> {
-    if (this.#usedIds().some((used) => used.toLowerCase() === id.toLowerCase())) {
+    if (this.usedIds().some((used) => used.toLowerCase() === id.toLowerCase())) {
       throw operation.refusal(`the id "${id}" is or was that of a peer, and is never used again. Choose another one`);
     }
     operation.check();
@@ -420,12 +425,8 @@ export class Membership {
     return idle ?? (voters.findLast((id) => id !== leader) as PeerId);
   }
 
-  #usedIds(): PeerId[] {
-    return [...membersOf(this.#configuration), ...this.#configuration.removed, ...this.#recorded, ...this.#retired];
-  }
-
   #nextId(): PeerId {
-    const numbers = this.#usedIds().map((id) => Number(/^p(\d{1,15})$/i.exec(id)?.[1] ?? 0));
+    const numbers = this.usedIds().map((id) => Number(/^p(\d{1,15})$/i.exec(id)?.[1] ?? 0));
     return `p${numbers.reduce((highest, number) => Math.max(highest, number), 0) + 1}`;
   }
 }

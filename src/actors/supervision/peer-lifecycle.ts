@@ -72,6 +72,8 @@ export interface PeerLifecycleOptions {
   /** Called with the app's end of a new thread's client channel. */
   readonly channel: (port: MessagePort, memory: SharedArrayBuffer) => void;
   readonly onConfiguration: (report: ConfigurationReport) => void;
+  /** Called with each report on the speed of its disk. */
+  readonly onDisk?: (writeMs: number) => void;
   readonly emit: (event: EventData) => void;
   /** Called with the peer's answers to `ask`. */
   readonly onDigest?: (token: string, report: DigestReport) => void;
@@ -449,6 +451,9 @@ export class PeerLifecycle {
       case "snapshot-failed":
         emit({ type: "snapshot-failed", peer: id, error: event.error });
         for (const settle of thread.onSnapshot.splice(0)) settle({ error: fromErrorData(event.error) });
+        break;
+      case "disk":
+        this.#options.onDisk?.(event.writeMs);
         break;
       case "digest":
         this.#options.onDigest?.(event.token, event.report);

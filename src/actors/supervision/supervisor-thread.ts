@@ -24,8 +24,10 @@ import { unknownPeer } from "./leadership.ts";
 import { Membership, type NewPeer } from "./membership.ts";
 import type { Limits } from "./operation.ts";
 import { PeerLifecycle } from "./peer-lifecycle.ts";
+import { Repairer } from "./repairer.ts";
 import { Scrubber } from "./scrubber.ts";
 import { Seating } from "./seating.ts";
+import { SlowDisks } from "./slow-disks.ts";
 import { Verification } from "./verification.ts";
 
 // The supervisor runs on a dedicated thread, so that an app that blocks its own thread for seconds does not cause an
@@ -46,6 +48,8 @@ class Supervision {
   readonly #network: Network;
   readonly #gates: Int32Array;
   readonly #firstStart: FirstStart;
+  readonly #repairer: Repairer | undefined;
+  readonly #slowDisks: SlowDisks;
   readonly #seating: Seating;
   readonly #links: LinkTable;
   readonly #statusTable: StatusTable;
@@ -109,6 +113,10 @@ class Supervision {
       onConfiguration: () => this.#publishMembers(),
       emit,
     });
+    this.#slowDisks = new SlowDisks(this.membership);
+    this.#repairer = settings.repair
+      ? new Repairer({ peers: this.#peers, membership: this.membership, emit })
+      : undefined;
     keepLock(data, (error) => {
       this.#isLost = true;
       void this.membership.stop();
@@ -161,6 +169,7 @@ class Supervision {
       },
       // The thread of a removed peer may have been wedged, and exit only now.
       emit: (event) => void (this.#peers.has(id) && this.#emit(event)),
+      onDisk: (writeMs) => this.#slowDisks.take(id, writeMs),
       onDigest: (token, report) => this.scrubber.take(id, token, report),
     });
     this.#peers.set(id, peer);
@@ -229,6 +238,7 @@ class Supervision {
     await this.#firstStart.settled;
     this.scrubber.start();
     this.membership.onStarted();
+    this.#repairer?.start();
     this.#cleanupTimer = setTimeout(() => this.#cleanUp(), CLEANUP_AFTER_MS);
   }
 
@@ -283,6 +293,7 @@ class Supervision {
   async stop(): Promise<void> {
     closeGates(this.#gates);
     clearTimeout(this.#cleanupTimer);
+    this.#repairer?.stop();
     const changes = this.membership.stop();
     const scrubbed = this.scrubber.stop();
     const [stops] = await Promise.all([
@@ -304,6 +315,7 @@ class Supervision {
   #emit(event: EventData): void {
     this.#publish({ kind: "event", event }, []);
     this.#firstStart.take(event);
+    this.#repairer?.take(event);
     // A change that failed for want of a quorum can be undone now.
     if (event.type === "up" || event.type === "resumed" || event.type === "reach") this.membership.reconcileLater();
   }

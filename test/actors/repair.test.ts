@@ -1,0 +1,122 @@
+import { existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test, vi } from "vitest";
+import { nextReplacement } from "../../src/actors/supervision/replacement-names.ts";
+import type { Supervisor } from "../../src/actors/supervisor.ts";
+import { KvClient } from "../../src/kv/client.ts";
+import { allFollow, allUp, PATIENT, Recorder, startCluster, temporaryFolder } from "./fixtures/cluster.ts";
+import { emptyDirectories, get, put, unmount } from "./fixtures/directories.ts";
+
+const hasVoters = (supervisor: Supervisor, voters: string[]) =>
+  vi.waitFor(() => expect(supervisor.configuration).toMatchObject({ voters, learners: [] }), 60_000);
+const done = ({ stage }: { stage: string }) => stage === "done";
+
+/** Appends until it is called. @returns a function that checks that each append took effect once. */
+function appendMeanwhile(supervisor: Supervisor): () => Promise<void> {
+  const client = new KvClient(supervisor);
+  let isRunning = true;
+  const appending = (async () => {
+    for (let count = 1; isRunning; count++) expect(await client.append("count", "x", PATIENT)).toBe(count);
+  })();
+  return () => {
+    isRunning = false;
+    return appending;
+  };
+}
+
+test("a leader whose folder is deleted is replaced while calls continue, and so is its replacement", async () => {
+  const supervisor = await startCluster({ repair: true });
+  const recorder = new Recorder(supervisor);
+  const { id } = await allFollow(supervisor);
+  const finish = appendMeanwhile(supervisor);
+  for (const [peer, replacement] of [
+    [id, `${id}-r1`],
+    [`${id}-r1`, `${id}-r2`],
+  ] as const) {
+    rmSync(join(supervisor.directory, peer), { recursive: true, maxRetries: 5 });
+    expect(await recorder.wait("repair", (event) => done(event) && event.peer === peer)).toMatchObject({ replacement });
+  }
+  await finish();
+  await hasVoters(supervisor, [...["p1", "p2", "p3"].filter((other) => other !== id), `${id}-r2`]);
+  const metric = (await supervisor.metrics()).find(({ name }) => name === "flotilla_repairs_total");
+  expect(metric?.values).toContainEqual({ labels: { stage: "done" }, value: 2 });
+});
+
+test("two folders that are deleted at once are repaired one after the other", async () => {
+  const supervisor = await startCluster({ repair: true });
+  await allFollow(supervisor);
+  await put(supervisor, "kept");
+  for (const id of ["p2", "p3"]) rmSync(join(supervisor.directory, id), { recursive: true, maxRetries: 5 });
+  await vi.waitFor(() => expect(supervisor.configuration.voters.toSorted()).toEqual(["p1", "p2-r1", "p3-r1"]), 60_000);
+  expect(await get(supervisor)).toBe("kept");
+});
+
+test("a store that was damaged while the app was down is replaced on its disk, and kept", async () => {
+  const directories = emptyDirectories();
+  const first = await startCluster({ directories });
+  await allUp(first);
+  await put(first, "kept");
+  await first.stop();
+  writeFileSync(join(directories[1], "p2", "data.mdb"), "not a store");
+  const supervisor = await startCluster({ directories, repair: true });
+  await hasVoters(supervisor, ["p1", "p3", "p2-r1"]);
+  await supervisor.peer("p1").stop();
+  expect(await get(supervisor)).toBe("kept");
+  const folders = readdirSync(directories[1]).filter((name) => existsSync(join(directories[1], name, "data.mdb")));
+  expect(folders).toHaveLength(2);
+});
+
+test("nothing is repaired without a healthy majority, nor for a disk that is not mounted", async () => {
+  const directories = emptyDirectories();
+  const supervisor = await startCluster({ directories, repair: true });
+  const recorder = new Recorder(supervisor);
+  await allUp(supervisor);
+  await put(supervisor, "kept");
+  const mount = unmount(directories[0]);
+  await recorder.wait("directory-absent");
+  rmSync(join(directories[1], "p2"), { recursive: true, maxRetries: 5 });
+  await supervisor.peer("p2").crash();
+  await recorder.wait("given-up");
+  await supervisor.counters();
+  expect(recorder.all("repair")).toEqual([]);
+  mount();
+  await hasVoters(supervisor, ["p1", "p3", "p2-r1"]);
+  expect(await get(supervisor)).toBe("kept");
+});
+
+test.each([false, true])(
+  "an interrupted repair is finished after a start; the peer was removed: %s",
+  async (isRemoved) => {
+    const directory = temporaryFolder();
+    const first = await startCluster({ directory });
+    await allUp(first);
+    await first.addPeer({ id: "spare", learner: true });
+    await first.addPeer({ id: "p3-r1", learner: true });
+    if (isRemoved) await first.removePeer("p3");
+    await first.stop();
+    rmSync(join(directory, "p3"), { recursive: true, force: true });
+    const supervisor = await startCluster({ directory, repair: true });
+    const expected = { voters: ["p1", "p2", "p3-r1"], learners: ["spare"], removed: ["p3"] };
+    await vi.waitFor(() => expect(supervisor.configuration).toEqual(expected), 60_000);
+  },
+);
+
+test("the name of a replacement is new, and fits", () => {
+  expect(nextReplacement("p2-r1", ["p2", "p2-r1", "p2-r7", "p1-r9"])).toBe("p2-r8");
+  expect(nextReplacement("x".repeat(64), [])).toHaveLength(59);
+});
+
+test.each([
+  ["is slow", 60, "transfer"],
+  ["hangs", 3_000, "leader"],
+] as const)("the leadership leaves a disk that %s", async (_, flushMs, type) => {
+  const machine = new URL("./fixtures/slow-disk.ts", import.meta.url);
+  const supervisor = await startCluster({ directories: emptyDirectories(), machine });
+  const leader = await allFollow(supervisor);
+  const recorder = new Recorder(supervisor);
+  await leader.query({ flushMs }, { consistency: "local" });
+  const finish = appendMeanwhile(supervisor);
+  await recorder.wait(type);
+  await finish();
+  expect((await supervisor.leader()).id).not.toBe(leader.id);
+});
