@@ -5,6 +5,7 @@ import {
   type RecordedCall,
   type RecordedMessage,
   type RecordedStep,
+  type RecordStart,
 } from "../actors/recording/record.ts";
 import { RecordedRaft } from "../actors/recording/recorded-raft.ts";
 import { parseBatch } from "../raft/entry.ts";
@@ -20,7 +21,8 @@ import { ReplayedSurroundings } from "./replayed-surroundings.ts";
  * @throws ReplayError at the first step that differs from the record.
  */
 export function replay(record: RaftRecord): void {
-  const { start, steps } = record;
+  const { steps } = record;
+  const start = withConfigurations(record.start);
   const digests = new Digests();
   const surroundings = new ReplayedSurroundings(digests);
   const sink = new MemoryRecord();
@@ -47,6 +49,16 @@ export function replay(record: RaftRecord): void {
   });
 }
 
+/**
+ * The algorithm reads the log if the store has no index of configurations. A record with neither that index nor those
+ * reads is from a version without membership changes, or has nothing to read, so its log has no later configuration.
+ */
+function withConfigurations(start: RecordStart): RecordStart {
+  const { stored, asked } = start;
+  if (stored.configurations !== undefined || (asked?.read.length ?? 0) > 0) return start;
+  return { ...start, stored: { ...stored, configurations: [] } };
+}
+
 function compare(at: number, name: string, expected: unknown, actual: unknown): void {
   const found = findDifference(expected, actual);
   if (found !== undefined) throw new ReplayError(at, name, describeDifference(found));
@@ -67,6 +79,12 @@ function call(raft: RecordedRaft, recorded: RecordedCall, digests: Digests): voi
       break;
     case "propose":
       raft.propose(recorded.packed.slice(), recorded.time);
+      break;
+    case "changeMembership":
+      raft.changeMembership(recorded.change, recorded.time, recorded.now);
+      break;
+    case "transferLeadership":
+      raft.transferLeadership(recorded.to, recorded.now);
       break;
     case "read":
       raft.read(recorded.id);

@@ -181,6 +181,91 @@ export function twoVotes(): readonly [RaftRecord, RaftRecord] {
   return [vote("a", new Disk(VOTERS)), vote("c", disk)];
 }
 
+/** Records a leader that c has elected. `acknowledge` makes c acknowledge its whole log. */
+function leading(drive: (peer: Peer, acknowledge: () => void) => void): RaftRecord {
+  const lead = (peer: Peer) => {
+    elect(peer, "c");
+    drive(peer, () => {
+      peer.receive("c", success(appendEntries(), { matchIndex: peer.raft.log.lastIndex }));
+    });
+  };
+  return live("a", lead, { leaseMs: 50 });
+}
+
+function add(peer: Peer, id: PeerId): void {
+  peer.raft.changeMembership({ type: "add", peer: id }, 0, peer.now);
+  peer.settle();
+}
+
+/** The last change that was refused is recorded as appended at `index`. */
+function accepted(index: number, drive: Parameters<typeof leading>[0]): RaftRecord {
+  return changed(leading(drive), (step) => {
+    const call = callOf(step, "changeMembership");
+    const returned = { firstIndex: index, lastIndex: index, term: 1 };
+    return call && { call: { ...call, returned }, changed: { lastIndex: index } };
+  });
+}
+
+/** Violations of the rules for membership changes and transfers. */
+function mismanaged(): readonly (readonly [what: string, rule: Rule, lives: readonly RaftRecord[]])[] {
+  const overlapping = accepted(4, (peer, acknowledge) => {
+    acknowledge();
+    add(peer, "u");
+    add(peer, "v");
+  });
+  const twice = accepted(3, (peer, acknowledge) => {
+    acknowledge();
+    add(peer, "b");
+  });
+  const stranger = changed(
+    live("u", (peer) => peer.wake()),
+    (step) => callOf(step, "advance") && showing(step, { role: "pre-candidate" }),
+  );
+  const removed = leading((peer, acknowledge) => {
+    acknowledge();
+    peer.receive("b", success(appendEntries(), { matchIndex: 2 }));
+    peer.raft.changeMembership({ type: "remove", peer: "a" }, 0, peer.now);
+    peer.settle();
+    acknowledge();
+    peer.receive("b", success(appendEntries(), { matchIndex: 3 }));
+  });
+  const lingering = changed(removed, (step) => (step.changed?.role === "follower" ? { call: step.call } : undefined));
+  const snapshotted = leading((peer, acknowledge) => {
+    acknowledge();
+    add(peer, "u");
+    peer.takeSnapshot();
+  });
+  const ahead = changed(snapshotted, (step) => {
+    const save = effectsOf(step)?.save;
+    const configuration = { voters: VOTERS, learners: ["u"] };
+    return save?.snapshot && yielding(step, { save: { ...save, snapshot: { ...save.snapshot, configuration } } });
+  });
+  const transferring = leading((peer, acknowledge) => {
+    acknowledge();
+    peer.raft.transferLeadership("c", peer.now);
+    peer.settle();
+    peer.raft.leaseIndex(peer.now);
+  });
+  const unasked = changed(transferring, (step) => {
+    const call = callOf(step, "transferLeadership");
+    return call && { call: { ...call, returned: "busy" } };
+  });
+  const leased = changed(transferring, (step) => {
+    const call = callOf(step, "leaseIndex");
+    return call && { call: { ...call, returned: 2 } };
+  });
+  return [
+    ["a second change while the first is open", "oneChange", [overlapping]],
+    ["a change before an entry of the term is committed", "ownTermFirst", [accepted(3, (peer) => add(peer, "u"))]],
+    ["the addition of a member", "validChange", [twice]],
+    ["the campaign of a peer that is no voter", "eligible", [stranger]],
+    ["a leader that stays after its removal", "retire", [lingering]],
+    ["a snapshot with a later configuration", "snapshotConfiguration", [ahead]],
+    ["a TimeoutNow without a transfer", "transfer", [unasked]],
+    ["a lease read after a TimeoutNow", "leaseAfterTransfer", [leased]],
+  ];
+}
+
 /** Violations that do not occur in the random schedules, or that only several records together show. */
 export function handMade(): readonly (readonly [what: string, rule: Rule, lives: readonly RaftRecord[]])[] {
   return [
@@ -198,5 +283,6 @@ export function handMade(): readonly (readonly [what: string, rule: Rule, lives:
     ["a vote for a candidate of an earlier term", "staleTerm", [staleVote()]],
     ["an answer by an expired lease", "lease", [lateLease()]],
     ["a follower's read at another index than the leader named", "followerReads", [readElsewhere()]],
+    ...mismanaged(),
   ];
 }

@@ -266,7 +266,7 @@ export class Driver {
 
   /** See `Raft.changeMembership`. */
   changeMembership(change: MembershipChange): Appended | Refusal {
-    return this.#raft.changeMembership(change, this.#options.clock.wall(), this.#now());
+    return this.#driven.changeMembership(change, this.#options.clock.wall(), this.#now());
   }
 
   /** See `Raft.transferLeadership`. */

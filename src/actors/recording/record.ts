@@ -1,7 +1,15 @@
 import { crc32 } from "node:zlib";
 import type { Effects, Outgoing, Save } from "../../raft/effects.ts";
-import { type Batch, batchPosition, forEachEntry } from "../../raft/entry.ts";
+import {
+  type Batch,
+  batchPosition,
+  type Configuration,
+  type ConfigurationEntry,
+  configurationIn,
+  forEachEntry,
+} from "../../raft/entry.ts";
 import type { Stored } from "../../raft/initial-state.ts";
+import type { MembershipChange, Refusal } from "../../raft/membership.ts";
 import type { AppendEntries, InstallSnapshot, Message, PeerId } from "../../raft/message.ts";
 import type { RaftOptions } from "../../raft/options.ts";
 import type { Appended } from "../../raft/raft.ts";
@@ -26,6 +34,8 @@ export interface RecordedBatch {
   readonly position: number;
   /** A checksum of 4 bytes for each entry, of its kind and its data. 0 for a no-op. */
   readonly digests: Uint8Array;
+  /** Set if the batch is a membership change. */
+  readonly configuration?: Configuration | undefined;
   /** The bytes of the whole batch with its header. Set for received batches only. */
   readonly bytes?: Uint8Array | undefined;
 }
@@ -71,6 +81,19 @@ export type RecordedCall =
       readonly digests: Uint8Array;
       readonly time: number;
       readonly returned?: Appended | undefined;
+    }
+  | {
+      readonly kind: "changeMembership";
+      readonly change: MembershipChange;
+      readonly time: number;
+      readonly now: number;
+      readonly returned?: Appended | Refusal | undefined;
+    }
+  | {
+      readonly kind: "transferLeadership";
+      readonly to: PeerId | undefined;
+      readonly now: number;
+      readonly returned?: Refusal | undefined;
     }
   | { readonly kind: "read"; readonly id: number; readonly returned?: boolean | undefined }
   | { readonly kind: "leaseIndex"; readonly now: number; readonly returned?: number | undefined }
@@ -124,6 +147,8 @@ export interface RecordStart {
   readonly format: 1;
   readonly options: Omit<RaftOptions, "random">;
   readonly stored: Stored;
+  /** The configurations that the algorithm found by reading the log, if the store does not index them. */
+  readonly scanned?: readonly ConfigurationEntry[] | undefined;
   readonly now: number;
   readonly asked?: Asked | undefined;
   readonly state: RecordedState;
@@ -187,6 +212,7 @@ export class Digests {
   /** @param whole whether to copy the bytes, too. */
   batch(batch: Batch, whole: boolean): RecordedBatch {
     const { firstIndex, lastIndex, term, time, bytes } = batch;
+    const configuration = firstIndex > 1 ? configurationIn(batch)?.configuration : undefined;
     const fields = {
       firstIndex,
       lastIndex,
@@ -194,6 +220,7 @@ export class Digests {
       time,
       position: batchPosition(batch),
       digests: this.ofEntries(batch),
+      ...(configuration && { configuration }),
     };
     return whole ? { ...fields, bytes: bytes.slice() } : fields;
   }

@@ -1,6 +1,7 @@
 import type { Effects } from "../../raft/effects.ts";
-import { parseBatch } from "../../raft/entry.ts";
+import { configurationIn, parseBatch } from "../../raft/entry.ts";
 import type { Stored, StoreReader } from "../../raft/initial-state.ts";
+import type { MembershipChange, Refusal } from "../../raft/membership.ts";
 import type { Message, PeerId } from "../../raft/message.ts";
 import type { RaftOptions } from "../../raft/options.ts";
 import type { Appended } from "../../raft/raft.ts";
@@ -52,8 +53,10 @@ export class RecordedRaft extends TracedRaft {
     this.#surroundings = surroundings;
     this.#before = stateOf(this);
     const { random: _, ...plain } = options;
+    const scanned = asked?.read.flat().flatMap((bytes) => configurationIn(parseBatch(bytes)) ?? []);
     sink.start({
       ...{ format: 1, options: plain, stored: plainStored(stored), now: began ?? 0, asked, state: this.#before },
+      ...(scanned !== undefined && scanned.length > 0 && { scanned }),
     });
   }
 
@@ -72,6 +75,26 @@ export class RecordedRaft extends TracedRaft {
     return this.#run(
       () => super.propose(packed, time),
       (returned) => ({ kind: "propose", packed: copy, digests, time, returned }),
+    );
+  }
+
+  override changeMembership(change: MembershipChange, time: number, now: number): Appended | Refusal {
+    return this.#run(
+      () => super.changeMembership(change, time, now),
+      (returned) => ({
+        kind: "changeMembership",
+        change: { type: change.type, peer: change.peer },
+        time,
+        now,
+        returned,
+      }),
+    );
+  }
+
+  override transferLeadership(to: PeerId | undefined, now: number): Refusal | undefined {
+    return this.#run(
+      () => super.transferLeadership(to, now),
+      (returned) => ({ kind: "transferLeadership", to, now, returned }),
     );
   }
 

@@ -1,5 +1,6 @@
 import type { Effects } from "../../raft/effects.ts";
 import type { Stored, StoreReader } from "../../raft/initial-state.ts";
+import type { MembershipChange, Refusal } from "../../raft/membership.ts";
 import type { Message, PeerId } from "../../raft/message.ts";
 import type { RaftOptions } from "../../raft/options.ts";
 import { type Appended, Raft } from "../../raft/raft.ts";
@@ -51,6 +52,13 @@ export class TracedRaft extends Raft {
     const appended = super.propose(packed, time);
     if (appended !== undefined) this.#reporter.proposed(appended);
     return appended;
+  }
+
+  override changeMembership(change: MembershipChange, time: number, now: number): Appended | Refusal {
+    const result = super.changeMembership(change, time, now);
+    if (typeof result !== "string") this.#reporter.proposed(result);
+    this.#reporter.changed();
+    return result;
   }
 
   override advance(now: number): void {

@@ -1,10 +1,11 @@
 import type { Effects } from "../../raft/effects.ts";
+import type { MembershipChange, Refusal } from "../../raft/membership.ts";
 import type { Message, PeerId } from "../../raft/message.ts";
 import type { Appended, Raft } from "../../raft/raft.ts";
 import type { StepReporter } from "./step-reporter.ts";
 
 /** What a peer's loop calls to drive its algorithm. */
-export type Driven = Pick<Raft, "step" | "propose" | "advance" | "peerDied" | "effects" | "saved">;
+export type Driven = Pick<Raft, "step" | "propose" | "changeMembership" | "advance" | "peerDied" | "effects" | "saved">;
 
 /**
  * Wraps the algorithm to report its steps temporarily. A peer calls it instead of the algorithm only while there are
@@ -29,6 +30,13 @@ export class WatchedRaft implements Driven {
     const appended = this.#raft.propose(packed, time);
     if (appended !== undefined) this.#reporter.proposed(appended);
     return appended;
+  }
+
+  changeMembership(change: MembershipChange, time: number, now: number): Appended | Refusal {
+    const result = this.#raft.changeMembership(change, time, now);
+    if (typeof result !== "string") this.#reporter.proposed(result);
+    this.#reporter.changed();
+    return result;
   }
 
   advance(now: number): void {

@@ -1,7 +1,8 @@
+import { describeConfiguration, isSameConfiguration } from "./configuration.ts";
 import { write } from "./disk.ts";
 import { History } from "./history.ts";
 import { ReferenceIncarnation } from "./incarnation.ts";
-import type { PlainLog } from "./plain-log.ts";
+import { PlainLog } from "./plain-log.ts";
 import { demand, Forbidden, RULES, type Rule } from "./rules.ts";
 import type { Durable, Server } from "./server.ts";
 import type { Call, IncarnationRecord, Outgoing, Start } from "./trace.ts";
@@ -197,6 +198,13 @@ function inherit(start: Start, before: PreviousIncarnation | undefined): PlainLo
     () =>
       `it begins with term ${currentTerm}, a vote for ${votedFor ?? "nobody"} and a log of ${firstIndex}..${lastIndex}; ` +
       `its previous incarnation left ${was.join(", or ")}`,
+  );
+  const { configuration } = PlainLog.stored(start);
+  demand(
+    isSameConfiguration(configuration, fits.log.configuration),
+    "restart",
+    () =>
+      `it begins with ${describeConfiguration(configuration)}; its previous incarnation left ${describeConfiguration(fits.log.configuration)}`,
   );
   return fits.log;
 }

@@ -1,3 +1,4 @@
+import { describeConfiguration, isSameConfiguration } from "./configuration.ts";
 import { eachEntry } from "./plain-log.ts";
 import { demand } from "./rules.ts";
 import type { Durable, Server } from "./server.ts";
@@ -43,6 +44,13 @@ function takeSnapshot(server: Server, { snapshot }: Save): void {
     "installSnapshot",
     () =>
       `the snapshot has ${snapshot.chunks} chunks of ${snapshot.bytes} bytes, but ${aside.length} of ${bytes} were staged`,
+  );
+  const { configuration } = server.log.configurationAt(snapshot.index);
+  demand(
+    isSameConfiguration(configuration, snapshot.configuration),
+    "snapshotConfiguration",
+    () =>
+      `the snapshot of ${snapshot.index} has ${describeConfiguration(snapshot.configuration)}, but the log there has ${describeConfiguration(configuration)}`,
   );
   aside.forEach(({ crc }, number) => {
     const received = completed.chunks?.get(number)?.crc ?? crc;

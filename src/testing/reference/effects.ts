@@ -13,6 +13,7 @@ import type {
   Outgoing,
   VoteRequest,
 } from "./trace.ts";
+import { sendTimeoutNow } from "./transfer.ts";
 
 /** Checks the effects of all steps since effects were last taken: messages, a save, and released reads. */
 export function takeEffects(server: Server, effects: Effects | undefined): void {
@@ -28,6 +29,7 @@ export function takeEffects(server: Server, effects: Effects | undefined): void 
   server.owed = [];
   server.ended = [];
   server.pendingReads = server.pendingReads.filter(({ term }) => term === server.leadership?.term);
+  if (server.leadership !== undefined) server.leadership.configurations = [server.log.configuration];
   server.turn++;
 }
 
@@ -150,6 +152,9 @@ function sendAfter(server: Server, { to, message }: Outgoing): void {
     case "RequestVote":
       demandAsked(server, message);
       break;
+    case "TimeoutNow":
+      sendTimeoutNow(server, to, message);
+      break;
     case "ReadIndex":
       if (!server.forwarded.has(message.token)) {
         server.forwarded.set(message.token, { turn: server.turn, index: undefined });
@@ -164,17 +169,22 @@ function sendAfter(server: Server, { to, message }: Outgoing): void {
 }
 
 /** RequestVote(i, j), and PreVote: only a candidate requests votes, with its term and its last entry. */
-function demandAsked({ asked }: Server, { type, term, lastLogIndex, lastLogTerm }: VoteRequest): void {
-  const fits = asked.some(
+function demandAsked({ asked }: Server, { type, term, lastLogIndex, lastLogTerm, isTransfer }: VoteRequest): void {
+  const fitting = asked.find(
     (own) =>
       own.type === type && own.term === term && own.lastLogIndex === lastLogIndex && own.lastLogTerm === lastLogTerm,
   );
   const permitted = asked.map((own) => `${own.type} of term ${own.term} with ${own.lastLogIndex}, ${own.lastLogTerm}`);
   demand(
-    fits,
+    fitting !== undefined,
     "voteRequest",
     () =>
       `${type} of term ${term} with a log up to ${lastLogIndex}, ${lastLogTerm}; permitted: ${permitted.join("; ") || "nothing"}`,
+  );
+  demand(
+    isTransfer !== true || fitting.isTransfer === true,
+    "transfer",
+    () => `its RequestVote of term ${term} is marked as a transfer, but no leader has asked for it`,
   );
 }
 

@@ -1,6 +1,7 @@
 import { endSave } from "./disk.ts";
 import { takeEffects } from "./effects.ts";
 import { demandMajority } from "./leader.ts";
+import { mustRetire, reconfigure } from "./membership.ts";
 import type { PlainLog } from "./plain-log.ts";
 import { eachEntry } from "./plain-log.ts";
 import { addRead, demandLease } from "./reads.ts";
@@ -8,7 +9,8 @@ import { receive } from "./receive.ts";
 import { demand } from "./rules.ts";
 import { Server } from "./server.ts";
 import { completeSnapshot } from "./snapshots.ts";
-import type { Call, Shown, Start, Step } from "./trace.ts";
+import type { Appended, Call, Shown, Start, Step } from "./trace.ts";
+import { beginTransfer, endTransfer, permitGivingUp } from "./transfer.ts";
 import { adopt, type Permits } from "./transitions.ts";
 
 /** Follows one incarnation of a server step by step, and throws `Forbidden` at the first step that is not permitted. */
@@ -71,7 +73,16 @@ function permitsOf(server: Server, call: Call, shown: Shown): Permits {
       server.endPreVotes(call.now);
       return { campaign: "new", leaders: [undefined] };
     case "propose":
-      if (call.returned !== undefined) appendRequest(server, call.digests, call.returned);
+      if (call.returned !== undefined) appendCommands(server, call.digests, call.returned);
+      return {};
+    case "changeMembership":
+      if (typeof call.returned !== "object") return {};
+      demandAppendable(server, call.returned);
+      server.append({ term: server.currentTerm, value: undefined, configuration: reconfigure(server, call.change) });
+      // The new configuration decides at once what a majority is.
+      return { commit: (index) => demandMajority(server, index) };
+    case "transferLeadership":
+      if (call.returned === undefined) beginTransfer(server, call.to, call.now);
       return {};
     case "read":
       if (call.returned !== true) return {};
@@ -90,12 +101,15 @@ function permitsOf(server: Server, call: Call, shown: Shown): Permits {
       if (server.role === "candidate" && server.durable.votedFor === server.id) server.votesGranted.add(server.id);
       return { election: true, commit: (index) => demandMajority(server, index) };
     case "peerDied":
+      permitGivingUp(server);
       if (server.leader !== call.peer || server.leaderIncarnation !== call.incarnation) return {};
       server.lastLeaderContact = Number.NEGATIVE_INFINITY;
       return { leaders: [undefined] };
     case "effects":
       takeEffects(server, call.returned);
-      return {};
+      if (!mustRetire(server)) return {};
+      demand(shown.role === "follower", "retire", () => "it still leads, but its removal is committed");
+      return { stepDown: "it is removed" };
     case "stageChunk":
     case "unreachable":
       return {};
@@ -103,24 +117,25 @@ function permitsOf(server: Server, call: Call, shown: Shown): Permits {
 }
 
 /** ClientRequest(i, v): a leader appends commands to its log. */
-function appendRequest(
-  server: Server,
-  digests: Uint8Array,
-  { firstIndex, lastIndex, term }: { readonly firstIndex: number; readonly lastIndex: number; readonly term: number },
-): void {
+function appendCommands(server: Server, digests: Uint8Array, appended: Appended): void {
+  demandAppendable(server, appended);
+  eachEntry([{ ...appended, digests }], (_index, entry) => server.append(entry));
+}
+
+function demandAppendable(server: Server, { firstIndex, term }: Appended): void {
   const { role, currentTerm, log } = server;
   demand(
     role === "leader" && term === currentTerm && firstIndex === log.lastIndex + 1,
     "clientRequest",
     () => `a ${role} of term ${currentTerm} appends at ${firstIndex} in term ${term} after ${log.lastIndex}`,
   );
-  eachEntry([{ firstIndex, lastIndex, term, digests }], (_index, entry) => server.append(entry));
+  endTransfer(server);
 }
 
 /** Records the vote request that the server may send in its current role. */
-function noteAsked({ role, currentTerm, log, asked }: Server): void {
+function noteAsked({ role, currentTerm, log, asked, isInvited }: Server): void {
   if (role !== "pre-candidate" && role !== "candidate") return;
   const last = { lastLogIndex: log.lastIndex, lastLogTerm: log.lastTerm };
-  if (role === "candidate") asked.push({ type: "RequestVote", term: currentTerm, ...last });
+  if (role === "candidate") asked.push({ type: "RequestVote", term: currentTerm, ...last, isTransfer: isInvited });
   else asked.push({ type: "PreVote", term: currentTerm + 1, ...last });
 }

@@ -19,7 +19,7 @@ export function demandMajority(server: Server, index: number): void {
   const holders = [...(leadership?.matchIndex ?? [])].filter(([, matchIndex]) => matchIndex >= index).map(([id]) => id);
   if (own !== undefined && durable.log.has(index, own)) holders.push(server.id);
   demand(
-    server.isMajority(holders.length),
+    server.isMajority(holders),
     "leaderCommit",
     () => `${index} is committed, but is only on the disks of ${holders.join(", ") || "nobody"}`,
   );

@@ -1,27 +1,38 @@
+import { isSameConfiguration } from "./configuration.ts";
 import { demand } from "./rules.ts";
-import type { Entries, Start } from "./trace.ts";
+import type { Configuration, ConfigurationAt, Entries, Snapshot, Start } from "./trace.ts";
 
 /** What is known of an entry. */
 export interface Entry {
   readonly term: number;
   /** A number that identifies the content. Undefined while it is not known. */
   value: number | undefined;
+  /** Set if the entry is known to change the membership. */
+  readonly configuration?: Configuration | undefined;
 }
 
 /** A log as in the specification: a sequence of entries. It keeps the entries that the peer compacts. */
 export class PlainLog {
   /** The entry before the first one here: the last entry of a snapshot, or index 0. */
   #base: { readonly index: number; readonly term: number };
-  readonly #entries: Entry[] = [];
+  #entries: Entry[] = [];
+  /** The configuration of the snapshot or of entry 1, which is committed, and then those of later entries. */
+  #configurations: readonly [ConfigurationAt, ...ConfigurationAt[]];
 
-  constructor(base = { index: 0, term: 0 }) {
+  constructor(
+    base: { readonly index: number; readonly term: number },
+    configurations: readonly [ConfigurationAt, ...ConfigurationAt[]],
+  ) {
     this.#base = base;
+    this.#configurations = configurations;
   }
 
-  /** The log with which an incarnation started. The record has only the terms of its entries. */
-  static stored({ firstIndex, lastIndex, terms }: Start["stored"]): PlainLog {
+  /** The log with which an incarnation started. The record has only the terms and the configurations. */
+  static stored({ stored, scanned = [] }: Start): PlainLog {
+    const { firstIndex, lastIndex, terms, snapshot, configuration, configurations = scanned } = stored;
     const termOf = (index: number) => terms.findLast((run) => run.firstIndex <= index)?.term ?? 0;
-    const log = new PlainLog({ index: firstIndex - 1, term: firstIndex === 1 ? 0 : termOf(firstIndex - 1) });
+    const base = { index: firstIndex - 1, term: firstIndex === 1 ? 0 : termOf(firstIndex - 1) };
+    const log = new PlainLog(base, [{ index: snapshot?.index ?? 1, configuration }, ...configurations]);
     for (let index = firstIndex; index <= lastIndex; index++) log.append({ term: termOf(index), value: undefined });
     return log;
   }
@@ -38,6 +49,16 @@ export class PlainLog {
     return this.#entries.at(-1)?.term ?? this.#base.term;
   }
 
+  /** Dissertation 4.1: a server uses the latest configuration in its log, committed or not. */
+  get configuration(): Configuration {
+    return this.configurationAt(this.lastIndex).configuration;
+  }
+
+  /** The latest configuration up to this entry. */
+  configurationAt(index: number): ConfigurationAt {
+    return this.#configurations.findLast((each) => each.index <= index) ?? this.#configurations[0];
+  }
+
   at(index: number): Entry | undefined {
     return index > this.#base.index ? this.#entries[index - this.#base.index - 1] : undefined;
   }
@@ -48,28 +69,35 @@ export class PlainLog {
 
   append(entry: Entry): void {
     this.#entries.push(entry);
+    const { configuration } = entry;
+    if (configuration !== undefined)
+      this.#configurations = [...this.#configurations, { index: this.lastIndex, configuration }];
   }
 
   truncateFrom(index: number): void {
     this.#entries.splice(index - this.#base.index - 1);
+    const [first, ...later] = this.#configurations;
+    this.#configurations = [first, ...later.filter((each) => each.index < index)];
   }
 
-  /** §7: a snapshot replaces all entries. Only the index and the term of its last entry remain. */
-  resetTo(base: { readonly index: number; readonly term: number }): void {
-    this.#base = base;
+  /** §7: a snapshot replaces all entries. Only its last index and term and its configuration remain. */
+  resetTo({ index, term, configuration }: Snapshot): void {
+    this.#base = { index, term };
+    this.#configurations = [{ index, configuration }];
     this.#entries.length = 0;
   }
 
   copy(): PlainLog {
-    const copy = new PlainLog(this.#base);
-    for (const entry of this.#entries) copy.append(entry);
+    const copy = new PlainLog(this.#base, this.#configurations);
+    copy.#entries = [...this.#entries];
     return copy;
   }
 
   /** Whether the log has this entry. Entries before the base are committed, and so they count as equal. */
-  has(index: number, { term, value }: Entry): boolean {
+  has(index: number, { term, value, configuration }: Entry): boolean {
     if (index <= this.#base.index) return true;
     const own = this.at(index);
+    if (own?.configuration !== undefined && !isSameConfiguration(own.configuration, configuration)) return false;
     return own !== undefined && own.term === term && sameValue(own, value);
   }
 }
@@ -82,7 +110,7 @@ export function sameValue(entry: Entry, value: number | undefined): boolean {
 
 /** Calls `visit` for each entry. */
 export function eachEntry(batches: readonly Entries[], visit: (index: number, entry: Entry) => void): void {
-  for (const { firstIndex, lastIndex, term, digests } of batches) {
+  for (const { firstIndex, lastIndex, term, digests, configuration } of batches) {
     demand(
       digests.byteLength === 4 * (lastIndex - firstIndex + 1),
       "logMatching",
@@ -90,7 +118,7 @@ export function eachEntry(batches: readonly Entries[], visit: (index: number, en
     );
     const view = new DataView(digests.buffer, digests.byteOffset, digests.byteLength);
     for (let index = firstIndex; index <= lastIndex; index++) {
-      visit(index, { term, value: view.getUint32(4 * (index - firstIndex)) });
+      visit(index, { term, value: view.getUint32(4 * (index - firstIndex)), configuration });
     }
   }
 }

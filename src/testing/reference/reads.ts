@@ -1,3 +1,4 @@
+import { isMajorityOf } from "./configuration.ts";
 import { demand } from "./rules.ts";
 import type { Leadership, PendingRead, Server } from "./server.ts";
 import type { ReadIndex, ReadIndexReply } from "./trace.ts";
@@ -54,10 +55,10 @@ export function demandReadable(server: Server, from: string, id: number, index: 
 }
 
 /** Checks that a majority has acknowledged a round that began after the read came in. */
-function demandRound(server: Server, { ackedRound }: Leadership, { id, round }: PendingRead): void {
+function demandRound(server: Server, { ackedRound, configurations }: Leadership, { id, round }: PendingRead): void {
   const acknowledged = [...ackedRound].filter(([, acked]) => acked > round).map(([peer]) => peer);
   demand(
-    server.isMajority(acknowledged.length + 1),
+    configurations.some((configuration) => isMajorityOf(configuration, [server.id, ...acknowledged])),
     "readIndex",
     () =>
       `the read ${id} came after round ${round}, and a later one was answered by ${acknowledged.join(", ") || "nobody"}`,
@@ -92,14 +93,14 @@ export function demandLease(server: Server, index: number, now: number): void {
     "lease",
     () => `it serves a lease read at ${index}, but ${commitIndex} is committed`,
   );
-  const starts = [...leadership.ackedRound.values()].map(
-    (acked) => leadership.sentRounds.findLast(({ round }) => round <= acked)?.at ?? Number.NEGATIVE_INFINITY,
-  );
-  const fresh = starts.filter((at) => now - at < leaseMs).length;
+  demand(!leadership.hasSentTimeoutNow, "leaseAfterTransfer", () => "it serves a lease read after a TimeoutNow");
+  const startOf = (acked: number) =>
+    leadership.sentRounds.findLast(({ round }) => round <= acked)?.at ?? Number.NEGATIVE_INFINITY;
+  const fresh = [...leadership.ackedRound].filter(([, acked]) => now - startOf(acked) < leaseMs).map(([peer]) => peer);
   demand(
-    leaseMs > 0 && server.isMajority(fresh + 1),
+    leaseMs > 0 && server.isMajority([server.id, ...fresh]),
     "lease",
     () =>
-      `it serves a read from its lease of ${leaseMs} ms, but only ${fresh} others have acknowledged a round that recent`,
+      `it serves a read from its lease of ${leaseMs} ms, but only ${fresh.length} others have acknowledged a round that recent`,
   );
 }

@@ -23,7 +23,8 @@ type Received = Call & { readonly kind: "step" };
  * @param shown the visible state of the server after the step.
  */
 export function receive(server: Server, { from, incarnation, message, now }: Received, shown: Shown): Permits {
-  if (from === server.id || !server.voters.includes(from)) return {};
+  // Dissertation 4.1: the sender need not be in the receiver's configuration.
+  if (from === server.id) return {};
   // Messages of a process that was replaced by a later one count as lost.
   if (incarnation < (server.incarnations.get(from) ?? 0)) return {};
   server.incarnations.set(from, incarnation);
@@ -52,7 +53,7 @@ export function receive(server: Server, { from, incarnation, message, now }: Rec
     case "ReadIndex":
       return receiveReadIndex(server, from, message);
     case "TimeoutNow":
-      throw new Error("the reference model does not know TimeoutNow");
+      return message.term === server.currentTerm ? { campaign: "invited" } : {};
     case "ReadIndexReply":
       return receiveReadIndexReply(server, from, message);
   }
@@ -67,7 +68,12 @@ function raisesTerm(message: Message): boolean {
 }
 
 /** Leader stickiness: a server with a current leader ignores a RequestVote, including its term (dissertation 4.2.3). */
-function disregard(server: Server, { term }: VoteRequest, now: number): Permits {
+function disregard(server: Server, { term, isTransfer }: VoteRequest, now: number): Permits {
+  demand(
+    isTransfer !== true,
+    "transfer",
+    () => `it ignores a RequestVote of term ${term} that its leader has asked for`,
+  );
   demand(
     server.role === "leader" || server.hasCurrentLeader(now),
     "updateTerm",
@@ -122,7 +128,7 @@ function receiveRequestVote(server: Server, from: string, message: VoteRequest, 
   const isStale = message.term < currentTerm;
   const isFree = server.votedFor === undefined || server.votedFor === from;
   const isUpToDate = server.isUpToDate(message.lastLogIndex, message.lastLogTerm);
-  const isBound = server.hasCurrentLeader(now);
+  const isBound = message.isTransfer !== true && server.hasCurrentLeader(now);
   const complaint = describeLogs(message, server);
   server.owed.push({
     to: from,

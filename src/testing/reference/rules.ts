@@ -52,6 +52,17 @@ export const RULES = {
   readIndex: "§8, dissertation 6.4: reads wait for a commit of the term, and for a round that began after they arrived",
   lease: "dissertation 6.4.1, a refinement: a lease runs from the sending of a round that a majority acknowledged",
   followerReads: "dissertation 6.4: a follower serves reads at the index that its leader named",
+  oneChange: "dissertation 4.1: a leader changes the membership only when the previous change is committed",
+  ownTermFirst: "the correction of dissertation 4.1 (2015): a leader commits an entry of its term before any change",
+  validChange:
+    "dissertation 4.1, 4.2.1: a voter that leads adds a new id as a learner, promotes a learner, or removes a member but the last voter",
+  eligible:
+    "dissertation 4.2.1, 4.2.2: only voters campaign, and a peer that does not know its removal to be committed",
+  retire: "dissertation 4.2.2: a leader steps down when its removal is committed",
+  snapshotConfiguration: "§7: a snapshot has the latest configuration as of its last entry",
+  transfer:
+    "dissertation 3.10, 4.2.3: a leader stops appending, and sends TimeoutNow to a voter that has its log; only that campaign overrides stickiness",
+  leaseAfterTransfer: "dissertation 6.4.1, a refinement: TimeoutNow ends a leader's leases for its term",
   invariant: "an invariant that the peer itself checks",
 } as const;
 

@@ -1,5 +1,6 @@
+import { isMajorityOf } from "./configuration.ts";
 import { type Entry, PlainLog } from "./plain-log.ts";
-import type { Bytes, Message, Role, Save, Snapshot, Start, VoteRequest } from "./trace.ts";
+import type { Bytes, Configuration, Message, Role, Save, Snapshot, Start, VoteRequest } from "./trace.ts";
 
 /** What is on disk, and so what an incarnation leaves to the next (Figure 2, persistent state). */
 export interface Durable {
@@ -20,6 +21,12 @@ export interface Leadership {
   readonly ackedRound: Map<string, number>;
   /** For each round, the latest time at which it can first have been sent. */
   readonly sentRounds: { readonly round: number; readonly at: number }[];
+  /** The configurations that it has used since effects were last taken. Each may have confirmed reads. */
+  configurations: Configuration[];
+  /** Until when a leadership transfer lasts at least. Undefined unless one has begun since the last entry was appended. */
+  transferUntil: number | undefined;
+  /** Whether it has sent TimeoutNow. */
+  hasSentTimeoutNow: boolean;
 }
 
 /** A read that the leader has not released yet. */
@@ -48,7 +55,6 @@ export interface Owed {
 /** One server of the specification, with all that is needed to check its next step. */
 export class Server {
   readonly id: string;
-  readonly voters: readonly string[];
   readonly electionMs: readonly [number, number];
   readonly leaseMs: number;
 
@@ -74,6 +80,8 @@ export class Server {
    */
   preVotes = new Map<string, number>();
   votesGranted = new Set<string>();
+  /** On candidates: whether a TimeoutNow began the campaign. */
+  isInvited = false;
 
   // Refinements.
   snapshot: Snapshot | undefined;
@@ -111,9 +119,9 @@ export class Server {
   /**
    * @param log the log that the previous incarnation left. Without it, only the terms of the stored entries are known.
    */
-  constructor({ options, stored, now }: Start, log = PlainLog.stored(stored)) {
+  constructor(start: Start, log = PlainLog.stored(start)) {
+    const { options, stored, now } = start;
     this.id = options.id;
-    this.voters = stored.configuration.voters;
     this.electionMs = options.electionMs;
     this.leaseMs = options.leaseMs ?? 0;
     this.currentTerm = stored.hardState.currentTerm;
@@ -127,8 +135,18 @@ export class Server {
     this.noVoteBefore = stored.used && !options.coldStart ? now + options.electionMs[0] : Number.NEGATIVE_INFINITY;
   }
 
-  isMajority(count: number): boolean {
-    return 2 * count > this.voters.length;
+  /** Whether these servers are a majority in the latest configuration. */
+  isMajority(servers: Iterable<string>): boolean {
+    return isMajorityOf(this.log.configuration, servers);
+  }
+
+  get isVoter(): boolean {
+    return this.log.configuration.voters.includes(this.id);
+  }
+
+  /** Whether the server knows that its latest configuration is committed. */
+  get isSettled(): boolean {
+    return this.log.configurationAt(this.log.lastIndex).index <= this.commitIndex;
   }
 
   append(entry: Entry): void {

@@ -90,7 +90,7 @@ function install(
   for (let chunk = 0; chunk < info.chunks; chunk++) {
     demand(chunks.has(chunk), "installSnapshot", () => `chunk ${chunk} of the snapshot of ${index} has not arrived`);
   }
-  server.log.resetTo({ index, term });
+  server.log.resetTo(info);
   server.dirtyFrom = index;
   server.snapshot = info;
   server.completed = { info, chunks };

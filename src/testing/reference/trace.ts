@@ -5,6 +5,32 @@
 
 export type Role = "follower" | "pre-candidate" | "candidate" | "leader";
 
+/** The servers of a cluster (dissertation 4.1, 4.2.1), and those that have left it. */
+export interface Configuration {
+  readonly voters: readonly string[];
+  readonly learners?: readonly string[];
+  readonly removed?: readonly string[];
+}
+
+/** A configuration, with the index from which on it holds. */
+export interface ConfigurationAt {
+  readonly index: number;
+  readonly configuration: Configuration;
+}
+
+/** A request to add a learner, to make a learner a voter, or to remove a server. */
+export interface Change {
+  readonly type: "add" | "promote" | "remove";
+  readonly peer: string;
+}
+
+/** Where a leader has appended entries. */
+export interface Appended {
+  readonly firstIndex: number;
+  readonly lastIndex: number;
+  readonly term: number;
+}
+
 /** Consecutive entries of one term. */
 export interface Entries {
   readonly firstIndex: number;
@@ -12,6 +38,8 @@ export interface Entries {
   readonly term: number;
   /** Four bytes for each entry, the same for equal entries. Those of a no-op are zeros. */
   readonly digests: Uint8Array;
+  /** Set if this is a single entry that changes the membership. */
+  readonly configuration?: Configuration | undefined;
 }
 
 /** Stands for the bytes of a chunk. */
@@ -23,6 +51,7 @@ export interface Bytes {
 export interface Snapshot {
   readonly index: number;
   readonly term: number;
+  readonly configuration: Configuration;
   readonly chunks: number;
   readonly bytes: number;
 }
@@ -32,6 +61,8 @@ export interface VoteRequest {
   readonly term: number;
   readonly lastLogIndex: number;
   readonly lastLogTerm: number;
+  /** Whether the leader has asked for this campaign (dissertation 4.2.3). */
+  readonly isTransfer?: boolean;
 }
 
 export interface PreVoteReply {
@@ -103,6 +134,11 @@ export interface ReadIndexReply {
   readonly index: number;
 }
 
+export interface TimeoutNow {
+  readonly type: "TimeoutNow";
+  readonly term: number;
+}
+
 export type Message =
   | VoteRequest
   | PreVoteReply
@@ -113,7 +149,7 @@ export type Message =
   | InstallSnapshotReply
   | ReadIndex
   | ReadIndexReply
-  | { readonly type: "TimeoutNow"; readonly term: number };
+  | TimeoutNow;
 
 export interface Outgoing {
   readonly to: string;
@@ -150,9 +186,20 @@ export type Call =
   | {
       readonly kind: "propose";
       readonly digests: Uint8Array;
-      readonly returned?:
-        | { readonly firstIndex: number; readonly lastIndex: number; readonly term: number }
-        | undefined;
+      readonly returned?: Appended | undefined;
+    }
+  // For these two, a string is the reason for a refusal.
+  | {
+      readonly kind: "changeMembership";
+      readonly change: Change;
+      readonly now: number;
+      readonly returned?: Appended | string | undefined;
+    }
+  | {
+      readonly kind: "transferLeadership";
+      readonly to: string | undefined;
+      readonly now: number;
+      readonly returned?: string | undefined;
     }
   | { readonly kind: "read"; readonly id: number; readonly returned?: boolean | undefined }
   | { readonly kind: "leaseIndex"; readonly now: number; readonly returned?: number | undefined }
@@ -194,7 +241,10 @@ export interface Start {
   };
   readonly stored: {
     readonly hardState: { readonly currentTerm: number; readonly votedFor: string | undefined };
-    readonly configuration: { readonly voters: readonly string[] };
+    /** That of the snapshot, or of entry 1. */
+    readonly configuration: Configuration;
+    /** The later ones, if the store knows them. */
+    readonly configurations?: readonly ConfigurationAt[] | undefined;
     readonly snapshot: Snapshot | undefined;
     /** The last entry that a durable state machine has applied. It was committed. */
     readonly applied?: { readonly index: number } | undefined;
@@ -204,6 +254,8 @@ export interface Start {
     readonly lastIndex: number;
     readonly terms: readonly { readonly firstIndex: number; readonly term: number }[];
   };
+  /** The later configurations, if the peer has read its log to find them. */
+  readonly scanned?: readonly ConfigurationAt[] | undefined;
   readonly now: number;
   readonly state: Shown;
 }

@@ -1,11 +1,15 @@
+import { demandEligible } from "./membership.ts";
 import { demand } from "./rules.ts";
 import type { Server } from "./server.ts";
 import type { Role, Shown } from "./trace.ts";
 
 /** What a call permits a server to change. Anything that is left out must not change. */
 export interface Permits {
-  /** `new`: the election timer may have fired, so the server may begin a campaign. `ongoing`: it may continue one. */
-  readonly campaign?: "new" | "ongoing";
+  /**
+   * `new`: the election timer may have fired, so the server may begin a campaign. `ongoing`: it may continue one.
+   * `invited`: its leader has sent TimeoutNow, so it may begin a term at once.
+   */
+  readonly campaign?: "new" | "ongoing" | "invited";
   /** Whether the server may become leader. */
   readonly election?: boolean;
   /** The candidate for which the server may vote. */
@@ -73,12 +77,17 @@ export function adopt(server: Server, before: Shown, shown: Shown, permits: Perm
   if (server.leadership !== undefined) server.leadership.commitIndex = server.commitIndex;
 }
 
-/** Timeout(i), refined by PreVote: a pre-candidate with the pre-votes of a majority begins a new term. */
+/**
+ * Timeout(i), refined by PreVote: a pre-candidate with the pre-votes of a majority begins a new term. So does the target
+ * of a leadership transfer, without them (dissertation 3.10).
+ */
 function becomeCandidate(server: Server, permits: Permits): void {
-  if (server.role !== "pre-candidate") campaign(server, permits);
+  server.isInvited = permits.campaign === "invited";
+  if (server.isInvited) demandEligible(server);
+  else if (server.role !== "pre-candidate") campaign(server, permits);
   const { preVotes, currentTerm } = server;
   demand(
-    server.isMajority(preVotes.size),
+    server.isInvited || server.isMajority(preVotes.keys()),
     "preVote",
     () => `it campaigns in term ${currentTerm + 1} with the pre-votes of ${[...preVotes.keys()].join(", ")} alone`,
   );
@@ -96,6 +105,7 @@ function campaign(server: Server, permits: Permits): void {
     "timeout",
     () => `a ${server.role} campaigns, but none of its timers can have fired`,
   );
+  demandEligible(server);
   server.role = "pre-candidate";
   server.leader = undefined;
   server.preVotes = new Map([[server.id, Number.POSITIVE_INFINITY]]);
@@ -117,7 +127,7 @@ function changeRole(server: Server, role: Role, permits: Permits): void {
         () => `a ${server.role} of term ${currentTerm} leads`,
       );
       demand(
-        server.isMajority(votesGranted.size),
+        server.isMajority(votesGranted),
         "majorityOfVotes",
         () => `it leads in term ${currentTerm} with the votes of ${[...votesGranted].join(", ") || "nobody"}`,
       );
@@ -147,6 +157,9 @@ function becomeLeader(server: Server): void {
     matchIndex: new Map(),
     ackedRound: new Map(),
     sentRounds: [],
+    configurations: [server.log.configuration],
+    transferUntil: undefined,
+    hasSentTimeoutNow: false,
   };
 }
 
