@@ -1,5 +1,12 @@
 import { EMPTY_SAVE, type HardState, type Save, type SnapshotChunk } from "../../src/raft/effects.ts";
-import { type Batch, batchPosition, bootstrapBatch, type Configuration, sliceBatch } from "../../src/raft/entry.ts";
+import {
+  type Batch,
+  batchPosition,
+  bootstrapBatch,
+  type Configuration,
+  configurationIn,
+  sliceBatch,
+} from "../../src/raft/entry.ts";
 import type { Stored } from "../../src/raft/initial-state.ts";
 import type { TermRun } from "../../src/raft/log.ts";
 import type { PeerId } from "../../src/raft/message.ts";
@@ -28,6 +35,8 @@ export class Disk {
   staged: Uint8Array[] = [];
   incarnation = 0;
   readonly configuration: Configuration;
+  /** Whether it reports the configurations in its log. Otherwise a starting peer reads the log. */
+  indexesConfigurations = false;
   saves: Save[] = [];
   reads = 0;
 
@@ -199,9 +208,11 @@ export class Disk {
   stored(): Stored {
     const { hardState, base, lastIndex, endPosition } = this;
     const first = this.batches[0];
+    const later = this.batches.filter(({ firstIndex }) => firstIndex > (this.snapshot?.info.index ?? 1));
     return {
       hardState,
       configuration: this.snapshot?.info.configuration ?? this.configuration,
+      configurations: this.indexesConfigurations ? later.flatMap((each) => configurationIn(each) ?? []) : undefined,
       snapshot: this.snapshot?.info,
       applied: undefined,
       used: this.incarnation > 1,
