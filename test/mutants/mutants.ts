@@ -603,6 +603,108 @@ const STORAGE: readonly Mutant[] = [
   ]),
 ];
 
+const MEMBERSHIP: readonly Mutant[] = [
+  mutant("raft/membership.ts", "membership: a new leader changes it before it has committed an entry (2015)", [
+    "!knowsCommit(state) || configurations.latestIndex",
+    "(now < 0 && !knowsCommit(state)) || configurations.latestIndex",
+  ]),
+  mutant("raft/membership.ts", "membership: a second change begins while the first is open", [
+    "configurations.latestIndex > state.commitIndex",
+    "configurations.latestIndex < 0",
+  ]),
+  mutant("raft/membership.ts", "membership: an id is used again", [
+    "isMember || removed.includes(peer) ?",
+    "isMember ?",
+  ]),
+  mutant(
+    "raft/membership.ts",
+    "membership: the last voter is removed",
+    ['if (without(voters).length === 0) return "last-voter";', ""],
+    ["if (!isQuorum(next.voters,", "if (next.voters.length > 0 && !isQuorum(next.voters,"],
+  ),
+  mutant("raft/replication.ts", "membership: a truncated change stays in effect", [
+    "state.configurations.truncatedFrom(conflict);",
+    "",
+  ]),
+  mutant("raft/replication.ts", "membership: a follower ignores changes in its log", [
+    "state.configurations.appended(missing);",
+    "",
+  ]),
+  mutant("raft/snapshot.ts", "membership: a snapshot has the latest configuration", [
+    "configuration: state.configurations.at(given.index)",
+    "configuration: state.configurations.latest",
+  ]),
+  mutant("raft/snapshot.ts", "membership: an installed snapshot does not replace the configuration", [
+    "state.configurations.resetTo(info);",
+    "",
+  ]),
+  mutant("raft/initial-state.ts", "membership: a restart forgets the changes after the snapshot", [
+    "stored.configurations ?? scanConfigurations(log, index),",
+    "(stored.configurations ?? scanConfigurations(log, index)).slice(0, 0),",
+  ]),
+  mutant("storage/tables/configuration-records.ts", "membership: a store's index keeps a truncated change", [
+    "before.filter(({ index }) => index < truncateFrom)",
+    "before.filter(() => truncateFrom > 0)",
+  ]),
+  mutant("raft/commit.ts", "membership: learners count for a commit", [
+    "quorumValue(votersOf(state),",
+    "quorumValue([...votersOf(state), ...(state.configurations.latest.learners ?? [])],",
+  ]),
+  mutant("raft/commit.ts", "membership: the old majority commits a change", [
+    "quorumValue(votersOf(state),",
+    "quorumValue(now < 0 ? votersOf(state) : state.configurations.at(state.commitIndex).voters,",
+  ]),
+  mutant("raft/commit.ts", "membership: a leader that removes itself counts itself", [
+    "quorumValue(votersOf(state),",
+    "quorumValue([...new Set([...votersOf(state), state.options.id])],",
+  ]),
+  mutant("raft/reads.ts", "membership: learners confirm reads", [
+    "return isQuorum(votersOf(state), (voter) => voter === options.id ||",
+    "return isQuorum([...votersOf(state), ...(state.configurations.latest.learners ?? [])], (voter) => voter === options.id ||",
+  ]),
+  mutant("raft/replication.ts", "membership: learners keep a leader in office", [
+    "return isQuorum(votersOf(state), (voter) => voter === options.id || now -",
+    "return isQuorum([...votersOf(state), ...(state.configurations.latest.learners ?? [])], (voter) => voter === options.id || now -",
+  ]),
+  mutant("raft/election.ts", "membership: a learner campaigns", [
+    "if (!mayCampaign(state)) return;",
+    "if (!mayCampaign(state) && !state.configurations.latest.learners?.includes(state.options.id)) return;",
+  ]),
+  mutant("raft/election.ts", "membership: a removed peer never campaigns", [
+    "if (!mayCampaign(state)) return;",
+    "if (!mayCampaign(state) || !isVoter(state)) return;",
+  ]),
+  mutant("raft/election.ts", "membership: a removed candidate counts its own vote", [
+    "return isQuorum(votersOf(state), (voter) => state.granted.has(voter));",
+    "return state.granted.size > votersOf(state).length / 2;",
+  ]),
+  mutant("raft/raft.ts", "membership: messages from outside the configuration are ignored", [
+    "if (from === state.options.id ||",
+    'if (from === state.options.id || (state.role !== "leader" && !this.configuration.voters.includes(from)) ||',
+  ]),
+  mutant("raft/transfer.ts", "membership: a removed leader does not step down", [
+    "if (state.configurations.latestIndex > state.commitIndex || isVoter(state)) return;",
+    "if (state.commitIndex > 0) return;",
+  ]),
+  mutant("raft/reads.ts", "transfer: the lease outlasts a TimeoutNow", [
+    "state.timeoutNowTerm === currentTerm(state) ||",
+    "",
+  ]),
+  mutant("raft/reads.ts", "transfer: the lease returns when the transfer is given up", [
+    "state.timeoutNowTerm === currentTerm(state) ||",
+    "state.handover !== undefined ||",
+  ]),
+  mutant("raft/election.ts", "transfer: the mark stays on later campaigns", [
+    "state.isTransferee = isTransferee;",
+    "state.isTransferee ||= isTransferee;",
+  ]),
+  mutant("raft/raft.ts", "transfer: a TimeoutNow of an earlier term counts", [
+    "if (!stale) onTimeoutNow(state, now);",
+    'if (state.role !== "leader") onTimeoutNow(state, now);',
+  ]),
+  mutant("raft/transfer.ts", "transfer: it is never given up", ["if (now >= state.handover.deadline)", "if (now < 0)"]),
+];
+
 const EXECUTOR = "object/executor/executor.ts";
 
 const OBJECTS: readonly Mutant[] = [
@@ -750,6 +852,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...CLIENTS,
   ...READS,
   ...STORAGE,
+  ...MEMBERSHIP,
   ...OBJECTS,
   ...MANY_OBJECTS,
 ];

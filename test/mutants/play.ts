@@ -19,7 +19,10 @@ const { runPlan } = await load<typeof import("../../src/testing/simulator/run.ts
 const simulated = await loadSimulated({ module: file === undefined ? undefined : urlOf(file) });
 let found: { seeds: number; check: string; message: string } | undefined;
 for (let seed = Number(first); seed <= Number(last) && found === undefined; seed++) {
-  const { violation } = await runPlan(drawPlan(seed, { forMs: Number(forMs) }), simulated);
+  const { violation } = await runPlan(
+    drawPlan(seed, { forMs: Number(forMs), mayChange: file === undefined }),
+    simulated,
+  );
   if (violation !== undefined) found = { ...violation, seeds: seed - Number(first) + 1 };
 }
 process.stdout.write(`${JSON.stringify(found ?? null)}\n`);

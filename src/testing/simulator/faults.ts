@@ -8,7 +8,46 @@ import type { Taken } from "./stall.ts";
 /** A peer by its number, or whichever peer leads when the fault is injected. */
 export type Victim = number | "leader";
 
+/** One request of a membership change. The operator chooses the peer when the leader handles it. */
+export type ChangeStep = "add" | "promote" | "remove" | "remove leader";
+
+/**
+ * What happens when a leader has accepted a step:
+ * - `unsaved`: it dies after sending the entry, and before saving it.
+ * - `cut off`: it reaches only the peer that the step concerns, so the entry is likely to be overwritten.
+ * - `power loss`: all peers die within a few milliseconds.
+ * - `snapshots`: all peers take a snapshot.
+ */
+export type Mishap = "unsaved" | "cut off" | "power loss" | "snapshots";
+
+/** What an operator asks of every peer that considers itself leader. A refused request is repeated for `tryMs`. */
+type Operation =
+  /** Changes the membership. Each step is requested as soon as the previous one is accepted, committed or not. */
+  | {
+      readonly kind: "change";
+      readonly steps: readonly ChangeStep[];
+      /** Whether the steps name any peers, instead of suitable ones. */
+      readonly isCareless: boolean;
+      readonly tryMs: number;
+      /** It follows the last step. */
+      readonly mishap: Mishap | undefined;
+      /** How long the mishap lasts. */
+      readonly forMs: number;
+    }
+  /** Transfers the leadership. */
+  | {
+      readonly kind: "transfer";
+      /** Whether a random peer is named as the target. Otherwise the leader chooses. */
+      readonly isNamed: boolean;
+      readonly tryMs: number;
+      /** How long TimeoutNow may be delayed. It may then arrive after the transfer was given up. */
+      readonly lateMs: number;
+      /** For how long the leader then hears nothing from the target, and so does not notice its campaign. */
+      readonly deafMs: number;
+    };
+
 export type FaultAction =
+  | Operation
   /** Kills each victim when it next passes `point`, in `role` if one is given. It restarts `downMs` later. */
   | {
       readonly kind: "crash";
@@ -120,7 +159,7 @@ const MESSAGE_TYPES = [
 
 /** Kinds of faults that are only drawn together with an `ambush`. */
 type RareCrashKind = "slow machine" | "stall" | "ambush";
-type DrawnKind = Exclude<FaultKind, RareCrashKind>;
+type DrawnKind = Exclude<FaultKind, RareCrashKind | Operation["kind"]>;
 
 /** The relative weight of each kind. Each plan omits some kinds. */
 const WEIGHTS: Readonly<Record<DrawnKind, number>> = {

@@ -1,6 +1,7 @@
-import { majority } from "../../raft/quorum.ts";
+import { isMajorityOf } from "../reference/configuration.ts";
 import { type Surroundings, strand, usurp } from "./compound-faults.ts";
 import type { Fault, PlannedFault, Victim } from "./faults.ts";
+import type { Operator } from "./operator.ts";
 import type { SimPeer } from "./sim-peer.ts";
 
 /** How long a crash waits for the victim to pass its point before it is cancelled. */
@@ -8,9 +9,11 @@ const MAX_WAIT_MS = 8_000;
 /** The points that a peer passes when it takes a snapshot. */
 const SNAPSHOT_POINTS = /freeze|chunk|snapshot|compaction/;
 
+type Operated = Surroundings & { readonly operator: Operator };
+
 /** Injects a fault into a world. Faults with a duration end automatically. */
-export function inflict(surroundings: Surroundings, fault: PlannedFault): void {
-  const { network, clients, rareCrashes: ambush, find, later } = surroundings;
+export function inflict(surroundings: Operated, fault: PlannedFault): void {
+  const { network, clients, operator, rareCrashes: ambush, find, later } = surroundings;
   if ("victims" in fault) {
     // A peer may have been drawn twice, or both by its number and as the leader.
     for (const peer of new Set(fault.victims.map(find))) {
@@ -30,6 +33,12 @@ export function inflict(surroundings: Surroundings, fault: PlannedFault): void {
       return;
     case "usurp":
       usurp(surroundings, fault);
+      return;
+    case "change":
+      operator.change(surroundings, fault);
+      return;
+    case "transfer":
+      operator.transfer(surroundings, fault);
       return;
     case "ambush":
       ambush.activate(fault.chance);
@@ -78,7 +87,8 @@ function inflictOnEach({ later }: Surroundings, peer: SimPeer, fault: FaultOfSev
 
 type FaultOfOne = Exclude<Extract<PlannedFault, { readonly victim: Victim }>, Fault<"strand">>;
 
-function inflictOnOne({ peers, later }: Surroundings, peer: SimPeer, fault: FaultOfOne): void {
+function inflictOnOne(surroundings: Operated, peer: SimPeer, fault: FaultOfOne): void {
+  const { later } = surroundings;
   switch (fault.kind) {
     case "wall":
       peer.clock.jumpWall(fault.jumpMs);
@@ -95,10 +105,10 @@ function inflictOnOne({ peers, later }: Surroundings, peer: SimPeer, fault: Faul
       peer.failing = fault;
       return;
     case "flipped bit":
-      if (mayDamage(peers, peer) && peer.flipBit(fault.table, fault.place) && fault.isStarted) peer.kill();
+      if (mayDamage(surroundings, peer) && peer.flipBit(fault.table, fault.place) && fault.isStarted) peer.kill();
       return;
     case "lost disk":
-      if (mayDamage(peers, peer)) peer.loseDisk(fault.downMs);
+      if (mayDamage(surroundings, peer)) peer.loseDisk(fault.downMs);
       return;
     case "snapshot":
       peer.process?.driver.requestSnapshot();
@@ -108,10 +118,10 @@ function inflictOnOne({ peers, later }: Surroundings, peer: SimPeer, fault: Faul
   }
 }
 
-/** Whether the peer's disk may be damaged. A majority must keep what it has saved. */
-function mayDamage(peers: readonly SimPeer[], peer: SimPeer): boolean {
-  const damaged = peers.filter((other) => other === peer || other.isDamaged).length;
-  return damaged <= peers.length - majority(peers.length);
+/** Whether the peer's disk may be damaged. A majority of each configuration must keep what it has saved. */
+function mayDamage({ peers, operator }: Operated, peer: SimPeer): boolean {
+  const sound = peers.filter((other) => other !== peer && !other.isDamaged).map(({ id }) => id);
+  return operator.configurations.every((configuration) => isMajorityOf(configuration, sound));
 }
 
 function crash(peer: SimPeer, { point, role, skip, downMs, lingerMs, newsLateMs }: Fault<"crash">): void {

@@ -1,6 +1,7 @@
 import { DEFAULT_LIMITS } from "../../raft/options.ts";
 import { Draw } from "./draw.ts";
 import { drawFaults, drawLastFault, type PlannedFault } from "./faults.ts";
+import { drawOperations } from "./operations.ts";
 import { drawRareCrashes } from "./rare-crashes.ts";
 
 /** What happens to packets between peers. Probabilities are per packet. */
@@ -24,6 +25,8 @@ export interface LinkNoise {
 export interface Plan {
   readonly seed: number;
   readonly peers: number;
+  /** How many of the peers are in the first configuration. The others run too, and wait to be added. */
+  readonly voters: number;
   /** How long faults are injected. Recovery is checked afterwards. */
   readonly forMs: number;
   readonly heartbeatMs: number;
@@ -80,12 +83,21 @@ export interface Plan {
 export interface PlanOptions {
   readonly peers?: number | undefined;
   readonly forMs: number;
+  /** Whether some seeds change the membership and transfer the leadership, unless `peers` is given. Default false. */
+  readonly mayChange?: boolean | undefined;
 }
 
+/** The fraction of seeds that do so. */
+const CHANGING_SHARE = 0.4;
+
 /** Draws a plan. Each kind of fault is enabled or not, and has its own rate (swarm testing, Groce et al., 2012). */
-export function drawPlan(seed: number, { peers: wanted, forMs }: PlanOptions): Plan {
+export function drawPlan(seed: number, { peers: wanted, forMs, mayChange = false }: PlanOptions): Plan {
   const draw = new Draw(seed, "plan");
-  const peers = wanted ?? draw.pick([1, 2, 3, 3, 3, 3, 4, 5, 5, 5, 6, 7]);
+  const size = wanted ?? draw.pick([1, 2, 3, 3, 3, 3, 4, 5, 5, 5, 6, 7]);
+  const changes = new Draw(seed, "operations");
+  const isChanging = mayChange && wanted === undefined && changes.chance(CHANGING_SHARE);
+  const voters = isChanging ? changes.pick([1, 2, 2, 3, 3, 3, 4, 5]) : size;
+  const peers = isChanging ? voters + changes.integer(2, 4) : size;
   const isUsual = draw.chance(0.5);
   const shortestMs = isUsual ? 150 : draw.between([60, 400]);
   const timing = {
@@ -102,6 +114,7 @@ export function drawPlan(seed: number, { peers: wanted, forMs }: PlanOptions): P
   return {
     seed,
     peers,
+    voters,
     forMs,
     ...timing,
     maxClockDrift,
@@ -149,6 +162,7 @@ export function drawPlan(seed: number, { peers: wanted, forMs }: PlanOptions): P
       ...drawFaults(new Draw(seed, "faults"), options),
       ...drawLastFault(new Draw(seed, "last"), options),
       ...drawRareCrashes(new Draw(seed, "ambush"), options),
+      ...(isChanging ? drawOperations(changes, options) : []),
     ],
   };
 }

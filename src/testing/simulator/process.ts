@@ -52,8 +52,11 @@ export interface ProcessOptions {
   readonly reply: (client: number, replies: readonly ChannelReply[]) => void;
 }
 
-/** A message in the inbox, from a peer or from a client. */
-type InboxItem = { readonly delivery: Delivery } | { readonly client: number; readonly request: ChannelRequest };
+/** A message in the inbox, from a peer, a client or the operator. */
+type InboxItem =
+  | { readonly order: () => void }
+  | { readonly delivery: Delivery }
+  | { readonly client: number; readonly request: ChannelRequest };
 
 /** One incarnation of a peer: its driver, its inbox, and the points at which it may crash. */
 export class Process implements Subject {
@@ -161,6 +164,11 @@ export class Process implements Subject {
     this.#inbox.push({ client, request });
   }
 
+  /** Calls `order` when the inbox is next drained, where it may call the driver. */
+  takeOrder(order: () => void): void {
+    this.#inbox.push({ order });
+  }
+
   /** Drains the inbox into the driver, and runs one loop iteration. @throws whatever kills the process. */
   turn(): void {
     const { checker, clock, contact, preVotes } = this.#options;
@@ -179,7 +187,8 @@ export class Process implements Subject {
           preVotes?.receives(item.delivery, began);
         }
         this.driver.deliver(item.delivery);
-      } else this.driver.request(item.client, item.request);
+      } else if ("order" in item) item.order();
+      else this.driver.request(item.client, item.request);
       checker.observe(this);
     }
     if (items.length > 0) {
@@ -188,6 +197,7 @@ export class Process implements Subject {
     }
     this.driver.iterate();
     checker.observe(this);
+    if (!this.isLingering) checker.rests(this);
     contact?.ends(this, began);
     preVotes?.ends(this, began);
   }

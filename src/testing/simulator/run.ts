@@ -70,7 +70,7 @@ export async function runPlan(plan: Plan, simulated: Simulated, more: ScenarioOp
 
 /**
  * Checks liveness, as TigerBeetle's simulator does. First only a majority is healed, and must commit; the faults of the
- * other peers stay. Then all peers are healed, and must reach the same state.
+ * other peers stay. Then all peers are healed, and the members must reach the same state.
  */
 async function recover(scenario: Scenario): Promise<void> {
   const { world } = scenario;
@@ -89,19 +89,21 @@ async function recover(scenario: Scenario): Promise<void> {
   const sound = world.failDamaged();
   world.heal(sound);
   await scenario.finish?.(MAX_RECOVERY_PERIODS * RECOVERY_TIMEOUTS * timeoutMs);
+  // A change that is open now may still be committed.
+  const members = () => world.members.filter((peer) => sound.includes(peer));
   const isEqual = () => {
     const last = checker.commits.lastIndex;
-    return sound.every(({ process }) => process?.lastApplied === last && process.raft.log.lastIndex === last);
+    return members().every(({ process }) => process?.lastApplied === last && process.raft.log.lastIndex === last);
   };
   await runUntil(scenario, timeoutMs, sound, isEqual, () => {
-    const applied = sound.map(
+    const applied = members().map(
       ({ id, process }) =>
         `${id} ${process === undefined ? "is down" : `${process.lastApplied} of ${process.raft.log.lastIndex}`}`,
     );
     const message = `all peers are healthy, and ${checker.commits.lastIndex} entries are committed; applied: ${applied.join(", ")}, ${AFTER}`;
     return new Violation("catching up", message);
   });
-  for (const { process } of sound) if (process !== undefined) checker.compareAtEnd(process.machine);
+  for (const { process } of members()) if (process !== undefined) checker.compareAtEnd(process.machine);
   const hasAnswered = () => world.hasAnswered;
   await runUntil(
     scenario,

@@ -140,7 +140,7 @@ export class SimPeer {
       const store = MemoryStore.open({
         disk: this.disk,
         identity,
-        configuration: { voters: ids },
+        configuration: { voters: ids.slice(0, plan.voters) },
         born: this.#wasOpened,
         replaceBytes: plan.replaceBytes,
       });
@@ -190,6 +190,7 @@ export class SimPeer {
       // The checker must see now which entries are committed from the start. The process may become leader in its first
       // iteration, and would then seem to have committed them in its own term.
       checker.observe(process);
+      checker.rests(process);
       process.driver.addClient(0);
       process.busyUntil = queue.now + this.#elapsed;
       this.#elapsed = 0;

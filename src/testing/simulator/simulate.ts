@@ -22,7 +22,7 @@ export interface SimulateOptions {
   readonly machine?: string | URL | { readonly module: string | URL; readonly options?: unknown } | undefined;
   /** How long each seed injects faults, in milliseconds of virtual time, from 1 to a day. Default: one minute. */
   readonly forMs?: number;
-  /** How many peers the cluster has, from 1 to 7. Default: each seed draws a number. */
+  /** How many peers the cluster has, from 1 to 7. Default: each seed draws a number, and without a `machine` some seeds also change the members. */
   readonly peers?: number | undefined;
   /**
    * Whether to record all peers and check the records, as `checkConformance` does, against a reference that shares no
@@ -228,7 +228,10 @@ export function checkOptions(options: SimulateOptions) {
   if (peers !== undefined) integer("peers", peers, 1, 7);
   integer("threads", threads, 0, 1_024);
   integer("maxFailures", maxFailures, 1, MAX_SEED);
-  const task = { machine: specOf(machine), plan: { forMs, peers }, conformance: options.conformance ?? false };
+  const spec = specOf(machine);
+  // Membership changes test the algorithm. For a user's own module, they would only make failures harder to read.
+  const plan = { forMs, peers, mayChange: spec.module === undefined };
+  const task = { machine: spec, plan, conformance: options.conformance ?? false };
   return { seeds, task, threads, maxFailures };
 }
 

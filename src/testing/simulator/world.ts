@@ -3,6 +3,7 @@ import { createRaft as createTraced, type RaftFactory } from "../../actors/recor
 import type { ChannelReply, ChannelRequest, TraceStep } from "../../actors/shared/protocol.ts";
 import type { Delivery, Packet } from "../../actors/transport/wire.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
+import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { majority } from "../../raft/quorum.ts";
 import { History } from "../history.ts";
@@ -16,6 +17,7 @@ import { Draw } from "./draw.ts";
 import { EventQueue } from "./event-queue.ts";
 import { describeFault, type Victim } from "./faults.ts";
 import { inflict } from "./inflict.ts";
+import { Operator } from "./operator.ts";
 import type { Plan } from "./plan.ts";
 import type { Process } from "./process.ts";
 import { RareCrashes } from "./rare-crashes.ts";
@@ -66,6 +68,7 @@ export class World {
   readonly clients: Clients;
   readonly network: SimNetwork;
   readonly checker: Checker;
+  readonly #operator: Operator;
   readonly #leases = new Leases();
   readonly hash = new TraceHash();
   /** How often processes died, by crash point and role. */
@@ -97,6 +100,7 @@ export class World {
       this.#violation ??= violation;
     };
     this.checker = new Checker(ids, options.reference ?? createMachine(), plan, report);
+    this.#operator = new Operator(this.checker);
     this.network = new SimNetwork({
       ...{ peers: plan.peers, queue: this.queue, noise: plan.noise, hash: this.hash, tellsLoss: plan.tellsLoss },
       draw: new Draw(plan.seed, "network"),
@@ -125,7 +129,7 @@ export class World {
     for (const fault of plan.faults)
       this.queue.add(fault.atMs, () => {
         if (watcher !== undefined) this.#note(undefined, describeFault(fault));
-        inflict(this.#surroundings, fault);
+        inflict({ ...this.#surroundings, operator: this.#operator }, fault);
       });
     this.clients.start();
   }
@@ -201,6 +205,7 @@ export class World {
     this.#frozen = new Set(this.peers.filter((peer) => !inside.has(peer)).map(({ position }) => position));
     this.network.heal(healed.map(({ position }) => position));
     this.#rareCrashes.deactivate();
+    this.#operator.stop();
     for (const app of this.#apps) app.heal();
     for (const peer of this.peers) {
       peer.disarm();
@@ -219,15 +224,29 @@ export class World {
     return this.peers.filter((peer) => !peer.isDamaged);
   }
 
-  /** Draws a majority of the peers. None of them has a damaged disk. */
+  /**
+   * Draws a majority of the voters. None of them has a damaged disk. While a change is open, it depends on the logs
+   * which majority can elect a leader, so the result has all such voters of the old and the new configurations.
+   */
   drawMajority(): SimPeer[] {
-    const sound = this.peers.filter((peer) => !peer.isDamaged);
-    return this.#draw.shuffled(sound).slice(0, majority(this.peers.length));
+    const { configurations } = this.#operator;
+    const sound = this.peers.filter(
+      ({ id, isDamaged }) => !isDamaged && configurations.some(({ voters }) => voters.includes(id)),
+    );
+    return configurations.length > 1
+      ? sound
+      : this.#draw.shuffled(sound).slice(0, majority(configurations[0].voters.length));
   }
 
-  /** Whether all living processes have answered every call that they took. */
+  /** The peers of the last committed configuration. No leader keeps the others up to date. */
+  get members(): SimPeer[] {
+    const members = membersOf(this.checker.commits.configurationAt());
+    return this.peers.filter(({ id }) => members.includes(id));
+  }
+
+  /** Whether the living processes of all members have answered every call that they took. */
   get hasAnswered(): boolean {
-    const living = this.peers.flatMap(({ process }) => process ?? []);
+    const living = this.members.flatMap(({ process }) => process ?? []);
     return this.checker.haveAnswered(new Set(living));
   }
 
@@ -265,12 +284,26 @@ export class World {
       const { from, fromIncarnation, toIncarnation } = delivery;
       const sender = this.peers[this.#positions.get(from) ?? to]?.process;
       if (sender?.incarnation !== fromIncarnation) return;
-      if (process === undefined || (toIncarnation !== 0 && toIncarnation !== process.incarnation)) return;
+      if (process === undefined) return;
+      if (toIncarnation !== 0 && toIncarnation !== process.incarnation) {
+        this.#notifyOfRestart(peer, delivery);
+        return;
+      }
     }
     // A receiver may write into a packet, so each gets a copy of its own.
     const copy = lingering === undefined || this.plan.fenced ? undefined : copyOf(delivery);
     if (process?.take(delivery)) peer.notify(process);
     if (copy !== undefined && lingering?.take(copy)) peer.notify(lingering);
+  }
+
+  /**
+   * Notifies a sender that the incarnation it addressed is dead, as the real network does. Fixed voters must manage
+   * without that, since their pre-votes announce them. A learner sends nothing unasked.
+   */
+  #notifyOfRestart({ id, position }: SimPeer, { from, toIncarnation: incarnation }: Packet): void {
+    if (this.plan.voters === this.plan.peers) return;
+    const down = { kind: "down", peer: id, incarnation } as const;
+    this.network.notifyDown(position, this.#positions.get(from) ?? position, down, this.queue.now);
   }
 
   #reply(client: number, replies: readonly ChannelReply[], at: number): void {

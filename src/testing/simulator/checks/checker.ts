@@ -14,6 +14,13 @@ import { checkAppendOnly } from "./append-only.ts";
 import { checkBounds } from "./bounds.ts";
 import { Calls } from "./calls.ts";
 import { Commits } from "./commits.ts";
+import {
+  type BeforeChange,
+  checkChange,
+  checkConfiguration,
+  checkEligible,
+  checkSnapshotConfiguration,
+} from "./configurations.ts";
 import { DiskImage, EntryRecord } from "./disk-image.ts";
 import { ElectionSafety, GrantedPreVotes, Votes } from "./elections.ts";
 import { Monotone, TermsOnDisk } from "./monotone.ts";
@@ -40,8 +47,8 @@ export class Checker {
   readonly #states: States;
   readonly #reference: WatchedMachine;
   readonly #elections = new ElectionSafety();
-  readonly #grantedPreVotes: GrantedPreVotes;
-  readonly #votes: Votes;
+  readonly #grantedPreVotes = new GrantedPreVotes();
+  readonly #votes = new Votes();
   readonly #stickiness: Stickiness;
   readonly #acknowledged = new Acknowledged();
   readonly #terms = new TermsOnDisk();
@@ -52,16 +59,15 @@ export class Checker {
   constructor(
     peers: readonly PeerId[],
     reference: AnyStateMachine,
-    { snapshotEvery, electionMs }: Pick<Plan, "snapshotEvery" | "electionMs">,
+    { voters, snapshotEvery, electionMs }: Pick<Plan, "voters" | "snapshotEvery" | "electionMs">,
     report: (violation: unknown) => void,
   ) {
     const record = new EntryRecord();
     this.#report = report;
     this.#snapshotEvery = snapshotEvery;
-    this.#grantedPreVotes = new GrantedPreVotes(peers.length);
-    this.#votes = new Votes(peers.length);
+    const first = { voters: peers.slice(0, voters) };
     this.#stickiness = new Stickiness(electionMs[0]);
-    this.images = new Map(peers.map((id) => [id, new DiskImage(id, record)]));
+    this.images = new Map(peers.map((id) => [id, new DiskImage(id, record, first)]));
     this.#states = new States(report);
     const name = "the full replay";
     // The full replay decodes all commands. Machines that accept some of them as bytes must produce the same results.
@@ -70,7 +76,7 @@ export class Checker {
     const machine = isDurable(replay) ? new DurableState(replay, NO_TABLE) : replay;
     const replica = new Replica(name, machine, NO_CALLS);
     replica.start({ applied: undefined, snapshot: undefined }, () => []);
-    this.commits = new Commits(this.images, replica);
+    this.commits = new Commits(this.images, replica, first);
     this.#calls = new Calls(this.commits);
   }
 
@@ -98,6 +104,8 @@ export class Checker {
       this.#stickiness.leads(subject);
       this.commits.elected(subject);
     }
+    if (raft.role === "candidate") this.#grantedPreVotes.campaigns(subject);
+    if (raft.role.endsWith("candidate")) checkEligible(subject);
     this.#elections.follows(subject);
     this.commits.check(subject);
     checkBounds(subject, this.#snapshotEvery);
@@ -127,8 +135,19 @@ export class Checker {
       checkAppendOnly(subject, save);
       this.#acknowledged.saved(subject, save);
       subject.image.apply(save);
+      if (save.snapshot !== undefined) checkSnapshotConfiguration(subject, save.snapshot, this.commits);
       this.#terms.saved(subject);
     });
+  }
+
+  /** A process that owns its disk has just started, or has finished a loop iteration. */
+  rests(subject: Subject): void {
+    this.#try(() => checkConfiguration(subject));
+  }
+
+  /** A leader has just appended a membership change. */
+  changed(subject: Subject, before: BeforeChange): void {
+    this.#try(() => checkChange(subject, before, this.commits));
   }
 
   snapshot(subject: Subject, index: number, term: number): void {

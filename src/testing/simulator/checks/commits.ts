@@ -1,8 +1,9 @@
 import type { Replica } from "../../../actors/peer/replica.ts";
 import { RaftError } from "../../../base/errors.ts";
-import { EntryReader } from "../../../raft/entry.ts";
+import { membersOf } from "../../../raft/configurations.ts";
+import { type Configuration, type ConfigurationEntry, configurationIn, EntryReader } from "../../../raft/entry.ts";
 import type { PeerId } from "../../../raft/message.ts";
-import { majority } from "../../../raft/quorum.ts";
+import { isMajorityOf } from "../../reference/configuration.ts";
 import { Killed } from "../crash-points.ts";
 import type { DiskImage } from "./disk-image.ts";
 import { nameOf, type Subject } from "./subject.ts";
@@ -14,13 +15,17 @@ export class Commits {
   readonly #terms: number[] = [0, 0];
   /** The term in which each entry was committed. */
   readonly #committedIn: number[] = [0, 0];
+  readonly #first: Configuration;
+  /** The committed membership changes. */
+  readonly #changes: ConfigurationEntry[] = [];
   readonly #images: ReadonlyMap<PeerId, DiskImage>;
   readonly #reference: Replica;
   /** The processes that lead, or led when they were last checked. */
   readonly #leaders = new Set<Subject>();
 
   /** @param reference the full replay. It applies each entry as soon as it is committed, and uses no snapshots. */
-  constructor(images: ReadonlyMap<PeerId, DiskImage>, reference: Replica) {
+  constructor(images: ReadonlyMap<PeerId, DiskImage>, reference: Replica, first: Configuration) {
+    this.#first = first;
     this.#images = images;
     this.#reference = reference;
   }
@@ -31,6 +36,18 @@ export class Commits {
 
   termOf(index: number): number | undefined {
     return this.#terms[index];
+  }
+
+  /** The configuration after a committed entry. Default: after the last one. */
+  configurationAt(index = this.lastIndex): Configuration {
+    return this.#changes.findLast((change) => change.index <= index)?.configuration ?? this.#first;
+  }
+
+  /** The peers that have been members, but are none after this committed entry. */
+  formerMembersAt(index: number): PeerId[] {
+    const earlier = this.#changes.filter((change) => change.index <= index).map(({ configuration }) => configuration);
+    const members = membersOf(this.configurationAt(index));
+    return [this.#first, ...earlier].flatMap(membersOf).filter((id) => !members.includes(id));
   }
 
   /** Checks the commit index of a process. */
@@ -92,6 +109,8 @@ export class Commits {
           this.#terms[index] = batch.term;
           this.#committedIn[index] = currentTerm;
         }
+        const change = configurationIn(batch);
+        if (change !== undefined) this.#changes.push(change);
         this.#reference.apply(new EntryReader(batch, batch.firstIndex), batch.lastIndex, () => {});
       }
     }
@@ -111,13 +130,17 @@ export class Commits {
     return true;
   }
 
-  /** Checks that a majority of disks holds a committed entry (§5.3). The disks of dead peers count too. */
+  /** Checks that the disks of a majority of the voters hold a committed entry (§5.3). Those of dead peers count too. */
   #checkHeld(subject: Subject, index: number): void {
     const term = this.#terms[index] ?? -1;
-    let count = 0;
-    for (const image of this.#images.values()) if (image.holds(index, term)) count++;
-    expectThat(count >= majority(this.#images.size), "committed on a majority", () => {
-      return `${nameOf(subject)} commits entry ${index} of term ${term}, which ${count} of ${this.#images.size} disks hold`;
+    const { role, configuration } = subject.raft;
+    const holders = [...this.#images.keys()].filter((id) => this.#images.get(id)?.holds(index, term));
+    // A follower is the first to show a commit if its leader's disk is damaged. It may have another configuration.
+    const isHeld =
+      isMajorityOf(configuration, holders) || (role !== "leader" && isMajorityOf(this.configurationAt(index), holders));
+    expectThat(isHeld, "committed on a majority", () => {
+      const disks = `${holders.join(" ") || "nobody"}; the voters are ${configuration.voters.join(" ")}`;
+      return `${nameOf(subject)} commits entry ${index} of term ${term}, which is on the disks of ${disks}`;
     });
   }
 

@@ -1,5 +1,5 @@
 import type { PeerId } from "../../../raft/message.ts";
-import { majority } from "../../../raft/quorum.ts";
+import { isMajorityOf } from "../../reference/configuration.ts";
 import { nameOf, type Subject } from "./subject.ts";
 import { expectThat } from "./violation.ts";
 
@@ -11,19 +11,13 @@ const SLACK_MS = 50;
  * (dissertation 6.2). Otherwise clients would wait for it forever. There is one instance per process.
  */
 export class Contact {
-  readonly #others: number;
   readonly #withinMs: number;
   /** When the process last received a message from each of the other peers. */
   readonly #heard = new Map<PeerId, number>();
   /** When the process began its first iteration as leader. Undefined if it is not the leader. */
   #leadsSince: number | undefined;
 
-  constructor({
-    peers,
-    heartbeatMs,
-    electionMs,
-  }: { peers: number; heartbeatMs: number; electionMs: readonly [number, number] }) {
-    this.#others = majority(peers) - 1;
+  constructor({ heartbeatMs, electionMs }: { heartbeatMs: number; electionMs: readonly [number, number] }) {
     this.#withinMs = electionMs[1] + heartbeatMs + SLACK_MS;
   }
 
@@ -42,10 +36,10 @@ export class Contact {
   ends(subject: Subject, began: number): void {
     const since = this.#leadsSince;
     if (since === undefined || subject.raft.role !== "leader" || began - since <= this.#withinMs) return;
-    let count = 0;
-    for (const at of this.#heard.values()) if (began - at <= this.#withinMs) count++;
-    expectThat(count >= this.#others, "steps down without a majority", () => {
-      return `${nameOf(subject)} leads in term ${subject.raft.currentTerm}, but has heard from only ${count} others in ${this.#withinMs} ms`;
+    const heard = [subject.id];
+    for (const [from, at] of this.#heard) if (began - at <= this.#withinMs) heard.push(from);
+    expectThat(isMajorityOf(subject.raft.configuration, heard), "steps down without a majority", () => {
+      return `${nameOf(subject)} leads in term ${subject.raft.currentTerm}, but has heard from only ${heard.slice(1).join(" ") || "nobody"} in ${this.#withinMs} ms`;
     });
   }
 }

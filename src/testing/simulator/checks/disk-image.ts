@@ -1,6 +1,6 @@
 import { crc32 } from "node:zlib";
 import type { Save } from "../../../raft/effects.ts";
-import { forEachEntry } from "../../../raft/entry.ts";
+import { type Configuration, type ConfigurationEntry, configurationIn, forEachEntry } from "../../../raft/entry.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import type { StoredState } from "../../../storage/store.ts";
 import { expectThat } from "./violation.ts";
@@ -50,8 +50,13 @@ export class DiskImage {
   #incarnation = 0;
   /** The terms of entries, by index: valid from `snapshotIndex` to `lastIndex`. Entry 1 is the configuration. */
   readonly #terms: number[] = [0, 0];
+  /** The configuration of entry 1 or of an installed snapshot. */
+  #base: Configuration;
+  /** The configurations in later entries. */
+  #changes: ConfigurationEntry[] = [];
 
-  constructor(owner: PeerId, record: EntryRecord) {
+  constructor(owner: PeerId, record: EntryRecord, first: Configuration) {
+    this.#base = first;
     this.#owner = owner;
     this.#record = record;
   }
@@ -72,12 +77,17 @@ export class DiskImage {
     if (resetTo !== undefined) {
       this.lastIndex = resetTo.index;
       this.#terms[resetTo.index] = resetTo.term;
+      this.#base = resetTo.configuration;
+      this.#changes = [];
     }
     if (snapshot !== undefined) {
       this.snapshotIndex = snapshot.index;
       this.snapshotTerm = snapshot.term;
     }
-    if (truncateFrom !== undefined) this.lastIndex = Math.min(this.lastIndex, truncateFrom - 1);
+    if (truncateFrom !== undefined) {
+      this.lastIndex = Math.min(this.lastIndex, truncateFrom - 1);
+      this.#changes = this.#changes.filter(({ index }) => index < truncateFrom);
+    }
     for (const batch of batches) {
       expectThat(batch.firstIndex === this.lastIndex + 1, "log matching", () => {
         return `${this.#owner} writes entries from ${batch.firstIndex} on after entry ${this.lastIndex}`;
@@ -88,7 +98,14 @@ export class DiskImage {
         this.#terms[index] = batch.term;
       });
       this.lastIndex = batch.lastIndex;
+      const change = configurationIn(batch);
+      if (change !== undefined) this.#changes.push(change);
     }
+  }
+
+  /** The last configuration on the disk. */
+  get configuration(): Configuration {
+    return this.#changes.at(-1)?.configuration ?? this.#base;
   }
 
   get lastTerm(): number {

@@ -1,5 +1,6 @@
+import type { Configuration } from "../../../raft/entry.ts";
 import type { Message, PeerId, RequestVote } from "../../../raft/message.ts";
-import { majority } from "../../../raft/quorum.ts";
+import { isMajorityOf } from "../../reference/configuration.ts";
 import { nameOf, type Subject } from "./subject.ts";
 import { expectThat } from "./violation.ts";
 
@@ -40,18 +41,23 @@ interface Campaign extends Pick<RequestVote, "lastLogIndex" | "lastLogTerm"> {
 
 /**
  * Checks that a peer begins a new term only after a majority has granted it pre-votes (dissertation 9.6), so that a
- * peer that is partitioned, or has lost contact with its leader, does not disrupt the others.
+ * peer that is partitioned, or has lost contact with its leader, does not disrupt the others. A TimeoutNow
+ * replaces them for the next term, and only then may the requests be marked as a transfer (dissertation 3.10).
  */
 export class GrantedPreVotes {
   readonly #granted = new Map<string, Set<PeerId>>();
-  readonly #peers: number;
+  /** The campaigns that a leader has asked for, by term and peer. */
+  readonly #invited = new Set<string>();
+  /** The configuration of each campaign. The candidate may have another by the time its requests leave. */
+  readonly #configurations = new Map<string, Configuration>();
 
-  /** @param peers the size of the cluster. */
-  constructor(peers: number) {
-    this.#peers = peers;
+  /** A process is a candidate. */
+  campaigns({ id, raft }: Subject): void {
+    this.#configurations.set(`${raft.currentTerm} ${id}`, raft.configuration);
   }
 
   sends(subject: Subject, to: PeerId, message: Message): void {
+    if (message.type === "TimeoutNow") this.#invited.add(`${message.term + 1} ${to}`);
     if (message.type === "PreVoteReply" && message.voteGranted) {
       const key = `${message.proposedTerm} ${to}`;
       const granted = this.#granted.get(key) ?? new Set();
@@ -59,9 +65,17 @@ export class GrantedPreVotes {
     }
     if (message.type !== "RequestVote") return;
     const { term } = message;
-    const count = 1 + (this.#granted.get(`${term} ${subject.id}`)?.size ?? 0);
-    expectThat(count >= majority(this.#peers), "asks before it campaigns", () => {
-      return `${nameOf(subject)} campaigns in term ${term} with only ${count} of ${this.#peers} pre-votes`;
+    const key = `${term} ${subject.id}`;
+    if (message.isTransfer === true) {
+      expectThat(this.#invited.has(key), "asks before it campaigns", () => {
+        return `${nameOf(subject)} campaigns in term ${term} as the target of a transfer, but was sent no TimeoutNow`;
+      });
+      return;
+    }
+    const willing = [subject.id, ...(this.#granted.get(key) ?? [])];
+    const configuration = this.#configurations.get(key) ?? subject.raft.configuration;
+    expectThat(isMajorityOf(configuration, willing), "asks before it campaigns", () => {
+      return `${nameOf(subject)} campaigns in term ${term} with only the pre-votes of ${willing.join(" ")}`;
     });
   }
 }
@@ -77,12 +91,6 @@ export class GrantedPreVotes {
 export class Votes {
   readonly #votes = new Map<string, PeerId>();
   readonly #campaigns = new Map<string, Campaign>();
-  readonly #peers: number;
-
-  /** @param peers the size of the cluster. */
-  constructor(peers: number) {
-    this.#peers = peers;
-  }
 
   sends(subject: Subject, to: PeerId, message: Message): void {
     if (message.type === "RequestVote") {
@@ -98,10 +106,10 @@ export class Votes {
 
   /** A process leads in its term. */
   leads(subject: Subject): void {
-    const { currentTerm } = subject.raft;
-    const votes = 1 + (this.#campaigns.get(`${currentTerm} ${subject.id}`)?.voters.size ?? 0);
-    expectThat(votes >= majority(this.#peers), "election safety", () => {
-      return `${nameOf(subject)} leads in term ${currentTerm}, with ${votes} votes of ${this.#peers}`;
+    const { currentTerm, configuration } = subject.raft;
+    const votes = [subject.id, ...(this.#campaigns.get(`${currentTerm} ${subject.id}`)?.voters ?? [])];
+    expectThat(isMajorityOf(configuration, votes), "election safety", () => {
+      return `${nameOf(subject)} leads in term ${currentTerm}, with the votes of ${votes.join(" ")}; the voters are ${configuration.voters.join(" ")}`;
     });
   }
 

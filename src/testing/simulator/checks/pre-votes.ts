@@ -1,6 +1,7 @@
 import { decodeFrame, forEachFrame, type Packet } from "../../../actors/transport/wire.ts";
+import type { Configuration } from "../../../raft/entry.ts";
 import type { PeerId } from "../../../raft/message.ts";
-import { majority } from "../../../raft/quorum.ts";
+import { isMajorityOf } from "../../reference/configuration.ts";
 import { nameOf, type Subject } from "./subject.ts";
 import { expectThat } from "./violation.ts";
 
@@ -13,14 +14,16 @@ const SLACK_MS = 50;
  * heard from a leader by now. There is one instance per process.
  */
 export class PreVotes {
-  readonly #peers: number;
   readonly #maxAttemptMs: number;
   /** The peers whose pre-votes for the next term have arrived, with the times when the process received them. */
   readonly #heard = new Map<PeerId, number>();
   #term: number | undefined;
+  /** The configuration at the beginning of the iteration. */
+  #configuration: Configuration = { voters: [] };
+  /** Whether a TimeoutNow arrived in this iteration. It replaces the pre-votes (dissertation 3.10). */
+  #isInvited = false;
 
-  constructor({ peers, electionMs }: { peers: number; electionMs: readonly [number, number] }) {
-    this.#peers = peers;
+  constructor({ electionMs }: { electionMs: readonly [number, number] }) {
     this.#maxAttemptMs = electionMs[1] + SLACK_MS;
   }
 
@@ -28,11 +31,14 @@ export class PreVotes {
   begins({ raft }: Subject): void {
     if (raft.currentTerm !== this.#term) this.#heard.clear();
     this.#term = raft.currentTerm;
+    this.#configuration = raft.configuration;
+    this.#isInvited = false;
   }
 
   /** The process receives a packet. */
   receives({ from, bytes }: Packet, at: number): void {
     forEachFrame(bytes, (type, start, end) => {
+      this.#isInvited ||= type === "TimeoutNow";
       if (type !== "PreVoteReply") return;
       const message = decodeFrame(bytes, type, start, end);
       if (message.type !== "PreVoteReply" || !message.voteGranted) return;
@@ -42,12 +48,16 @@ export class PreVotes {
 
   /** The iteration that began at the time `began` has ended. */
   ends(subject: Subject, began: number): void {
-    const { currentTerm, votedFor } = subject.raft;
-    if (currentTerm === (this.#term ?? 0) + 1 && votedFor === subject.id) {
-      const count = 1 + this.#heard.size;
-      expectThat(count >= majority(this.#peers), "asks before it campaigns", () => {
-        return `${nameOf(subject)} campaigns in term ${currentTerm}; in this attempt ${count} of ${this.#peers} would vote for it`;
-      });
+    const { currentTerm, votedFor, configuration } = subject.raft;
+    if (currentTerm === (this.#term ?? 0) + 1 && votedFor === subject.id && !this.#isInvited) {
+      const willing = [subject.id, ...this.#heard.keys()];
+      expectThat(
+        isMajorityOf(this.#configuration, willing) || isMajorityOf(configuration, willing),
+        "asks before it campaigns",
+        () => {
+          return `${nameOf(subject)} campaigns in term ${currentTerm}; in this attempt only ${willing.join(" ")} would vote for it`;
+        },
+      );
     }
     for (const [from, at] of this.#heard) if (began - at > this.#maxAttemptMs) this.#heard.delete(from);
   }

@@ -17,7 +17,7 @@ interface LeaderPromise {
  * Checks leader stickiness: after acknowledging a leader's entries, a peer neither campaigns nor grants pre-votes for
  * the shortest election timeout (dissertation 4.2.3, 6.4.1). The time is measured on the peer's own clock, and a
  * restart does not release the promise. The leader's death does. So does a later term, which cannot begin before a
- * majority has been released.
+ * majority has been released. A campaign that the leader has asked for is exempt.
  */
 export class Stickiness {
   readonly #forMs: number;
@@ -47,7 +47,7 @@ export class Stickiness {
       const { current: turn, incarnation } = subject;
       const until = turn.since + this.#forMs;
       this.#stickiness.set(subject.id, { leader: to, term: message.term, incarnation, turn, until });
-    } else if (message.type === "PreVote" || message.type === "RequestVote") {
+    } else if (message.type === "PreVote" || (message.type === "RequestVote" && message.isTransfer !== true)) {
       this.#check(subject, message.term - 1, "campaigns");
     } else if (message.type === "PreVoteReply" && message.voteGranted) {
       this.#check(subject, message.term, `helps ${to}`);

@@ -6,7 +6,18 @@ import type { DiskImage } from "./disk-image.ts";
 export interface Subject {
   readonly id: PeerId;
   readonly incarnation: number;
-  readonly raft: Pick<Raft, "role" | "currentTerm" | "votedFor" | "leader" | "commitIndex" | "log" | "snapshot">;
+  readonly raft: Pick<
+    Raft,
+    | "role"
+    | "currentTerm"
+    | "votedFor"
+    | "leader"
+    | "commitIndex"
+    | "log"
+    | "snapshot"
+    | "configuration"
+    | "committedConfiguration"
+  >;
   readonly lastApplied: number;
   /** The current or last loop iteration. `since` is when its first input arrived, by the process's clock. */
   readonly current: { readonly since: number };

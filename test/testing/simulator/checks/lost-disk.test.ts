@@ -5,7 +5,7 @@ import type { AppendEntriesReply, PreVote } from "../../../../src/raft/message.t
 import { Commits } from "../../../../src/testing/simulator/checks/commits.ts";
 import { Stickiness } from "../../../../src/testing/simulator/checks/stickiness.ts";
 import { Killed } from "../../../../src/testing/simulator/crash-points.ts";
-import { subject } from "./subject.ts";
+import { CONFIGURATION, subject } from "./subject.ts";
 
 const acknowledgement: AppendEntriesReply = {
   ...{ type: "AppendEntriesReply", term: 1, round: 1, success: true },
@@ -37,7 +37,7 @@ it("a promise to a leader whose death was reported binds nobody, even if that pr
 
 it("the checks skip commits of a process that has lost its disk if the entries can no longer be read", () => {
   const replica = new Replica("the full replay", new KeyValueMap(), { enter: () => {}, leave: () => {} });
-  const commits = new Commits(new Map(), replica);
+  const commits = new Commits(new Map(), replica, CONFIGURATION);
   const { log } = subject(1).raft;
   const read = () => {
     throw new Killed("idle");

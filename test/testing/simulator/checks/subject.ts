@@ -1,6 +1,8 @@
 import { DiskImage, EntryRecord } from "../../../../src/testing/simulator/checks/disk-image.ts";
 import type { Subject } from "../../../../src/testing/simulator/checks/subject.ts";
 
+export const CONFIGURATION = { voters: ["p1", "p2", "p3"] };
+
 /** A process of p1 in term 1, as the checks see it. */
 export function subject(incarnation: number, more: Partial<Subject["raft"]> = {}): Subject {
   const log = {
@@ -18,7 +20,14 @@ export function subject(incarnation: number, more: Partial<Subject["raft"]> = {}
   const raft = { role: "follower", currentTerm: 1, votedFor: undefined, leader: "p2", commitIndex: 1 } as const;
   return {
     ...{ id: "p1", incarnation, lastApplied: 1, current: { since: 0 }, now: () => 10 },
-    raft: { ...raft, log, snapshot: undefined, ...more },
-    image: new DiskImage("p1", new EntryRecord()),
+    raft: {
+      ...raft,
+      configuration: CONFIGURATION,
+      committedConfiguration: CONFIGURATION,
+      log,
+      snapshot: undefined,
+      ...more,
+    },
+    image: new DiskImage("p1", new EntryRecord(), CONFIGURATION),
   };
 }
