@@ -64,6 +64,17 @@ function flipBits({ directory }: Supervisor, { id }: Peer): void {
   expect(flipped).toBeGreaterThan(0);
 }
 
+/** Runs `flotilla inspect --compare`. */
+async function compare(directory: string): Promise<{ code: number; compared: unknown }> {
+  const write = vi.spyOn(process.stdout, "write").mockImplementation(() => true);
+  try {
+    const code = await inspect([directory, "--compare", "--json", "--machine", DIVERGING.href]);
+    return { code, compared: JSON.parse(String(write.mock.calls[0]?.[0])).compared };
+  } finally {
+    write.mockRestore();
+  }
+}
+
 describe("a flipped bit in a running store", () => {
   it("is found in the background, and ends its peer while the others continue", async () => {
     const supervisor = await withNeedle({ scrub: { everyMs: 50 } });
@@ -127,6 +138,20 @@ describe("a state machine that diverges", () => {
     expect((await states(again))[leader.id]).toBe("given-up");
   });
 
+  it("on one peer is sound again once that peer is replaced", async () => {
+    const directory = temporaryFolder();
+    const supervisor = await startCluster({ ...COMPARED, directory });
+    await allFollow(supervisor);
+    await supervisor.propose("one");
+    await supervisor.peer("p2").query("extra", LOCAL);
+    expect(outcomes(await supervisor.scrub(), "state")).toEqual({ ...all("sound"), p2: "diverged" });
+    await supervisor.replacePeer("p2");
+    expect(outcomes(await supervisor.scrub(), "state")).toEqual({ p1: "sound", p3: "sound", p4: "sound" });
+    await supervisor.stop();
+    const peers = ["p1", "p3", "p4"].map((peer) => ({ peer, outcome: "sound" }));
+    expect(await compare(directory)).toMatchObject({ code: 0, compared: { equal: true, peers } });
+  });
+
   it("on all peers is called not deterministic, and no peer is stopped", async () => {
     const supervisor = await startCluster(COMPARED);
     await allFollow(supervisor);
@@ -154,16 +179,7 @@ describe("a state machine that diverges", () => {
     const supervisor = await startCluster({ machine: DIVERGING, directory });
     await allFollow(supervisor);
     const { index } = await supervisor.propose("one");
-    const run = async () => {
-      const write = vi.spyOn(process.stdout, "write").mockImplementation(() => true);
-      try {
-        const code = await inspect([directory, "--compare", "--json", "--machine", DIVERGING.href]);
-        return { code, compared: JSON.parse(String(write.mock.calls[0]?.[0])).compared };
-      } finally {
-        write.mockRestore();
-      }
-    };
-    await expect(run()).rejects.toThrow("is running");
+    await expect(compare(directory)).rejects.toThrow("is running");
     const peer = supervisor.peer("p2");
     await applied(peer, index);
     await peer.query("extra", LOCAL);
@@ -171,7 +187,7 @@ describe("a state machine that diverges", () => {
     await supervisor.stop();
     const before = readFileSync(join(directory, "p2", "data.mdb"));
     const peers = [{ outcome: "sound" }, { peer: "p2", outcome: "diverged" }, { outcome: "sound" }];
-    expect(await run()).toMatchObject({ code: 1, compared: { equal: false, peers } });
+    expect(await compare(directory)).toMatchObject({ code: 1, compared: { equal: false, peers } });
     expect(readFileSync(join(directory, "p2", "data.mdb")).equals(before)).toBe(true);
     expect(readdirSync(join(directory, "p2"))).not.toContain("diverged");
   });

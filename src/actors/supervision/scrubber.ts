@@ -18,8 +18,10 @@ const FIRST_PASS_MS = 60_000;
 export interface ScrubberOptions {
   /** If false, there are passes only on request. */
   readonly settings: ScrubSettings | false;
-  readonly peers: () => ReadonlyMap<PeerId, Pick<PeerLifecycle, "path" | "isUp" | "start" | "stop" | "fail" | "ask">>;
+  readonly peers: () => ReadonlyMap<PeerId, Pick<PeerLifecycle, "path" | "isUp" | "start" | "fail" | "ask">>;
   readonly voters: () => readonly PeerId[];
+  /** Stops a peer. A leader first transfers its leadership, so that no call is cut short. */
+  readonly stop: (id: PeerId) => Promise<void>;
   readonly emit: (event: EventData) => void;
 }
 
@@ -105,7 +107,7 @@ export class Scrubber {
       damage = (await read()) && (await read());
       if (this.#options.peers().get(id) !== peer) throw new RaftError("ERR_UNKNOWN_PEER", `${id} was removed`);
       if (damage !== undefined && peer.isUp && this.#canSpare(id)) {
-        await peer.stop();
+        await this.#options.stop(id);
         try {
           damage = await read();
           isStopped = damage !== undefined;
@@ -142,7 +144,7 @@ export class Scrubber {
     if (outcome !== "diverged" || peer === undefined || !this.#canSpare(id)) return false;
     // Without the marker, the first pass after the next start finds the divergence again. A thread that cannot be
     // terminated is reported as `wedged`, and serves nothing either.
-    await Promise.allSettled([peer.stop(), markDiverged(peer.path, error?.message ?? "")]);
+    await Promise.allSettled([this.#options.stop(id), markDiverged(peer.path, error?.message ?? "")]);
     return true;
   }
 

@@ -67,6 +67,7 @@ class Supervision {
       settings: data.settings.scrub,
       peers: () => this.#peers,
       voters: () => this.membership.configuration.voters,
+      stop: (id) => this.stopPeer(id),
       emit: (event) => this.#emit(event),
     });
     const { shared, settings, initial } = data;
