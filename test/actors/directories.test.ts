@@ -143,6 +143,24 @@ test("tells a directory that disappears from a store that is lost", async () => 
   expect(await events.wait("given-up")).toMatchObject({ peer: "p3", error: { code: "ERR_STORAGE_LOST" } });
 });
 
+test("losing one lock stops one peer, and losing those of a majority ends the cluster", async () => {
+  const directories = emptyDirectories();
+  const cluster = await startCluster({ directories });
+  await allUp(cluster);
+  const events = new Recorder(cluster);
+  const take = async (path: string) => {
+    fs.rmSync(join(path, "lock"));
+    const lock = await lockDirectory(path);
+    onTestFinished(() => lock.release());
+  };
+  await take(directories[0]);
+  await events.wait("directory-absent", ({ peer }) => peer === "p1");
+  await put(cluster, "second");
+  await take(directories[1]);
+  await events.ended;
+  expect(await raftError(get(cluster))).toMatchObject({ code: "ERR_STOPPED", cause: { code: "ERR_DIRECTORY_IN_USE" } });
+});
+
 test.skipIf(process.platform === "win32")("starts, serves and stops while a directory hangs", async () => {
   const directories = await usedDirectories();
   const answer = hang(join(directories[0], "cluster.json"));
