@@ -89,6 +89,11 @@ export class Log {
     return this.#terms.at(-1)?.term ?? 0;
   }
 
+  /** Whether it begins with the entry of a new store. A log that was imported, as from etcd, may begin with any entry. */
+  get beginsAsNew(): boolean {
+    return this.termAt(1) === 0;
+  }
+
   /** The timestamp of the last entry, in wall-clock milliseconds. */
   get lastTime(): number {
     return this.#lastTime;

@@ -116,6 +116,12 @@ export class Raft {
     return this.#state.configurations.at(this.#state.commitIndex);
   }
 
+  /** Whether a learner can be filled only from a snapshot, and this peer has none yet. The caller should take one. */
+  get needsSnapshot(): boolean {
+    const { snapshot, log, configurations } = this.#state;
+    return snapshot === undefined && !log.beginsAsNew && (configurations.latest.learners?.length ?? 0) > 0;
+  }
+
   /** The peer to which this leader is transferring its leadership, if it is. */
   get transferTarget(): PeerId | undefined {
     return this.#state.handover?.to;

@@ -140,7 +140,10 @@ const STORED_FRACTION = 1 / 4;
 /** Sends a follower entries, or chunks of the snapshot if its next entry was compacted. @returns whether anything was sent. */
 function sendEntries(state: State, progress: Progress): boolean {
   const { log, options } = state;
-  if (progress.state !== "snapshot" && log.termAt(progress.nextIndex - 1) === undefined) {
+  // A new peer's entry 1 is committed and cannot be overwritten. If this log has another, only a snapshot replaces it.
+  const hasOtherStart = progress.nextIndex === 1 && !log.beginsAsNew;
+  if (hasOtherStart && state.snapshot === undefined) return false;
+  if (progress.state !== "snapshot" && (hasOtherStart || log.termAt(progress.nextIndex - 1) === undefined)) {
     invariant(
       state.snapshot !== undefined,
       () => `entry ${progress.nextIndex - 1} was compacted, but there is no snapshot`,

@@ -91,10 +91,11 @@ export class OwnSnapshots {
     const bytes = snapshotEvery > 0 ? this.#bytesAppliedSince(last) : 0;
     const stagger = 1 + position / members.length;
     const isDue =
-      snapshotEvery > 0 &&
-      (index >= nextSnapshot(last, snapshotEvery, position, members.length) ||
-        steps >= snapshotEvery * stagger ||
-        bytes >= longBytes * stagger);
+      (raft.needsSnapshot && index > last) ||
+      (snapshotEvery > 0 &&
+        (index >= nextSnapshot(last, snapshotEvery, position, members.length) ||
+          steps >= snapshotEvery * stagger ||
+          bytes >= longBytes * stagger));
     if (!isDue) this.#undueAt = index;
     // A snapshot that was completed since the request may cover everything.
     if (this.#isRequested) this.#isRequested = this.#hasNewEntries;

@@ -1,19 +1,28 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { restoreInto } from "../../../src/actors/backup/make-cluster.ts";
 import { rebuildPeers } from "../../../src/actors/backup/rebuild.ts";
 import { backup, restore } from "../../../src/actors/backups.ts";
 import { markInitialized, openDirectory } from "../../../src/actors/directory/directory.ts";
 import { recordLeaving, recordPeer } from "../../../src/actors/directory/peer-records.ts";
 import { inText } from "../../../src/cli/inspect/report.ts";
 import { EMPTY_SAVE } from "../../../src/raft/effects.ts";
-import { type Configuration, packConfiguration, stampBatch, stampPosition } from "../../../src/raft/entry.ts";
+import {
+  type Configuration,
+  EntryKind,
+  packConfiguration,
+  packEntries,
+  stampBatch,
+  stampPosition,
+} from "../../../src/raft/entry.ts";
+import { INITIAL_STATE } from "../../../src/storage/backup/backup-format.ts";
 import { noGate } from "../../../src/storage/gate.ts";
 import { inspectStore } from "../../../src/storage/inspection/inspect-store.ts";
 import { openJournaled } from "../../../src/storage/journal/journaled.ts";
 import { LmdbStore } from "../../../src/storage/lmdb.ts";
 import { metaWrite } from "../../../src/storage/tables/layout.ts";
-import { raftError, startCluster, temporaryFolder } from "../fixtures/cluster.ts";
+import { applied, raftError, startCluster, temporaryFolder } from "../fixtures/cluster.ts";
 
 const ABC = ["a", "b", "c"];
 const LEARNER: Configuration = { voters: ABC, learners: ["d"] };
@@ -108,4 +117,31 @@ test("inspection shows the changes, and finds an index of configurations that di
   expect((await inspectStore(path)).problems).toEqual([
     expect.stringContaining("[2], disagrees with those in the log"),
   ]);
+});
+
+test("a peer can join a restored cluster whose entry 1 is no configuration, as after a move from etcd", async () => {
+  const first = stampBatch(packEntries(EntryKind.noop, [new Uint8Array()]), { firstIndex: 1, term: 1, time: 1 });
+  const header = {
+    flotilla: "0",
+    time: "",
+    cluster: "old",
+    peers: ["a"],
+    currentTerm: 1,
+    state: INITIAL_STATE,
+    lastIndex: 1,
+  };
+  async function* parts() {
+    yield { kind: "log", batches: [first] } as const;
+  }
+  const directory = temporaryFolder();
+  await restoreInto(directory, { header, parts: parts() }, undefined, undefined);
+  const cluster = await startCluster({ directory, peers: ["a"], restart: false });
+  const added = await cluster.addPeer({ id: "b" });
+  await added.stop();
+  await added.start();
+  await applied(added, (await cluster.propose({ op: "put", key: "k", value: 1 })).index);
+  expect(await inspectStore(join(directory, "b"))).toMatchObject({
+    problems: [],
+    configuration: { voters: ["a", "b"] },
+  });
 });
