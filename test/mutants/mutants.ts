@@ -152,7 +152,7 @@ const REPLICATION: readonly Mutant[] = [
     "if (message.batches.length === 0 && prevLogIndex < log.lastIndex && prevLogIndex >= state.commitIndex) log.truncateFrom(prevLogIndex + 1); for (const batch of message.batches) takeIn(state, batch);",
   ]),
   mutant("raft/replication.ts", "a conflict does not truncate the log", [
-    "log.truncateFrom(conflict); state.durableIndex = Math.min(state.durableIndex, log.lastIndex);",
+    "log.truncateFrom(conflict); state.configurations.truncatedFrom(conflict); state.durableIndex = Math.min(state.durableIndex, log.lastIndex);",
     "return;",
   ]),
   mutant("raft/replication.ts", "a heartbeat commits entries that it has not compared", [
@@ -236,8 +236,8 @@ const REPLICATION: readonly Mutant[] = [
     "this.nextIndex = Math.max(nextIndex, this.matchIndex + 1); this.#inflight = []; this.#inflightBytes = 0;",
   ]),
   mutant("raft/initial-state.ts", "a restart forgets that its snapshot is committed", [
-    "Math.max(snapshot?.index ?? log.firstIndex,",
-    "Math.max(log.firstIndex,",
+    "commitIndex: Math.max(index,",
+    "commitIndex: Math.max(log.firstIndex,",
   ]),
 ];
 
@@ -257,9 +257,8 @@ const SNAPSHOTS: readonly Mutant[] = [
     "state.log.resetTo(info); state.durableIndex = info.index;",
   ]),
   mutant("raft/snapshot.ts", "the term of a snapshot becomes the current term", [
-    "state.configuration = info.configuration;",
-    "state.configuration = info.configuration; state.hardState = { currentTerm: info.term, votedFor: undefined }; state.hardStateChanged = true;",
-    "state.restore = info; state.configuration = info.configuration;",
+    "state.configurations.resetTo(info);",
+    "state.configurations.resetTo(info); state.hardState = { currentTerm: info.term, votedFor: undefined }; state.hardStateChanged = true;",
   ]),
   mutant("raft/snapshot.ts", "chunks of a snapshot are accepted in any order", [
     "if (incoming === undefined || incoming.nextChunk !== chunk) return;",
@@ -639,8 +638,8 @@ const MEMBERSHIP: readonly Mutant[] = [
     "",
   ]),
   mutant("raft/initial-state.ts", "membership: a restart forgets the changes after the snapshot", [
-    "stored.configurations ?? scanConfigurations(log, index),",
-    "(stored.configurations ?? scanConfigurations(log, index)).slice(0, 0),",
+    "stored.configurations ?? scanConfigurations(log, index)",
+    "(stored.configurations ?? scanConfigurations(log, index)).slice(0, 0)",
   ]),
   mutant("storage/tables/configuration-records.ts", "membership: a store's index keeps a truncated change", [
     "before.filter(({ index }) => index < truncateFrom)",

@@ -14,7 +14,7 @@ export type ChangeStep = "add" | "promote" | "remove" | "remove leader";
 /**
  * What happens when a leader has accepted a step:
  * - `unsaved`: it dies after sending the entry, and before saving it.
- * - `cut off`: it reaches only the peer that the step concerns, so the entry is likely to be overwritten.
+ * - `cut off`: it reaches only learners and the peer that the step concerns, so the entry is likely to be overwritten.
  * - `power loss`: all peers die within a few milliseconds.
  * - `snapshots`: all peers take a snapshot.
  */
@@ -40,7 +40,7 @@ type Operation =
       /** Whether a random peer is named as the target. Otherwise the leader chooses. */
       readonly isNamed: boolean;
       readonly tryMs: number;
-      /** How long TimeoutNow may be delayed. It may then arrive after the transfer was given up. */
+      /** The delay of packets to the target. TimeoutNow may then arrive after the transfer was given up. */
       readonly lateMs: number;
       /** For how long the leader then hears nothing from the target, and so does not notice its campaign. */
       readonly deafMs: number;

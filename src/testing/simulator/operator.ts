@@ -57,7 +57,7 @@ export class Operator {
   }
 
   transfer(surroundings: Surroundings, { isNamed, tryMs, lateMs, deafMs }: Fault<"transfer">): void {
-    const { peers, network, draw, later } = surroundings;
+    const { peers, network, clients, queue, draw, later } = surroundings;
     let hasBegun = false;
     this.#repeat(
       surroundings,
@@ -68,8 +68,10 @@ export class Operator {
         const target = peers.find(({ id }) => id === raft.transferTarget);
         if (target === undefined) return;
         hasBegun = true;
-        if (lateMs > 0) later(lateMs, network.storm({ of: "TimeoutNow", loss: 0.3, delayMs: lateMs }));
-        if (deafMs > 0) later(deafMs, network.block([[target.position, leader.position]]));
+        later(lateMs, network.delayTo(target.position, lateMs));
+        // Without further commands, the target's log is still up to date when the TimeoutNow arrives.
+        if (deafMs > 0) clients.onlyQueriesUntil = queue.now + lateMs;
+        if (deafMs > 0) later(lateMs + deafMs, network.block([[target.position, leader.position]]));
       },
     );
   }
@@ -143,8 +145,11 @@ function befall(
       leader.arm({ point: "before save: entries", role: "leader", skip: 0 });
       return;
     case "cut off": {
-      const others = peers.filter((peer) => peer !== leader && peer.id !== member);
-      later(forMs, network.block(others.map(({ position }) => [leader.position, position] as const)));
+      const voters = leader.process?.raft.configuration.voters ?? [];
+      for (const { id, position } of peers) {
+        if (id === leader.id || id === member || !voters.includes(id)) continue;
+        later(forMs, network.cut("one", [leader.position, position]));
+      }
       return;
     }
     case "power loss":

@@ -27,6 +27,7 @@ import { Monotone, TermsOnDisk } from "./monotone.ts";
 import { States, type WatchedMachine } from "./states.ts";
 import { Stickiness } from "./stickiness.ts";
 import { nameOf, type Subject } from "./subject.ts";
+import { Transfers } from "./transfers.ts";
 import { Violation } from "./violation.ts";
 
 const NO_CALLS = { enter: () => {}, leave: () => {} };
@@ -50,6 +51,7 @@ export class Checker {
   readonly #grantedPreVotes = new GrantedPreVotes();
   readonly #votes = new Votes();
   readonly #stickiness: Stickiness;
+  readonly #transfers: Transfers;
   readonly #acknowledged = new Acknowledged();
   readonly #terms = new TermsOnDisk();
   readonly #monotone = new Map<Subject, Monotone>();
@@ -59,7 +61,12 @@ export class Checker {
   constructor(
     peers: readonly PeerId[],
     reference: AnyStateMachine,
-    { voters, snapshotEvery, electionMs }: Pick<Plan, "voters" | "snapshotEvery" | "electionMs">,
+    {
+      voters,
+      snapshotEvery,
+      electionMs,
+      heartbeatMs,
+    }: Pick<Plan, "voters" | "snapshotEvery" | "electionMs" | "heartbeatMs">,
     report: (violation: unknown) => void,
   ) {
     const record = new EntryRecord();
@@ -67,6 +74,7 @@ export class Checker {
     this.#snapshotEvery = snapshotEvery;
     const first = { voters: peers.slice(0, voters) };
     this.#stickiness = new Stickiness(electionMs[0]);
+    this.#transfers = new Transfers(electionMs[0] + heartbeatMs);
     this.images = new Map(peers.map((id) => [id, new DiskImage(id, record, first)]));
     this.#states = new States(report);
     const name = "the full replay";
@@ -142,7 +150,10 @@ export class Checker {
 
   /** A process that owns its disk has just started, or has finished a loop iteration. */
   rests(subject: Subject): void {
-    this.#try(() => checkConfiguration(subject));
+    this.#try(() => {
+      checkConfiguration(subject);
+      this.#transfers.check(subject);
+    });
   }
 
   /** A leader has just appended a membership change. */

@@ -17,6 +17,7 @@ export interface Subject {
     | "snapshot"
     | "configuration"
     | "committedConfiguration"
+    | "transferTarget"
   >;
   readonly lastApplied: number;
   /** The current or last loop iteration. `since` is when its first input arrived, by the process's clock. */

@@ -24,6 +24,7 @@ export function subject(incarnation: number, more: Partial<Subject["raft"]> = {}
       ...raft,
       configuration: CONFIGURATION,
       committedConfiguration: CONFIGURATION,
+      transferTarget: undefined,
       log,
       snapshot: undefined,
       ...more,
