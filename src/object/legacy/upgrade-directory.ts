@@ -141,7 +141,8 @@ async function rebuild(directory: string, cluster: string, peers: readonly PeerI
 type Work<Result> = (supervisor: Supervisor, watch: PeerWatch) => Promise<Result>;
 
 /**
- * Runs a cluster for one step. Its peers are expected to fail, which is kept out of the app's logger and recordings.
+ * Runs a cluster for one step. Its peers are expected to fail, which is kept out of the app's logger and recordings,
+ * and is not repaired.
  */
 async function running<Result>(options: SupervisorOptions, work: Work<Result>): Promise<Result> {
   const quiet = { logger: undefined, record: undefined, trace: false, scrub: false } as const;
