@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { readIdentity } from "../../src/actors/directory/identity.ts";
 import { Supervisor } from "../../src/actors/supervisor.ts";
 import { open } from "../../src/index.ts";
-import { allUp, applied, raftError, startCluster } from "./fixtures/cluster.ts";
+import { allUp, applied, Recorder, raftError, startCluster } from "./fixtures/cluster.ts";
 import { emptyDirectories, get, put, unmount } from "./fixtures/directories.ts";
 
 const foldersIn = (path: string) => fs.readdirSync(path).filter((name) => /^p\d/.test(name));
@@ -67,4 +67,16 @@ test("objects outlive a directory", async () => {
     await objects.stop();
     if (expected === 1) unmount(directories[0]);
   }
+});
+
+test("shrinking removes the voter whose directory is absent, and no healthy one", async () => {
+  const directories = emptyDirectories();
+  const cluster = await startCluster({ directories });
+  const recorder = new Recorder(cluster);
+  await allUp(cluster);
+  await cluster.transferLeadership("p2");
+  unmount(directories[0]);
+  await recorder.wait("directory-absent");
+  await cluster.resize(2);
+  expect(cluster.configuration.voters).toEqual(["p2", "p3"]);
 });

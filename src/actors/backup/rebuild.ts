@@ -117,12 +117,13 @@ function checkNames({ peers }: Identity, lost: readonly PeerId[]): void {
 
 /** @param hasFailures whether further stores are unreadable. */
 function checkLost(
-  { leaving = [] }: Identity,
+  { peers, leaving = [] }: Identity,
   voters: readonly PeerId[],
   lost: readonly PeerId[],
   hasFailures: boolean,
 ): void {
-  const count = voters.filter((id) => lost.includes(id)).length;
+  // A voter that was retired is gone too: the survivors' logs are older than its removal.
+  const count = voters.filter((id) => lost.includes(id) || !Object.hasOwn(peers, id)).length;
   // One voter more or less matters if exactly half are lost: with a promoted learner they are a majority, and so they are
   // without a survivor.
   const mayHaveChanged =

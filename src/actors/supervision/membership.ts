@@ -63,8 +63,11 @@ export class Membership {
   /** The peers that are recorded in `cluster.json`. */
   readonly #recorded: Set<PeerId>;
   readonly #retired: Set<PeerId>;
-  /** The peers that a change has created, until it has succeeded. If it fails, they are removed again. */
-  readonly #provisional = new Set<PeerId>();
+  /**
+   * The peers that a change has created, until it has succeeded, each with the peer that it replaces. If the change
+   * fails they are removed again, unless the removal of that one is committed by then.
+   */
+  readonly #provisional = new Map<PeerId, PeerId | undefined>();
   /** For the peers whose removal was requested, whether their folders are kept. */
   readonly #keepsFolder = new Map<PeerId, boolean>();
   readonly #operations = new Set<Operation>();
@@ -179,9 +182,8 @@ export class Membership {
       // goes first, or the larger majority would depend on the successor, which has only just started.
       const isVoter = !learners.includes(id);
       if (isVoter && this.leadership.isUp(id)) await this.#promote(operation, successor);
-      const kept = await this.#remove(operation, id, keepFolder).finally(() => {
-        if (this.#configuration.removed.includes(id)) this.#provisional.delete(successor);
-      });
+      const kept = await this.#remove(operation, id, keepFolder);
+      this.#provisional.delete(successor);
       if (isVoter) await this.#promote(operation, successor);
       return { id: successor, kept };
     });
@@ -281,6 +283,7 @@ export class Membership {
   async #reconcile(operation: Operation): Promise<void> {
     for (const id of this.#surplus()) {
       if (!this.#configuration.removed.includes(id)) await this.#settle(operation);
+      if (this.#configuration.removed.includes(this.#provisional.get(id) ?? "")) this.#provisional.delete(id);
       if (!membersOf(this.#configuration).includes(id)) await this.#retire(id, await this.#mayBeDamaged(operation, id));
       else if (this.#provisional.has(id)) await this.#remove(operation, id, false);
     }
@@ -306,9 +309,13 @@ export class Membership {
       throw operation.refusal(`the id "${id}" is or was that of a peer, and is never used again. Choose another one`);
     }
     operation.check();
-    await this.#options.create(id, directory, beside);
+    await this.#options.create(id, directory, beside).catch((error: RaftError) => {
+      // Some copy of `cluster.json` may have the id.
+      if (error.outcome === "unknown") this.#retired.add(id);
+      throw error;
+    });
     this.#recorded.add(id);
-    this.#provisional.add(id);
+    this.#provisional.set(id, beside);
     operation.check();
     const peer = this.#options.peers.get(id);
     let failure: unknown;
@@ -421,7 +428,7 @@ export class Membership {
     const { voters } = this.#configuration;
     const { leadership } = this;
     const { leader } = leadership;
-    const idle = voters.findLast((id) => !leadership.isAvailable(id));
+    const idle = voters.findLast((id) => !leadership.isAvailable(id)) ?? voters.findLast((id) => !leadership.isUp(id));
     return idle ?? (voters.findLast((id) => id !== leader) as PeerId);
   }
 

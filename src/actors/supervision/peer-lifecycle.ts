@@ -147,7 +147,7 @@ export class PeerLifecycle {
   /** Whether the peer is not up yet, but is being started or restarted. */
   get isStarting(): boolean {
     const { statusTable, id } = this.#options;
-    return this.#isWanted && statusTable.status(id).state === "down";
+    return this.#isWanted && !this.#restarter.needsOperator && statusTable.status(id).state === "down";
   }
 
   /** Whether a thread of the peer may still use its shared memory. */

@@ -47,6 +47,11 @@ export class Restarter {
     this.renew();
   }
 
+  /** Whether the peer waits for its directory or for free space, which may take any time. */
+  get needsOperator(): boolean {
+    return this.#isAbsent || this.#isFull;
+  }
+
   /** Forgets all earlier crashes. Called when the peer is started manually. */
   renew(): void {
     const { id, restart } = this.#options;

@@ -145,7 +145,7 @@ type Work<Result> = (supervisor: Supervisor, watch: PeerWatch) => Promise<Result
  * and is not repaired.
  */
 async function running<Result>(options: SupervisorOptions, work: Work<Result>): Promise<Result> {
-  const quiet = { logger: undefined, record: undefined, trace: false, scrub: false } as const;
+  const quiet = { logger: undefined, record: undefined, trace: false, scrub: false, repair: false } as const;
   const supervisor = await Supervisor.start({ ...options, ...quiet, restart: {}, snapshotEvery: 0 });
   try {
     return await watching(supervisor, true, work);

@@ -5,7 +5,7 @@ import { restoreInto } from "../../../src/actors/backup/make-cluster.ts";
 import { rebuildPeers } from "../../../src/actors/backup/rebuild.ts";
 import { backup, restore } from "../../../src/actors/backups.ts";
 import { markInitialized, openDirectory } from "../../../src/actors/directory/directory.ts";
-import { recordLeaving, recordPeer } from "../../../src/actors/directory/peer-records.ts";
+import { recordLeaving, recordPeer, retirePeer } from "../../../src/actors/directory/peer-records.ts";
 import { inText } from "../../../src/cli/inspect/report.ts";
 import { EMPTY_SAVE } from "../../../src/raft/effects.ts";
 import {
@@ -85,6 +85,16 @@ test("half of the voters are not rebuilt if they may have removed another one", 
   expect(await rebuildPeers(await clusterWith(four, logs), ["a", "b"])).toHaveLength(2);
   const refusal = await raftError(rebuildPeers(await clusterWith(four, logs, "d"), ["a", "b"]));
   expect(refusal.message).toContain("2 of 4 peers cannot be rebuilt");
+});
+
+test("a survivor that has missed a removal does not make the lost stores a minority", async () => {
+  const four = [...ABC, "d"];
+  const without = [{ voters: ABC, removed: ["d"] }];
+  const directory = await clusterWith(four, { a: without, b: without, c: [], d: [] });
+  const opened = await openDirectory({ directory, peers: four, durability: "disk" });
+  await retirePeer(opened.place, "d", { keepFolder: false });
+  await opened.release();
+  expect((await raftError(rebuildPeers(directory, ["a", "b"]))).message).toContain("cannot be rebuilt");
 });
 
 test("a restored cluster has its own peers, whatever the log of the backup says", async () => {

@@ -28,6 +28,8 @@ export interface Hold {
 /** A path at which one of the cluster's directories may be, and the thread that uses it; see keeper-thread.ts. */
 export class Disk {
   readonly path: string;
+  /** Whether its thread has ended. Unless it was closed, another `Disk` must take its place. */
+  hasExited = false;
   readonly #control: Control<KeeperApi>;
   readonly #exited: Promise<unknown>;
   readonly #onChange: () => void;
@@ -53,6 +55,9 @@ export class Disk {
     });
     this.#control = new Control(port1, worker);
     this.#exited = new Promise((resolve) => worker.once("exit", resolve));
+    worker.once("exit", () => {
+      this.hasExited = true;
+    });
     worker.on("error", (cause) => this.#fail(absent(path, "its thread has died", cause)));
     worker.on("message", (event: KeeperEvent) => {
       if ("lost" in event) this.#fail(fromErrorData(event.lost));
@@ -149,6 +154,7 @@ export class Disk {
    * @returns whether the thread has ended.
    */
   async close(): Promise<boolean> {
+    if (this.hasExited) return true;
     this.#unanswered++;
     const closed = this.#control.call("close").finally(() => {
       this.#control.close();

@@ -103,8 +103,18 @@ export class Disks {
       this.#known = withPeer(this.#identity, id, { ...record, ...home });
     }
     await this.#writeAll();
-    const [disk] = await this.#writeHome(id);
+    const [disk] = await this.#writeHome(id).catch((cause: RaftError) => this.#abandon(id, cause));
     return this.#peerAt(disk.path, id);
+  }
+
+  /** Retires a peer whose directory failed while it was being recorded, so that another attempt can choose anew. */
+  async #abandon(id: string, cause: RaftError): Promise<never> {
+    this.#known = withoutPeer(this.#identity, id);
+    await this.#writeAll();
+    throw new RaftError(cause.code, `${id} was not added, and its id is used up: ${cause.message}`, {
+      outcome: "unknown",
+      cause,
+    });
   }
 
   /** See `recordLeaving`. */
@@ -154,7 +164,8 @@ export class Disks {
 
   #diskAt(path: string): Disk {
     if (this.#isClosed) throw new RaftError("ERR_STOPPED", "the supervisor was stopped");
-    const disk = this.#disks.get(path) ?? new Disk(path, this.#durability, () => this.#updateGuard());
+    const known = this.#disks.get(path);
+    const disk = known?.hasExited === false ? known : new Disk(path, this.#durability, () => this.#updateGuard());
     this.#disks.set(path, disk);
     return disk;
   }
@@ -256,7 +267,13 @@ export class Disks {
   #tick(): void {
     for (const disk of this.#disks.values()) disk.tick();
     if (this.#known === undefined || this.#isClosed) return;
-    for (const path of pathsOfPeers(this.#known)) this.#diskAt(path);
+    for (const path of new Set([...this.#disks.keys(), ...pathsOfPeers(this.#known)])) {
+      try {
+        this.#diskAt(path);
+      } catch {
+        // No thread can be started at present. The next tick tries again.
+      }
+    }
     // The disk remembers why it is absent.
     for (const disk of this.#disks.values()) if (!disk.hold && disk.isIdle) this.#take(disk, false).catch(() => {});
   }
