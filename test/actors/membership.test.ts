@@ -109,7 +109,8 @@ it("replaces a dead voter from a snapshot, with two of three up", async () => {
   await leader.crash();
   const events = new Recorder(supervisor);
   await underLoad(supervisor, "log", () => supervisor.replacePeer(leader.id, { id: "fresh" }));
-  expect(events.all("membership").map(({ change }) => change)).toEqual(["added", "removed", "promoted"]);
+  // There were never four voters, whose majority would have needed all three that run.
+  expect(events.all("membership").map(({ configuration }) => configuration.voters.length)).toEqual([3, 3, 3]);
   await expectEverywhere(supervisor, "k", "x".repeat(500_000));
 });
 

@@ -19,6 +19,7 @@ export const SLOW: readonly string[] = [
   "test/actors/directories.test.ts",
   "test/actors/directories-members.test.ts",
   "test/actors/backup/members.test.ts",
+  "test/actors/membership-recovery.test.ts",
   "test/cli/objects.test.ts",
   "test/lab/persistence.test.ts",
   "test/examples.test.ts",

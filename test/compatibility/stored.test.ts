@@ -131,6 +131,20 @@ describe.each(VERSIONS)("a directory of version %s", (version) => {
     }),
   );
 
+  test.each(names.filter((name) => name === "durable-killed"))("can grow and shrink: %s", (name) =>
+    keep("stored", version, async () => {
+      const directory = unpackAside(version, name);
+      const stored: Stored = JSON.parse(readFileSync(join(folder, `${name}.json`), "utf8"));
+      const supervisor = await open(directory, stored);
+      await supervisor.resize(5);
+      for (const id of ["p1", "p2", "p3"]) await supervisor.removePeer(id);
+      await supervisor.stop();
+      const reopened = await open(directory, stored);
+      expect(reopened.configuration.voters).toEqual(["p4", "p5"]);
+      await readAll(reopened, stored);
+    }),
+  );
+
   test.each(names.filter((name) => name.endsWith("-killed")))("is complete after a backup and a restore: %s", (name) =>
     keep("stored", version, async () => {
       const directory = unpackAside(version, name);

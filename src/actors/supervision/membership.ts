@@ -182,10 +182,11 @@ export class Membership {
       // goes first, or the larger majority would depend on the successor, which has only just started.
       const isVoter = !learners.includes(id);
       if (isVoter && this.leadership.isUp(id)) await this.#promote(operation, successor);
-      const kept = await this.#remove(operation, id, keepFolder);
+      await this.#expel(operation, id, keepFolder);
       this.#provisional.delete(successor);
       if (isVoter) await this.#promote(operation, successor);
-      return { id: successor, kept };
+      // Last, since the old folder may be on a disk that has failed.
+      return { id: successor, kept: await this.#retire(id, keepFolder) };
     });
   }
 
@@ -303,19 +304,19 @@ export class Membership {
   async #addLearner(
     operation: Operation,
     { id = this.#nextId(), directory }: NewPeer,
-    beside?: PeerId,
+    replaces?: PeerId,
   ): Promise<PeerId> {
     if (this.usedIds().some((used) => used.toLowerCase() === id.toLowerCase())) {
       throw operation.refusal(`the id "${id}" is or was that of a peer, and is never used again. Choose another one`);
     }
     operation.check();
-    await this.#options.create(id, directory, beside).catch((error: RaftError) => {
+    await this.#options.create(id, directory, replaces).catch((error: RaftError) => {
       // Some copy of `cluster.json` may have the id.
       if (error.outcome === "unknown") this.#retired.add(id);
       throw error;
     });
     this.#recorded.add(id);
-    this.#provisional.set(id, beside);
+    this.#provisional.set(id, replaces);
     operation.check();
     const peer = this.#options.peers.get(id);
     let failure: unknown;
@@ -348,6 +349,12 @@ export class Membership {
   }
 
   async #remove(operation: Operation, id: PeerId, keepFolder: boolean): Promise<string | undefined> {
+    await this.#expel(operation, id, keepFolder);
+    return this.#retire(id, keepFolder);
+  }
+
+  /** Takes a peer out of the configuration. If it is not retired next, `#reconcile` does that. */
+  async #expel(operation: Operation, id: PeerId, keepFolder: boolean): Promise<void> {
     const { leadership } = this;
     const isDone = () => this.#configuration.removed.includes(id);
     const check = () => {
@@ -367,7 +374,6 @@ export class Membership {
         await operation.wait(leadership.drain(id));
       }
     });
-    return this.#retire(id, keepFolder);
   }
 
   /** Requests a change until it is committed. @param prepare runs before each request, and may refuse it. */

@@ -42,6 +42,22 @@ test("an attached process sees a peer's crash, and uses its next incarnation", a
   expect(await new KvClient(attached).append("a", "bc")).toBeGreaterThan(0);
 });
 
+test("an attached process follows the members, and can take over after they have changed", async () => {
+  const directory = await newDirectory();
+  const [owner, attached] = [await share(directory, ONE), await share(directory, ONE)];
+  const kv = new KvClient(attached);
+  const watch = kv.watch({ after: 0 });
+  const events = attached.events();
+  await owner.supervisor?.replacePeer("p1");
+  for await (const event of events) if (event.type === "membership" && event.change === "removed") break;
+  expect(attached.peers).toEqual([{ id: "p2" }]);
+  await kv.put("a", 1);
+  expect((await watch.next()).value).toMatchObject({ key: "a", value: 1 });
+  await owner.stop();
+  await kv.put("b", 2);
+  expect(attached.supervisor?.configuration.voters).toEqual(["p2"]);
+});
+
 test("both sides must pass the option", async () => {
   const directory = await newDirectory();
   const plain = await Supervisor.start({ ...ONE, directory });

@@ -67,3 +67,23 @@ it("fails with the first death if there are no restarts, and says why", async ()
   start.take(crash("b"));
   expect(await raftError(start.settled)).toMatchObject({ code: REASON.code });
 });
+
+it("leaves it to a leader once the members have changed, and fails only if the latest log's voters have no majority", async () => {
+  const begin = (confirm: () => Promise<void>) => {
+    const start = new FirstStart(["a", "b", "c", "d", "e"], false, { initial: ["a", "b", "c"], confirm });
+    const join = (peer: string, lastIndex: number, voters: string[]) => {
+      start.report(peer, { latest: { voters }, committed: { voters }, lastTerm: 1, lastIndex });
+      start.take(up(peer));
+    };
+    join("a", 1, ["a", "b", "c"]);
+    for (const peer of ["b", "c"]) start.take(crash(peer));
+    join("d", 9, ["a", "d", "e"]);
+    return start;
+  };
+  expect(await outcome(begin(async () => {}))).toBe("up");
+  const start = begin(() => new Promise(() => {}));
+  start.take(crash("e"));
+  expect(await outcome(start)).toBeUndefined();
+  start.take(crash("a"));
+  expect(await raftError(start.settled)).toMatchObject({ code: REASON.code });
+});

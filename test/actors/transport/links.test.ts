@@ -5,7 +5,7 @@ import { deliverySources, Inbox, IncomingRings, messagesOf } from "../../../src/
 import { createLinks, LinkTable } from "../../../src/actors/transport/link-memory.ts";
 import { Network } from "../../../src/actors/transport/network.ts";
 import { ThreadLinks } from "../../../src/actors/transport/outbox.ts";
-import { firstRoster } from "../../../src/actors/transport/roster.ts";
+import { firstRoster, type Roster } from "../../../src/actors/transport/roster.ts";
 import { type Bundle, type Delivery, decodeFrames, type Packet, packetOf } from "../../../src/actors/transport/wire.ts";
 import type { Message } from "../../../src/raft/message.ts";
 
@@ -15,31 +15,35 @@ const PEERS = ["a", "b", "c"];
 function setUp() {
   const memory = createLinks(PEERS.length);
   const faults = new FaultTable(PEERS);
+  const direct = new LinkTable(memory, firstRoster(PEERS));
   const network = new Network({
     peers: PEERS,
     faults,
     seed: 1,
     schedule: () => () => {},
-    direct: new LinkTable(memory, firstRoster(PEERS)),
+    direct,
     deliver: () => {},
   });
   const wakeups = new Int32Array(new SharedArrayBuffer(12));
   const clock = { now: 1_000 };
-  const start = (id: string, incarnation: number) => {
+  const start = (id: string, incarnation: number, roster = firstRoster(PEERS)) => {
     network.up(id, incarnation);
     const { port1: port, port2: supervisor } = new MessageChannel();
     onTestFinished(() => port.close());
-    const endpoint = { memory, roster: firstRoster(PEERS), id, incarnation, port };
+    const endpoint = { memory, roster, id, incarnation, port };
     const links = new ThreadLinks({ ...endpoint, wakeups, now: () => clock.now });
+    const rings = new IncomingRings(endpoint);
     const deliveries: Delivery[] = [];
-    const inbox = new Inbox(
-      deliverySources(port, new IncomingRings(endpoint), (delivery) => deliveries.push(delivery)),
-    );
+    const inbox = new Inbox(deliverySources(port, rings, (delivery) => deliveries.push(delivery)));
     return {
       supervisor,
       send: (bundles: readonly Bundle[]) => links.send(bundles),
       /** The packets that the peer has just sent through the supervisor's thread. */
       relayed: () => (messagesOf(supervisor)() ?? []) as Packet[],
+      setRoster(next: Roster) {
+        links.setRoster(next, memory);
+        rings.setRoster(next, memory);
+      },
       drain() {
         inbox.drain();
         return deliveries.splice(0);
@@ -50,7 +54,14 @@ function setUp() {
     edit(faults);
     network.updateLinks();
   };
-  return { network, clock, change, wakeups, start, a: start("a", 1), b: start("b", 1) };
+  const replace = (old: string, id: string): Roster => {
+    const roster = firstRoster(PEERS).map((seat) => (seat.id === old ? { ...seat, id, serial: 4 } : seat));
+    network.remove(old);
+    direct.setRoster(roster);
+    network.add(id);
+    return roster;
+  };
+  return { network, replace, clock, change, wakeups, start, a: start("a", 1), b: start("b", 1) };
 }
 
 function bundle(from: string, to: string, term: number, more: Partial<Bundle> = {}): Bundle {
@@ -76,6 +87,23 @@ it("delivers packets to a running peer, and wakes it unless they are quiet", () 
   expect([...wakeups]).toEqual([0, 2, 0]);
   expect(received(b)).toEqual(["a1 1", "a1 2", "a1 3"]);
   expect(a.relayed()).toEqual([]);
+});
+
+it("gives a new peer none of the packets from and to the one whose ring buffers it has got", () => {
+  const { a, b, network, replace, start } = setUp();
+  a.send([bundle("a", "b", 1)]);
+  b.send([bundle("b", "a", 2)]);
+  const roster = replace("b", "d");
+  // Both have incarnation 1, and a has not heard of the change yet.
+  const d = start("d", 1, roster);
+  a.send([bundle("a", "b", 3)]);
+  d.send([bundle("d", "a", 4)]);
+  a.setRoster(roster);
+  a.send([bundle("a", "d", 5)]);
+  expect(received(d)).toEqual(["a1 5"]);
+  expect(received(a)).toEqual(["d1 4"]);
+  expect(() => network.send(packetOf(bundle("a", "b", 6)))).not.toThrow();
+  expect(() => network.send(packetOf(bundle("b", "a", 7)))).not.toThrow();
 });
 
 it("relays a packet through the supervisor if its receiver is down or another incarnation, or it does not fit", () => {

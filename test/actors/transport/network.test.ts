@@ -384,6 +384,7 @@ describe("the counters", () => {
         InstallSnapshotReply: 0,
         ReadIndex: 0,
         ReadIndexReply: 0,
+        TimeoutNow: 0,
       },
       byPeer: {
         a: { rpcs: 3, bytes: 3 * REQUEST_BYTES, received: 0 },

@@ -1,0 +1,87 @@
+import { execFile } from "node:child_process";
+import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { expect, inject, it } from "vitest";
+import { openDirectory } from "../../src/actors/directory/directory.ts";
+import { recordPeer } from "../../src/actors/directory/peer-records.ts";
+import { Supervisor } from "../../src/actors/supervisor.ts";
+import { expectEverywhere } from "./fixtures/appends.ts";
+import { allFollow, raftError, startCluster, temporaryFolder } from "./fixtures/cluster.ts";
+
+const foldersOf = (directory: string) =>
+  readdirSync(directory)
+    .filter((name) => /p\d/.test(name))
+    .sort();
+
+it("loses nothing when the process is killed at each step of a replacement", async () => {
+  const directory = temporaryFolder();
+  const app = fileURLToPath(new URL("test/fixtures/changing-app.js", inject("built")));
+  const acknowledged = new Map<string, string>();
+  for (const step of ["up", "added", "promoted", "transfer", "down", "removed"]) {
+    const end = await promisify(execFile)(process.execPath, [app, directory, step, step]).catch((error) => error);
+    expect(end, end.stderr).toMatchObject({ signal: "SIGKILL" });
+    acknowledged.set(step, end.stdout);
+  }
+  const supervisor = await startCluster({ directory });
+  await supervisor.resize(3);
+  expect(supervisor.configuration.learners).toEqual([]);
+  expect(foldersOf(directory)).toEqual([...supervisor.configuration.voters].sort());
+  await allFollow(supervisor);
+  for (const [key, prefix] of acknowledged) {
+    const value = await supervisor.query<string | undefined>({ op: "get", key });
+    const numbers = (value ?? "").split(",").slice(0, -1).map(Number);
+    expect(value?.slice(0, prefix.length) ?? "").toBe(prefix);
+    expect(numbers).toEqual(numbers.map((_, at) => at));
+    await expectEverywhere(supervisor, key, value);
+  }
+}, 180_000);
+
+it("retires recorded peers that the log never got, and needs none of them to start", async () => {
+  const directory = temporaryFolder();
+  await (await startCluster({ peers: 1, directory })).stop();
+  const opened = await openDirectory({ directory, peers: ["p1"], durability: "disk" });
+  for (const id of ["p2", "p3"]) {
+    const { path } = await recordPeer(opened.place, id);
+    // Its store cannot be created.
+    mkdirSync(join(path, "data.mdb"));
+  }
+  await opened.release();
+  const supervisor = await startCluster({ peers: 1, directory });
+  expect(supervisor.peers.map(({ id }) => id)).toEqual(["p1"]);
+  expect(foldersOf(directory)).toEqual(["p1"]);
+  expect((await supervisor.addPeer()).id).toBe("p4");
+});
+
+it.each(["sound", "damaged"])("retires a %s peer whose removal was committed just before a crash", async (store) => {
+  const [directory, aside] = [temporaryFolder(), temporaryFolder()];
+  const first = await startCluster({ directory });
+  await allFollow(first);
+  await first.peer("p3").stop();
+  for (const name of ["cluster.json", "p3"]) cpSync(join(directory, name), join(aside, name), { recursive: true });
+  await first.removePeer("p3");
+  await first.stop();
+  cpSync(aside, directory, { recursive: true });
+  if (store === "damaged") writeFileSync(join(directory, "p3", "data.mdb"), "damaged".repeat(10_000));
+  const supervisor = await startCluster({ directory });
+  expect(supervisor.configuration).toEqual({ voters: ["p1", "p2"], learners: [], removed: ["p3"] });
+  expect(supervisor.peers.map(({ id }) => id)).toEqual(["p1", "p2"]);
+  expect(foldersOf(directory)).not.toContain("p3");
+  expect(foldersOf(directory)).toHaveLength(store === "damaged" ? 3 : 2);
+});
+
+it("starts with a majority of the voters, whatever has become of the learners, and not without one", async () => {
+  const directory = temporaryFolder();
+  const first = await startCluster({ directory });
+  await allFollow(first);
+  await Promise.all([first.addPeer({ learner: true }), first.addPeer({ learner: true })]);
+  await first.stop();
+  for (const id of ["p1", "p4", "p5"]) rmSync(join(directory, id), { recursive: true });
+  const supervisor = await startCluster({ directory });
+  expect(supervisor.configuration).toMatchObject({ voters: ["p1", "p2", "p3"], learners: ["p4", "p5"] });
+  await supervisor.propose({ op: "put", key: "k", value: 1 });
+  await supervisor.stop();
+  rmSync(join(directory, "p2"), { recursive: true });
+  expect(await raftError(Supervisor.start({ directory }))).toMatchObject({ code: "ERR_STORAGE_LOST" });
+});
