@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, inject, it } from "vitest";
 import { openDirectory } from "../../src/actors/directory/directory.ts";
+import { doomedName } from "../../src/actors/directory/peer-folders.ts";
 import { recordPeer } from "../../src/actors/directory/peer-records.ts";
 import { Supervisor } from "../../src/actors/supervisor.ts";
 import { expectEverywhere } from "./fixtures/appends.ts";
@@ -69,6 +70,19 @@ it.each(["sound", "damaged"])("retires a %s peer whose removal was committed jus
   expect(supervisor.peers.map(({ id }) => id)).toEqual(["p1", "p2"]);
   expect(foldersOf(directory)).not.toContain("p3");
   expect(foldersOf(directory)).toHaveLength(store === "damaged" ? 3 : 2);
+});
+
+it("finishes deleting a folder after a crash, instead of keeping it as a damaged one", async () => {
+  const [directory, aside] = [temporaryFolder(), temporaryFolder()];
+  const first = await startCluster({ peers: 2, directory });
+  await allFollow(first);
+  cpSync(join(directory, "cluster.json"), join(aside, "cluster.json"));
+  await first.removePeer("p2");
+  await first.stop();
+  cpSync(aside, directory, { recursive: true });
+  mkdirSync(join(directory, doomedName("p2"), "rest"), { recursive: true });
+  await startCluster({ peers: 2, directory });
+  expect(foldersOf(directory)).toEqual(["p1"]);
 });
 
 it("starts with a majority of the voters, whatever has become of the learners, and not without one", async () => {

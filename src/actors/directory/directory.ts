@@ -27,7 +27,7 @@ import {
   readIdentity,
   writeIdentity,
 } from "./identity.ts";
-import { keptName } from "./peer-folders.ts";
+import { doomedName, keptName } from "./peer-folders.ts";
 import { discardUnfinished, isRestoreUnfinished } from "./unfinished-restore.ts";
 
 /** A peer's folder, as it was when the cluster's directory was opened. */
@@ -206,7 +206,7 @@ export async function removeAll(path: string, lock: DirectoryLock, peers: readon
 function recordedFolders(path: string): string[] {
   try {
     const { peers, retired = [] } = readIdentity(path);
-    return [...Object.keys(peers), ...retired].flatMap((id) => [id, keptName(id)]);
+    return [...Object.keys(peers), ...retired].flatMap((id) => [id, keptName(id), doomedName(id)]);
   } catch {
     return [];
   }

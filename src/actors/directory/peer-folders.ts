@@ -9,6 +9,11 @@ export function keptName(peer: string): string {
   return `${peer}@removed`;
 }
 
+/** The name of a folder while it is being deleted, so that after a crash it is not taken for a kept one. */
+export function doomedName(peer: string): string {
+  return `${peer}@deleted`;
+}
+
 /** @throws RaftError `ERR_MEMBERSHIP` if the folder for a new peer holds something. */
 export function refuseTakenFolder(path: string): void {
   if (!existsSync(path) || readdirSync(path).length === 0) return;
@@ -22,10 +27,12 @@ export function refuseTakenFolder(path: string): void {
 export async function clearFolder(directory: string, id: string, keepFolder: boolean): Promise<string | undefined> {
   const path = join(directory, id);
   const kept = join(directory, keptName(id));
+  const doomed = join(directory, doomedName(id));
   if (existsSync(path)) {
     if (readdirSync(path).length === 0) rmdirSync(path);
-    else renameSynced(path, kept);
+    else renameSynced(path, keepFolder ? kept : doomed);
   }
+  await rm(doomed, { recursive: true, force: true });
   if (!keepFolder) await rm(kept, { recursive: true, force: true });
   return findKept(directory, id);
 }
