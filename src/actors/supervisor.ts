@@ -218,6 +218,7 @@ export class Supervisor implements Engine {
       peers: directory.peers,
       initial: directory.initial,
       retired: directory.retired,
+      hasChanged: directory.hasChanged,
       directory: directory.path,
       place: directory.place,
       lock: directory.handOver(),

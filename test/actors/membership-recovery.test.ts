@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import { expect, inject, it } from "vitest";
 import { openDirectory } from "../../src/actors/directory/directory.ts";
 import { doomedName } from "../../src/actors/directory/peer-folders.ts";
-import { recordPeer } from "../../src/actors/directory/peer-records.ts";
+import { recordLeaving, recordPeer } from "../../src/actors/directory/peer-records.ts";
 import { Supervisor } from "../../src/actors/supervisor.ts";
 import { expectEverywhere } from "./fixtures/appends.ts";
 import { allFollow, raftError, startCluster, temporaryFolder } from "./fixtures/cluster.ts";
@@ -15,6 +15,14 @@ const foldersOf = (directory: string) =>
   readdirSync(directory)
     .filter((name) => /p\d/.test(name))
     .sort();
+
+/** Puts back a `cluster.json` and other files from before a removal, as a crash before the retirement leaves them. */
+async function undoRetirement(directory: string, aside: string, peers: readonly string[]): Promise<void> {
+  cpSync(aside, directory, { recursive: true });
+  const opened = await openDirectory({ directory, peers, durability: "disk" });
+  await recordLeaving(opened.place, peers.at(-1) ?? "");
+  await opened.release();
+}
 
 it("loses nothing when the process is killed at each step of a replacement", async () => {
   const directory = temporaryFolder();
@@ -63,7 +71,7 @@ it.each(["sound", "damaged"])("retires a %s peer whose removal was committed jus
   for (const name of ["cluster.json", "p3"]) cpSync(join(directory, name), join(aside, name), { recursive: true });
   await first.removePeer("p3");
   await first.stop();
-  cpSync(aside, directory, { recursive: true });
+  await undoRetirement(directory, aside, ["p1", "p2", "p3"]);
   if (store === "damaged") writeFileSync(join(directory, "p3", "data.mdb"), "damaged".repeat(10_000));
   const supervisor = await startCluster({ directory });
   expect(supervisor.configuration).toEqual({ voters: ["p1", "p2"], learners: [], removed: ["p3"] });
@@ -79,10 +87,19 @@ it("finishes deleting a folder after a crash, instead of keeping it as a damaged
   cpSync(join(directory, "cluster.json"), join(aside, "cluster.json"));
   await first.removePeer("p2");
   await first.stop();
-  cpSync(aside, directory, { recursive: true });
+  await undoRetirement(directory, aside, ["p1", "p2"]);
   mkdirSync(join(directory, doomedName("p2"), "rest"), { recursive: true });
   await startCluster({ peers: 2, directory });
   expect(foldersOf(directory)).toEqual(["p1"]);
+});
+
+it("knows the former members after a start, even if the voters are the first ones again", async () => {
+  const directory = temporaryFolder();
+  const first = await startCluster({ peers: 1, directory });
+  await first.removePeer((await first.addPeer()).id);
+  await first.stop();
+  const supervisor = await startCluster({ peers: 1, directory });
+  expect(supervisor.configuration).toEqual({ voters: ["p1"], learners: [], removed: ["p2"] });
 });
 
 it("starts with a majority of the voters, whatever has become of the learners, and not without one", async () => {

@@ -18,6 +18,7 @@ import { keepSynced, makeDirectorySynced, syncNames } from "./durable-files.ts";
 import { refuseEtcdDirectory } from "./etcd-directory.ts";
 import {
   findIdentity,
+  hasChanged,
   IDENTITY_FILE,
   type Identity,
   initialOf,
@@ -70,6 +71,8 @@ export interface ClusterDirectory {
   readonly initial: readonly string[];
   /** The ids of former peers. */
   readonly retired: readonly string[];
+  /** Whether a change of the members has ever begun, even if `peers` are the first ones. */
+  readonly hasChanged: boolean;
   /** For the functions of peer-records.ts. */
   readonly place: Place;
   /** With `directories`: those that are present now. */
@@ -150,6 +153,7 @@ async function lockAndOpen(path: string, temporary: boolean, options: DirectoryO
       peers: peers.map((id) => ({ id, path: join(path, id), ...peerOf(path, identity, id) })),
       initial: initialOf(identity),
       retired: identity.retired ?? [],
+      hasChanged: hasChanged(identity),
       place: { directory: path },
       handOver: () => lock.handOver(),
       release({ remove } = { remove: temporary }) {

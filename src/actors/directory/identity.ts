@@ -67,6 +67,13 @@ export function initialOf({ initial, peers }: Identity): string[] {
   return initial ?? Object.keys(peers);
 }
 
+/** Whether a change of the members has ever begun. */
+export function hasChanged(identity: Identity): boolean {
+  const { peers, retired = [], leaving = [] } = identity;
+  const names = (ids: readonly string[]) => [...ids].sort().join();
+  return retired.length + leaving.length > 0 || names(Object.keys(peers)) !== names(initialOf(identity));
+}
+
 /** The record of a peer. Undefined if there is none. */
 export function findPeer({ peers }: Identity, peer: string): PeerRecord | undefined {
   return Object.hasOwn(peers, peer) ? peers[peer] : undefined;

@@ -308,6 +308,7 @@ export interface SupervisorData {
   /** See `ClusterDirectory`. */
   readonly initial: readonly PeerId[];
   readonly retired: readonly PeerId[];
+  readonly hasChanged: boolean;
   readonly cluster: string;
   readonly former: readonly FormerCluster[];
   readonly settings: Settings;

@@ -17,7 +17,6 @@ export class FirstStart {
   /** Resolves once a majority of the voters is up. Rejects with the error of a failed peer once that has become impossible. */
   readonly settled: Promise<void>;
   readonly #peers: readonly PeerId[];
-  readonly #initial: readonly PeerId[];
   /** What each peer's log says about the members. */
   readonly #reports = new Map<PeerId, ConfigurationReport>();
   readonly #confirm: (() => Promise<void>) | undefined;
@@ -37,17 +36,12 @@ export class FirstStart {
 
   /**
    * @param peers the recorded peers.
-   * @param changes `initial` has the first voters. If the members have changed since, only a leader can tell who the
-   * voters are: `confirm` is then called once, and the start succeeds when it resolves.
+   * @param confirm given if the members may have changed. Then only a leader can tell who the voters are: it is called
+   * when the first peer is up, and the start succeeds when it resolves.
    */
-  constructor(
-    peers: readonly PeerId[],
-    restart: RestartSettings | false,
-    changes?: { readonly initial: readonly PeerId[]; readonly confirm: () => Promise<void> },
-  ) {
+  constructor(peers: readonly PeerId[], restart: RestartSettings | false, confirm?: () => Promise<void>) {
     this.#peers = peers;
-    this.#initial = changes?.initial ?? peers;
-    this.#confirm = changes?.confirm;
+    this.#confirm = confirm;
     this.#maxDeaths = restart === false ? 0 : 1 + (Number.isFinite(restart.intensity) ? restart.intensity : MAX_DEATHS);
     this.settled = new Promise((resolve, reject) => {
       this.#resolve = resolve;
@@ -92,16 +86,16 @@ export class FirstStart {
   }
 
   #decide(): void {
-    const hasChanged = this.#hasChanged();
-    if (hasChanged && !this.#isConfirming) {
-      this.#isConfirming = true;
-      this.#confirm?.().then(() => this.#succeed(), this.#reject);
-    }
-    if (!hasChanged && isQuorum(this.#initial, (peer) => this.#up.has(peer))) {
+    const confirm = this.#confirm;
+    if (confirm === undefined && isQuorum(this.#peers, (peer) => this.#up.has(peer))) {
       this.#succeed();
       return;
     }
-    const voters = hasChanged ? this.#latestVoters() : this.#initial;
+    if (confirm !== undefined && this.#up.size > 0 && !this.#isConfirming) {
+      this.#isConfirming = true;
+      confirm().then(() => this.#succeed(), this.#reject);
+    }
+    const voters = confirm === undefined ? this.#peers : this.#latestVoters();
     const isPossible = (peer: PeerId) => this.#peers.includes(peer) && !this.#failed.has(peer);
     if (voters === undefined || isQuorum(voters, isPossible)) return;
     const [, reason] = [...this.#failed].find(([peer]) => voters.includes(peer)) ?? [...this.#failed][0] ?? [];
@@ -115,14 +109,6 @@ export class FirstStart {
   #succeed(): void {
     this.#isOver = true;
     this.#resolve();
-  }
-
-  #hasChanged(): boolean {
-    const isInitial = (peers: readonly PeerId[]) =>
-      peers.length === this.#initial.length && peers.every((peer) => this.#initial.includes(peer));
-    const hasChange = ({ latest }: ConfigurationReport) =>
-      !isInitial(latest.voters) || (latest.learners?.length ?? 0) > 0;
-    return this.#isConfirming || !isInitial(this.#peers) || [...this.#reports.values()].some(hasChange);
   }
 
   /** The voters according to the most up-to-date log. Undefined while a peer that has not failed may have a later one. */

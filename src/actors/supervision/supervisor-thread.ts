@@ -73,7 +73,8 @@ class Supervision {
     const { shared, settings, initial } = data;
     const ids = data.peers.map(({ id }) => id);
     const roster = firstRoster(ids);
-    this.#firstStart = new FirstStart(ids, settings.restart, { initial, confirm: () => this.membership.recover() });
+    const confirm = data.hasChanged ? () => this.membership.recover() : undefined;
+    this.#firstStart = new FirstStart(ids, settings.restart, confirm);
     // If `start` was not called yet, a failure must not be an unhandled rejection.
     this.#firstStart.settled.catch(() => {});
     this.#seating = new Seating(roster, shared.links);

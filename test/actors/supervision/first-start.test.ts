@@ -70,7 +70,7 @@ it("fails with the first death if there are no restarts, and says why", async ()
 
 it("leaves it to a leader once the members have changed, and fails only if the latest log's voters have no majority", async () => {
   const begin = (confirm: () => Promise<void>) => {
-    const start = new FirstStart(["a", "b", "c", "d", "e"], false, { initial: ["a", "b", "c"], confirm });
+    const start = new FirstStart(["a", "b", "c", "d", "e"], false, confirm);
     const join = (peer: string, lastIndex: number, voters: string[]) => {
       start.report(peer, { latest: { voters }, committed: { voters }, lastTerm: 1, lastIndex });
       start.take(up(peer));

@@ -4,7 +4,7 @@ import type { Durability } from "../../../storage/store.ts";
 import { Control } from "../../shared/control.ts";
 import { spawnThread } from "../../threads/thread.ts";
 import { type ClusterDirectory, explainErrors } from "../directory.ts";
-import { initialOf } from "../identity.ts";
+import { hasChanged, initialOf } from "../identity.ts";
 import { storedPeersOf } from "../stored-cluster.ts";
 import type { DisksApi, DisksData } from "./disks-thread.ts";
 
@@ -54,6 +54,7 @@ export function openDirectories(
       peers: storedPeersOf(stored).map(({ absence: _, ...peer }) => peer),
       initial: initialOf(identity),
       retired: identity.retired ?? [],
+      hasChanged: hasChanged(identity),
       place: { directory: path, disks: supervisors.port1 },
       stored: () => control.call("stored"),
       handOver: () => undefined,
