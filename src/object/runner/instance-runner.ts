@@ -78,6 +78,7 @@ export class InstanceRunner implements Runner {
 
   rollBack(): void {
     this.cache.settle(false, false);
+    this.#interruptions.rolledBack();
   }
 
   /** A method in the app's own thread cannot be interrupted. */

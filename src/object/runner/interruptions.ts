@@ -1,57 +1,94 @@
 import { MAX_INTERRUPTIONS } from "../limits.ts";
-import type { RowPage } from "../store/protocol.ts";
+import { classIn, type RowPage } from "../store/protocol.ts";
+import type { Invocation } from "./runner.ts";
 
 /** The two sequences of a batch. */
 export type Lane = "timers" | "calls";
 
+/** Where a method reaches for an object: its class and name, how many objects it has used by then, and the object's class. */
+export function siteOf({ object, method }: Invocation, reach: number, reached: string): string {
+  return `${classIn(object)} ${method} ${reach} ${classIn(reached)}`;
+}
+
+/** An object for which a call was interrupted. */
+interface Lack {
+  readonly site: string;
+  readonly object: string;
+  isAbsent: boolean;
+}
+
+/** How the first item of a lane is getting on. */
+class Attempts {
+  /** The batches that have run since the first item last got through. */
+  count = 0;
+  /** Whether it was interrupted in the latest batch. */
+  isStuck = false;
+  /** What the lane has lacked in the latest batch, and in the one before. */
+  lack: Lack | undefined;
+  before: Lack | undefined;
+  /** The sites at which it makes up ids. */
+  readonly madeUp = new Set<string>();
+}
+
 /**
  * Ensures that interrupted calls end. Loading what a call lacked is not enough: a method that makes up an id, such as a
- * random one, lacks another object in each run. So when a call has reached for an object that turns out to be absent,
- * the next batch assumes that of all unknown objects which its methods reach, and the executor checks that afterwards.
- * A method that picks other existing objects in each run is eventually refused.
+ * random one, lacks another object in each run. Once it has done so at one site, an unknown object at that site is
+ * assumed to be absent, which the executor checks afterwards. All other objects are loaded: a method that is shown a
+ * stored object as a new one might not return. One that picks other stored objects in each run is eventually refused.
  */
 export class Interruptions {
-  /** For each lane, how many batches have run since its first item last got through. */
-  readonly #batches = { timers: 0, calls: 0 };
-  /** Whether the first item of each lane was interrupted in the latest batch. */
-  readonly #isStuck = { timers: false, calls: false };
-  /** Whether a method has asked for another object since a batch last got through. */
-  #hasReached = false;
-  #hasFoundAbsent = false;
+  readonly #lanes = { timers: new Attempts(), calls: new Attempts() };
 
   /** Whether the latest batch has left a lane where it was. */
   get isStuck(): boolean {
-    return this.#isStuck.timers || this.#isStuck.calls;
+    return this.#lanes.timers.isStuck || this.#lanes.calls.isStuck;
   }
 
-  loaded(pages: readonly RowPage[]): void {
-    this.#hasFoundAbsent ||= pages.some(([, from, rows]) => from === "" && rows === "");
-  }
-
-  /** Begins a batch. @returns whether it is to assume that unknown objects are absent. */
-  begin(): boolean {
-    const assumes = this.#hasReached && this.#hasFoundAbsent && !this.isHopeless("timers") && !this.isHopeless("calls");
-    this.#hasReached = assumes;
-    this.#hasFoundAbsent = this.#isStuck.timers = this.#isStuck.calls = false;
-    this.#batches.timers++;
-    this.#batches.calls++;
-    return assumes;
-  }
-
-  /** Notes an interruption. @param hasReached whether it was for another object than the call's own. */
-  interrupted(lane: Lane, isFirst: boolean, hasReached: boolean): void {
-    this.#isStuck[lane] = isFirst;
-    this.#hasReached ||= hasReached;
+  /** The sites at which an unknown object is assumed to be absent. */
+  madeUp(lane: Lane): ReadonlySet<string> {
+    return this.#lanes[lane].madeUp;
   }
 
   /** Whether the first item of a lane is to fail if it is interrupted again. */
   isHopeless(lane: Lane): boolean {
-    return this.#batches[lane] > MAX_INTERRUPTIONS;
+    return this.#lanes[lane].count > MAX_INTERRUPTIONS;
   }
 
-  /** The batch stands. */
+  loaded(pages: readonly RowPage[]): void {
+    for (const { lack } of Object.values(this.#lanes)) {
+      if (lack !== undefined)
+        lack.isAbsent ||= pages.some(([object, from, rows]) => object === lack.object && from + rows === "");
+    }
+  }
+
+  begin(): void {
+    for (const lane of Object.values(this.#lanes)) {
+      if (++lane.count > MAX_INTERRUPTIONS) lane.madeUp.clear();
+      lane.isStuck = false;
+      lane.before = lane.lack;
+      lane.lack = undefined;
+    }
+  }
+
+  /** @param isFirst whether it is the lane's first item, and so the one that was interrupted in the batch before. */
+  interrupted(name: Lane, isFirst: boolean, site: string, object: string): void {
+    const lane = this.#lanes[name];
+    const { before } = lane;
+    if (isFirst && before?.isAbsent && before.site === site && before.object !== object) lane.madeUp.add(site);
+    lane.isStuck = isFirst;
+    lane.lack = { site, object, isAbsent: false };
+  }
+
   kept(): void {
-    if (!this.#isStuck.timers) this.#batches.timers = 0;
-    if (!this.#isStuck.calls) this.#batches.calls = 0;
+    for (const lane of Object.values(this.#lanes)) {
+      if (lane.isStuck) continue;
+      lane.count = 0;
+      if (lane.madeUp.size > 0) lane.madeUp.clear();
+    }
+  }
+
+  /** The next batch begins with the same items again, and not with the interrupted ones. */
+  rolledBack(): void {
+    for (const lane of Object.values(this.#lanes)) if (!lane.isStuck) lane.lack = undefined;
   }
 }

@@ -17,7 +17,7 @@ import { NO_CLASSES } from "../values/classes.ts";
 import { serialize } from "../values/copy.ts";
 import { isObject } from "../values/format.ts";
 import type { CachedObject } from "./cached-object.ts";
-import type { Interruptions, Lane } from "./interruptions.ts";
+import { type Interruptions, type Lane, siteOf } from "./interruptions.ts";
 import { hasThrown } from "./invoke.ts";
 import type { ObjectCache } from "./object-cache.ts";
 import { type Builtin, type Idempotency, type Invocation, type Outcome, timerName, type Work } from "./runner.ts";
@@ -64,11 +64,12 @@ export class OpenBatch implements TransactionHost {
   readonly #surroundings: Surroundings;
   readonly #scope: Scope;
   readonly #interruptions: Interruptions | undefined;
-  readonly #assumesAbsent: boolean;
   readonly #thread = perThread();
   readonly #began: number;
   /** The receipts that this batch has added. */
   readonly #receipts = new Map<string, Receipt>();
+  /** The running timer or call, and its position. */
+  #call: Invocation | undefined;
   #position = 0;
   #isEntered = false;
   #length = 0;
@@ -87,7 +88,7 @@ export class OpenBatch implements TransactionHost {
     this.argument = surroundings.argument;
     this.isPeeking = interruptions === undefined;
     this.#interruptions = interruptions;
-    this.#assumesAbsent = interruptions?.begin() === true;
+    interruptions?.begin();
     this.#work = work;
     this.#surroundings = surroundings;
     this.#scope = scope;
@@ -145,7 +146,8 @@ export class OpenBatch implements TransactionHost {
   }
 
   assumeAbsent(object: CachedObject): void {
-    if (!this.#assumesAbsent) return;
+    const site = siteOf(this.#call as Invocation, this.transaction.reach, object.name);
+    if (!this.#interruptions?.madeUp(this.#lane).has(site)) return;
     object.clear();
     object.inBatch = "replaced";
     this.assumed.push(object.name);
@@ -157,6 +159,10 @@ export class OpenBatch implements TransactionHost {
       this.#length += EFFECT_LENGTH + textLengthOf(effect);
       if (effect[0] === EVENT) this.#events++;
     }
+  }
+
+  get #lane(): Lane {
+    return this.#position < this.#work.timers.length ? "timers" : "calls";
   }
 
   #isFull(share: number): boolean {
@@ -205,6 +211,7 @@ export class OpenBatch implements TransactionHost {
   #run(call: Invocation, first?: Effect): Outcome | typeof STALLED {
     const transaction = new Transaction(this);
     this.transaction = transaction;
+    this.#call = call;
     try {
       const outcome = call.isBuiltin ? this.#runBuiltin(call) : transaction.call(call.object, call.method, call.given);
       if (first !== undefined) this.addEffects([first]);
@@ -216,19 +223,19 @@ export class OpenBatch implements TransactionHost {
     }
   }
 
-  #interrupted({ method }: Invocation): Outcome | typeof STALLED {
-    const { missing, reach } = this.transaction;
+  #interrupted(call: Invocation): Outcome | typeof STALLED {
+    const { name, next } = this.transaction.missing[0] as CachedObject;
     const { length: timers } = this.#work.timers;
-    const lane: Lane = this.#position < timers ? "timers" : "calls";
+    const lane = this.#lane;
     // Each page of a large object is progress.
-    const isFirst = (this.#position === 0 || this.#position === timers) && !missing[0]?.next;
+    const isFirst = (this.#position === 0 || this.#position === timers) && !next;
     if (isFirst && this.#interruptions?.isHopeless(lane)) {
-      const problem = `${method}() was interrupted ${MAX_INTERRUPTIONS} times, and needs other objects in each run`;
+      const problem = `${call.method}() was interrupted ${MAX_INTERRUPTIONS} times, and needs other objects in each run`;
       return {
         thrown: new RaftError("ERR_LIMIT_EXCEEDED", `${problem}: choose them before the call, and pass their ids`),
       };
     }
-    this.#interruptions?.interrupted(lane, isFirst, reach > 1);
+    this.#interruptions?.interrupted(lane, isFirst, siteOf(call, this.transaction.firstMissingAt, name), name);
     return STALLED;
   }
 
@@ -260,7 +267,7 @@ export class OpenBatch implements TransactionHost {
    */
   #lookAhead(later: readonly Invocation[]): Cursor[] {
     const missing = new Set<CachedObject>(this.transaction.missing);
-    let probes = this.transaction.reach > 1 ? FRUITLESS_PROBES : 0;
+    let probes = this.transaction.reach > 1 && !this.#interruptions?.madeUp(this.#lane).size ? FRUITLESS_PROBES : 0;
     for (const { object: name, method, given, isBuiltin } of later) {
       this.#position++;
       if (isBuiltin && method !== "exists" && method !== "delete") continue;

@@ -73,6 +73,11 @@ export class Transaction {
     return this.#reached.length;
   }
 
+  /** What `reach` was when it first lacked an object. A method that catches the interruption may reach further. */
+  get firstMissingAt(): number {
+    return this.#reached.indexOf(this.missing[0] as CachedObject) + 1;
+  }
+
   /** The frame of the outermost method that is running on this instance. */
   frameOf(instance: object): Frame | undefined {
     return this.#frames.find(({ object }) => object.state?.root.instance === instance);

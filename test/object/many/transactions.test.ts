@@ -262,7 +262,7 @@ test("a method may make up the ids of new objects", async () => {
     return objectOf(Account, "stored").add(1);
   };
   expect(await app.Actor.get("a").run()).toBe(6);
-  expect(runs).toBeLessThan(5);
+  expect(runs).toBeLessThan(110);
   await app.clock.advance(1);
   expect((await app.Account.list({ prefix: "new" })).ids).toHaveLength(100);
   expect(await app.Account.get("stored").total()).toBe(7);
@@ -276,4 +276,21 @@ test("a method that needs another stored object in each run is refused in the en
   script = () => objectOf(Account, `${runs++}`).add(1);
   await expect(app.Actor.get("a").run()).rejects.toThrow("was interrupted 2048 times");
   expect(await app.Account.get("0").total()).toBe(1);
+});
+
+test.each([
+  ["fixed", () => "new"],
+  ["made-up", (run: number) => `new ${run}`],
+])("no run sees a stored object as new after it has created one with a %s id", async (_, idIn) => {
+  await using app = await openInMemory({ Actor, Account }, { cacheBytes: 0 });
+  await app.Account.get("stored").add(5);
+  await app.Account.get("evicts it").add(1);
+  const seen = new Set<number>();
+  let runs = 0;
+  script = () => {
+    objectOf(Account, idIn(runs++)).add(1);
+    seen.add(objectOf(Account, "stored").total());
+  };
+  await Promise.all(["a", "b", "c"].map((id) => app.Actor.get(id).run()));
+  expect([...seen]).toEqual([5]);
 });
