@@ -1,3 +1,4 @@
+import { join } from "node:path";
 import type { Writable } from "node:stream";
 import { MessageChannel, type MessagePort, receiveMessageOnPort, type Worker } from "node:worker_threads";
 import { RaftError } from "../base/errors.ts";
@@ -21,6 +22,7 @@ import { FullDisks } from "./client/troubles.ts";
 import { isProposeTraced, publishEvent, tracePropose } from "./diagnostics-channels.ts";
 import { type ClusterDirectory, type DirectoryOptions, openDirectory } from "./directory/directory.ts";
 import { openDirectories } from "./directory/disks/open-directories.ts";
+import { storedPeersOf } from "./directory/stored-cluster.ts";
 import type { Engine } from "./engine.ts";
 import { type ClusterEvents, EventFeed, type EventsOptions } from "./event-feed.ts";
 import type { Faults } from "./fault-control.ts";
@@ -148,6 +150,20 @@ export class Supervisor implements Engine {
       throw error;
     }
     return supervisor;
+  }
+
+  /** @internal The path of a peer's folder. @throws RaftError `ERR_DIRECTORY_ABSENT` */
+  static async folderOf(supervisor: Supervisor, id: PeerId): Promise<string> {
+    const stored = await supervisor.#directory.stored?.();
+    if (stored === undefined) return join(supervisor.directory, id);
+    const peer = storedPeersOf(stored).find((one) => one.id === id);
+    if (peer === undefined || peer.absence !== undefined) throw peer?.absence ?? removed(id);
+    return peer.path;
+  }
+
+  /** @internal Whether the cluster's directory is removed when it stops. */
+  static isTemporary(supervisor: Supervisor): boolean {
+    return supervisor.#directory.temporary;
   }
 
   /** @internal Whether any peer is currently in a state machine call. */

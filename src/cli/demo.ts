@@ -65,6 +65,7 @@ export async function demo(args: string[]): Promise<number> {
     const result = await run({
       ...{ directory, seconds, seed, clients, view, signal },
       isSlow: options.slow,
+      isTemporary: options.directory === undefined,
       viewing: options.page || options.slow ? viewing : undefined,
     });
     return await check(result, directory);

@@ -1,5 +1,7 @@
-import type { Supervisor } from "../actors/supervisor.ts";
+import { Supervisor } from "../actors/supervisor.ts";
 import { RaftError } from "../base/errors.ts";
+import type { PeerId } from "../raft/message.ts";
+import { destroyDisk } from "./destroy-disk.ts";
 import type { Setup } from "./frame.ts";
 import type { ManualFault } from "./manual-fault.ts";
 import type { PageOptions } from "./options.ts";
@@ -7,13 +9,22 @@ import type { PageOptions } from "./options.ts";
 /** Does to a cluster what the page's buttons ask for. */
 export class Controls {
   readonly setup: Setup;
+  /** The peers whose disks were destroyed. */
+  readonly destroyed = new Set<PeerId>();
   readonly #supervisor: Supervisor;
   readonly #options: PageOptions;
+  readonly #inProgress = new Set<Promise<void>>();
+  #isDestroying = false;
+  #isLocked = false;
 
   constructor(supervisor: Supervisor, options: PageOptions) {
     this.#supervisor = supervisor;
     this.#options = options;
-    this.setup = { delayMs: options.delayMs ?? 0, canSendCommands: options.sendCommand !== undefined };
+    this.setup = {
+      delayMs: options.delayMs ?? 0,
+      canSendCommands: options.sendCommand !== undefined,
+      canDestroyDisks: options.destroyDisks ?? Supervisor.isTemporary(supervisor),
+    };
   }
 
   /**
@@ -21,7 +32,21 @@ export class Controls {
    * @throws RaftError as the supervisor's methods do, and `ERR_INVALID_OPTION` for what the options do not allow.
    */
   async inflict(fault: ManualFault): Promise<void> {
-    const { faults } = this.#supervisor;
+    if (this.#isLocked) throw new RaftError("ERR_STOPPED", "the run is over, and the page only shows its end");
+    const done = this.#inflict(fault);
+    this.#inProgress.add(done);
+    await done.finally(() => this.#inProgress.delete(done));
+  }
+
+  /** Refuses all further requests, and resolves once those in progress have settled. */
+  async lock(): Promise<void> {
+    this.#isLocked = true;
+    await Promise.allSettled(this.#inProgress);
+  }
+
+  async #inflict(fault: ManualFault): Promise<void> {
+    const supervisor = this.#supervisor;
+    const { faults } = supervisor;
     switch (fault.kind) {
       case "link":
         return faults.link(fault.from, fault.to, fault.blocked ? { blocked: true } : {});
@@ -34,8 +59,20 @@ export class Controls {
         return this.slowDown();
       case "command":
         return this.#sendCommand();
+      case "add":
+        await supervisor.addPeer({ learner: fault.learner });
+        return;
+      case "promote":
+        return supervisor.promotePeer(fault.peer);
+      case "remove":
+        return supervisor.removePeer(fault.peer);
+      case "transfer":
+        await supervisor.transferLeadership(fault.peer);
+        return;
+      case "destroy":
+        return this.#destroy(fault.peer);
       default:
-        return this.#supervisor.peer(fault.peer)[fault.kind]();
+        return supervisor.peer(fault.peer)[fault.kind]();
     }
   }
 
@@ -51,6 +88,19 @@ export class Controls {
     const [min, max] = rule.delayMs ?? [0, 0];
     const slowed = delayMs === 0 ? rule : { ...rule, delayMs: [min + delayMs, max + delayMs] };
     return faults.all(slowed as Parameters<typeof faults.all>[0]);
+  }
+
+  async #destroy(id: PeerId): Promise<void> {
+    if (!this.setup.canDestroyDisks) {
+      throw new RaftError("ERR_INVALID_OPTION", "this page destroys no disks: open it with destroyDisks: true");
+    }
+    if (this.#isDestroying) throw new RaftError("ERR_MEMBERSHIP", "another disk is being destroyed: wait for that");
+    this.#isDestroying = true;
+    try {
+      await destroyDisk(this.#supervisor, id, () => this.destroyed.add(id));
+    } finally {
+      this.#isDestroying = false;
+    }
   }
 
   async #sendCommand(): Promise<void> {

@@ -19,6 +19,19 @@ export function codeOf(fault: ManualFault): string {
       return "await supervisor.faults.heal();";
     case "command":
       return "await supervisor.propose(command);";
+    case "add":
+      return `await supervisor.addPeer(${fault.learner ? "{ learner: true }" : ""});`;
+    case "promote":
+    case "remove":
+      return `await supervisor.${fault.kind}Peer(${quoted(fault.peer)});`;
+    case "transfer":
+      return `await supervisor.transferLeadership(${quoted(fault.peer)});`;
+    case "destroy":
+      return [
+        `await supervisor.peer(${quoted(fault.peer)}).stop();`,
+        `await rm(join(supervisor.directory, ${quoted(fault.peer)}), { recursive: true });`,
+        `await supervisor.peer(${quoted(fault.peer)}).start().catch(() => {});`,
+      ].join("\n");
     default:
       return `await supervisor.peer(${quoted(fault.peer)}).${fault.kind}();`;
   }

@@ -32,6 +32,7 @@ export interface Setup {
   /** See `PageOptions.delayMs`. */
   readonly delayMs: number;
   readonly canSendCommands: boolean;
+  readonly canDestroyDisks: boolean;
 }
 
 /**
@@ -62,6 +63,8 @@ export interface Frame {
   readonly glimpses: readonly (readonly [PeerId, Glimpse])[];
   /** The messages that were sent since the previous frame. Empty unless the page has the option `delayMs`. */
   readonly flights: readonly Flight[];
+  /** The peers that are being replaced by the option `repair`. */
+  readonly repairing: readonly PeerId[];
   /** The links with messages or a fault. */
   readonly links: readonly LinkFrame[];
   /** Entries committed per second since the previous frame. */

@@ -1,6 +1,7 @@
 import type { ServerResponse } from "node:http";
 import { monotonicNow } from "../actors/shared/monotonic.ts";
 import type { Supervisor } from "../actors/supervisor.ts";
+import type { PeerId } from "../raft/message.ts";
 import { clearTimeout, setTimeout } from "../timers.ts";
 import { flightsOf } from "./flows.ts";
 import type { Flight, Moment, Setup } from "./frame.ts";
@@ -34,6 +35,7 @@ export class LiveFeed {
   /** What happened since the last frame. */
   readonly #pending = new Moments();
   #flights: Flight[] = [];
+  readonly #repairing = new Set<PeerId>();
   /** When `#pending` was last drained into a frame. */
   #takenAt = Number.POSITIVE_INFINITY;
   #timer: NodeJS.Timeout | undefined;
@@ -74,6 +76,7 @@ export class LiveFeed {
   async #follow(): Promise<void> {
     for await (const event of this.#supervisor.events({ signal: this.#over.signal })) {
       if (event.type === "trace" || event.type === "applied") continue;
+      if (event.type === "repair") this.#repairing[event.stage === "started" ? "add" : "delete"](event.peer);
       const moments = new Moments();
       moments.add(event, monotonicNow());
       this.#recent = [...this.#recent, ...moments.take()].slice(-MAX_RECENT);
@@ -100,7 +103,7 @@ export class LiveFeed {
         // Sampling fails only when the supervisor stops, which also ends the feed.
         this.#takenAt = monotonicNow();
         const news = { moments: this.#pending.take(), flights: this.#flights.splice(0).slice(0, MAX_FLIGHTS) };
-        const frame = await sampler.sample(news).catch(() => undefined);
+        const frame = await sampler.sample({ ...news, repairing: [...this.#repairing] }).catch(() => undefined);
         if (frame === undefined || this.#over.signal.aborted) return;
         const message = messageOf("frame", frame);
         for (const viewer of this.#viewers) {

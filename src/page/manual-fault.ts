@@ -6,6 +6,8 @@ const chance = v.optional(v.number());
 
 const schema = v.variant("kind", [
   v.strictObject({ kind: v.picklist(["crash", "stop", "start", "pause", "resume"]), peer }),
+  v.strictObject({ kind: v.picklist(["promote", "remove", "transfer", "destroy"]), peer }),
+  v.strictObject({ kind: v.literal("add"), learner: v.boolean() }),
   v.strictObject({ kind: v.literal("link"), from: peer, to: peer, blocked: v.boolean() }),
   v.strictObject({ kind: v.literal("partition"), groups: v.array(v.array(peer)) }),
   v.strictObject({
@@ -20,7 +22,7 @@ const schema = v.variant("kind", [
   v.strictObject({ kind: v.picklist(["heal", "command"]) }),
 ]);
 
-/** A request from the page to inject or remove a fault, or to send a command. */
+/** A request from the page to inject or remove a fault, to change the members, or to send a command. */
 export type ManualFault = v.InferOutput<typeof schema>;
 
 /** Reads a fault from JSON. @throws RaftError `ERR_INVALID_OPTION` */

@@ -16,12 +16,19 @@ const MAX_BODY_BYTES = 64 << 10;
 
 /** A live page that is being served. It closes when its supervisor stops. */
 export interface Page extends AsyncDisposable {
-  /** The URL to open in a browser on this machine. It contains a secret token: anyone who has it can inject faults. */
+  /**
+   * The URL to open in a browser on this machine. It contains a secret token: anyone who has it can inject faults
+   * and remove peers.
+   */
   readonly url: string;
   /** Resolves when the first browser connects, or when the page is closed. */
   readonly opened: Promise<void>;
   /** Closes the port and all connections. Injected faults stay in effect. Later calls return the same promise. */
   close(): Promise<void>;
+  /** @internal The peers whose disks were destroyed on the page. */
+  readonly destroyed: ReadonlySet<string>;
+  /** @internal Makes the page read-only. Resolves once what its buttons have begun is over. */
+  lock(): Promise<void>;
 }
 
 /**
@@ -61,7 +68,14 @@ export async function openPage(supervisor: Supervisor, options: PageOptions = {}
   };
   feed.ended.then(close);
   const { port: chosen } = server.address() as AddressInfo;
-  return { url: `http://127.0.0.1:${chosen}/${token}/`, opened: feed.watched, close, [Symbol.asyncDispose]: close };
+  return {
+    url: `http://127.0.0.1:${chosen}/${token}/`,
+    opened: feed.watched,
+    destroyed: controls.destroyed,
+    lock: () => controls.lock(),
+    close,
+    [Symbol.asyncDispose]: close,
+  };
 }
 
 interface Served {

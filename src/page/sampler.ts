@@ -24,7 +24,7 @@ export class Sampler {
   }
 
   /** @param news what happened since the previous frame. @throws RaftError `ERR_STOPPED` */
-  async sample(news: Pick<Frame, "moments" | "flights">): Promise<Frame> {
+  async sample(news: Pick<Frame, "moments" | "flights" | "repairing">): Promise<Frame> {
     const at = monotonicNow();
     if (this.#durations === undefined || at - this.#durations.at >= LATENCY_MS) await this.#measure(at);
     const peers = await Promise.all(this.#supervisor.peers.map((peer) => peer.status()));

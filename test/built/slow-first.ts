@@ -40,6 +40,7 @@ export const SLOW: readonly string[] = [
   "test/actors/client/session.test.ts",
   "test/kv/chaos.test.ts",
   "test/page/in-browser.test.ts",
+  "test/page/open-page.test.ts",
   "test/object/upgrade.test.ts",
   "test/hosts/members.test.ts",
   "test/hosts/quota.test.ts",

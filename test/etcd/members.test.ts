@@ -203,6 +203,21 @@ describe("etcd's ports", () => {
     expect(members.map(({ name }: Reply) => name)).toEqual(["p2", "p3", "p4"]);
   });
 
+  it("follow a repair", async () => {
+    const etcd = await start({ peers: 3, repair: true });
+    await clientOf(etcd.host("p1")).put("a", "1");
+    const old = etcd.host("p2");
+    await etcd.supervisor.peer("p2").start();
+    await etcd.supervisor.peer("p2").stop();
+    await rm(join(etcd.supervisor.directory, "p2"), { recursive: true });
+    await expect(etcd.supervisor.peer("p2").start()).rejects.toThrow();
+    const list = async (): Promise<Reply[]> => (await post(etcd.host("p1"), "cluster/member/list")).members;
+    const voters = async () => (await list()).filter(({ isLearner }) => !isLearner).map(({ name }) => name);
+    await expect.poll(voters, POLL).toEqual(["p1", "p3", "p2-r1"]);
+    expect(await clientOf(etcd.host("p2-r1")).get("a")).toEqual(["1"]);
+    await expect.poll(() => isListening(old), POLL).toBe(false);
+  });
+
   it("are all open after a restart with the count of peers that the cluster began with", async () => {
     const directory = await mkdtemp(join(tmpdir(), "flotilla-members-test-"));
     onTestFinished(() => rm(directory, { recursive: true }));

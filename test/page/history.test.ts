@@ -62,6 +62,7 @@ describe("the history of the page", () => {
       links: [],
       glimpses: [],
       flights: [],
+      repairing: [],
       commits: 0,
       latency: undefined,
       elections: 1,
@@ -151,7 +152,7 @@ describe("the grid of logs", () => {
     const before = step(2, "p1", { kind: "saved" });
     const truncation = step(3, "p1", { kind: "truncate", from: 5 });
     const append = step(4, "p1", { kind: "append", firstIndex: 5, lastIndex: 7 });
-    const rest = { peers: [peer], links: [], flights: [], commits: 0, latency: undefined, elections: 1 };
+    const rest = { peers: [peer], links: [], flights: [], repairing: [], commits: 0, latency: undefined, elections: 1 };
     history.addFrame({ ...rest, at: 1, glimpses: [["p1", glimpseOf(7, [2, 1])]], moments: [] });
     const moments = [before, truncation, append];
     history.addFrame({ ...rest, at: 5, glimpses: [["p1", glimpseOf(7, [2, 1], [5, 3])]], moments });

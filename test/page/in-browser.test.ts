@@ -6,7 +6,9 @@ import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import type { SupervisorOptions } from "../../src/actors/options.ts";
 import { Supervisor } from "../../src/actors/supervisor.ts";
+import { withLogs } from "../../src/cli/demo/logs.ts";
 import { run } from "../../src/cli/demo/run.ts";
+import { judge } from "../../src/cli/demo/verdict.ts";
 import { openPage } from "../../src/page/index.ts";
 import { drawFailure } from "../../src/testing/simulator/failure-page.ts";
 import { simulate } from "../../src/testing/simulator/simulate.ts";
@@ -139,6 +141,41 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
     leave();
     const { problems, figures, evidence } = await running;
     expect([problems, figures.acked, [...evidence.values.values()]]).toEqual([[], 1, ["0 "]]);
+  });
+
+  test("changes the demo's members, shows a repair, and the final check holds", async () => {
+    const directory = await mkdtemp(join(tmpdir(), "flotilla-page-test-"));
+    onTestFinished(() => rm(directory, { recursive: true }));
+    const [address, announce] = promised<string>();
+    const [left, leave] = promised<void>();
+    const [isOver, endScript] = promised<void>();
+    const view = { say() {}, announce, show() {}, end() {} };
+    const viewing = () => {
+      endScript();
+      return left;
+    };
+    const { signal } = new AbortController();
+    const running = run({ directory, seconds: 1, seed: 1, clients: 1, view, viewing, isTemporary: true, signal });
+    const tab = await browser.open((await address).match(/http:\S+/)?.[0] ?? "");
+    await isOver;
+    const card = (id: string, kind = "") => `document.querySelector('[data-peer="${id}"]${kind}')`;
+    await tab.until(`document.querySelector("#status").textContent.includes("5 of 5")`);
+    await tab.click("#add-learner");
+    await tab.until(card("p6", ".learner.up"));
+    await tab.click('[aria-label="Promote p6"]');
+    await tab.until(`document.querySelector('[aria-label="Lead p6"]')`);
+    await tab.click('[aria-label="Lead p6"]');
+    await tab.until(card("p6", ".leader"));
+    await tab.click('[aria-label="Remove p1"]');
+    await tab.until(`!${card("p1")}`);
+    await tab.click('[aria-label="Destroy disk p2"]');
+    await tab.until(`document.querySelector("#status").textContent.includes("p2 is being replaced") || !${card("p2")}`);
+    leave();
+
+    const { problems, evidence } = await running;
+    const ids = evidence.peers.map(({ id }) => id);
+    expect(ids).toEqual(["p3", "p4", "p5", "p6", "p2-r1"]);
+    expect([...problems, ...(await withLogs(directory, ids, (logs) => judge({ ...evidence, logs })))]).toEqual([]);
   });
 
   test("shows keys and values as text, whatever is in them", async () => {

@@ -1,4 +1,7 @@
+import { mkdtemp, rm } from "node:fs/promises";
 import { request } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { Supervisor } from "../../src/actors/supervisor.ts";
@@ -126,7 +129,6 @@ test("gets glimpses of the logs and timers, but only while a browser is connecte
 
 test("keeps the delay of slow motion when the network is healed, and sends commands only if it has one", async () => {
   const { page, supervisor } = await startPage();
-  const send = (to: Page, fault: unknown) => ask(`${to.url}faults`, {}, "POST", JSON.stringify(fault));
   expect((await send(page, { kind: "command" })).text).toContain("the option sendCommand");
   await expect(openPage(supervisor, { delayMs: -1 })).rejects.toMatchObject({ code: "ERR_INVALID_OPTION" });
 
@@ -138,6 +140,51 @@ test("keeps the delay of slow motion when the network is healed, and sends comma
   await supervisor.query({ op: "get", key: "k" });
   expect((await send(slow, { kind: "command" })).status).toBe(200);
   expect(await supervisor.query({ op: "get", key: "k" })).toBe(1);
+});
+
+function send(page: Page, fault: unknown): Promise<Answer> {
+  return ask(`${page.url}faults`, {}, "POST", JSON.stringify(fault));
+}
+
+test("changes the members, and transfers the leadership", async () => {
+  const { page, supervisor } = await startPage();
+  const codeOf = async (fault: unknown) => JSON.parse((await send(page, fault)).text).code;
+  expect(await codeOf({ kind: "add", learner: true })).toBe("await supervisor.addPeer({ learner: true });");
+  expect((await send(page, { kind: "transfer", peer: "p4" })).text).toContain("p4 is a learner");
+  expect(await codeOf({ kind: "promote", peer: "p4" })).toBe('await supervisor.promotePeer("p4");');
+  expect(await codeOf({ kind: "transfer", peer: "p4" })).toBe('await supervisor.transferLeadership("p4");');
+  expect((await supervisor.leader()).id).toBe("p4");
+  expect(await codeOf({ kind: "remove", peer: "p1" })).toBe('await supervisor.removePeer("p1");');
+  expect(supervisor.configuration).toEqual({ voters: ["p2", "p3", "p4"], learners: [], removed: ["p1"] });
+  await page.lock();
+  expect((await send(page, { kind: "remove", peer: "p2" })).status).toBe(400);
+});
+
+test("destroys a disk, but never one that the majority needs", async () => {
+  const { page, supervisor } = await startPage();
+  await Promise.all(supervisor.peers.map((peer) => peer.start()));
+  await supervisor.propose({ op: "put", key: "k", value: 1 });
+  const destroy = (peer: string) => send(page, { kind: "destroy", peer });
+  for (const peer of ["..", "p9"]) expect((await destroy(peer)).text).toContain("no peer is named");
+  const both = await Promise.all([destroy("p1"), destroy("p2")]);
+  expect(both.map(({ status }) => status).sort()).toEqual([200, 400]);
+  const [lost = ""] = page.destroyed;
+  await expect(supervisor.peer(lost).start()).rejects.toMatchObject({ code: "ERR_STORAGE_LOST" });
+  expect((await destroy("p3")).text).toContain("needs 2 other voters that are up, and has 1");
+  expect(await supervisor.query({ op: "get", key: "k" })).toBe(1);
+});
+
+test("destroys the disks of a cluster with a directory only with the option destroyDisks", async () => {
+  const directory = await mkdtemp(join(tmpdir(), "flotilla-page-test-"));
+  onTestFinished(() => rm(directory, { recursive: true }));
+  const supervisor = await Supervisor.start({ peers: 3, directory });
+  onTestFinished(() => supervisor.stop());
+  await Promise.all(supervisor.peers.map((peer) => peer.start()));
+  const fault = { kind: "destroy", peer: "p1" };
+  expect((await send(await openPage(supervisor), fault)).text).toContain("destroyDisks: true");
+  expect((await supervisor.peer("p1").status()).state).toBe("up");
+  expect((await send(await openPage(supervisor, { destroyDisks: true }), fault)).status).toBe(200);
+  await expect(supervisor.peer("p1").start()).rejects.toMatchObject({ code: "ERR_STORAGE_LOST" });
 });
 
 test("ends with close(), and when the supervisor stops", async () => {

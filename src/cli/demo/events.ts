@@ -9,6 +9,12 @@ export function describe(event: ClusterEvent): string | undefined {
       return `${event.peer} leads in term ${event.term}`;
     case "crash":
       return event.requested ? `${event.peer} is dead` : problemIn(event);
+    case "membership":
+      return `${event.peer} was ${event.change}`;
+    case "transfer":
+      return `${event.peer} has transferred the leadership to ${event.to}`;
+    case "repair":
+      return `the repair of ${event.peer} ${{ started: "has started", done: "is done", failed: "has failed" }[event.stage]}`;
     case "given-up":
     case "wedged":
       return problemIn(event);

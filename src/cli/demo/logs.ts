@@ -23,7 +23,7 @@ export async function withLogs<Result>(
     const logs: PeerLog[] = [];
     for (const { id, path, store, born } of cluster.peers) {
       const identity = { cluster: cluster.cluster, peer: id, store };
-      const configuration = { voters: peers };
+      const configuration = { voters: cluster.initial };
       // No thread is terminated here, so there is nothing to guard against.
       const opened = await LmdbStore.open({ path, identity, configuration, born, durability: "disk", gate: noGate });
       stores.push(opened);

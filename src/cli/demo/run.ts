@@ -1,6 +1,8 @@
 import { performance } from "node:perf_hooks";
+import type { Peer } from "../../actors/peer-handle.ts";
 import { Supervisor } from "../../actors/supervisor.ts";
 import { hashSeed, seededRandom } from "../../base/random.ts";
+import type { Page } from "../../page/open-page.ts";
 import { describe, problemIn } from "./events.ts";
 import { Figures } from "./figures.ts";
 import { play, type Step } from "./script.ts";
@@ -24,6 +26,8 @@ export interface RunOptions {
   readonly viewing?: (() => Promise<void>) | undefined;
   /** With `viewing`: slow motion, without the clients and the script. The user sends single commands. Default false. */
   readonly isSlow?: boolean | undefined;
+  /** Whether the directory is removed afterwards, so that the page may destroy disks. Default false. */
+  readonly isTemporary?: boolean | undefined;
   /** Aborts the run. `run` then rejects and leaves nothing running. */
   readonly signal: AbortSignal;
 }
@@ -50,7 +54,17 @@ const SHOWS_A_SECOND = 1000 / SHOW_EVERY_MS;
  * the cluster.
  */
 export async function run(options: RunOptions): Promise<Run> {
-  const { directory, seconds, seed, clients: count, view, viewing, isSlow = false, signal: given } = options;
+  const {
+    directory,
+    seconds,
+    seed,
+    clients: count,
+    view,
+    viewing,
+    isSlow = false,
+    isTemporary = false,
+    signal: given,
+  } = options;
   const begin = performance.now();
   const now = () => (performance.now() - begin) / 1000;
   const say = (text: string) => view.say(now(), text);
@@ -63,14 +77,24 @@ export async function run(options: RunOptions): Promise<Run> {
   say(`${PEERS} peers, each a thread with its own store in ${directory}`);
   // There is no limit on how often the user may kill peers from the page.
   const restart = viewing === undefined ? undefined : { intensity: Number.POSITIVE_INFINITY };
-  const supervisor = await Supervisor.start({ peers: PEERS, directory, seed, restart, ...(isSlow ? SLOW : {}) });
+  const supervisor = await Supervisor.start({
+    peers: PEERS,
+    directory,
+    seed,
+    restart,
+    repair: true,
+    ...(isSlow ? SLOW : {}),
+  });
+  let page: Page | undefined;
+  const repairing = new Set<string>();
   const follow = async () => {
     for await (const event of supervisor.events()) {
       figures.onEvent(event);
       const text = describe(event);
       if (text !== undefined) say(text);
+      if (event.type === "repair") repairing[event.stage === "started" ? "add" : "delete"](event.peer);
       const problem = problemIn(event);
-      if (problem !== undefined) problems.push(problem);
+      if (problem !== undefined && !page?.destroyed.has(event.peer)) problems.push(problem);
     }
   };
   const following = follow();
@@ -100,8 +124,10 @@ export async function run(options: RunOptions): Promise<Run> {
     // The first election is not slowed down, so that there is a cluster to look at.
     if (isSlow) await supervisor.leader({ signal });
     const slow = isSlow ? { delayMs: SLOW_DELAY_MS, sendCommand } : {};
-    const page =
-      viewing === undefined ? undefined : await (await import("../../page/open-page.ts")).openPage(supervisor, slow);
+    page =
+      viewing === undefined
+        ? undefined
+        : await (await import("../../page/open-page.ts")).openPage(supervisor, { ...slow, destroyDisks: isTemporary });
     for (let at = 0; !isSlow && at < count; at++) {
       clients.push(startClient(supervisor, `${name}${at + 1}`, figures, workSignal));
     }
@@ -138,9 +164,9 @@ export async function run(options: RunOptions): Promise<Run> {
     step = "all faults are over";
     say(`--- ${step}`);
     await supervisor.faults.heal();
-    if (viewing !== undefined) await reviveAll(supervisor);
+    if (page !== undefined) await undoFaultsOf(page, supervisor);
     await Promise.all(clients.map(({ done }) => done));
-    await untilAllAreEqual(supervisor, signal);
+    await untilAllAreEqual(supervisor, () => repairing.size > 0, signal);
     const histories = clients.map(({ history }) => history);
     const values = await valuesOf(supervisor, histories);
     const peers = await finalPeers(supervisor);
@@ -156,13 +182,18 @@ export async function run(options: RunOptions): Promise<Run> {
   }
 }
 
-/** Resumes or starts the peers that the user paused or stopped from the page. */
-async function reviveAll({ peers }: Supervisor): Promise<void> {
-  for (const peer of peers) {
+/** Ends what the user does on the page, and resumes or starts the peers that were paused or stopped there. */
+async function undoFaultsOf(page: Page, supervisor: Supervisor): Promise<void> {
+  const revive = async (peer: Peer) => {
     const { state } = await peer.status();
     if (state === "paused") await peer.resume();
-    else if (state !== "up") await peer.start();
-  }
+    else if (state !== "up" && !page.destroyed.has(peer.id)) await peer.start();
+  };
+  // A peer may be removed meanwhile. One that stays down fails the demo later.
+  const undo = () => Promise.all([supervisor.faults.heal(), Promise.allSettled(supervisor.peers.map(revive))]);
+  // A change in progress may need the peers, and a fault in progress may outlast the first round.
+  await Promise.all([page.lock(), undo()]);
+  await undo();
 }
 
 /** Resolves when the signal is aborted. */

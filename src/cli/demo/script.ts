@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Peer } from "../../actors/peer-handle.ts";
 import type { Supervisor } from "../../actors/supervisor.ts";
+import { RaftError } from "../../base/errors.ts";
 import type { Random } from "../../base/random.ts";
 
 /** The context of a step of the script. */
@@ -116,7 +117,7 @@ export const STEPS: readonly Step[] = [
     title: "all are killed at once",
     weight: 1,
     async run(stage, ms) {
-      stage.say("the threads of all five are killed");
+      stage.say("the threads of all peers are killed");
       await Promise.all(stage.supervisor.peers.map((peer) => peer.crash()));
       await wait(stage, ms);
     },
@@ -133,7 +134,11 @@ export async function play(stage: Stage, ms: number, onStep: (step: Step) => voi
   for (const step of STEPS) {
     await untilAllAreUp(stage);
     onStep(step);
-    await step.run(stage, (ms * step.weight) / total);
+    await step.run(stage, (ms * step.weight) / total).catch((error: unknown) => {
+      // On the page, the user may have stopped or removed the step's victim.
+      if (!(error instanceof RaftError && ["ERR_UNKNOWN_PEER", "ERR_PEER_DOWN"].includes(error.code))) throw error;
+      return heal(stage);
+    });
   }
 }
 

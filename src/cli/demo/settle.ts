@@ -8,14 +8,18 @@ const MAX_WAIT_MS = 60_000;
 const POLL_MS = 20;
 
 /**
- * Waits until all peers are up and have applied the whole log of the leader.
+ * Waits until all peers are up and have applied the whole log of the leader, and no repair is in progress.
  * @throws Error when that takes longer than a minute; the signal's reason when it is aborted.
  */
-export async function untilAllAreEqual(supervisor: Supervisor, signal: AbortSignal): Promise<void> {
+export async function untilAllAreEqual(
+  supervisor: Supervisor,
+  isRepairing: () => boolean,
+  signal: AbortSignal,
+): Promise<void> {
   const deadline = Date.now() + MAX_WAIT_MS;
   for (;;) {
     const statuses = await Promise.all(supervisor.peers.map((peer) => peer.status()));
-    if (areEqual(statuses)) return;
+    if (areEqual(statuses) && !isRepairing()) return;
     if (Date.now() > deadline)
       throw new Error(`the peers did not converge within ${MAX_WAIT_MS / 1000} s: ${summary(statuses)}`);
     await sleep(POLL_MS, undefined, { signal });

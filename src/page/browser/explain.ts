@@ -130,6 +130,13 @@ function ofRole(
         rule: "§5.2, thesis 9.6",
       };
     case "candidate":
+      if (received?.message.type === "TimeoutNow") {
+        return {
+          text: `campaigns in term ${currentTerm}`,
+          why: `${received.from} is handing over to it, so it waits for no timeout and skips the pre-vote.`,
+          rule: "thesis 3.10",
+        };
+      }
       return {
         text: `campaigns in term ${currentTerm}`,
         why: `A majority, ${majority} including itself, would vote for it. So it starts a new term and requests votes.`,
@@ -290,6 +297,24 @@ function ofMessage(
   }
 }
 
+const MEMBERSHIP = {
+  added: {
+    text: "is added as a learner",
+    why: "A learner receives the log, but counts for no majority. So commands do not wait while it catches up.",
+    rule: "thesis 4.2.1",
+  },
+  promoted: {
+    text: "is promoted to a voter",
+    why: "It has caught up. Voters change one at a time, so every old majority overlaps every new one.",
+    rule: "thesis 4.1",
+  },
+  removed: {
+    text: "is removed",
+    why: "The configuration without it is committed, so it can be stopped. Its id is never used again.",
+    rule: "thesis 4.1",
+  },
+} satisfies Record<string, Explanation>;
+
 function ofEvent(event: PlainEvent): Explanation {
   const error = typeof event["error"] === "string" ? event["error"] : "unknown reason";
   const rule = "flotilla";
@@ -329,16 +354,14 @@ function ofEvent(event: PlainEvent): Explanation {
         rule,
       };
     case "membership":
-      return {
-        text: `is ${event["change"]}`,
-        why: "The change of the configuration is committed.",
-        rule: "dissertation 4.1",
-      };
+      return MEMBERSHIP[event["change"] as keyof typeof MEMBERSHIP];
+    case "repair":
+      return { ...ofRepair(event, error), rule };
     case "transfer":
       return {
-        text: `has handed over to ${event["to"]}`,
-        why: "It told that peer to campaign at once.",
-        rule: "dissertation 3.10",
+        text: `has transferred the leadership to ${event["to"]}`,
+        why: "It held back new commands, brought that peer's log up to date, and told it to campaign at once.",
+        rule: "thesis 3.10",
       };
     case "directory-absent":
       return { text: "has lost its directory", why: "It restarts when the directory is back.", rule };
@@ -381,6 +404,21 @@ function ofEvent(event: PlainEvent): Explanation {
         rule: "",
       };
   }
+}
+
+function ofRepair(event: PlainEvent, error: string): Omit<Explanation, "rule"> {
+  if (event["stage"] === "failed") return { text: `could not be replaced: ${error}`, why: "The repair is retried." };
+  if (event["stage"] === "done") {
+    const kept = event["kept"] === undefined ? "" : ` The damaged folder is kept at ${event["kept"]}.`;
+    return {
+      text: `is replaced by ${event["replacement"]}`,
+      why: `The leader has filled the new peer's store.${kept}`,
+    };
+  }
+  return {
+    text: "is being replaced",
+    why: "Its store is lost or damaged. It may have forgotten votes and entries, so a peer with a new id takes its place.",
+  };
 }
 
 function entries(first: number, last: number): string {

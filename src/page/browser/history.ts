@@ -16,6 +16,7 @@ export interface ClusterView {
   readonly links: readonly LinkFrame[];
   /** For each peer, a glimpse whose terms are those of its log. Its timer is current only in the present. */
   readonly glimpses: ReadonlyMap<string, Glimpse>;
+  readonly repairing: readonly string[];
   /** The moment that is shown. Undefined: the present. */
   readonly moment: Moment | undefined;
 }
@@ -44,7 +45,8 @@ export class History {
   /** The latest state. */
   get present(): ClusterView {
     const { peers, links, glimpses } = this.#frames.at(-1) ?? { peers: this.#first, links: [], glimpses: [] };
-    return { peers, links, glimpses: new Map(glimpses), moment: undefined };
+    const repairing = this.#frames.at(-1)?.repairing ?? [];
+    return { peers, links, repairing, glimpses: new Map(glimpses), moment: undefined };
   }
 
   addFrame(frame: Frame): void {
@@ -70,7 +72,7 @@ export class History {
     const place = this.#moments.lastIndexOf(moment);
     const peers = this.#peersAfter(place, frame);
     const links = frame === undefined ? this.#linksAfter(place) : frame.links.filter(({ fault }) => fault !== "none");
-    return { peers, links, glimpses: this.#glimpsesAt(place, frame), moment };
+    return { peers, links, glimpses: this.#glimpsesAt(place, frame), repairing: frame?.repairing ?? [], moment };
   }
 
   /**
@@ -138,7 +140,9 @@ export class History {
     return explain(moment, {
       peer,
       received: step?.kind === "receive" ? step : undefined,
-      majority: Math.floor(this.present.peers.length / 2) + 1,
+      majority:
+        Math.floor((peers.length > 0 ? peers : this.present.peers).filter(({ isLearner }) => !isLearner).length / 2) +
+        1,
     });
   }
 }

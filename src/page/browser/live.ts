@@ -4,6 +4,7 @@ import { byId, write } from "./dom.ts";
 import { FaultPanel } from "./fault-panel.ts";
 import { History } from "./history.ts";
 import { LogGrid } from "./log-grid.ts";
+import { MemberPanel } from "./member-panel.ts";
 import { Ring } from "./ring.ts";
 import { summary } from "./summary.ts";
 import { Timeline } from "./timeline.ts";
@@ -42,6 +43,7 @@ export function showLive(): void {
     return `${date.toLocaleTimeString("en-GB")}.${String(date.getMilliseconds()).padStart(3, "0")}`;
   };
   const panel = new FaultPanel();
+  const members = new MemberPanel((fault) => panel.inject(fault));
   const ring = new Ring(byId("ring"), (fault) => panel.inject(fault));
   const grid = new LogGrid(byId("grid"));
   let delayMs = 0;
@@ -60,6 +62,7 @@ export function showLive(): void {
     grid.show(view);
     // Faults always apply to the live cluster, wherever the timeline is.
     panel.show(history.present.peers);
+    members.show(history.present.peers);
     timeline.show();
     const elections = history.moments.filter((moment) => "event" in moment && moment.event.type === "leader");
     const marks = elections.map(({ at }) => at);
@@ -103,6 +106,7 @@ export function showLive(): void {
     delayMs = setup.delayMs;
     document.body.classList.toggle("slow", delayMs > 0);
     panel.enable(setup);
+    members.canDestroyDisks = setup.canDestroyDisks;
   });
   stream.addEventListener("frame", (event) => {
     const frame = read<Frame>(event);

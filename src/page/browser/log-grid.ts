@@ -6,7 +6,7 @@ import { type Cell, cellOf, lastIndexes } from "./log-cells.ts";
 const MAX_ENTRIES = 24;
 const CELL = 26;
 /** The width of the peers' names and of the note after a row, in px. */
-const MARGINS = 130;
+const MARGINS = 146;
 /** How many colours style.css has for terms. */
 const COLOURS = 6;
 
@@ -45,7 +45,7 @@ export class LogGrid {
       for (const [at, cell] of drawn.cells.entries())
         showCell(cell, cellOf(peer, glimpses.get(peer.id), indexes[at] ?? 0));
       const isBehind = peer.lastIndex < (indexes[0] ?? 0);
-      write(drawn.note, isBehind ? `ends at ${peer.lastIndex}` : "");
+      write(drawn.note, isBehind ? `ends at ${peer.lastIndex}` : peer.isLearner ? "learner" : "");
     }
   }
 

@@ -68,13 +68,14 @@ export class Ring {
   }
 
   /** @param broken the peers involved in a violation. */
-  show({ peers, links, glimpses, moment }: ClusterView, broken: readonly string[] = []): void {
+  show({ peers, links, glimpses, repairing, moment }: ClusterView, broken: readonly string[] = []): void {
     this.#arrange(peers.map(({ id }) => id));
     const first = Math.min(...peers.map(({ snapshotIndex }) => snapshotIndex));
     const last = Math.max(...peers.map(({ lastIndex }) => lastIndex));
     for (const peer of peers) {
       const marks = `${moment?.peer === peer.id ? " current" : ""}${broken.includes(peer.id) ? " broken" : ""}`;
-      this.#showPeer(peer, first, last, marks);
+      const target = moment === undefined ? glimpses.get(peer.id)?.transferTarget : undefined;
+      this.#showPeer(peer, first, last, marks, repairing.includes(peer.id) ? "⟳ repair" : labelOf(peer, target));
       this.#showTimer(peer.id, moment === undefined && peer.state === "up" ? glimpses.get(peer.id)?.timer : undefined);
     }
     if (moment !== undefined) this.#flights.replaceChildren();
@@ -171,13 +172,13 @@ export class Ring {
     };
   }
 
-  #showPeer(peer: PeerStatus, first: number, last: number, marks: string): void {
+  #showPeer(peer: PeerStatus, first: number, last: number, marks: string, label: string): void {
     const drawn = this.#peers.get(peer.id);
     if (drawn === undefined || this.#layout === undefined) return;
     const { id, state, role, currentTerm, votedFor, commitIndex, lastApplied, snapshotIndex, lastIndex } = peer;
     const isUp = state === "up" || state === "paused";
-    set(drawn.group, { class: `peer ${isUp ? role : "down"} ${state}${marks}` });
-    write(drawn.role, state === "up" ? `${role === "leader" ? "★ " : ""}${role}` : (STATES[state] ?? state));
+    set(drawn.group, { class: `peer ${isUp ? role : "down"} ${state}${peer.isLearner ? " learner" : ""}${marks}` });
+    write(drawn.role, label);
     write(drawn.term, `term ${currentTerm}, ${votedFor === undefined ? "no vote" : `voted ${votedFor}`}`);
     write(drawn.log, `committed ${commitIndex.toLocaleString("en")}`);
     const width = this.#layout.card.width - 20;
@@ -313,6 +314,13 @@ const STATES: Readonly<Record<string, string>> = {
   wedged: "✕ wedged",
   "given-up": "✕ failed",
 };
+
+/** What a card says of its peer's role. @param target the peer to which it is transferring its leadership. */
+function labelOf({ state, role, isLearner }: PeerStatus, target: string | undefined): string {
+  if (state !== "up") return STATES[state] ?? state;
+  if (role === "leader") return target === undefined ? "★ leader" : `★ → ${target}`;
+  return isLearner ? "learner" : role;
+}
 
 function drawPeer(id: string, { x, y }: Point, { card, hasDetails }: Layout): DrawnPeer {
   const { width, height } = card;
