@@ -1,9 +1,10 @@
 import { randomInt } from "node:crypto";
-import { join, resolve, sep } from "node:path";
+import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import * as v from "valibot";
 import type { MachineSpec } from "../machine/load.ts";
 import type { Logger } from "./logger.ts";
+import { overlap } from "./shared/nested-paths.ts";
 import { MAX_PEERS, numberedPeers, peerName } from "./shared/peer-names.ts";
 import type { RestartSettings, ScrubSettings, Trace, Verify } from "./shared/settings.ts";
 
@@ -46,8 +47,7 @@ const paths = v.pipe(
   v.array(path, EXPECTED_PATHS),
   where((all) => all.length >= 1 && all.length <= MAX_PEERS, EXPECTED_PATHS),
   where(
-    (all) =>
-      all.every((one, at) => all.every((other, to) => at === to || !join(other, sep).startsWith(join(one, sep)))),
+    (all) => all.every((one, at) => all.every((other, to) => at === to || !overlap(one, other))),
     "paths that differ, none of them inside another",
   ),
 );

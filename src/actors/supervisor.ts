@@ -442,8 +442,8 @@ export class Supervisor implements Engine {
 
   /**
    * Adds or removes voters, one at a time, until there are this many. It promotes running learners before it adds
-   * peers. It removes voters that are not running first, and then the newest followers. If it fails, the finished steps
-   * remain.
+   * peers. It removes voters that are not running first, and then the newest followers in the directories with the most
+   * voters. If it fails, the finished steps remain.
    * @param voters 1 to 64.
    * @throws RaftError as {@link Supervisor.addPeer} and {@link Supervisor.removePeer} do.
    */

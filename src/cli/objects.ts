@@ -4,6 +4,7 @@ import { type StoredCopy, withCopy } from "../object/data/stored-copy.ts";
 import { CLASS_NAME } from "../object/limits.ts";
 import { nameOf, SINGLETON } from "../object/store/protocol.ts";
 import { listenForInterrupt } from "./interrupt.ts";
+import { isDirectory } from "./is-directory.ts";
 import { jsonOf, printable } from "./objects/printable.ts";
 import { showIds, showObject, showOverview } from "./objects/show.ts";
 import { exportTo, importFrom } from "./objects/transfer.ts";
@@ -15,9 +16,12 @@ flotilla objects <directory> <class>: lists the ids of a class; "" shows the obj
 flotilla objects <directory> <class> <id>: shows the fields and timers of an object
 
 It needs none of the app's code. The cluster may be running: its stores are only read, into a copy in the temporary folder.
-The output holds everything that was acknowledged before the command began.
+The output holds everything that was acknowledged before the command began. As with a backup, it may also hold calls that
+were never acknowledged, and that later vanish from the cluster.
 
 Options:
+  --directory <path>
+                   another directory of the cluster; may be repeated. Needed if they have moved since it last ran
   --json           prints one JSON document
   --export <file>  writes all data as JSON Lines; "-" is stdout
   --overwrite      with --export: replaces an existing file once the export is complete
@@ -31,6 +35,7 @@ Exit codes: 0 success, 1 it failed and nothing was imported, 2 wrong usage, 130 
 /** The subcommand `objects`. @returns the exit code. @throws UsageError; Error if the data cannot be read or imported. */
 export async function objects(args: string[]): Promise<number> {
   const { values, positionals } = parseWithArguments(args, {
+    directory: { type: "string", multiple: true },
     json: { type: "boolean" },
     export: { type: "string" },
     overwrite: { type: "boolean" },
@@ -46,12 +51,13 @@ export async function objects(args: string[]): Promise<number> {
   if (directory === undefined) throw new UsageError("objects: a directory is missing");
   checkUsage(values, address);
   const peers = values.peers === undefined ? undefined : parseOptions({ peers: parsePeers(values.peers) }).peers;
+  const directories = [directory, ...(values.directory ?? [])];
   const interrupt = listenForInterrupt();
   const { signal } = interrupt;
   try {
     if (values.import !== undefined) await importFrom(directory, values.import, peers, signal);
-    else if (values.export !== undefined) await exportTo(directory, values.export, values.overwrite === true, signal);
-    else await withCopy(directory, signal, (copy) => print(viewOf(copy, address, values.json === true), signal));
+    else if (values.export !== undefined) await exportTo(directories, values.export, values.overwrite === true, signal);
+    else await withCopy(directories, signal, (copy) => print(viewOf(copy, address, values.json === true), signal));
     return 0;
   } catch (error) {
     // A message may quote the data.
@@ -69,9 +75,13 @@ function checkUsage(values: Readonly<Record<string, unknown>>, [className, id, .
   const refuse = (why: string) => {
     throw new UsageError(`objects: ${why}`);
   };
+  if (className && !CLASS_NAME.test(className) && isDirectory(className)) {
+    refuse(`expected the name of a class, got the directory ${jsonOf(className)}; give further ones with --directory`);
+  }
   if (others.length > 0) refuse(`expected a directory, a class and an id, got also ${others.map(jsonOf).join(", ")}`);
   if (["json", "export", "import"].filter(has).length > 1) refuse("give only one of --json, --export and --import");
   if (has("overwrite") && !has("export")) refuse("--overwrite needs --export");
+  if (has("directory") && has("import")) refuse("--import creates one directory, so it takes no --directory");
   if (has("peers") && !has("import")) refuse("--peers needs --import");
   if (values["export"] === "" || values["import"] === "") refuse('expected a file or "-", got ""');
   if (className === undefined) return;

@@ -80,3 +80,31 @@ test("shrinking removes the voter whose directory is absent, and no healthy one"
   await cluster.resize(2);
   expect(cluster.configuration.voters).toEqual(["p2", "p3"]);
 });
+
+test("shrinking leaves a voter in each directory, also if the newest one leads", async () => {
+  const directories = emptyDirectories();
+  const cluster = await startCluster({ directories });
+  await allUp(cluster);
+  await cluster.addPeer({ directory: directories[0] });
+  await cluster.transferLeadership("p4");
+  await cluster.resize(3);
+  expect(directories.map((path) => foldersIn(path).length)).toEqual([1, 1, 1]);
+});
+
+test("a new directory must not lie inside one of the cluster, or contain one", async () => {
+  const directories = emptyDirectories();
+  const cluster = await startCluster({ directories });
+  await allUp(cluster);
+  const [inner, sibling] = [join(directories[1], "p2", "new"), `${directories[1]}2`];
+  for (const path of [inner, sibling]) fs.mkdirSync(path);
+  for (const directory of [inner, join(directories[1], "..")]) {
+    const { code, message } = await raftError(cluster.replacePeer("p2", { directory }));
+    expect([code, message]).toEqual([
+      "ERR_INVALID_OPTION",
+      expect.stringContaining("neither lies inside nor contains"),
+    ]);
+  }
+  expect(fs.readdirSync(inner)).toEqual([]);
+  await cluster.replacePeer("p2", { directory: sibling });
+  expect(foldersIn(sibling)).toEqual(["p4"]);
+});

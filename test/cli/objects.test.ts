@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
@@ -8,6 +8,7 @@ import { expect, test, vi } from "vitest";
 import { open, replicate } from "../../src/index.ts";
 import { importLines } from "../../src/object/data/import.ts";
 import { startPatient, temporaryFolder } from "../actors/fixtures/cluster.ts";
+import { emptyDirectories } from "../actors/fixtures/directories.ts";
 import { command } from "../built/command.ts";
 import classes, { Account, all } from "../object/many/classes.ts";
 
@@ -258,4 +259,39 @@ test("a cluster of another kind and wrong usage are refused", async () => {
   for (const args of [[], [directory, "Account/a"], [directory, "Account", "--export", "-"]]) {
     expect((await objects(args)).code).toBe(2);
   }
+});
+
+class Counter {
+  count = 0;
+  add(): number {
+    return ++this.count;
+  }
+}
+
+test("the unchanged app opens the import of a cluster whose members have changed", async () => {
+  const [directory, copy] = [inFolder("data"), inFolder("copy")];
+  await using app = await open({ Counter }, { directory });
+  await app.Counter.get("one").add();
+  await app.supervisor.replacePeer("p2");
+  const exported = await outputOf([directory, "--export", "-"]);
+  await outputOf([copy, "--import", "-"], exported);
+  expect(await outputOf([copy, "--export", "-"])).toBe(exported);
+  await using other = await open({ Counter }, { directory: copy });
+  expect(await other.Counter.get("one").add()).toBe(2);
+});
+
+test("directories that have moved are read with --directory, and the errors say so", async () => {
+  const directories = emptyDirectories();
+  const app = await open({ Counter }, { directories });
+  await app.Counter.get("one").add();
+  await app.stop();
+  for (const path of directories) renameSync(path, `${path}2`);
+  const [a, b, c] = directories.map((path) => `${path}2`) as typeof directories;
+  const advice = expect.stringContaining("--directory");
+  expect(await objects([a])).toMatchObject({ code: 1, err: advice });
+  expect(await objects([a, b, c])).toMatchObject({ code: 2, err: advice });
+  const all = [a, "--directory", b, "--directory", c];
+  expect(await outputOf([...all, "Counter"])).toBe("one\n");
+  expect(await outputOf([...all, "--export", "-"])).toContain('"count":1');
+  expect(await objects([...all, "--import", "-"])).toMatchObject({ code: 2, err: advice });
 });

@@ -37,6 +37,8 @@ export interface MembershipOptions extends Omit<LeadershipOptions, "configuratio
   readonly onLeaving: (id: PeerId) => Promise<void>;
   /** Stops a peer, takes it from `peers` and retires it. May be repeated. @returns the path of the kept folder. */
   readonly retire: (id: PeerId, keepFolder: boolean) => Promise<string | undefined>;
+  /** The directory that holds the folder of a peer. */
+  readonly directoryOf: (id: PeerId) => string | undefined;
   /** A number that changes while a peer receives or restores data. */
   readonly progressOf: (id: PeerId) => number;
   /** Called when `configuration` has changed. */
@@ -429,13 +431,20 @@ export class Membership {
     return id !== old && (learners.includes(id) || isNewestVoter) ? id : undefined;
   }
 
-  /** The voter to remove first: one that is not running, or else the newest follower. */
+  /**
+   * The voter to remove first: one that is not running, or else one in a directory with the most voters, so that the rest
+   * stay spread over the disks. Among those it is the newest follower.
+   */
   #leastNeeded(): PeerId {
     const { voters } = this.#configuration;
     const { leadership } = this;
     const { leader } = leadership;
     const idle = voters.findLast((id) => !leadership.isAvailable(id)) ?? voters.findLast((id) => !leadership.isUp(id));
-    return idle ?? (voters.findLast((id) => id !== leader) as PeerId);
+    const { directoryOf } = this.#options;
+    const sharing = (id: PeerId) => voters.filter((other) => directoryOf(other) === directoryOf(id)).length;
+    const most = Math.max(...voters.map(sharing));
+    // There is such a follower: the leader either shares its directory with one, or has no more company than any of them.
+    return idle ?? (voters.findLast((id) => id !== leader && sharing(id) === most) as PeerId);
   }
 
   #nextId(): PeerId {

@@ -1,3 +1,4 @@
+import { dirname } from "node:path";
 import { type MessagePort, workerData } from "node:worker_threads";
 import type { PeerId } from "../../raft/message.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
@@ -43,6 +44,8 @@ class Supervision {
   readonly scrubber: Scrubber;
   readonly membership: Membership;
   readonly #data: SupervisorData;
+  /** The directory of each peer, by the path that it had when the peer was created or the cluster started. */
+  readonly #directories = new Map<PeerId, string>();
   readonly #peers = new Map<PeerId, PeerLifecycle>();
   readonly #faults: FaultTable;
   readonly #network: Network;
@@ -111,6 +114,7 @@ class Supervision {
       create: (id, directory, beside) => this.#create(id, directory, beside),
       onLeaving: (id) => recordLeaving(data.place, id),
       retire: (id, keepFolder) => this.#retire(id, keepFolder),
+      directoryOf: (id) => this.#directories.get(id),
       progressOf: (id) => this.#progressOf(id),
       onConfiguration: () => this.#publishMembers(),
       emit,
@@ -175,6 +179,7 @@ class Supervision {
       onDigest: (token, report) => this.scrubber.take(id, token, report),
     });
     this.#peers.set(id, peer);
+    this.#directories.set(id, dirname(path));
   }
 
   /** See `MembershipOptions.create`. */
@@ -197,6 +202,7 @@ class Supervision {
       // A wedged thread is left behind. The network ignores it.
       await peer.retire();
       this.#peers.delete(id);
+      this.#directories.delete(id);
       this.#network.remove(id);
       this.#seating.remove(id, !peer.hasThread);
       this.#spreadRoster();

@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import { addAbortSignal } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { renameSynced } from "../../actors/directory/durable-files.ts";
+import type { Directories } from "../../actors/directory/stored-cluster.ts";
 import { exportLines } from "../../object/data/export.ts";
 import { importLines } from "../../object/data/import.ts";
 import type { Line } from "../../object/data/lines.ts";
@@ -16,10 +17,10 @@ const PROGRESS_MS = 2_000;
 const WRITE_LENGTH = 64 << 10;
 
 /** Writes an export to stdout, or to a file that gets its name when it is complete. */
-export async function exportTo(directory: string, file: string, overwrite: boolean, signal: AbortSignal) {
+export async function exportTo(directories: Directories, file: string, overwrite: boolean, signal: AbortSignal) {
   const progress = new Progress("exported");
   if (file === "-") {
-    await withCopy(directory, signal, (copy) =>
+    await withCopy(directories, signal, (copy) =>
       pipeline(textOf(copy, progress), process.stdout, { signal, end: false }),
     );
     return progress.end();
@@ -27,7 +28,7 @@ export async function exportTo(directory: string, file: string, overwrite: boole
   const target = checkTarget(file, overwrite);
   const part = `${target}.${randomBytes(4).toString("hex")}.part`;
   try {
-    await withCopy(directory, signal, (copy) =>
+    await withCopy(directories, signal, (copy) =>
       pipeline(textOf(copy, progress), createWriteStream(part, { flush: true }), { signal }),
     );
     renameSynced(part, checkTarget(file, overwrite));

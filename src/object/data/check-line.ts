@@ -21,6 +21,7 @@ const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
   "flotilla-objects": {
     format: [`${EXPORT_FORMAT}, which this version of flotilla reads`, (value) => value === EXPORT_FORMAT],
     peers: TEXTS,
+    began: optional(TEXTS),
     lastEvent: COUNT,
   },
   object: { ...ADDRESS, version: COUNT, fields: ["an object", isRecord], declared: TEXTS, shared },

@@ -8,7 +8,8 @@ import type { StoredCopy } from "./stored-copy.ts";
 
 /** All lines of an export. Turns and staged commits are left out: they belong to running executors. */
 export async function* exportLines(copy: StoredCopy): AsyncGenerator<Line> {
-  yield { type: "flotilla-objects", format: EXPORT_FORMAT, peers: copy.peers, lastEvent: await lastEventOf(copy) };
+  const { peers, began } = copy;
+  yield { type: "flotilla-objects", format: EXPORT_FORMAT, peers, began, lastEvent: await lastEventOf(copy) };
   yield* objectLines(copy);
   yield* timerLines(copy);
   for await (const page of copy.records(RECEIPT_PREFIX)) {

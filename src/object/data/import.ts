@@ -41,9 +41,9 @@ export async function importLines(
   const lines = textLines(source);
   const { value: first } = await lines.next();
   if (first === undefined) throw badLine(1, "the export is empty");
-  const { peers, lastEvent } = inLine(first, parseHeader);
-  const parts = stateOf(lines, first[0], new LineRecords(lastEvent), options);
-  await restoreInto(resolve(directory), { header: backupHeader(peers), parts }, options.peers, options.signal);
+  const header = inLine(first, parseHeader);
+  const parts = stateOf(lines, first[0], new LineRecords(header.lastEvent), options);
+  await restoreInto(resolve(directory), { header: backupHeader(header), parts }, options.peers, options.signal);
 }
 
 function parseHeader(text: string): HeaderLine {
@@ -52,15 +52,15 @@ function parseHeader(text: string): HeaderLine {
     throw new Error('expected the header of an export, which has "type":"flotilla-objects"');
   }
   const header = checkLine(json) as HeaderLine;
-  parseOptions({ peers: header.peers });
+  for (const peers of [header.peers, header.began ?? header.peers]) parseOptions({ peers });
   return header;
 }
 
 /** The size of the state is unknown yet, and a restore counts it. */
-function backupHeader(peers: readonly string[]): BackupHeader {
+function backupHeader({ peers, began }: HeaderLine): BackupHeader {
   const time = wallNow();
   const state = { index: 2, term: 1, time, version: new ObjectStore().version, bytes: 0 };
-  const origin = { flotilla: VERSION, time: new Date(time).toISOString(), cluster: randomUUID(), peers };
+  const origin = { flotilla: VERSION, time: new Date(time).toISOString(), cluster: randomUUID(), peers, began };
   return { ...origin, currentTerm: state.term, state, lastIndex: state.index };
 }
 

@@ -9,6 +9,8 @@ export interface HeaderLine {
   readonly type: "flotilla-objects";
   readonly format: number;
   readonly peers: readonly string[];
+  /** The peers that the cluster began with. Absent if its membership has never changed. */
+  readonly began?: readonly string[] | undefined;
   /** The position of the latest event; 0 if there was none. */
   readonly lastEvent: number;
 }

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { makeBackup } from "../../actors/backup/make-backup.ts";
 import { restoreInto } from "../../actors/backup/make-cluster.ts";
+import { type Directories, findCluster, pathsOf, storedPeersOf } from "../../actors/directory/stored-cluster.ts";
 import { Supervisor } from "../../actors/supervisor.ts";
 import { RaftError } from "../../base/errors.ts";
 import { decodeWithin } from "../../machine/codec.ts";
@@ -21,6 +22,8 @@ const QUERY_MS = 600_000;
 export interface StoredCopy {
   /** The peers of the original. */
   readonly peers: readonly string[];
+  /** The peers that the original began with. Undefined if its membership has never changed. */
+  readonly began: readonly string[] | undefined;
   ask<Answer>(query: Query): Promise<Answer>;
   /** The records of store/keys.ts whose keys begin with `prefix`, in order and in pages. */
   records(prefix: string): AsyncIterable<readonly StateRecord[]>;
@@ -32,30 +35,40 @@ export interface StoredCopy {
  * @throws RaftError as `backup` and `restore` do; `ERR_INVALID_OPTION` if the cluster has no objects of format 2.
  */
 export async function withCopy<Result>(
-  directory: string,
+  directories: Directories,
   signal: AbortSignal,
   read: (copy: StoredCopy) => Promise<Result>,
 ): Promise<Result> {
   const folder = await mkdtemp(join(tmpdir(), "flotilla-objects-"));
   try {
     const [file, data] = [join(folder, "backup"), join(folder, "data")];
-    await makeBackup(directory, file, { signal });
+    await makeBackup(directories, file, { signal }).catch((error: RaftError) => {
+      throw withAdvice(error, directories);
+    });
     const source = createReadStream(file, { highWaterMark: 1 << 20, signal });
     const { backup } = await openBackup(source)
-      .then((opened) => restoreInto(data, ofObjects(opened, directory), ["copy"], signal))
+      .then((opened) => restoreInto(data, ofObjects(opened, pathsOf(directories)[0]), ["copy"], signal))
       .finally(() => source.destroy());
     await rm(file);
     const options = { directory: data, peers: ["copy"], snapshotEvery: 0, maxCommandBytes: undefined };
     const supervisor = await Supervisor.start(withObjectStore(options, 0, { isShared: false }));
     try {
       const ask = <Answer>(query: Query) => supervisor.query<Answer>(query, { signal, timeoutMs: QUERY_MS });
-      return await read({ peers: backup.peers, ask, records: (prefix) => pagesOf(ask, prefix) });
+      return await read({ peers: backup.peers, began: backup.began, ask, records: (prefix) => pagesOf(ask, prefix) });
     } finally {
       await supervisor.stop();
     }
   } finally {
     await rm(folder, { recursive: true, force: true });
   }
+}
+
+/** If stores cannot be read and directories were not found, the error says how to name those. */
+function withAdvice(error: RaftError, directories: Directories): RaftError {
+  if (error.code !== "ERR_STORAGE_CORRUPT") return error;
+  if (storedPeersOf(findCluster(directories)).every(({ absence }) => absence === undefined)) return error;
+  const advice = "If the cluster's other directories have moved, give each with --directory <path>";
+  return new RaftError(error.code, `${error.message}. ${advice}`, { cause: error });
 }
 
 async function* pagesOf(ask: StoredCopy["ask"], prefix: string): AsyncGenerator<readonly StateRecord[]> {

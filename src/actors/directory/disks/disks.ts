@@ -6,6 +6,7 @@ import type { Durability } from "../../../storage/store.ts";
 import { clearInterval, setInterval } from "../../../timers.ts";
 import { Fence } from "../../shared/fence.ts";
 import { msSince } from "../../shared/moment.ts";
+import { overlap } from "../../shared/nested-paths.ts";
 import {
   absent,
   copyFor,
@@ -230,6 +231,7 @@ export class Disks {
   /** The cluster's directory at a path. An empty one becomes a new directory of the cluster. */
   async #initialize(path: string): Promise<[Disk, Hold]> {
     const isNew = !this.#disks.has(path);
+    if (isNew) this.#refuseNested(path);
     const disk = this.#diskAt(path);
     // The directory may have been emptied a moment ago.
     if (disk.hold !== undefined) await disk.write(copyFor(this.#identity, disk.hold.directory)).catch(() => {});
@@ -246,6 +248,17 @@ export class Disks {
       const message = `directory: expected an empty directory or one of this cluster, got ${path}: ${why}`;
       throw new RaftError("ERR_INVALID_OPTION", message, { cause });
     }
+  }
+
+  /** Nested directories fail together, and the inner one may be deleted with the folder of a peer. */
+  #refuseNested(path: string): void {
+    const known = [...this.#disks.keys(), ...pathsOfPeers(this.#identity)];
+    const nested = known.find((other) => other !== path && overlap(path, other));
+    if (nested === undefined) return;
+    throw new RaftError(
+      "ERR_INVALID_OPTION",
+      `directory: expected a path that neither lies inside nor contains the cluster's directory ${nested}, got ${path}`,
+    );
   }
 
   /** Locks a directory, and learns what its copy knows. */
