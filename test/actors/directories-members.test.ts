@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { readIdentity } from "../../src/actors/directory/identity.ts";
 import { Supervisor } from "../../src/actors/supervisor.ts";
 import { open } from "../../src/index.ts";
@@ -51,6 +51,17 @@ test("a replacement stays in its directory, a new disk must be named, and an abs
   const successor = await third.replacePeer("p2", { directory: b });
   await applied(successor, (await put(third, "last")).index);
   expect(directories.map(foldersIn)).toEqual([["p1"], ["p5"], ["p4"]]);
+});
+
+test("the folder of a peer that was removed while its directory was absent is set aside on its return", async () => {
+  const directories = emptyDirectories();
+  const first = await startCluster({ directories });
+  await allUp(first);
+  await first.stop();
+  const mount = unmount(directories[0]);
+  await (await startCluster({ directories })).removePeer("p1");
+  mount();
+  await vi.waitFor(() => expect(foldersIn(directories[0])).toEqual(["p1@removed"]), 60_000);
 });
 
 test("objects outlive a directory", async () => {

@@ -28,7 +28,7 @@ import {
   readIdentity,
   writeIdentity,
 } from "./identity.ts";
-import { doomedName, keptName } from "./peer-folders.ts";
+import { doomedName, keptName, setAsideRetired } from "./peer-folders.ts";
 import { discardUnfinished, isRestoreUnfinished } from "./unfinished-restore.ts";
 
 /** A peer's folder, as it was when the cluster's directory was opened. */
@@ -144,6 +144,7 @@ async function lockAndOpen(path: string, temporary: boolean, options: DirectoryO
     const identity = await openIdentity(path, options);
     const peers = peersToOpen(path, identity, options.peers);
     if (lock.isFormerSilent) for (const id of peers) renewLockFile(join(path, id));
+    setAsideRetired(path, identity.retired);
     let released: Promise<void> | undefined;
     return {
       path,

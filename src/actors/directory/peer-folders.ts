@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, rmdirSync } from "node:fs";
+import { existsSync, readdirSync, rmdirSync, rmSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { RaftError } from "../../base/errors.ts";
@@ -25,16 +25,33 @@ export function refuseTakenFolder(path: string): void {
  * @returns the path of the kept folder, if there is one.
  */
 export async function clearFolder(directory: string, id: string, keepFolder: boolean): Promise<string | undefined> {
-  const path = join(directory, id);
   const kept = join(directory, keptName(id));
   const doomed = join(directory, doomedName(id));
-  if (existsSync(path)) {
-    if (readdirSync(path).length === 0) rmdirSync(path);
-    else renameSynced(path, keepFolder ? kept : doomed);
-  }
+  setAside(join(directory, id), keepFolder ? kept : doomed);
   await rm(doomed, { recursive: true, force: true });
   if (!keepFolder) await rm(kept, { recursive: true, force: true });
   return findKept(directory, id);
+}
+
+/**
+ * Sets aside the folders that retired peers still have after a crash, or because the directory was absent. They are
+ * kept, since it is no longer known whether they were to be. A deletion that had begun is finished.
+ */
+export function setAsideRetired(directory: string, retired: readonly string[] = []): void {
+  for (const id of retired) {
+    try {
+      setAside(join(directory, id), join(directory, keptName(id)));
+      rmSync(join(directory, doomedName(id)), { recursive: true, force: true });
+    } catch {
+      // Nothing uses the folder, so it must not keep the directory from being opened.
+    }
+  }
+}
+
+function setAside(path: string, to: string): void {
+  if (!existsSync(path)) return;
+  if (readdirSync(path).length === 0) rmdirSync(path);
+  else renameSynced(path, to);
 }
 
 /** The path of a removed peer's folder. Undefined if it was not kept in this directory. */

@@ -6,7 +6,7 @@ import type { Place } from "../shared/held-lock.ts";
 import { explainErrors, type PeerDirectory } from "./directory.ts";
 import { makeDirectorySynced } from "./durable-files.ts";
 import { findPeer, peerOf, readIdentity, withLeaving, withoutPeer, withPeer, writeIdentity } from "./identity.ts";
-import { clearFolder, findKept, refuseTakenFolder } from "./peer-folders.ts";
+import { clearFolder, refuseTakenFolder } from "./peer-folders.ts";
 import { disksOf } from "./place.ts";
 
 // Only the thread that calls `markInitialized` may call these functions. All may be repeated, also after a crash.
@@ -69,11 +69,11 @@ export function retirePeer(
   const { directory } = place;
   return explainErrors(`cannot retire the peer ${id}`, async () => {
     const identity = readIdentity(directory);
-    if (identity.retired?.includes(id)) return keepFolder ? findKept(directory, id) : undefined;
-    peerOf(directory, identity, id);
-    // The folder goes first: after a crash the peer is still recorded, so it is retired again and nothing is left over.
-    const kept = await clearFolder(directory, id, keepFolder);
-    writeIdentity(directory, withoutPeer(readIdentity(directory), id));
-    return kept;
+    // The record goes first: after a crash, a recorded peer without a folder would be reported as having lost its store.
+    if (!identity.retired?.includes(id)) {
+      peerOf(directory, identity, id);
+      writeIdentity(directory, withoutPeer(identity, id));
+    }
+    return clearFolder(directory, id, keepFolder);
   });
 }

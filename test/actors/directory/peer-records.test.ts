@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type ClusterDirectory, markInitialized, openDirectory } from "../../../src/actors/directory/directory.ts";
-import { readIdentity } from "../../../src/actors/directory/identity.ts";
+import { readIdentity, withoutPeer, writeIdentity } from "../../../src/actors/directory/identity.ts";
 import { recordPeer, retirePeer } from "../../../src/actors/directory/peer-records.ts";
 
 let path: string;
@@ -70,6 +70,21 @@ test("keeps a folder on request, also if a crash interrupted the first attempt",
   expect(await retirePeer(opened.place, "a", { keepFolder: true })).toBe(kept);
   expect(await retirePeer(opened.place, "a", { keepFolder: true })).toBe(kept);
   expect(readFileSync(join(kept, "data"), "utf8")).toBe("evidence");
+});
+
+test("a peer keeps its folder for as long as it is recorded", async () => {
+  writeFileSync(join(path, "a/data"), "");
+  // This makes writing cluster.json fail.
+  mkdirSync(join(path, ".cluster.json.new/taken"), { recursive: true });
+  await expect(retirePeer(opened.place, "a", { keepFolder: false })).rejects.toThrow("cannot retire");
+  expect(existsSync(join(path, "a/data"))).toBe(true);
+});
+
+test("the folder that a crash has left of a retired peer is set aside by the next start", async () => {
+  writeFileSync(join(path, "a/data"), "");
+  writeIdentity(path, withoutPeer(readIdentity(path), "a"));
+  expect(await reopen()).toEqual(["b"]);
+  expect(["a", "a@removed/data"].map((name) => existsSync(join(path, name)))).toEqual([false, true]);
 });
 
 test("removing the directory removes added peers and kept folders", async () => {

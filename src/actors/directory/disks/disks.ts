@@ -124,7 +124,7 @@ export class Disks {
     await this.#writeAll();
   }
 
-  /** See `retirePeer`. A folder in an absent directory is left as it is. */
+  /** See `retirePeer`. A folder in an absent directory is set aside when that returns. */
   async retire(id: string, keepFolder: boolean): Promise<string | undefined> {
     if (this.#identity.retired?.includes(id)) {
       const kept = await Promise.all(this.#held().map(([disk]) => disk.call("findKept", id).catch(() => undefined)));
@@ -132,11 +132,10 @@ export class Disks {
     }
     const home = await this.#writeHome(id).catch(() => undefined);
     this.#record(id);
-    // A failing disk must not keep its peer in the cluster.
-    const kept = await home?.[0].call("clearFolder", id, keepFolder).catch(() => undefined);
     this.#known = withoutPeer(this.#identity, id);
     await this.#writeAll();
-    return kept;
+    // A failing disk must not keep its peer in the cluster.
+    return home?.[0].call("clearFolder", id, keepFolder).catch(() => undefined);
   }
 
   /** Releases all directories. @returns whether all threads have ended; those of hung disks have not. */

@@ -12,7 +12,7 @@ import { closeDirectory, explainErrors, prepareStores, refuseOtherBoot } from ".
 import { type DirectoryLock, lockDirectory } from "../directory-lock.ts";
 import { keepSynced, makeDirectorySynced, syncNames } from "../durable-files.ts";
 import { findIdentity, IDENTITY_FILE, type Identity, textOf, writeIdentity } from "../identity.ts";
-import { clearFolder, findKept, refuseTakenFolder } from "../peer-folders.ts";
+import { clearFolder, findKept, refuseTakenFolder, setAsideRetired } from "../peer-folders.ts";
 import { countsAsEmpty } from "../unfinished-restore.ts";
 
 // Each of a cluster's `directories` has a thread that holds its lock and does all I/O on it, except that of the peers. A
@@ -86,6 +86,7 @@ class Keeper {
     // An unchanged file is not rewritten, since file watchers would restart the app.
     if (before !== undefined && textOf(before) === textOf(copy)) keepSynced(join(path, IDENTITY_FILE));
     else writeIdentity(path, copy);
+    if (this.#written === undefined) setAsideRetired(path, copy.retired);
     this.#written = textOf(copy);
     return this.#confirmedAt;
   }
