@@ -1,6 +1,7 @@
 import { expect, it } from "vitest";
 import { canRecord } from "../soak/power/recording.ts";
 import { powerLosses } from "../soak/power-losses.ts";
+import { powerLossesInChanges } from "../soak/power-losses-in-changes.ts";
 
 it.runIf(canRecord())(
   "a cluster has all acknowledged commands after a power loss, also during its first start",
@@ -9,3 +10,8 @@ it.runIf(canRecord())(
     expect(figures["power losses"]).toBe(20);
   },
 );
+
+it.runIf(canRecord())("a power loss during a change of the members loses no command and no change", async () => {
+  const figures = await powerLossesInChanges({ times: 4, seed: 1, dist: false });
+  expect(figures).toMatchObject({ "power losses": 4, "with directories": 2, "in a write of cluster.json": 2 });
+});

@@ -2,16 +2,12 @@ import { cpSync, mkdirSync, mkdtempSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Random, seededRandom } from "../../src/base/random.ts";
-import { HERE } from "../fixtures/surroundings.ts";
-import { startApp } from "./apps/start.ts";
-import { Told } from "./apps/told.ts";
 import type { AppOptions } from "./apps/under-load.ts";
-import { audit, type History, until } from "./load.ts";
-import { type Loss, RecordedDisk } from "./power/disk.ts";
-import type { Fate } from "./power/pages.ts";
-import { type DiskEvent, type RecordingOptions, readRecording, recordingEnvironment } from "./power/recording.ts";
+import type { History } from "./load.ts";
+import { RecordedDisk } from "./power/disk.ts";
+import { expectCluster, FATES, NAMES, playBack, record } from "./power/replay.ts";
 import { expectStores } from "./power/stores.ts";
-import { type Figures, loadFlotilla, runAsScript, type SoakOptions } from "./script.ts";
+import { type Figures, runAsScript, type SoakOptions } from "./script.ts";
 
 /** How many power losses are tried with the recording of one app. */
 const LOSSES_PER_APP = 40;
@@ -38,22 +34,10 @@ const KINDS: readonly Omit<AppOptions, "directory" | "name" | "dist">[] = [
 /** In every other app one in 50 flushes fails, as on a disk that is about to break. */
 const FAILS = 50;
 
-const FATES: readonly Fate[] = ["lost", "kept", "mixed", "torn"];
-const NAMES: readonly Loss["names"][] = ["lost", "kept", "ordered", "mixed"];
-
 /** A folder after a power loss, and the outcomes of the commands that it should have. */
 interface Found {
   readonly root: string;
   readonly histories: readonly History[];
-}
-
-/** A moment in the recording, just before the next event. */
-interface Moment {
-  readonly at: number;
-  /** What the app had printed by then. */
-  readonly told: Told;
-  /** Whether a flush had failed by then. */
-  readonly hasFailed: boolean;
 }
 
 /**
@@ -154,49 +138,9 @@ class PowerLosses {
     const directory = join(copy, "cluster");
     if (this.figures["power losses"] % LOSSES_PER_START === 0) {
       this.figures["followed by a start"]++;
-      await expectCluster(directory, histories, this.#dist);
+      await expectCluster({ directory }, histories, this.#dist);
     } else await expectStores(directory, PEERS, histories);
     rmSync(copy, { recursive: true });
-  }
-}
-
-/** Runs an app until it exits or its disk fails. @returns the recorded events of its disk. */
-async function record(app: AppOptions, recording: RecordingOptions): Promise<DiskEvent[]> {
-  rmSync(recording.log, { force: true });
-  const { busy, exited } = startApp(app, HERE, recordingEnvironment(recording));
-  await busy.catch((error: unknown) => {
-    if (recording.fails === 0) throw error;
-  });
-  await exited;
-  return [...readRecording(recording.log)];
-}
-
-function* playBack(disk: RecordedDisk, events: readonly DiskEvent[], moments: ReadonlySet<number>): Generator<Moment> {
-  const told = new Told();
-  let hasFailed = false;
-  for (const [at, event] of events.entries()) {
-    if (moments.has(at)) yield { at, told, hasFailed };
-    disk.apply(event);
-    if (event.kind === "said") told.add(event.text);
-    if (event.kind === "failed") hasFailed = true;
-  }
-}
-
-async function expectCluster(directory: string, histories: readonly History[], dist: boolean): Promise<void> {
-  const { Supervisor } = await loadFlotilla(dist);
-  const errors: string[] = [];
-  const ignore = () => {};
-  const logger = { debug: ignore, info: ignore, warn: ignore, error: (message: string) => errors.push(message) };
-  const supervisor = await Supervisor.start({ directory, logger });
-  try {
-    await until("all peers are up", async () => {
-      if (errors.length > 0) throw new Error(errors.join("; "));
-      const all = await Promise.all(supervisor.peers.map((peer) => peer.status()));
-      return all.every(({ state }) => state === "up");
-    });
-    await audit(supervisor, histories);
-  } finally {
-    await supervisor.stop();
   }
 }
 

@@ -1,3 +1,4 @@
+import type { ClusterConfiguration } from "../../../src/actors/shared/protocol.ts";
 import type { History } from "../load.ts";
 
 /** Parses the output of `under-load.ts`. */
@@ -6,6 +7,8 @@ export class Told {
   #rest = "";
   isExiting = false;
   hasAcknowledged = false;
+  /** The configuration after the last acknowledged change of the members. */
+  configuration: ClusterConfiguration | undefined;
 
   /** Adds output. @param text may begin and end within a line. */
   add(text: string): void {
@@ -14,6 +17,7 @@ export class Told {
     for (const line of lines) {
       const [what, key = "", number] = line.split(" ");
       if (what === "exiting") this.isExiting = true;
+      else if (what === "c") this.configuration = JSON.parse(key);
       else if (what === "a") {
         this.#historyOf(key).acknowledged.push(Number(number));
         this.hasAcknowledged = true;

@@ -4,20 +4,26 @@ import { loadFlotilla } from "../script.ts";
 
 // An app that puts load on a cluster until it is killed, or until it exits by itself with code 7. It prints a line as
 // soon as something happens: "a <key> <number>" for an acknowledged command, "u <key> <number>" for one of unknown
-// outcome, and "exiting".
+// outcome, "c <configuration as JSON>" after a change of the members, and "exiting".
 
 /** The first argument, as JSON. */
 export interface AppOptions {
   readonly directory: string;
+  /** Replaces `directory`. */
+  readonly directories?: readonly string[] | undefined;
   readonly name: string;
   readonly clients: number;
   readonly dist: boolean;
   /** See `LoadOptions`. Default 0. */
   readonly ballastBytes?: number;
+  /** See `LoadOptions`. Default 0. */
+  readonly pauseMs?: number;
   /** See `SupervisorOptions`. */
   readonly snapshotEvery?: number;
   /** How often one of its peers is killed, the leader every other time, in ms. Default: never. */
   readonly crashEveryMs?: number;
+  /** How many voters it replaces, step by step, before it exits. Default: no change of the members. */
+  readonly replacements?: number;
   /** When it calls `process.exit(7)`, in ms from the start of the cluster or from the first acknowledgement; default: never. */
   readonly exit?: { readonly from: "start" | "load"; readonly afterMs: number };
 }
@@ -55,9 +61,24 @@ async function crashPeers(everyMs: number): Promise<never> {
   }
 }
 
+/** Replaces the leader and the oldest voter in turns, by single changes, and exits. */
+async function replaceVoters(count: number): Promise<never> {
+  const tell = () => say(`c ${JSON.stringify(supervisor.configuration)}`);
+  for (let done = 0; done < count; done++) {
+    const { id } = await supervisor.addPeer({ learner: true });
+    tell();
+    await supervisor.promotePeer(id);
+    tell();
+    const [oldest = id] = supervisor.configuration.voters;
+    await supervisor.removePeer(done % 2 === 0 ? (await supervisor.leader()).id : oldest);
+    tell();
+  }
+  return exitAfter(0);
+}
+
 if (options.exit?.from === "start") void exitAfter(options.exit.afterMs);
 const supervisor = await Supervisor.start({
-  directory: options.directory,
+  ...(options.directories === undefined ? { directory: options.directory } : { directories: options.directories }),
   snapshotEvery: options.snapshotEvery,
   restart: { intensity: Number.POSITIVE_INFINITY },
 });
@@ -66,6 +87,7 @@ const load = new Load(supervisor, {
   name: options.name,
   clients: options.clients,
   ballastBytes: options.ballastBytes ?? 0,
+  pauseMs: options.pauseMs ?? 0,
   onAcknowledged: (key, number) => {
     say(`a ${key} ${number}`);
     if (options.exit?.from !== "load" || isExiting) return;
@@ -75,4 +97,5 @@ const load = new Load(supervisor, {
   onUnknown: (key, number) => say(`u ${key} ${number}`),
 });
 if (options.crashEveryMs !== undefined) void crashPeers(options.crashEveryMs);
+if (options.replacements !== undefined) await replaceVoters(options.replacements);
 await load.stopped;
