@@ -8,7 +8,6 @@ import { sleep, until } from "./load.ts";
 const SESSIONS = 20;
 const PLAIN = 5;
 const KEYS = 50;
-/** The longest time that a client waits after an answer. */
 const MAX_PAUSE_MS = 40;
 /** The shortest and the longest time-out of a call. With short ones, some clients give up while there is no leader. */
 const TIMEOUT_MS = [200, 3_000] as const;
@@ -49,11 +48,16 @@ export class ChaosClients {
   readonly errors = new Map<string, number>();
   readonly #clients: readonly Client[];
   readonly #random: Random;
+  readonly #maxPauseMs: number;
   #written = 0;
 
-  /** @param connect gives a client its way to make calls. `isPlain` says that it has no session. */
-  constructor(random: Random, connect: (name: string, isPlain: boolean) => Perform) {
+  /**
+   * @param connect gives a client its way to make calls. `isPlain` says that it has no session.
+   * @param maxPauseMs the longest time that a client waits after an answer.
+   */
+  constructor(random: Random, connect: (name: string, isPlain: boolean) => Perform, maxPauseMs = MAX_PAUSE_MS) {
     this.#random = random;
+    this.#maxPauseMs = maxPauseMs;
     this.#clients = Array.from({ length: SESSIONS + PLAIN }, (_, at) => {
       const isPlain = at >= SESSIONS;
       const name = `${isPlain ? "plain" : "session"}-${at}`;
@@ -70,7 +74,7 @@ export class ChaosClients {
       try {
         while (!isStopping) {
           await this.#call(history, client, this.#draw(client, `${prefix}${Math.floor(this.#random() * KEYS)}`));
-          await sleep(this.#random() * MAX_PAUSE_MS);
+          await sleep(this.#random() * this.#maxPauseMs);
         }
       } finally {
         running--;
