@@ -1,3 +1,4 @@
+import { accessSync } from "node:fs";
 import type { Database, RootDatabase } from "lmdb";
 import { InvariantError, RaftError } from "../../base/errors.ts";
 import { OverlaidRecords } from "../journal/overlaid.ts";
@@ -5,6 +6,7 @@ import { type Place, Places } from "../journal/places.ts";
 import { journalPointer, readPending } from "../journal/recovery.ts";
 import { readPlace } from "../journal/value-files.ts";
 import { withoutCommits } from "../lmdb/commit-lock.ts";
+import { dataFile } from "../lmdb/lmdb-file.ts";
 import { brokenFile } from "../lmdb/lmdb-records.ts";
 import { MAX_TABLES, placesIn, readerOf, type Tables } from "../lmdb/lmdb-tables.ts";
 import { loadLmdb } from "../lmdb/load-lmdb.ts";
@@ -29,8 +31,10 @@ export interface RecordReader extends ReadableRecords {
  */
 export async function openForReading(path: string, isShared = true): Promise<RecordReader> {
   const { open } = await loadLmdb();
-  const openRoot = () =>
-    withBrokenFile(() =>
+  const openRoot = () => {
+    // The `lmdb` package creates a missing folder, even that of a removed peer or below an empty mount point.
+    accessSync(dataFile(path));
+    return withBrokenFile(() =>
       open<Uint8Array, string | number>({
         path,
         noSubdir: false,
@@ -39,6 +43,7 @@ export async function openForReading(path: string, isShared = true): Promise<Rec
         maxDbs: MAX_TABLES,
       }),
     );
+  };
   const root = isShared ? await withoutCommits(path, openRoot) : openRoot();
   try {
     const tables = openTables(root);
