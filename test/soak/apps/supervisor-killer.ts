@@ -6,7 +6,8 @@ import type { KeyValueQuery } from "../../../src/kv/map/key-value-types.ts";
 export default class SupervisorKiller extends KeyValueMap {
   override query(query: KeyValueQuery | { readonly op: "kill-supervisor" }) {
     if (query.op !== "kill-supervisor") return super.query(query);
-    workerData.rpc.postMessage("garbage");
+    // It expects a list of packets. A string would be iterated, and ignored as packets of an unknown peer.
+    workerData.rpc.postMessage(null);
     return 0;
   }
 }
