@@ -106,7 +106,6 @@ export const SLOW: readonly string[] = [
   "test/testing/linearizability/twin.test.ts",
   "test/object/caller.test.ts",
   "test/actors/repair.test.ts",
-  "test/object/many/model.test.ts",
   "test/object/many/open.test.ts",
   "test/testing/simulator/rare-crashes.test.ts",
   "test/actors/directory/file-watchers.test.ts",

@@ -141,9 +141,7 @@ class Supervision {
       position,
       startsCold,
       restart: settings.restart,
-      // A new store has no content to verify. A missing one is found when the peer opens it.
-      verify:
-        verification === undefined || !born ? undefined : (signal, at = path) => verification.verify(id, at, signal),
+      verify: verification && ((signal, at = path) => verification.verify(id, at, signal, !born)),
       claims: claimsOf(data.place, id),
       data: () => ({
         id,

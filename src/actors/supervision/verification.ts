@@ -1,6 +1,8 @@
+import { access } from "node:fs/promises";
 import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { readStore } from "../../storage/inspection/read-store.ts";
+import { dataFile } from "../../storage/lmdb/lmdb-file.ts";
 import type { Durability } from "../../storage/store.ts";
 import type { EventData } from "../shared/protocol.ts";
 import type { Verify } from "../shared/settings.ts";
@@ -30,20 +32,22 @@ export class Verification {
   /**
    * Resolves once the store of `peer` in the folder `path` is safe to open, which it may be even if the disk rejects
    * writes.
+   * @param isNew whether the peer has never run. It may have a store all the same, from a start that was interrupted.
    * @throws RaftError `ERR_STORAGE_CORRUPT`, whose message describes the damage; `ERR_STORAGE_FULL` if there is no free
    * space for the check; `ERR_STORAGE_FAILED` if the check failed for another reason; `ERR_ABORTED` if the signal was
    * aborted, once the process has exited.
    */
-  async verify(peer: PeerId, path: string, signal: AbortSignal): Promise<void> {
+  async verify(peer: PeerId, path: string, signal: AbortSignal, isNew = false): Promise<void> {
+    if (isNew && !(await exists(dataFile(path)))) return;
     await this.#enter(signal);
     try {
-      await this.#read(peer, path, signal);
+      await this.#read(peer, path, signal, isNew);
     } finally {
       this.#leave();
     }
   }
 
-  async #read(peer: PeerId, path: string, signal: AbortSignal): Promise<void> {
+  async #read(peer: PeerId, path: string, signal: AbortSignal, isNew: boolean): Promise<void> {
     const { verify, durability, emit } = this.#options;
     const depth = verify === "full" ? "all" : "ends";
     let hasReported = false;
@@ -51,7 +55,7 @@ export class Verification {
       hasReported = true;
       emit({ type: "verify", peer, fraction });
     };
-    const { problems } = await readStore({ path, depth, write: durability }, { signal, onProgress });
+    const { problems } = await readStore({ path, depth, write: durability, isNew }, { signal, onProgress });
     if (hasReported) emit({ type: "verify", peer, fraction: 1 });
     const damage = damageOf(peer, path, problems);
     if (damage !== undefined) throw damage;
@@ -72,8 +76,9 @@ export class Verification {
         signal.removeEventListener("abort", onAbort);
         resolve();
       };
-      signal.addEventListener("abort", onAbort, { once: true });
       this.#waiting.push(enter);
+      if (signal.aborted) onAbort();
+      else signal.addEventListener("abort", onAbort, { once: true });
     });
   }
 
@@ -82,6 +87,13 @@ export class Verification {
     if (next === undefined) this.#running--;
     else next();
   }
+}
+
+function exists(file: string): Promise<boolean> {
+  return access(file).then(
+    () => true,
+    () => false,
+  );
 }
 
 /** The error for the problems that a reading of a store has found. Undefined if there are none. */

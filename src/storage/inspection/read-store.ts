@@ -17,6 +17,8 @@ export interface ReadingTask {
    * rewritten with this durability, to test that writing works. Without this option nothing is written.
    */
   readonly write?: Durability | undefined;
+  /** With `write`: whether the peer has never run. Its store may then be half created, which is no damage. */
+  readonly isNew?: boolean | undefined;
   /** Whether the process rests for as long as it has worked, to leave the CPU and the disk to a running cluster. */
   readonly isPaced?: boolean | undefined;
   /** The first and the last log entry to return. Only with depth `all`. */

@@ -7,6 +7,7 @@ import { isFull } from "../files/free-space.ts";
 import { noGate } from "../gate.ts";
 import { dataFile, hasDataFile, prepareFolder } from "../lmdb/lmdb-file.ts";
 import { brokenFile, openEnvironment } from "../lmdb/lmdb-records.ts";
+import { removeUnfinished } from "../lmdb/unfinished.ts";
 import type { Durability } from "../store.ts";
 import { inspectRecords } from "./inspect.ts";
 import { openForReading, type RecordReader } from "./lmdb-reader.ts";
@@ -42,7 +43,8 @@ class Reading {
   }
 
   async run(): Promise<void> {
-    const { path, write } = this.#task;
+    const { path, write, isNew } = this.#task;
+    if (isNew) removeUnfinished(path);
     if (!(await this.#hasFile())) return;
     // A peer learns of the marker when it opens the store, with an error of its own.
     const divergence = write === undefined ? divergenceOf(path) : undefined;
@@ -94,11 +96,12 @@ class Reading {
   }
 
   async #records(): Promise<void> {
-    const { path, depth, entries, write, backup } = this.#task;
+    const { path, depth, entries, write, backup, isNew } = this.#task;
     const records = await openForReading(path, write === undefined);
     try {
       const { journalProblem } = records;
       if (journalProblem !== undefined) this.#problem(journalProblem);
+      if (isNew && records.get("meta", "format") === undefined) return;
       const { problems, remarks } = this.report;
       const onEntry = (entry: EntryReport) => this.#entries.push(entry);
       const walk = inspectRecords(records, { depth, entries, onEntry });

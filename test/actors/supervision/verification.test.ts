@@ -1,4 +1,4 @@
-import { cpSync, existsSync, readdirSync, readFileSync, truncateSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import type { EventData } from "../../../src/actors/shared/protocol.ts";
@@ -50,6 +50,17 @@ describe("a cluster that starts on a used directory", () => {
     expect((await recorder.wait("given-up")).error.message).toBe(error.message);
     // The broken store has killed no thread.
     expect(recorder.all("crash")).toEqual([]);
+  });
+
+  it("verifies the store of a peer that was stopped before it was recorded as initialized", async () => {
+    const { directory } = await usedDirectory();
+    const file = join(directory, "cluster.json");
+    const identity = JSON.parse(readFileSync(file, "utf8"));
+    identity.peers.p2.born = false;
+    writeFileSync(file, JSON.stringify(identity));
+    // No peer needs this record, so only a verification finds it.
+    await withTables(join(directory, "p2"), ({ snapshot }) => snapshot.putSync(0, Buffer.from("bad")));
+    await givenUp(await startCluster({ directory }), "p2");
   });
 
   it("can start a peer by hand after its store was repaired", async () => {
@@ -139,6 +150,19 @@ describe("a verification", () => {
     await verification("ends").verification.verify("a", path, signal);
     const error = await raftError(verification("full").verification.verify("a", path, signal));
     expect(error).toMatchObject({ code: "ERR_STORAGE_CORRUPT", message: expect.stringContaining("5..5") });
+  });
+
+  it("accepts a half-created store only if its peer has never run", async () => {
+    const [withoutTransaction, withoutRecords] = [join(temporaryFolder(), "a"), join(temporaryFolder(), "b")];
+    mkdirSync(withoutTransaction);
+    writeFileSync(join(withoutTransaction, "data.mdb"), new Uint8Array(8_192));
+    await withTables(withoutRecords, () => {});
+    const { verification: full } = verification("full");
+    for (const path of [withoutTransaction, withoutRecords]) {
+      expect((await raftError(full.verify("a", path, signal))).code).toBe("ERR_STORAGE_CORRUPT");
+      await full.verify("a", path, signal, true);
+      await (await LmdbStore.open({ ...OPTIONS, path, durability: "disk", gate: noGate })).close();
+    }
   });
 
   it("reports its progress if it takes long, and its end", async () => {
