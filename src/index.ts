@@ -22,6 +22,7 @@ export type {
   ClusterConfiguration,
   ClusterEvent,
   Consistency,
+  ScrubEvent,
   TracedMessage,
   TraceStep,
 } from "./actors/shared/protocol.ts";

@@ -426,7 +426,7 @@ export type ClusterEvent =
       readonly error?: RaftError | undefined;
     }
   /** Scrubbing has checked the peer's store, or compared its state. If `isStopped`, a `given-up` event follows. */
-  | ({ readonly type: "scrub" } & ScrubFinding)
+  | ScrubEvent
   /** With the `trace` option: the entries that the peer applied in one loop iteration. */
   | {
       readonly type: "applied";
@@ -458,6 +458,11 @@ type Wire<Event> = {
     ? ErrorData | Exclude<Event[Key], RaftError>
     : Event[Key];
 };
+
+/** A finding of scrubbing, as an event. */
+export interface ScrubEvent extends ScrubFinding {
+  readonly type: "scrub";
+}
 
 /** A {@link ScrubReport} as it is sent between threads. */
 export type ScrubData = Omit<ScrubReport, "findings"> & { readonly findings: readonly Wire<ScrubFinding>[] };

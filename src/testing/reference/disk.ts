@@ -46,11 +46,12 @@ function takeSnapshot(server: Server, { snapshot }: Save): void {
       `the snapshot has ${snapshot.chunks} chunks of ${snapshot.bytes} bytes, but ${aside.length} of ${bytes} were staged`,
   );
   const { configuration } = server.log.configurationAt(snapshot.index);
+  const saved = snapshot.configuration ?? server.log.configurationAt(0).configuration;
   demand(
-    isSameConfiguration(configuration, snapshot.configuration),
+    isSameConfiguration(configuration, saved),
     "snapshotConfiguration",
     () =>
-      `the snapshot of ${snapshot.index} has ${describeConfiguration(snapshot.configuration)}, but the log there has ${describeConfiguration(configuration)}`,
+      `the snapshot of ${snapshot.index} has ${describeConfiguration(saved)}, but the log there has ${describeConfiguration(configuration)}`,
   );
   aside.forEach(({ crc }, number) => {
     const received = completed.chunks?.get(number)?.crc ?? crc;

@@ -81,7 +81,7 @@ export class PlainLog {
   }
 
   /** §7: a snapshot replaces all entries. Only its last index and term and its configuration remain. */
-  resetTo({ index, term, configuration }: Snapshot): void {
+  resetTo({ index, term, configuration = this.#configurations[0].configuration }: Snapshot): void {
     this.#base = { index, term };
     this.#configurations = [{ index, configuration }];
     this.#entries.length = 0;

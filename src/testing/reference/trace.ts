@@ -51,7 +51,8 @@ export interface Bytes {
 export interface Snapshot {
   readonly index: number;
   readonly term: number;
-  readonly configuration: Configuration;
+  /** May be left out in a trace whose members never change. */
+  readonly configuration?: Configuration | undefined;
   readonly chunks: number;
   readonly bytes: number;
 }
