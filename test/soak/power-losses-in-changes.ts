@@ -79,7 +79,7 @@ function drawMoments(events: readonly DiskEvent[], count: number, random: Random
 async function expectWhole(paths: readonly string[], told: Told, dist: boolean): Promise<void> {
   const configuration = await expectCluster(placeOf(paths), told.histories(), dist);
   const { voters = [], learners = [], removed = [] } = told.configuration ?? {};
-  // The change that was under way may have taken a peer one step further.
+  // The change that was in progress may have taken a peer one step further.
   const votersOrLater = [...configuration.voters, ...configuration.removed];
   const undone = [
     ...learners.filter((id) => !votersOrLater.includes(id) && !configuration.learners.includes(id)),

@@ -2,7 +2,7 @@ import type { Steering, SteeringAnswer } from "../shared/protocol.ts";
 import type { Driver } from "./driver.ts";
 
 /**
- * Carries out a request of the supervisor's thread to the leader of `term`. In any other term it is refused, since the
+ * Executes a request from the supervisor's thread to the leader of `term`. In any other term it is refused, since the
  * supervisor may have given up on a request that waited in the inbox of a paused thread.
  */
 export function steer(driver: Driver, request: Steering, term: number, now: number): SteeringAnswer {
