@@ -48,6 +48,10 @@ export default defineConfig(({ mode }) => ({
             enforce: "pre",
             resolveId(specifier, importer) {
               if (importer?.endsWith("/test/built/fast-check.ts")) return undefined;
+              // The examples import the package by its name, and a fresh clone has no dist/.
+              if (specifier === "flotilla" && importer?.includes("/examples/")) {
+                return fileURLToPath(new URL("src/index.ts", import.meta.url));
+              }
               const found = REPLACED.find(
                 ([folder, file]) => importer?.includes(`/${folder}/`) && specifier.endsWith(file),
               );
