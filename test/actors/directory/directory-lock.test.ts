@@ -36,6 +36,11 @@ async function holderOf(pid: number): Promise<Record<string, unknown>> {
   return { pid, processStart, bootId, thread: 0, token: `of-${pid}` };
 }
 
+async function untilStatHas(pid: number, text: string): Promise<void> {
+  let stat = "";
+  while (!stat.includes(text)) stat = await readFile(`/proc/${pid}/stat`, "utf8");
+}
+
 async function deadProcess(): Promise<number> {
   const child = spawn(process.execPath, ["-e", ""]);
   await once(child, "exit");
@@ -137,13 +142,14 @@ describe("the lock of a directory", () => {
   );
 
   test.runIf(hasProc)("is taken over from a killed process that is still a zombie", async () => {
-    // The shell becomes `sleep`, which never waits for the child, so the child stays a zombie.
-    const parent = spawn("sh", ["-c", "sleep 0 & echo $!; exec sleep 600"], { stdio: ["ignore", "pipe", "ignore"] });
+    // A shell reaps its children and `sleep` does not, so the child is killed only once the shell has become `sleep`.
+    const parent = spawn("sh", ["-c", "sleep 600 & echo $!; exec sleep 600"], { stdio: ["ignore", "pipe", "ignore"] });
     children.push(parent);
     const [line] = (await once(parent.stdout, "data")) as [Buffer];
     const pid = Number(line.toString());
-    let stat = "";
-    while (!stat.includes(") Z ")) stat = await readFile(`/proc/${pid}/stat`, "utf8");
+    await untilStatHas(parent.pid as number, "(sleep)");
+    process.kill(pid, "SIGKILL");
+    await untilStatHas(pid, ") Z ");
     await writeLock(await holderOf(pid));
     await expectTakeover();
   });

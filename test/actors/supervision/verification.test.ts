@@ -210,9 +210,17 @@ describe("stores with flipped bits", () => {
 function children(): string[] {
   if (!knowsChildren) return [];
   const pids = readdirSync("/proc/self/task").flatMap((thread) =>
-    readFileSync(`/proc/self/task/${thread}/children`, "utf8").split(" ").filter(Boolean),
+    readUnlessEnded(`/proc/self/task/${thread}/children`).split(" ").filter(Boolean),
   );
-  return pids
-    .map((pid) => readFileSync(`/proc/${pid}/cmdline`, "utf8"))
-    .filter((line) => line.includes("reading-process"));
+  return pids.map((pid) => readUnlessEnded(`/proc/${pid}/cmdline`)).filter((line) => line.includes("reading-process"));
+}
+
+/** A file of a thread or process in `/proc`; empty if that has ended since it was listed. */
+function readUnlessEnded(path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch (error) {
+    if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return "";
+    throw error;
+  }
 }
