@@ -1,6 +1,7 @@
 import { inspect } from "node:util";
 import { SortedKeys } from "../base/sorted-keys.ts";
 import { decodeWithin, encode } from "./codec.ts";
+import { ERASE, type ErasingWriter } from "./erase.ts";
 import type { StateRange, StateReader, StateWriter } from "./state-machine.ts";
 import { isWellFormed } from "./well-formed.ts";
 
@@ -8,6 +9,11 @@ import { isWellFormed } from "./well-formed.ts";
 const MAX_KEY_BYTES = 1_200;
 /** The largest value, in encoded bytes. */
 const MAX_VALUE_BYTES = 256 << 20;
+/**
+ * What a change counts besides its key and value, in bytes. The cost of a save grows with the number of keys: without
+ * this, one of many small records blocks a leader for longer than an election timeout.
+ */
+const CHANGE_OVERHEAD = 128;
 /**
  * The number of records read from the table at a time. It starts low, since one record is often enough, and doubles.
  */
@@ -83,7 +89,7 @@ export class Overlay {
   };
 
   /** Reads the state, and changes it while a command is running. */
-  readonly #writer: StateWriter = {
+  readonly #writer: ErasingWriter = {
     ...this.reader,
     put: (key, value) => {
       this.#check(key);
@@ -95,6 +101,10 @@ export class Overlay {
       const exists = this.#bytesAt(key) !== undefined;
       if (exists) this.#set(key, undefined);
       return exists;
+    },
+    [ERASE]: (key) => {
+      this.#check(key);
+      this.#set(key, undefined);
     },
   };
 
@@ -231,7 +241,7 @@ function smaller(left: string, right: string): string {
 }
 
 function sizeOf(key: string, change: Change): number {
-  return key.length + (change?.byteLength ?? 0);
+  return CHANGE_OVERHEAD + key.length + (change?.byteLength ?? 0);
 }
 
 function checkKey(key: string): void {

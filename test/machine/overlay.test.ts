@@ -1,5 +1,8 @@
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
+import { FlushSchedule } from "../../src/actors/peer/flush-schedule.ts";
+import { encode } from "../../src/machine/codec.ts";
+import { erase } from "../../src/machine/erase.ts";
 import { Overlay, type StateTable } from "../../src/machine/overlay.ts";
 
 /** A table in memory. */
@@ -107,6 +110,33 @@ describe("an overlay", () => {
     flush(overlay, content);
     expect(overlay.bytes).toBe(0);
     expect(overlay.reader.get("k")).toBe("v");
+  });
+
+  it("is due for a save after 10,000 keys, however small they are", () => {
+    const overlay = new Overlay(tableOf(new Map()));
+    overlay.change(
+      (state) => {
+        for (let key = 0; key < 10_000; key++) state.put(String(key), 0);
+      },
+      () => true,
+    );
+    expect(new FlushSchedule().isDue(overlay.bytes, 0)).toBe(true);
+  });
+
+  it("erases a key without reading the table", () => {
+    const table = tableOf(new Map([["k", encode("v", "value", 100)]]));
+    const get = vi.spyOn(table, "get");
+    const overlay = new Overlay(table);
+    const eraseKey = (isKept: boolean) =>
+      overlay.change(
+        (state) => erase(state, "k"),
+        () => isKept,
+      );
+    eraseKey(false);
+    expect([...overlay.reader.entries()]).toEqual([["k", "v"]]);
+    eraseKey(true);
+    expect([...overlay.reader.entries()]).toEqual([]);
+    expect(get).not.toHaveBeenCalled();
   });
 
   it("keeps values as they were when they were put, and returns copies", () => {

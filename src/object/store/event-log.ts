@@ -1,3 +1,4 @@
+import { erase } from "../../machine/erase.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { consumersIn } from "./consumers.ts";
 import { EVENTS, eventKey } from "./keys.ts";
@@ -37,7 +38,7 @@ export function appendEvents(state: StateWriter, events: readonly StoredEvent[])
   );
   while (first <= droppable && (last - first >= MAX_EVENTS || (length > MAX_LENGTH && first <= before))) {
     length -= eventAt(state, first)[1].length;
-    state.delete(eventKey(first++));
+    erase(state, eventKey(first++));
   }
   state.put(EVENTS, [first, last, length] satisfies KeptEvents);
 }

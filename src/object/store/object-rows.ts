@@ -1,4 +1,5 @@
 import { beginStep } from "../../machine/command-clock.ts";
+import { erase } from "../../machine/erase.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { ROW_PREFIX, rowPrefix } from "./keys.ts";
 import { type Cursor, forEachLine, type Lines, lineOf, REMOVED, type RowPage } from "./protocol.ts";
@@ -13,7 +14,7 @@ export function writeRows(state: StateWriter, object: string, rows: Lines): void
   let count = 0;
   forEachLine(rows, (key, text) => {
     if (++count % ROWS_PER_STEP === 0) beginStep();
-    if (text.startsWith(REMOVED)) state.delete(prefix + key);
+    if (text.startsWith(REMOVED)) erase(state, prefix + key);
     else state.put(prefix + key, text);
   });
 }
@@ -22,7 +23,7 @@ export function deleteRows(state: StateWriter, object: string): void {
   let count = 0;
   for (const [key] of state.entries({ prefix: rowPrefix(object) })) {
     if (++count % ROWS_PER_STEP === 0) beginStep();
-    state.delete(key);
+    erase(state, key);
   }
 }
 

@@ -1,3 +1,4 @@
+import { erase } from "../../machine/erase.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { EXPIRY_PREFIX, RECEIPT_PREFIX, sortable } from "./keys.ts";
 import type { Receipt } from "./protocol.ts";
@@ -7,7 +8,7 @@ const PAGE_LENGTH = 1 << 20;
 
 export function putReceipt(state: StateWriter, key: string, receipt: Receipt): void {
   const before = state.get(RECEIPT_PREFIX + key) as Receipt | undefined;
-  if (before !== undefined) state.delete(expiryKey(key, before));
+  if (before !== undefined) erase(state, expiryKey(key, before));
   state.put(RECEIPT_PREFIX + key, receipt);
   state.put(expiryKey(key, receipt), key);
 }
@@ -16,8 +17,8 @@ export function putReceipt(state: StateWriter, key: string, receipt: Receipt): v
 export function purgeReceipts(state: StateWriter, now: number, limit: number): void {
   let count = 0;
   for (const [expiry, key] of state.entries({ prefix: EXPIRY_PREFIX, to: EXPIRY_PREFIX + sortable(now) })) {
-    state.delete(expiry);
-    state.delete(RECEIPT_PREFIX + (key as string));
+    erase(state, expiry);
+    erase(state, RECEIPT_PREFIX + (key as string));
     if (++count === limit) return;
   }
 }

@@ -1,4 +1,5 @@
 import { beginStep } from "../../machine/command-clock.ts";
+import { erase } from "../../machine/erase.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import type { Floors } from "./due-floors.ts";
 import { duePrefix, FAILED_PREFIX, sortable, TIMER_PREFIX, TIMERS } from "./keys.ts";
@@ -20,9 +21,9 @@ export type StoredTimer = readonly [number: number, timer: Timer];
 export function setTimer(state: StateWriter, object: string, key: string, timer: Timer | null): void {
   const name = `${object}\0${key}`;
   const before = state.get(TIMER_PREFIX + name) as StoredTimer | undefined;
-  if (before !== undefined) state.delete(indexKey(object, name, before));
+  if (before !== undefined) erase(state, indexKey(object, name, before));
   if (timer === null) {
-    state.delete(TIMER_PREFIX + name);
+    if (before !== undefined) erase(state, TIMER_PREFIX + name);
     return;
   }
   const stored: StoredTimer = [((state.get(TIMERS) as number | undefined) ?? 0) + 1, timer];
