@@ -1,7 +1,7 @@
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -10,6 +10,7 @@ import { brotliCompressSync, constants } from "node:zlib";
 import type * as etcd from "../../src/etcd/index.ts";
 import type * as hosts from "../../src/hosts/index.ts";
 import type * as flotilla from "../../src/index.ts";
+import { fillShop, partsIn, SHOP_OPTIONS, shopOf } from "./shop.ts";
 import {
   ARGUMENT,
   ETCD_COMMANDS,
@@ -108,6 +109,25 @@ if (existsSync(join(checkout, "dist/hosts"))) {
     // Until the leases of the killed hosts have expired.
     await delay(12_000);
     await server.stop();
+  });
+}
+
+if (existsSync(join(checkout, "dist/object/open.js"))) {
+  const built: typeof flotilla = await load("index.js");
+  await make("shop", async (folder) => {
+    const parts = partsIn(folder);
+    await Promise.all(parts.directories.map((path) => mkdir(path)));
+    for (const place of [{ directory: parts.directory }, { directories: parts.directories }]) {
+      await using shop = await built.open(shopOf(built), { ...place, ...SHOP_OPTIONS });
+      await fillShop(shop);
+      // The snapshots have one change of the members, and the log has the other.
+      await shop.supervisor.replacePeer("p1");
+      await Promise.all(shop.supervisor.peers.map((peer) => peer.snapshot()));
+      await shop.supervisor.addPeer({ learner: true });
+      if ("directory" in place) await shop.supervisor.backup(parts.backup);
+    }
+    const command = [join(checkout, "dist/cli/main.js"), "objects", parts.directory, "--export", parts.export];
+    execFileSync(process.execPath, command);
   });
 }
 

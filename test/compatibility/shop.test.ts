@@ -1,0 +1,67 @@
+import { createReadStream, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, test, vi } from "vitest";
+import * as flotilla from "../../src/index.ts";
+import { importLines } from "../../src/object/data/import.ts";
+import { all } from "../object/many/classes.ts";
+import { unpackAside } from "./open-states.ts";
+import { FAR, KEY, NOTES, partsIn, type Shop, shopOf } from "./shop.ts";
+import { keep } from "./versions.ts";
+
+const VERSIONS = readdirSync(new URL(".", import.meta.url)).flatMap(
+  (file) => /^shop\.([0-9a-f]{7})\./.exec(file)?.[1] ?? [],
+);
+const until = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000, interval: 10 });
+
+/** Checks what `fillShop` has left. */
+async function expectShop(shop: Shop): Promise<void> {
+  const tea = shop.Item.get("tea/é");
+  await until(async () => expect(await tea.count()).toBe(14));
+  expect(await shop.Item.get("tea/é", KEY).sell(300)).toBe(300);
+  expect(await shop.Till.get("main").show()).toEqual({ cents: 320, notes: NOTES });
+  expect((await shop.Item.list()).ids).toEqual(["tea/é"]);
+  expect(await all(shop.Item.timers("tea/é"))).toMatchObject([{ key: "far", method: "restock", due: new Date(FAR) }]);
+  expect(await tea.sell(1)).toBe(321);
+  const handled: unknown[] = [];
+  await shop.consume("books", ({ position, event }) => void handled.push([position, event]));
+  await until(() =>
+    expect(handled).toEqual([
+      [2, { cents: 20 }],
+      [3, { cents: 1 }],
+    ]),
+  );
+}
+
+describe.each(VERSIONS)("the objects of version %s", (version) => {
+  const unpack = () => unpackAside(`shop.${version}.tar.br`);
+
+  test.each(["directory", "directories"] as const)("are complete in their %s, whose members can change", (option) =>
+    keep("stored", version, async () => {
+      await using shop = await flotilla.open(shopOf(flotilla), { [option]: partsIn(unpack())[option] });
+      await expectShop(shop);
+      const { supervisor } = shop;
+      expect(supervisor.configuration).toEqual({ voters: ["p2", "p3", "p4"], learners: ["p5"], removed: ["p1"] });
+      await supervisor.promotePeer("p5");
+      expect((await supervisor.addPeer()).id).toBe("p6");
+    }),
+  );
+
+  test("are complete in their backup", () =>
+    keep("backup", version, async () => {
+      const folder = unpack();
+      const directory = join(folder, "restored");
+      await flotilla.restore(partsIn(folder).backup, directory);
+      await using shop = await flotilla.open(shopOf(flotilla), { directory });
+      await expectShop(shop);
+    }));
+
+  test("are complete in their export", () =>
+    keep("stored", version, async () => {
+      const folder = unpack();
+      const directory = join(folder, "imported");
+      const options = { peers: undefined, signal: new AbortController().signal, onLine() {} };
+      await importLines(createReadStream(partsIn(folder).export), directory, options);
+      await using shop = await flotilla.open(shopOf(flotilla), { directory });
+      await expectShop(shop);
+    }));
+});
