@@ -55,10 +55,14 @@ export class Disk {
     });
     this.#control = new Control(port1, worker);
     this.#exited = new Promise((resolve) => worker.once("exit", resolve));
+    let cause: unknown;
+    worker.on("error", (error) => {
+      cause = error;
+    });
     worker.once("exit", () => {
       this.hasExited = true;
+      this.#fail(absent(path, "its thread has ended", cause));
     });
-    worker.on("error", (cause) => this.#fail(absent(path, "its thread has died", cause)));
     worker.on("message", (event: KeeperEvent) => {
       if ("lost" in event) this.#fail(fromErrorData(event.lost));
       else this.#confirm(event.confirmedAt);

@@ -1,0 +1,50 @@
+import type { Worker } from "node:worker_threads";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { Disk } from "../../../src/actors/directory/disks/disk.ts";
+import { Disks } from "../../../src/actors/directory/disks/disks.ts";
+import { emptyDirectories, unmount } from "../fixtures/directories.ts";
+
+const PEERS = ["p1", "p2", "p3"];
+const until = <Result>(check: () => Result) => vi.waitFor(check, { timeout: 60_000, interval: 20 });
+
+async function openDisks(paths: readonly string[]): Promise<Disks> {
+  const disks = new Disks("disk");
+  onTestFinished(async () => void (await disks.close()));
+  await disks.open(paths, PEERS);
+  for (const id of PEERS) await until(() => disks.markInitialized(id));
+  return disks;
+}
+
+test("a directory whose keeper thread has died is taken again", async () => {
+  const keepers: Worker[] = [];
+  const note = (worker: Worker) => keepers.push(worker);
+  process.on("worker", note);
+  onTestFinished(() => void process.off("worker", note));
+  const disks = await openDisks(emptyDirectories());
+  const before = await Promise.all(PEERS.map((id) => disks.claim(id)));
+  await Promise.all(keepers.map((keeper) => keeper.terminate()));
+  for (const { id, path, hold } of before) {
+    expect(await disks.holdEnd(hold)).toMatchObject({ code: "ERR_DIRECTORY_ABSENT" });
+    expect(await until(() => disks.claim(id))).toMatchObject({ path });
+  }
+});
+
+test("a peer whose directory disappears while it is recorded is retired, and the next one gets another directory", async () => {
+  const paths = emptyDirectories();
+  const disks = await openDisks(paths);
+  const { call } = Disk.prototype;
+  const spy = vi.spyOn(Disk.prototype, "call").mockImplementation(async function (this: Disk, name, ...given) {
+    const result = await call.call(this, name, ...given);
+    if (name === "refuseTakenFolder") unmount(this.path);
+    return result;
+  });
+  await expect(disks.record("p4", undefined, "p1")).rejects.toMatchObject({
+    code: "ERR_DIRECTORY_ABSENT",
+    outcome: "unknown",
+    message: expect.stringContaining("its id is used up"),
+  });
+  spy.mockRestore();
+  const { identity } = disks.stored();
+  expect([Object.keys(identity.peers), identity.retired]).toEqual([PEERS, ["p4"]]);
+  expect((await disks.record("p5", undefined, undefined)).path).not.toContain(paths[0]);
+});
