@@ -716,7 +716,7 @@ const OBJECTS: readonly Mutant[] = [
     "changes.splice(0, changes.length, ...commit.changes);",
   ]),
   mutant("object/store/object-rows.ts", "objects: removed rows stay in the store", [
-    "if (text.startsWith(REMOVED)) state.delete(prefix + key); else state",
+    "if (text.startsWith(REMOVED)) erase(state, prefix + key); else state",
     "if (!text.startsWith(REMOVED)) state",
   ]),
   mutant("object/store/turns.ts", "objects: an executor's turn ends only by the log's time", [
@@ -785,7 +785,7 @@ const MANY_OBJECTS: readonly Mutant[] = [
   ]),
   mutant(TRANSACTION, "many objects: a deletion is not stored", ["this.effects.push([DELETE, name]);", "void DELETE;"]),
   mutant(TRANSACTION, "many objects: a call that catches the interruption for a load goes on", [
-    "throw this.#fail(INTERRUPTED);",
+    "throw this.abort(INTERRUPTED);",
     "throw INTERRUPTED;",
   ]),
   mutant(BATCH, "many objects: a timer that its batch has superseded still runs", [

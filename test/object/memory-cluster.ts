@@ -22,6 +22,8 @@ export class MemoryCluster {
   logBytes = 0;
   /** Takes the place of the next command's way to the store and back. */
   fault: ((apply: () => Promise<unknown>) => Promise<unknown>) | undefined;
+  /** Delays the answer to the next query, which has been evaluated by then. */
+  beforeAnswer: (() => Promise<void>) | undefined;
   /** What the executors have warned of. */
   readonly warnings: string[] = [];
 
@@ -82,7 +84,12 @@ export class MemoryCluster {
     },
     read: async (query: unknown, { minIndex = 0, timeoutMs = 5_000, signal = new AbortController().signal } = {}) => {
       await undefined;
-      if (minIndex === 0) return this.store.read(query, { signal });
+      if (minIndex === 0) {
+        const { beforeAnswer } = this;
+        this.beforeAnswer = undefined;
+        const answer = this.store.read(query, { signal });
+        return beforeAnswer === undefined ? answer : answer.finally(beforeAnswer);
+      }
       const late = new AbortController();
       const timer = setTimeout(() => late.abort(), timeoutMs);
       try {

@@ -19,3 +19,17 @@ test("a call waits while a peer is overloaded by other processes", async () => {
   expect(await app.Account.get("a").add(1)).toBe(1);
   await cluster.store.stop();
 });
+
+test("a read that is made while a query is in flight sees what was committed after that query", async () => {
+  const cluster = new MemoryCluster();
+  await using reader = await cluster.openMany({ Account }, { runTimers: false });
+  await using writer = await cluster.openMany({ Account }, { runTimers: false });
+  await reader.Account.get("a").add(1);
+  let later: Promise<number> | undefined;
+  cluster.beforeAnswer = async () => {
+    await writer.Account.get("a").add(1);
+    later = reader.Account.get("a").total();
+  };
+  await reader.Account.get("a").total();
+  expect(await later).toBe(2);
+});

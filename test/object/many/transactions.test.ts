@@ -294,3 +294,12 @@ test.each([
   await Promise.all(["a", "b", "c"].map((id) => app.Actor.get(id).run()));
   expect([...seen]).toEqual([5]);
 });
+
+test("a method that catches the interruption for a load runs again", async () => {
+  const cluster = new MemoryCluster();
+  await using first = await cluster.openMany({ Account });
+  await first.Account.get("rich").add(10);
+  await using cold = await cluster.openMany({ Account });
+  expect(await cold.Account.get("collector").collect(["poor", "rich"], 4)).toBe("rich");
+  expect(await cold.Account.get("collector").totalOf(["rich", "escrow"])).toBe(10);
+});
