@@ -118,6 +118,12 @@ export class ModelEtcd {
     });
   }
 
+  /** An operator defragments etcd and clears its alarm. */
+  disarm(): void {
+    this.#execute("Defragment", {});
+    this.#execute("Alarm", { action: "DEACTIVATE" });
+  }
+
   /** Breaks all watches. */
   breakWatches(): void {
     for (const watch of [...this.#watches]) this.#end(watch);

@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { hashSeed, seededRandom } from "../../src/base/random.ts";
+import { is } from "../../src/hosts/etcd.ts";
 import { ModelEtcd, NONE } from "./model-etcd.ts";
 import { SimHost } from "./sim-host.ts";
 import { VirtualTime } from "./virtual-time.ts";
@@ -27,7 +28,7 @@ async function run(seed: number): Promise<void> {
   etcd.quotaBytes = QUOTA_BYTES;
   const start = () =>
     new SimHost(`łódź/${++started}`, etcd, time, { aheadMs: random() < 0.3 ? 3_660_000 : 0, quotaBytes: QUOTA_BYTES });
-  const failures: unknown[] = [];
+  const ended: Pick<SimHost, "failure" | "isUp">[] = [];
   const hosts = [start(), start(), start()];
   const acknowledged = new Set<string>();
   const refused = new Set<string>();
@@ -57,7 +58,8 @@ async function run(seed: number): Promise<void> {
     const host = hosts[at];
     if (host === undefined) continue;
     if (random() < 0.02 || host.failure !== undefined) {
-      failures.push(host.failure);
+      ended.push({ failure: host.failure, isUp: host.isUp });
+      if (is(host.failure, "noSpace")) etcd.disarm();
       if (host.isUp && random() < 0.5) void host.stop();
       else host.kill();
       hosts[at] = start();
@@ -66,6 +68,8 @@ async function run(seed: number): Promise<void> {
   etcd.troubles = NONE;
   etcd.bytes = 0;
   await time.pass(60_000);
+  // Only a running host clears etcd's alarm. One that starts meanwhile refuses commands, or a new prefix, with its cause.
+  if (hosts.every(({ failure }) => failure !== undefined)) etcd.disarm();
   const last = start();
   await time.until(() => last.failure !== undefined || last.isUp, 60_000, "the last host");
   const texts: string[] = [];
@@ -89,9 +93,11 @@ async function run(seed: number): Promise<void> {
     "refused but written",
   ).toEqual([]);
   if (!isRestored) expect(wrongReads).toEqual([]);
-  // A host that has fallen behind a snapshot loads that. Nothing else here is a reason to fail.
-  for (const failure of [...failures, ...hosts.map((host) => host.failure), last.failure]) {
-    if (failure !== undefined)
+  // A host that has fallen behind a snapshot loads that, and one cannot begin anew in a full etcd that was restored
+  // to before the first start. Nothing else here is a reason to fail.
+  for (const { failure, isUp } of [...ended, ...hosts, last]) {
+    const isStartRefused = isRestored && !isUp && is(failure, "noSpace");
+    if (failure !== undefined && !isStartRefused)
       expect(failure).toMatchObject({
         code: expect.stringMatching(isRestored ? /ERR_COMPACTED|ERR_STORAGE_LOST/ : /ERR_COMPACTED/),
       });
@@ -108,8 +114,9 @@ async function run(seed: number): Promise<void> {
 
 describe("hosts that share a log in etcd", () => {
   const seeds = Number(process.env["SEEDS"] ?? 10);
-  // A query, a snapshot, a report or a manifest outlives a restore; the first start meets a full etcd; a compaction is not answered.
-  it.each([59, 82, 83, 94, 143, 256, 273, 573])("recover in a rare case, seed %i", (seed) => run(seed));
+  // A query, a snapshot, a report or a manifest outlives a restore; the first start meets a full etcd; a compaction is not answered;
+  // all hosts have failed while etcd was full.
+  it.each([59, 82, 83, 94, 143, 159, 256, 273, 439, 573])("recover in a rare case, seed %i", (seed) => run(seed));
   it.each(Array.from({ length: seeds }, (_, seed) => seed + Number(process.env["FROM"] ?? 0)))(
     "lose nothing and double nothing, seed %i",
     (seed) => run(seed),
