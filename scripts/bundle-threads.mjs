@@ -5,6 +5,7 @@ import { build } from "esbuild";
 
 const MODULES = [
   "actors/supervision/supervisor-thread",
+  "actors/attach/relay-thread",
   "actors/peer/peer",
   "etcd/machine",
   "kv/map/durable-key-value",

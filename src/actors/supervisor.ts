@@ -85,7 +85,7 @@ export class Supervisor implements Engine {
 
   /** Injects faults into the network, for tests. */
   readonly faults: Faults;
-  /** @internal Lets other processes use the channels to the peers. */
+  /** @internal Lets a `SharedCluster` use the channels to the peers. */
   readonly exchange = new Exchange();
   /** @internal The latest glimpse of each peer. They are renewed only while a reader of events asks for `trace`. */
   readonly glimpses = new Map<PeerId, Glimpse>();
@@ -529,6 +529,11 @@ export class Supervisor implements Engine {
   /** Calls {@link Supervisor.stop}, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();
+  }
+
+  /** @internal Makes the supervisor's thread send a relay its own channels to the peers, and all notifications. */
+  feedRelay(feed: MessagePort): void {
+    this.#worker.postMessage(feed, [feed]);
   }
 
   #propose(command: unknown, options: ProposeOptions | undefined, to: PeerId | undefined): Promise<Proposed> {

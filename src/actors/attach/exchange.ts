@@ -12,7 +12,7 @@ export interface Guest {
 }
 
 /**
- * Lets guests use a supervisor's channels to its peers. A peer sees a single client: the supervisor's own calls have
+ * Lets guests use a thread's channels to the peers. A peer sees a single client: the supervisor's own calls have
  * positive ids and pass unchanged, and the guests' calls get negative ones.
  */
 export class Exchange {

@@ -2,7 +2,7 @@ import { RaftError } from "../../base/errors.ts";
 import { findHolder } from "../../storage/lock/holder.ts";
 import { delay, performance } from "../../timers.ts";
 import { type Attachment, findOwner, type Search } from "./connect.ts";
-import { Listener } from "./listener.ts";
+import { Relay, type RelayOptions } from "./relay.ts";
 
 /**
  * How long to wait for a silent socket before trying the lock, whose holder it may not belong to. The time doubles with
@@ -17,7 +17,7 @@ const PAUSE_MS = 10;
 /** The directory's cluster, which this process runs. */
 export interface Ownership<Supervisor> {
   readonly supervisor: Supervisor;
-  readonly listener: Listener;
+  readonly relay: Relay;
 }
 
 /**
@@ -28,7 +28,7 @@ export interface Ownership<Supervisor> {
  * {@link findOwner}.
  */
 export async function ownOrAttach<Supervisor>(
-  search: Search,
+  search: Search & RelayOptions,
   start: () => Promise<Supervisor>,
 ): Promise<Ownership<Supervisor> | Attachment | undefined> {
   const { directory, signal } = search;
@@ -44,11 +44,11 @@ export async function ownOrAttach<Supervisor>(
     const found = await findOwner(search, patienceMs);
     if (typeof found === "object") return found;
     if (signal.aborted) break;
-    const listener = new Listener(directory);
+    const relay = await Relay.open(search);
     try {
-      return { supervisor: await start(), listener };
+      return { supervisor: await start(), relay };
     } catch (error) {
-      listener.close();
+      await relay.close();
       if (!(error instanceof RaftError) || error.code !== "ERR_DIRECTORY_IN_USE") throw error;
       if (found === "unsure") patienceMs = Math.min(2 * patienceMs, PATIENCE_MS.longest);
       else if (holder !== undefined && holder === holderNow()) {

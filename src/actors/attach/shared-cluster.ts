@@ -18,7 +18,7 @@ import { logEnd } from "../logger.ts";
 import { appMetrics, type Metric } from "../metrics.ts";
 import { type ParsedOptions, parseOptions, type SupervisorOptions } from "../options.ts";
 import { forgetAbort, whenAborted } from "../shared/abort.ts";
-import { type ClusterEvent, type EventData, errorData, eventOf } from "../shared/protocol.ts";
+import { type ClusterEvent, eventOf } from "../shared/protocol.ts";
 // biome-ignore lint/suspicious/noImportCycles: only the type, so there is no cycle at run time.
 import type { Supervisor } from "../supervisor.ts";
 import { FaultTable } from "../transport/faults.ts";
@@ -197,7 +197,13 @@ export class SharedCluster implements Engine {
   }
 
   #join(): Promise<Role | undefined> {
-    const search = { directory: this.directory, machine: this.#machine, signal: this.#stopping.signal };
+    const { maxPendingBytes } = this.#options;
+    const search = {
+      directory: this.directory,
+      machine: this.#machine,
+      maxPendingBytes,
+      signal: this.#stopping.signal,
+    };
     const start = () => {
       // A start would create a new cluster in a directory that was emptied.
       if (this.#cluster !== "") this.#checkCluster(findIdentity(this.directory)?.cluster);
@@ -228,26 +234,21 @@ export class SharedCluster implements Engine {
     this.#end(error);
   }
 
-  /** Serves this process and the attached ones until the supervisor has stopped. */
-  async #own({ supervisor, listener }: Ownership<Supervisor>): Promise<void> {
-    const { exchange } = supervisor;
-    const welcome = (): Welcome => ({
-      kind: "welcome",
-      cluster: supervisor.cluster,
-      peers: supervisor.peers.map(({ id }) => id).filter((id) => membersOf(supervisor.configuration).includes(id)),
-      voters: supervisor.configuration.voters,
-    });
+  /** Uses this process's own peers, and lets the relay offer them to others, until the supervisor has stopped. */
+  async #own({ supervisor, relay }: Ownership<Supervisor>): Promise<void> {
+    const { exchange, cluster, peers, configuration } = supervisor;
     const ports = new GuestPorts(this.#proposer, (channel, request) => exchange.send(guest, channel, request));
     const guest: Guest = { pendingBytes: 0, receive: (message) => ports.receive(message) };
     this.#supervisor = supervisor;
-    this.#adopt(welcome());
+    const members = peers.map(({ id }) => id).filter((id) => membersOf(configuration).includes(id));
+    this.#adopt({ cluster, peers: members, voters: configuration.voters });
     exchange.join(guest);
-    listener.serve({ exchange, machine: this.#machine, maxPendingBytes: this.#options.maxPendingBytes, welcome });
+    supervisor.feedRelay(relay.feed);
+    // An owner without a relay would lock the other processes out.
+    relay.ended.then(() => supervisor.stop()).catch(() => {});
     for await (const event of supervisor.events()) {
       // Each process learns the leader from its channels.
-      if (event.type === "leader" || event.type === "applied" || event.type === "trace") continue;
-      this.#publish(event);
-      listener.publish(dataOf(event));
+      if (event.type !== "leader" && event.type !== "applied" && event.type !== "trace") this.#publish(event);
     }
     this.#supervisor = undefined;
     exchange.leave(guest);
@@ -258,7 +259,7 @@ export class SharedCluster implements Engine {
       // Otherwise the next start meets the same trouble, or overcomes it.
       if (this.#stopping.signal.aborted) throw error;
     } finally {
-      listener.close();
+      await relay.close();
     }
   }
 
@@ -276,7 +277,7 @@ export class SharedCluster implements Engine {
     ports.close();
   }
 
-  #adopt({ cluster, peers, voters = peers }: Welcome): void {
+  #adopt({ cluster, peers, voters = peers }: Omit<Welcome, "kind">): void {
     this.#cluster = cluster;
     this.#setMembers(peers, voters);
   }
@@ -303,10 +304,4 @@ export class SharedCluster implements Engine {
     if (ids.includes(id)) return;
     throw new RaftError("ERR_UNKNOWN_PEER", `no peer is named "${id}"; there are ${ids.join(", ")}`);
   }
-}
-
-/** The inverse of `eventOf`. */
-function dataOf(event: ClusterEvent): EventData {
-  const error = "error" in event ? event.error : undefined;
-  return (error === undefined ? event : { ...event, error: errorData(error, error.code) }) as EventData;
 }

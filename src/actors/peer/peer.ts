@@ -47,8 +47,9 @@ const IDLE_EVENT_LOOP_EVERY_MS = 1_000;
  */
 const SPIN_MS = availableParallelism() > 1 ? 0.1 : 0;
 
-/** The id of the only client, the app's thread. */
+/** The ids of the clients: the app's thread, and the relay of attached processes. */
 const APP = 1;
+const RELAY = 2;
 
 async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   const report = (message: PeerEvent) => supervisor.postMessage(message);
@@ -95,7 +96,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   const endpoint = { memory, roster, id, incarnation: store.state.incarnation, port: data.rpc };
   const links = new ThreadLinks({ ...endpoint, wakeups, now: monotonicNow });
   const rings = new IncomingRings(endpoint);
-  const channel = new PeerEnd(data.channel, data.channelMemory);
+  const channels = new Map([[APP, new PeerEnd(data.channel, data.channelMemory)]]);
   let expectsQueries = false;
   let reported: { readonly latest: Configuration; readonly committed: Configuration } | undefined;
   const driver: Driver = new Driver({
@@ -116,9 +117,9 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     // the injected faults.
     trustsLease: () => links.reachesMajority(driver.raft.configuration.voters, (other) => !isFrozen(pauses, other)),
     release: freeBuffer,
-    reply: (_client, replies) => {
+    reply: (client, replies) => {
       pass();
-      channel.send(replies);
+      channels.get(client)?.send(replies);
       expectsQueries = replies.every(({ kind }) => kind === "answers");
     },
     calls,
@@ -136,11 +137,11 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   const inbox = new Inbox([
     { next: messagesOf(supervisor), receive: (message) => control.handle(message as PeerControl) },
     ...deliverySources(data.rpc, rings, (delivery) => driver.deliver(delivery)),
-    {
-      next: () => channel.receive(),
-      receive: (message) => driver.request(APP, message as ChannelRequest),
-      weigh: (message) => bytesOf(message as ChannelRequest),
-    },
+    ...[APP, RELAY].map((client) => ({
+      next: () => channels.get(client)?.receive(),
+      receive: (message: unknown) => driver.request(client, message as ChannelRequest),
+      weigh: (message: unknown) => bytesOf(message as ChannelRequest),
+    })),
   ]);
   let isStopped = false;
 
@@ -230,6 +231,10 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     reportConfiguration();
     report({ kind: "steered", answer });
   };
+  control.onRelay = ({ port, memory }) => {
+    channels.set(RELAY, new PeerEnd(port, memory));
+    driver.addClient(RELAY);
+  };
   control.onStop = () => {
     isStopped = true;
     record?.close();
@@ -273,6 +278,7 @@ function listen(supervisor: MessagePort) {
     lastRoster: undefined as (PeerControl & { kind: "roster" }) | undefined,
     onRoster: (_message: PeerControl & { kind: "roster" }) => {},
     onSteer: (_message: PeerControl & { kind: "steer" }) => {},
+    onRelay: (_message: PeerControl & { kind: "relay" }) => {},
     onStop: () => {},
     handle(message: PeerControl): void {
       switch (message.kind) {
@@ -291,6 +297,9 @@ function listen(supervisor: MessagePort) {
           break;
         case "steer":
           control.onSteer(message);
+          break;
+        case "relay":
+          control.onRelay(message);
           break;
         case "stop":
           control.onStop();

@@ -293,6 +293,8 @@ export type PeerControl =
   | { readonly kind: "roster"; readonly roster: Roster; readonly links: LinkMemory }
   /** A request to the leader of `term`. Answered by `steered`. */
   | { readonly kind: "steer"; readonly request: Steering; readonly term: number }
+  /** The peer's end of a second client channel, for the relay of attached processes. Sent only after `up`. */
+  | { readonly kind: "relay"; readonly port: MessagePort; readonly memory: SharedArrayBuffer }
   | { readonly kind: "stop" };
 
 // ---- between the app's thread and the supervisor's
@@ -499,6 +501,16 @@ export type Notification =
   | { readonly kind: "members"; readonly roster: Roster; readonly configuration: ClusterConfiguration }
   /** Another process has taken the directory, so the cluster must stop. */
   | { readonly kind: "lost"; readonly error: ErrorData };
+
+/** What the supervisor's thread sends to the relay of attached processes: `begin`, and then its notifications. */
+export type RelayMessage =
+  | Notification
+  | {
+      readonly kind: "begin";
+      readonly cluster: string;
+      readonly wakeups: SharedArrayBuffer;
+      readonly members: Extract<Notification, { kind: "members" }>;
+    };
 
 /** The result of a call from the app's thread to the supervisor's. comlink would lose the fields of an error. */
 export type Settled<Value> =

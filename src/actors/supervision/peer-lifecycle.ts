@@ -1,9 +1,10 @@
-import type { MessagePort } from "node:worker_threads";
+import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { takeGate } from "../../storage/gate.ts";
 import { performance, setTimeout } from "../../timers.ts";
 import type { Claim } from "../directory/disks/disks.ts";
+import { createChannelMemory } from "../shared/channel-ends.ts";
 import { nextGate, retireGate } from "../shared/gates.ts";
 import { type CurrentCall, describeCall, type MachineCalls } from "../shared/machine-calls.ts";
 import { monotonicNow } from "../shared/monotonic.ts";
@@ -158,6 +159,15 @@ export class PeerLifecycle {
   /** Tells the peer's thread of a new roster. A later thread starts with it. */
   setRoster(message: PeerControl & { kind: "roster" }): void {
     if (this.#thread !== undefined) this.#send(this.#thread, message);
+  }
+
+  /** Opens the channel of the relay to a thread that has come up. @returns the relay's end; undefined without one. */
+  openRelayChannel(): { readonly port: MessagePort; readonly memory: SharedArrayBuffer } | undefined {
+    if (this.#thread === undefined || this.#state.kind !== "running" || this.#state.phase !== "up") return undefined;
+    const { port1, port2 } = new MessageChannel();
+    const memory = createChannelMemory();
+    this.#send(this.#thread, { kind: "relay", port: port2, memory }, [port2]);
+    return { port: port1, memory };
   }
 
   /** Passes a request to a peer that is up. Resolves with `not-leader` if it has not answered within `timeoutMs`. */
@@ -590,8 +600,8 @@ export class PeerLifecycle {
     this.#options.emit({ type: "given-up", peer: this.#options.id, error: errorData(error, "ERR_GIVEN_UP") });
   }
 
-  #send(thread: PeerThread, message: PeerControl): void {
-    thread.worker.postMessage(message);
+  #send(thread: PeerThread, message: PeerControl, transfer: readonly MessagePort[] = []): void {
+    thread.worker.postMessage(message, transfer);
     this.#wake();
   }
 

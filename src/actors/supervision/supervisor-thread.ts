@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import { type MessagePort, workerData } from "node:worker_threads";
+import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import type { PeerId } from "../../raft/message.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import { markInitialized, type PeerDirectory } from "../directory/directory.ts";
@@ -8,7 +8,7 @@ import { removeAbandoned } from "../directory/temporary-folders.ts";
 import { type ControlApi, serve } from "../shared/control.ts";
 import { closeGates, guardExit } from "../shared/gates.ts";
 import { MachineCalls } from "../shared/machine-calls.ts";
-import type { EventData, Notification, SupervisorData } from "../shared/protocol.ts";
+import type { EventData, Notification, RelayMessage, SupervisorData } from "../shared/protocol.ts";
 import { StatusTable } from "../shared/status-table.ts";
 import { withTimeout } from "../shared/with-timeout.ts";
 import { Preloads } from "../threads/preloads.ts";
@@ -60,6 +60,8 @@ class Supervision {
   readonly #verification: Verification | undefined;
   /** The leaders that are handing over before they stop. */
   readonly #stopping = new Map<PeerId, Promise<void>>();
+  /** The feed of the relay, if processes may attach. */
+  #relay: MessagePort | undefined;
   #isLost = false;
   #cleanupTimer: NodeJS.Timeout | undefined;
   #cleanup: Promise<void> | undefined;
@@ -126,7 +128,7 @@ class Supervision {
     keepLock(data, (error) => {
       this.#isLost = true;
       void this.membership.stop();
-      this.#publish({ kind: "lost", error }, []);
+      this.#publish({ kind: "lost", error });
     });
   }
 
@@ -166,7 +168,8 @@ class Supervision {
         if (!isInitialized) markInitialized(data.directory, id);
         isInitialized = true;
       },
-      channel: (port, memory) => this.#publish({ kind: "channel", peer: id, port, memory }, [port]),
+      channel: (port, memory) =>
+        data.notifications.postMessage({ kind: "channel", peer: id, port, memory } satisfies Notification, [port]),
       onConfiguration: (report) => {
         this.#firstStart.report(id, report);
         this.membership.onCommitted(report.committed);
@@ -218,11 +221,33 @@ class Supervision {
     this.#publishMembers();
   }
 
-  #publishMembers(): void {
-    const { configuration } = this.membership;
+  get #members() {
     const roster = this.#seating.roster.filter(({ id }) => this.#peers.has(id));
-    for (const { id } of roster) this.#statusTable.setLearner(id, !configuration.voters.includes(id));
-    this.#publish({ kind: "members", roster, configuration }, []);
+    return { kind: "members", roster, configuration: this.membership.configuration } as const;
+  }
+
+  #publishMembers(): void {
+    const members = this.#members;
+    for (const { id } of members.roster) this.#statusTable.setLearner(id, !members.configuration.voters.includes(id));
+    this.#publish(members);
+  }
+
+  /** See `Supervisor.feedRelay`. */
+  feedRelay(feed: MessagePort): void {
+    const { cluster, shared } = this.#data;
+    this.#relay = feed;
+    feed.postMessage({
+      kind: "begin",
+      cluster,
+      wakeups: shared.wakeups,
+      members: this.#members,
+    } satisfies RelayMessage);
+    for (const id of this.#peers.keys()) this.#openRelayChannel(id);
+  }
+
+  #openRelayChannel(peer: PeerId): void {
+    const end = this.#relay && this.#peers.get(peer)?.openRelayChannel();
+    if (end) this.#relay?.postMessage({ kind: "channel", peer, ...end } satisfies RelayMessage, [end.port]);
   }
 
   /** See `MembershipOptions.progressOf`. */
@@ -319,15 +344,17 @@ class Supervision {
   }
 
   #emit(event: EventData): void {
-    this.#publish({ kind: "event", event }, []);
+    if (event.type === "up") this.#openRelayChannel(event.peer);
+    this.#publish({ kind: "event", event });
     this.#firstStart.take(event);
     this.#repairer?.take(event);
     // A change that failed for want of a quorum can be undone now.
     if (event.type === "up" || event.type === "resumed" || event.type === "reach") this.membership.reconcileLater();
   }
 
-  #publish(notification: Notification, transfer: readonly (ArrayBuffer | MessagePort)[]): void {
-    this.#data.notifications.postMessage(notification, transfer);
+  #publish(notification: Exclude<Notification, { kind: "channel" }>): void {
+    this.#data.notifications.postMessage(notification);
+    this.#relay?.postMessage(notification);
   }
 }
 
@@ -379,4 +406,6 @@ function api(supervision: Supervision) {
 export type SupervisorApi = ReturnType<typeof api>;
 
 const data = workerData as SupervisorData;
-serve(api(new Supervision(data)), data.control);
+const supervision = new Supervision(data);
+serve(api(supervision), data.control);
+parentPort?.once("message", (feed: MessagePort) => supervision.feedRelay(feed));

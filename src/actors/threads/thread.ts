@@ -14,6 +14,7 @@ export function spawnThread(
     | "supervision/supervisor-thread"
     | "directory/disks/disks-thread"
     | "directory/disks/keeper-thread"
+    | "attach/relay-thread"
     | "peer/peer"
     | "threads/task-thread"
     | "hosts/replica-thread"

@@ -1,11 +1,11 @@
-import { fork } from "node:child_process";
+import { execFileSync, fork } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import { expect, inject, onTestFinished, test, vi } from "vitest";
 import { Supervisor } from "../../../src/index.ts";
 import { KvClient } from "../../../src/kv.ts";
 import type { Report } from "../../fixtures/attached-app.ts";
-import { newDirectory } from "./shared.ts";
+import { newDirectory, share } from "./shared.ts";
 
 type App = Awaited<ReturnType<typeof load>>;
 
@@ -91,4 +91,21 @@ test("an attached process that is stopped by a signal holds up neither the other
   await working([stopped, other]);
   await finish([stopped, other]);
   await audit(directory, apps);
+});
+
+test("a process attaches, reads and writes while the owner's app waits for it synchronously", async () => {
+  const directory = await newDirectory();
+  const owner = await share(directory);
+  await owner.session().propose({ op: "put", key: "k", value: "owner" }, { timeoutMs: 60_000 });
+  // Peers that start later get a channel to the relay too.
+  await Promise.all(owner.supervisor?.peers.map((peer) => peer.crash()) ?? []);
+  const program = `
+    const { Supervisor } = await import(${JSON.stringify(`${inject("built")}src/index.js`)});
+    const cluster = await Supervisor.start({ directory: ${JSON.stringify(directory)}, attach: true });
+    await cluster.session().propose({ op: "append", key: "k", value: " guest" }, { timeoutMs: 60_000 });
+    console.log(await cluster.query({ op: "get", key: "k" }, { timeoutMs: 60_000 }));
+    await cluster.stop();`;
+  const options = { encoding: "utf8", timeout: 100_000, killSignal: "SIGKILL" } as const;
+  expect(execFileSync(process.execPath, ["--input-type=module", "-e", program], options)).toBe("owner guest\n");
+  expect(await owner.query({ op: "get", key: "k" }, { timeoutMs: 60_000 })).toBe("owner guest");
 });

@@ -34,7 +34,7 @@ test("a peer whose directory disappears while it is recorded is retired, and the
   const disks = await openDisks(paths);
   const { call } = Disk.prototype;
   const spy = vi.spyOn(Disk.prototype, "call").mockImplementation(async function (this: Disk, name, ...given) {
-    const result = await call.call(this, name, ...given);
+    const result = await Reflect.apply(call, this, [name, ...given]);
     if (name === "refuseTakenFolder") unmount(this.path);
     return result;
   });

@@ -1,0 +1,117 @@
+import { type MessagePort, workerData } from "node:worker_threads";
+import { membersOf } from "../../raft/configurations.ts";
+import type { PeerId } from "../../raft/message.ts";
+import type { Port } from "../client/channel.ts";
+import { AppEnd } from "../shared/channel-ends.ts";
+import { type ControlApi, serve } from "../shared/control.ts";
+import type { Notification, RelayMessage } from "../shared/protocol.ts";
+import { wake } from "../transport/wakeup.ts";
+import { Exchange } from "./exchange.ts";
+import { Listener } from "./listener.ts";
+import type { Welcome } from "./messages.ts";
+
+// The thread that serves attached processes. It has its own channel to each peer, so they do not depend on the app's
+// thread, which may be blocked, even in a synchronous wait for one of them.
+
+/** The `workerData` of the thread. */
+export interface RelayData {
+  readonly directory: string;
+  /** See `machineKind`. */
+  readonly machine: string;
+  readonly maxPendingBytes: number;
+  readonly control: MessagePort;
+  /** Brings the {@link RelayMessage}s of the supervisor's thread, once this process is the owner. */
+  readonly feed: MessagePort;
+}
+
+type Begin = Extract<RelayMessage, { kind: "begin" }>;
+
+/** Follows the supervisor's peers, and offers their channels on a listener. */
+class Relaying {
+  readonly #listener: Listener;
+  readonly #exchange = new Exchange();
+  readonly #ports = new Map<PeerId, Port>();
+  readonly #wakeups: Int32Array;
+  #members: Begin["members"];
+
+  constructor(listener: Listener, { machine, maxPendingBytes }: RelayData, { cluster, wakeups, members }: Begin) {
+    this.#listener = listener;
+    this.#wakeups = new Int32Array(wakeups);
+    this.#members = members;
+    listener.serve({ exchange: this.#exchange, machine, maxPendingBytes, welcome: () => this.#welcome(cluster) });
+  }
+
+  take(notification: Notification): void {
+    switch (notification.kind) {
+      case "channel":
+        this.#open(notification);
+        break;
+      case "event": {
+        const { event } = notification;
+        // An exited thread's calls are settled before the event is seen.
+        if (event.type === "crash" || event.type === "down") this.#close(event.peer);
+        this.#listener.publish(event);
+        break;
+      }
+      case "members":
+        this.#members = notification;
+        // A wedged thread reports no exit.
+        for (const peer of this.#ports.keys()) if (this.#positionOf(peer) === undefined) this.#close(peer);
+        break;
+      case "lost":
+        // The app's thread stops the supervisor, and then this thread.
+        break;
+      default:
+        notification satisfies never;
+    }
+  }
+
+  #welcome(cluster: string): Welcome {
+    const { roster, configuration } = this.#members;
+    const peers = roster.map(({ id }) => id).filter((id) => membersOf(configuration).includes(id));
+    return { kind: "welcome", cluster, peers, voters: configuration.voters };
+  }
+
+  #positionOf(peer: PeerId): number | undefined {
+    return this.#members.roster.find(({ id }) => id === peer)?.position;
+  }
+
+  #open({ peer, port, memory }: Extract<Notification, { kind: "channel" }>): void {
+    this.#close(peer);
+    const position = this.#positionOf(peer) ?? 0;
+    const shared = this.#exchange.share(peer, new AppEnd(port, memory, () => wake(this.#wakeups, position)));
+    this.#ports.set(peer, shared);
+    // This thread makes no calls of its own.
+    shared.listen(
+      () => {},
+      () => this.#ports.get(peer) === shared && this.#close(peer),
+    );
+  }
+
+  #close(peer: PeerId): void {
+    const port = this.#ports.get(peer);
+    this.#ports.delete(peer);
+    port?.drain();
+    port?.close();
+  }
+}
+
+function api(data: RelayData) {
+  let listener: Listener | undefined;
+  let relaying: Relaying | undefined;
+  const take = (message: RelayMessage) => {
+    if (message.kind === "begin") relaying = new Relaying(listener as Listener, data, message);
+    else relaying?.take(message);
+  };
+  return {
+    listen() {
+      listener = new Listener(data.directory);
+      data.feed.on("message", take);
+    },
+    close: () => listener?.close(),
+  } satisfies ControlApi;
+}
+export type RelayApi = ReturnType<typeof api>;
+
+const data = workerData as RelayData;
+serve(api(data), data.control);
