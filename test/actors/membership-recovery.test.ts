@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, inject, it } from "vitest";
 import { openDirectory } from "../../src/actors/directory/directory.ts";
-import { doomedName } from "../../src/actors/directory/peer-folders.ts";
+import { doomedName, keptName } from "../../src/actors/directory/peer-folders.ts";
 import { recordLeaving, recordPeer } from "../../src/actors/directory/peer-records.ts";
 import { Supervisor } from "../../src/actors/supervisor.ts";
 import { expectEverywhere } from "./fixtures/appends.ts";
@@ -35,8 +35,11 @@ it("loses nothing when the process is killed at each step of a replacement", asy
   }
   const supervisor = await startCluster({ directory });
   await supervisor.resize(3);
-  expect(supervisor.configuration.learners).toEqual([]);
-  expect(foldersOf(directory)).toEqual([...supervisor.configuration.voters].sort());
+  const { voters, learners, removed } = supervisor.configuration;
+  expect(learners).toEqual([]);
+  // A kill between a peer's retirement and the deletion of its folder makes the next start keep that folder.
+  const kept = removed.map(keptName);
+  expect(foldersOf(directory).filter((name) => !kept.includes(name))).toEqual(voters.toSorted());
   await allFollow(supervisor);
   for (const [key, prefix] of acknowledged) {
     const value = await supervisor.query<string | undefined>({ op: "get", key });

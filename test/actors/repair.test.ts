@@ -4,7 +4,7 @@ import { expect, test, vi } from "vitest";
 import { nextReplacement } from "../../src/actors/supervision/replacement-names.ts";
 import type { Supervisor } from "../../src/actors/supervisor.ts";
 import { KvClient } from "../../src/kv/client.ts";
-import { allFollow, allUp, PATIENT, Recorder, startCluster, temporaryFolder } from "./fixtures/cluster.ts";
+import { allFollow, allUp, PATIENT, Recorder, STEADY, startCluster, temporaryFolder } from "./fixtures/cluster.ts";
 import { emptyDirectories, get, put, unmount } from "./fixtures/directories.ts";
 
 const hasVoters = (supervisor: Supervisor, voters: string[]) =>
@@ -59,6 +59,8 @@ test("a store that was damaged while the app was down is replaced on its disk, a
   await first.stop();
   writeFileSync(join(directories[1], "p2", "data.mdb"), "not a store");
   const supervisor = await startCluster({ directories, repair: true });
+  // The old folder is renamed after the voters have changed.
+  await new Recorder(supervisor).wait("repair", done);
   await hasVoters(supervisor, ["p1", "p3", "p2-r1"]);
   await supervisor.peer("p1").stop();
   expect(await get(supervisor)).toBe("kept");
@@ -107,16 +109,18 @@ test("the name of a replacement is new, and fits", () => {
 });
 
 test.each([
-  ["is slow", 60, "transfer"],
-  ["hangs", 3_000, "leader"],
-] as const)("the leadership leaves a disk that %s", async (_, flushMs, type) => {
+  // After an election there would be nothing left to transfer.
+  ["is slow", 60, "transfer", STEADY],
+  ["hangs", 3_000, "leader", {}],
+] as const)("the leadership leaves a disk that %s", async (_, flushMs, type, timing) => {
   const machine = new URL("./fixtures/slow-disk.ts", import.meta.url);
-  const supervisor = await startCluster({ directories: emptyDirectories(), machine });
+  const supervisor = await startCluster({ directories: emptyDirectories(), machine, ...timing });
   const leader = await allFollow(supervisor);
   const recorder = new Recorder(supervisor);
   await leader.query({ flushMs }, { consistency: "local" });
   const finish = appendMeanwhile(supervisor);
   await recorder.wait(type);
+  // The app learns of the new leader from the peers, which may be slower than the event.
+  await vi.waitFor(async () => expect((await supervisor.leader()).id).not.toBe(leader.id), 60_000);
   await finish();
-  expect((await supervisor.leader()).id).not.toBe(leader.id);
 });

@@ -48,7 +48,7 @@ async function withNeedle(options: Parameters<typeof startCluster>[0] = {}): Pro
   return supervisor;
 }
 
-/** Flips a bit in each copy of the needle in a peer's files. */
+/** Flips a bit in each copy of the needle in a peer's files. A write by the peer meanwhile could make a sound copy. */
 function flipBits({ directory }: Supervisor, { id }: Peer): void {
   let flipped = 0;
   // Closing the lock file would drop this process's locks on it.
@@ -77,7 +77,8 @@ async function compare(directory: string): Promise<{ code: number; compared: unk
 
 describe("a flipped bit in a running store", () => {
   it("is found in the background, and ends its peer while the others continue", async () => {
-    const supervisor = await withNeedle({ scrub: { everyMs: 50 } });
+    // A comparison would write to the log.
+    const supervisor = await withNeedle({ scrub: { everyMs: 50, compare: false } });
     const recorder = new Recorder(supervisor);
     const leader = await supervisor.leader();
     flipBits(supervisor, leader);
@@ -101,7 +102,7 @@ describe("a flipped bit in a running store", () => {
   });
 
   it.each([
-    ["a query", (peer: Peer) => peer.query({ op: "get", key: "k" }, { ...LOCAL, timeoutMs: 1_000 })],
+    ["a query", (peer: Peer) => peer.query({ op: "get", key: "k" }, LOCAL)],
     ["a snapshot", (peer: Peer) => peer.snapshot()],
   ])("ends the peer at once if %s meets it", async (_what, meet) => {
     const supervisor = await withNeedle({ machine: durableKeyValueMap });
@@ -111,7 +112,10 @@ describe("a flipped bit in a running store", () => {
     await peer.start();
     await applied(peer, (await supervisor.propose({ op: "put", key: "other", value: 2 })).index);
     const recorder = new Recorder(supervisor);
+    // The peer is about to save its state.
+    await peer.pause();
     flipBits(supervisor, peer);
+    await peer.resume();
     await raftError(meet(peer));
     expect(await recorder.wait("given-up")).toMatchObject({ peer: "p2", error: { code: "ERR_STORAGE_CORRUPT" } });
     expect(recorder.all("restart")).toEqual([]);
@@ -181,7 +185,8 @@ describe("a state machine that diverges", () => {
     const { index } = await supervisor.propose("one");
     await expect(compare(directory)).rejects.toThrow("is running");
     const peer = supervisor.peer("p2");
-    await applied(peer, index);
+    // A peer that lags could be sent the diverged snapshot.
+    for (const each of supervisor.peers) await applied(each, index);
     await peer.query("extra", LOCAL);
     await peer.snapshot();
     await supervisor.stop();

@@ -40,7 +40,8 @@ it("refuses a target that is unknown or stopped, and times out on one that is cu
 });
 
 it("a leader hands over before it is stopped, but not when it is crashed or the supervisor stops", async () => {
-  const supervisor = await startCluster({ ...NO_ELECTIONS, restart: false });
+  // A stop waits only a second for the successor, and flushes on a busy disk can take longer.
+  const supervisor = await startCluster({ ...NO_ELECTIONS, restart: false, durability: "process" });
   const leader = await allFollow(supervisor);
   await supervisor.propose({ op: "put", key: "k", value: 1 });
   const events = new Recorder(supervisor);

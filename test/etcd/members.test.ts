@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { type Etcd, type StartOptions, startEtcd } from "../../src/etcd/index.ts";
+import { allFollow, STEADY } from "../actors/fixtures/cluster.ts";
 import { EtcdClient, type Reply } from "./client.ts";
 
 const POLL = { timeout: 20_000 };
@@ -15,7 +16,7 @@ const KEY = { key: "YQ==" };
 async function start(options: StartOptions): Promise<Etcd> {
   const etcd = await startEtcd({ durability: "process", ...options });
   onTestFinished(() => etcd.stop());
-  await etcd.leader();
+  await allFollow(etcd.supervisor);
   return etcd;
 }
 
@@ -86,7 +87,12 @@ describe("etcd's member calls", () => {
   });
 
   it("add a voter, move the leader to it, and let the first member remove itself", async () => {
-    const etcd = await start({ peers: 1, metricsUrls: ["http://127.0.0.1:0"], keepHistory: { revisions: 1 } });
+    const etcd = await start({
+      ...STEADY,
+      peers: 1,
+      metricsUrls: ["http://127.0.0.1:0"],
+      keepHistory: { revisions: 1 },
+    });
     const [[first = ""], [metrics = ""]] = [etcd.hosts, etcd.metricsUrls];
     const { member } = await clientOf(first).call("Cluster", "MemberAdd", { peerURLs: [PEER_URL] });
     expect(member).toMatchObject({ name: "p2", isLearner: false });
@@ -166,7 +172,7 @@ describe("etcd's member calls", () => {
   });
 
   it.skipIf(spawnSync("etcdctl", ["version"]).error !== undefined)("work with etcdctl", async () => {
-    const etcd = await start({ peers: 1 });
+    const etcd = await start({ ...STEADY, peers: 1 });
     const etcdctl = async (peer: string, ...args: string[]) => {
       const flags = ["--endpoints", etcd.host(peer), "--command-timeout", "20s", "--dial-timeout", "20s"];
       return (await promisify(execFile)("etcdctl", [...flags, ...args], { env: { ...process.env, ETCDCTL_API: "3" } }))
@@ -228,21 +234,20 @@ describe("etcd's ports", () => {
   });
 
   it("give a new member the first vacant port, or a free one if that is taken", async () => {
-    const etcd = await start({ peers: 2 });
-    await etcd.stop();
     const occupy = (port: number) =>
       new Promise<ReturnType<typeof createServer> | undefined>((resolve) => {
         const server = createServer().on("error", () => resolve(undefined));
         server.listen(port, "127.0.0.1", () => resolve(server));
       });
-    // Two consecutive ports, of which the second stays taken.
-    let port = Number(new URL(etcd.hosts[0] ?? "").port);
-    let blocker = await occupy(port + 1);
-    while (blocker === undefined || (await isListening(`http://127.0.0.1:${port}`))) {
-      blocker?.close();
-      blocker = await occupy(++port + 1);
+    // Two consecutive ports, of which the second stays taken. They lie below those that the system gives to other tests.
+    let port = 20_000 + (process.pid % 10_000);
+    for (; ; port += 2) {
+      const [first, second] = [await occupy(port), await occupy(port + 1)];
+      onTestFinished(() => void second?.close());
+      if (first === undefined) continue;
+      await new Promise((resolve) => first.close(resolve));
+      if (second !== undefined) break;
     }
-    onTestFinished(() => void blocker?.close());
     const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
     onTestFinished(() => warn.mockRestore());
 

@@ -3,15 +3,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { SupervisorOptions } from "../../src/actors/options.ts";
 import { Supervisor } from "../../src/actors/supervisor.ts";
 import { withLogs } from "../../src/cli/demo/logs.ts";
 import { run } from "../../src/cli/demo/run.ts";
+import type { Snapshot } from "../../src/cli/demo/table.ts";
 import { judge } from "../../src/cli/demo/verdict.ts";
 import { openPage } from "../../src/page/index.ts";
 import { drawFailure } from "../../src/testing/simulator/failure-page.ts";
 import { simulate } from "../../src/testing/simulator/simulate.ts";
+import { PATIENT, strand } from "../actors/fixtures/cluster.ts";
 import { Browser, CHROMIUM, type Tab, type TabOptions } from "./browser.ts";
 
 // Looks at the page as a user does, in a real browser.
@@ -103,11 +105,10 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
 
   test("shows the entries that an isolated leader cannot commit, and how they are replaced", async () => {
     const { supervisor, tab } = await look({ peers: 3, electionMs: [1_000, 2_000] });
-    const { term } = await supervisor.propose({ op: "put", key: "k", value: 1 });
-    const leader = await supervisor.leader();
+    await supervisor.session().propose({ op: "put", key: "k", value: 1 }, PATIENT);
     await tab.until(`document.querySelectorAll(".timer:not(.off)").length === 2`);
-    await supervisor.faults.isolate(leader.id);
-    leader.propose({ op: "put", key: "k", value: 2 }).catch(() => {});
+    const { leader } = await strand(supervisor, { op: "put", key: "k", value: 2 });
+    const { currentTerm: term } = await leader.status();
     const last = (state: string) => `[...document.querySelectorAll('[data-log="${leader.id}"] .is-${state}')].at(-1)`;
     await tab.until(`${last("uncommitted")}?.textContent === "${term}"`);
     await tab.until(`document.querySelector('#grid .leader:not([data-log="${leader.id}"])')`);
@@ -121,7 +122,11 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
     onTestFinished(() => rm(directory, { recursive: true }));
     const [address, announce] = promised<string>();
     const [left, leave] = promised<void>();
-    const view = { say() {}, announce, show() {}, end() {} };
+    let lastIndex = 0;
+    const show = ({ peers }: Snapshot) => {
+      lastIndex = peers.find(({ role }) => role === "leader")?.lastIndex ?? lastIndex;
+    };
+    const view = { say() {}, announce, show, end() {} };
     const { signal } = new AbortController();
     const running = run({
       directory,
@@ -135,9 +140,12 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
     });
     const tab = await browser.open((await address).match(/http:\S+/)?.[0] ?? "");
     await tab.until(`document.querySelectorAll("[data-log]").length === 5`);
+    const before = await vi.waitUntil(() => lastIndex, 60_000);
     const flying = tab.until(`document.querySelector(".flights").textContent.includes("AppendEntries")`);
     await tab.click("#send");
     await flying;
+    // That may have been the leader's first entry, on its way to a peer that started late.
+    await vi.waitUntil(() => lastIndex > before, 60_000);
     leave();
     const { problems, figures, evidence } = await running;
     expect([problems, figures.acked, [...evidence.values.values()]]).toEqual([[], 1, ["0 "]]);

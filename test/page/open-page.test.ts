@@ -4,12 +4,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
+import type { SupervisorOptions } from "../../src/actors/options.ts";
 import { Supervisor } from "../../src/actors/supervisor.ts";
 import { openPage, type Page } from "../../src/page/index.ts";
+import { STEADY, startCluster } from "../actors/fixtures/cluster.ts";
 
-async function startPage(): Promise<{ readonly supervisor: Supervisor; readonly page: Page }> {
-  const supervisor = await Supervisor.start({ peers: 3 });
-  onTestFinished(() => supervisor.stop());
+async function startPage(
+  options: SupervisorOptions = {},
+): Promise<{ readonly supervisor: Supervisor; readonly page: Page }> {
+  const supervisor = await startCluster({ peers: 3, ...options });
   return { supervisor, page: await openPage(supervisor) };
 }
 
@@ -147,7 +150,7 @@ function send(page: Page, fault: unknown): Promise<Answer> {
 }
 
 test("changes the members, and transfers the leadership", async () => {
-  const { page, supervisor } = await startPage();
+  const { page, supervisor } = await startPage(STEADY);
   const codeOf = async (fault: unknown) => JSON.parse((await send(page, fault)).text).code;
   expect(await codeOf({ kind: "add", learner: true })).toBe("await supervisor.addPeer({ learner: true });");
   expect((await send(page, { kind: "transfer", peer: "p4" })).text).toContain("p4 is a learner");

@@ -8,6 +8,7 @@ import { startShared } from "../../../src/actors/attach/shared-cluster.ts";
 import { type ClusterEvent, RaftError, Supervisor } from "../../../src/index.ts";
 import { KvClient } from "../../../src/kv.ts";
 import { openLivenessSocket } from "../../../src/storage/lock/liveness-socket.ts";
+import { PATIENT } from "../fixtures/cluster.ts";
 import { newDirectory, share } from "./shared.ts";
 
 const ONE = { peers: 1 };
@@ -20,11 +21,11 @@ test("a watch and a session continue through a takeover, in a directory with a l
   const kv = new KvClient(attached);
   const watch = kv.watch({ after: 0 });
   const large = "x".repeat(500_000);
-  await new KvClient(owner).put("a", large);
+  await new KvClient(owner).put("a", large, PATIENT);
   expect((await watch.next()).value).toMatchObject({ key: "a", value: large });
   const next = watch.next();
   await owner.stop();
-  await kv.put("b", large);
+  await kv.put("b", large, PATIENT);
   expect((await next).value).toMatchObject({ key: "b", value: large });
   expect(attached.supervisor).toBeInstanceOf(Supervisor);
   await attached.stop();
@@ -54,7 +55,7 @@ test("an attached process follows the members, and can take over after they have
   await kv.put("a", 1);
   expect((await watch.next()).value).toMatchObject({ key: "a", value: 1 });
   await owner.stop();
-  await kv.put("b", 2);
+  await kv.put("b", 2, PATIENT);
   expect(attached.supervisor?.configuration.voters).toEqual(["p2"]);
 });
 
@@ -96,13 +97,12 @@ test("a dying owner, whose connections close before its lock ends, is not taken 
   onTestFinished(() => dying.stop());
   const socket = openLivenessSocket(directory, newSocketName());
   onTestFinished(() => socket?.close());
-  const next = await startShared({ ...ONE, directory, attach: true, verify: false }, (options) =>
-    Supervisor.start(options).catch((error) => {
-      // The lock file still names the holder when the refusal is judged.
-      setImmediate(() => void dying.stop());
-      throw error;
-    }),
-  );
+  let attempts = 0;
+  const next = await startShared({ ...ONE, directory, attach: true, verify: false }, async (options) => {
+    // The lock file still names the holder when the first refusal is judged.
+    if (++attempts === 2) await dying.stop();
+    return Supervisor.start(options);
+  });
   onTestFinished(() => next.stop());
   expect(next.supervisor).toBeInstanceOf(Supervisor);
 });
@@ -122,7 +122,8 @@ test("a takeover that fails settles the calls, and ends the events with its erro
   const cause = new RaftError("ERR_MACHINE_MODULE", "the module is gone");
   const attached = await startShared({ ...ONE, directory, attach: true }, () => Promise.reject(cause));
   const events = attached.events();
-  const waiting = attached.query({ op: "size" }, { consistency: "local", minIndex: 1e6 }).catch((error) => error);
+  const never = { ...PATIENT, consistency: "local", minIndex: 1e6 } as const;
+  const waiting = attached.query({ op: "size" }, never).catch((error) => error);
   await owner.stop();
   expect(await waiting).toMatchObject({ code: "ERR_STOPPED", cause });
   const seen: ClusterEvent[] = [];
@@ -170,5 +171,5 @@ test("a cluster whose supervisor has ended finds an owner again", async () => {
   const kv = new KvClient(owner);
   await kv.put("a", 1);
   await owner.supervisor?.stop();
-  expect(await kv.get("a")).toMatchObject({ value: 1 });
+  expect(await kv.get("a", PATIENT)).toMatchObject({ value: 1 });
 });

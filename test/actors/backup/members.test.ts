@@ -150,6 +150,8 @@ test("a peer can join a restored cluster whose entry 1 is no configuration, as a
   await added.stop();
   await added.start();
   await applied(added, (await cluster.propose({ op: "put", key: "k", value: 1 })).index);
+  // A store that is written to while it is read can seem damaged.
+  await cluster.stop();
   expect(await inspectStore(join(directory, "b"))).toMatchObject({
     problems: [],
     configuration: { voters: ["a", "b"] },
