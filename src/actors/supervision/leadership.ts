@@ -56,8 +56,12 @@ export class Leadership {
   }
 
   /** Passes a request to the leader. `not-leader` also means that there is none, or that it has not answered in time. */
-  async ask(request: Steering): Promise<SteeringAnswer> {
-    const { leader } = this;
+  ask(request: Steering): Promise<SteeringAnswer> {
+    return this.#askLeader(this.leader, request);
+  }
+
+  /** @param leader the latest value of `leader`. Reading it again could find the successor of the one that is meant. */
+  async #askLeader(leader: PeerId | undefined, request: Steering): Promise<SteeringAnswer> {
     const peer = leader === undefined ? undefined : this.#options.peers.get(leader);
     return peer === undefined ? "not-leader" : peer.steer(request, this.#term, this.#patienceMs);
   }
@@ -86,7 +90,7 @@ export class Leadership {
       if (leader !== undefined && (to === undefined ? leader !== from : leader === to)) return undefined;
       this.#checkTarget(operation, from, to);
       this.checkQuorum(operation);
-      const answer = await this.ask({ type: "transfer", to });
+      const answer = await this.#askLeader(leader, { type: "transfer", to });
       return describe(answer, to ?? "a voter") ?? `${to ?? "a voter"} to be elected`;
     });
     const successor = leader as PeerId;
@@ -105,7 +109,7 @@ export class Leadership {
     const isWithin = (ms: number) => performance.now() < began + Math.min(ms, this.#patienceMs);
     let hasBegun = false;
     while (!hasBegun && this.leader === id && hasSuccessor() && isWithin(2 * settings.heartbeatMs)) {
-      hasBegun = (await this.ask({ type: "transfer", to: undefined })) === undefined;
+      hasBegun = (await this.#askLeader(id, { type: "transfer", to: undefined })) === undefined;
       await delay(1);
     }
     if (!hasBegun) return;
