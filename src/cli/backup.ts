@@ -1,6 +1,6 @@
 import { backup as writeBackup } from "../actors/backups.ts";
 import { listenForInterrupt } from "./interrupt.ts";
-import { isDirectory } from "./is-directory.ts";
+import { isDirectory, withoutUnmounted } from "./is-directory.ts";
 import { parseWithArguments, UsageError } from "./usage.ts";
 
 const HELP = `flotilla backup <directory>... <file>: copies a cluster to one file
@@ -30,7 +30,7 @@ export async function backup(args: string[]): Promise<number> {
   }
   if (positionals.length === 0) throw new UsageError("backup: a directory is missing");
   if (positionals.length === 1) throw new UsageError('backup: say which file to write, or "-" for stdout');
-  const directories = positionals.slice(0, -1);
+  const directories = withoutUnmounted(positionals.slice(0, -1));
   const file = positionals.at(-1) as string;
   // A mistyped command must not take a second file for an absent directory.
   if (!directories.slice(1).every(isDirectory)) {

@@ -4,7 +4,7 @@ import { parseOptions, UsageError } from "./usage.ts";
 const text = { type: "string" } as const;
 const yes = { type: "boolean", default: false } as const;
 
-/** `--peers`, `--verify`, and the flags of etcd that have an effect. */
+/** flotilla's own flags, and the flags of etcd that have an effect. */
 const FLAGS = {
   "listen-client-urls": { type: "string", default: "http://localhost:2379" },
   "advertise-client-urls": text,
@@ -32,6 +32,8 @@ const FLAGS = {
   "cipher-suites": text,
   peers: { type: "string", default: "1" },
   verify: { type: "string", default: "full" },
+  directories: text,
+  repair: yes,
   version: yes,
   help: yes,
 } as const;
@@ -91,7 +93,7 @@ export const flagsWithoutEffect = Object.keys(WITHOUT_EFFECT).map((name) => `--$
 /**
  * The flags that are not read from the environment or a file. Container images set ETCD_VERSION for another purpose.
  */
-const OWN = ["peers", "verify", "version", "help"];
+const OWN = ["peers", "verify", "directories", "repair", "version", "help"];
 const SETTINGS = Object.keys(OPTIONS).filter((name) => !OWN.includes(name));
 
 /**
@@ -107,9 +109,16 @@ export function parseFlags(args: readonly string[], environment: NodeJS.ProcessE
     return value === undefined || value === "" || given.has(name) ? [] : plainFlag(`--${name}=${value}`);
   });
   const values = parseOptions([...fromEnvironment, ...args.flatMap(plainFlag)], OPTIONS);
-  const { "config-file": file, peers, verify, version, help } = values;
+  const { "config-file": file, peers, verify, directories, repair, version, help } = values;
   if (!file || version || help) return values;
-  return { ...parseOptions(flagsOfFile(file, warn), OPTIONS), peers, verify, "config-file": file };
+  return {
+    ...parseOptions(flagsOfFile(file, warn), OPTIONS),
+    peers,
+    verify,
+    ...(directories && { directories }),
+    repair,
+    "config-file": file,
+  };
 }
 
 /** Ignores unknown keys, as etcd does, but warns unless their value is false. */

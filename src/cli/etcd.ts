@@ -55,6 +55,9 @@ Options, which are etcd's flags:
 
   --peers <n>                    not etcd's: the number of members, on consecutive ports (default: 1)
   --verify <full|ends|false>     not etcd's: how much of the stores is checked for damage at the start (default: full)
+  --directories <paths>          not etcd's: existing directories on several disks, with commas between them, instead of
+                                 --data-dir and --peers; a new cluster has one member in each
+  --repair                       not etcd's: a member whose store is lost or damaged is replaced by a new one
 
 Flags can also be set in the environment: --data-dir as ETCD_DATA_DIR.
 
@@ -88,7 +91,7 @@ export async function etcd(args: string[]): Promise<number> {
 }
 
 async function serve(values: ReturnType<typeof parseFlags>): Promise<number> {
-  const { name, "data-dir": directory = `${name}.etcd`, "advertise-client-urls": advertised } = values;
+  const { "advertise-client-urls": advertised } = values;
   const { isTls, hosts, port } = parseClientUrls(values["listen-client-urls"]);
   const metricsUrls = listOf(values["listen-metrics-urls"]);
   if (metricsUrls?.some((url) => parseUrl("listen-metrics-urls", url).isTls && !isTls)) {
@@ -113,18 +116,13 @@ async function serve(values: ReturnType<typeof parseFlags>): Promise<number> {
     const given = values[option];
     return given === undefined ? undefined : parseInteger(option, given, 0, max);
   };
-  const peers = parseInteger("peers", values.peers, 1, 64);
   const intervalFlag = values[INTERVAL] === undefined ? (`experimental-${INTERVAL}` as const) : INTERVAL;
   const interval = values[intervalFlag];
-  const stored = storedPeers(directory, peers) ?? storedPeers(directory, undefined);
-  if (stored !== undefined && stored.length !== peers) {
-    const message = `${directory} has ${stored.length} members, not ${peers}: give --peers ${stored.length}`;
-    throw new RaftError("ERR_INVALID_OPTION", message);
-  }
+  const place = placeOf(values);
   const interrupt = listenForInterrupt();
   const server = await startEtcd({
-    peers: stored ?? (peers === 1 ? [name] : Array.from({ length: peers }, (_, at) => `${name}${at + 1}`)),
-    directory,
+    ...place,
+    repair: values.repair,
     durability: values["unsafe-no-fsync"] ? "process" : "disk",
     snapshotEvery: number("snapshot-count", Number.MAX_SAFE_INTEGER),
     host: hosts,
@@ -147,7 +145,8 @@ async function serve(values: ReturnType<typeof parseFlags>): Promise<number> {
   });
   if (tls.requestCert && !isTls)
     report("--client-cert-auth has no effect on a URL that begins with http: all clients are accepted");
-  process.stdout.write(`etcd's v3 API is served at ${server.hosts.join(", ")}, with the keys in ${directory}\n`);
+  const where = place.directories?.join(", ") ?? place.directory;
+  process.stdout.write(`etcd's v3 API is served at ${server.hosts.join(", ")}, with the keys in ${where}\n`);
   if (metricsUrls !== undefined) process.stdout.write(`metrics are served at ${server.metricsUrls.join(", ")}\n`);
   await untilNoneIsLeft(server.supervisor, interrupt.signal);
   const hasFailed = !interrupt.signal.aborted;
@@ -155,6 +154,26 @@ async function serve(values: ReturnType<typeof parseFlags>): Promise<number> {
   await server.stop();
   interrupt.release();
   return hasFailed ? 1 : 0;
+}
+
+/** Where the keys are stored, and by which members. */
+function placeOf(values: ReturnType<typeof parseFlags>) {
+  const { name, "data-dir": given } = values;
+  const peers = parseInteger("peers", values.peers, 1, 64);
+  const directories = listOf(values.directories);
+  if (values.directories !== undefined) {
+    if (directories === undefined) throw new UsageError(`--directories: expected paths, got "${values.directories}"`);
+    if (given !== undefined || peers !== 1) throw new UsageError("--directories: leave out --data-dir and --peers");
+    return { directories };
+  }
+  const directory = given ?? `${name}.etcd`;
+  const stored = storedPeers(directory, peers) ?? storedPeers(directory, undefined);
+  if (stored !== undefined && stored.length !== peers) {
+    const message = `${directory} has ${stored.length} members, not ${peers}: give --peers ${stored.length}`;
+    throw new RaftError("ERR_INVALID_OPTION", message);
+  }
+  const names = peers === 1 ? [name] : Array.from({ length: peers }, (_, at) => `${name}${at + 1}`);
+  return { directory, peers: stored ?? names };
 }
 
 /** Splits a comma-separated list; undefined if it is empty. */

@@ -6,7 +6,7 @@ import { comparedInText, compareReplicas } from "./inspect/compare.ts";
 import { type Entry, readEntry } from "./inspect/entries.ts";
 import { backupInText, backupToJson, type Inspected, inText, toJson } from "./inspect/report.ts";
 import { type FoundStore, findStores, problemsOf } from "./inspect/stores.ts";
-import { isDirectory } from "./is-directory.ts";
+import { isDirectory, withoutUnmounted } from "./is-directory.ts";
 import { parseWithArguments, UsageError } from "./usage.ts";
 
 const HELP = `flotilla inspect <directory>...: shows what is in the stores of a cluster, and whether they are sound
@@ -40,7 +40,7 @@ export async function inspect(args: string[]): Promise<number> {
     process.stdout.write(HELP);
     return 0;
   }
-  const [directory, ...others] = positionals;
+  const [directory, ...others] = withoutUnmounted(positionals);
   if (directory === undefined) throw new UsageError("inspect: a directory is missing");
   const stray = others.find((path) => !isDirectory(path) || !isDirectory(directory));
   if (stray !== undefined)

@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { type EtcdOptions, moveFromEtcd, moveToEtcd } from "../hosts/index.ts";
 import { listenForInterrupt } from "./interrupt.ts";
-import { isDirectory } from "./is-directory.ts";
+import { isDirectory, withoutUnmounted } from "./is-directory.ts";
 import { parseWithArguments, UsageError } from "./usage.ts";
 
 const HELP = `flotilla move <directory>... --etcd <addresses> --prefix <prefix>: moves a stopped cluster to etcd
@@ -39,11 +39,12 @@ export async function move(args: string[]): Promise<number> {
     process.stdout.write(HELP);
     return 0;
   }
-  const [first, ...others] = positionals;
+  // A cluster is moved back only into directories that all exist.
+  const [first, ...others] = values.back ? positionals : withoutUnmounted(positionals);
   if (first === undefined) throw new UsageError("move: a directory is missing");
   const stray = others.find((path) => !isDirectory(path));
   if (stray !== undefined) throw new UsageError(`move: expected one directory or existing ones, got also "${stray}"`);
-  const directory = others.length === 0 ? first : positionals;
+  const directory = others.length === 0 ? first : [first, ...others];
   if (values.etcd === undefined) throw new UsageError("move: --etcd is missing: the addresses of the etcd cluster");
   if (values.prefix === undefined) throw new UsageError("move: --prefix is missing: the prefix of the keys in etcd");
   const { user: username, cacert, cert, key } = values;

@@ -4,7 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { startCluster, startPatient, temporaryFolder } from "../actors/fixtures/cluster.ts";
+import { allUp, startCluster, startPatient, temporaryFolder } from "../actors/fixtures/cluster.ts";
+import { emptyDirectories } from "../actors/fixtures/directories.ts";
 import { command } from "../built/command.ts";
 import { until } from "../soak/load.ts";
 
@@ -110,4 +111,17 @@ describe("flotilla backup, inspect and restore", () => {
     expect(code).toBe(2);
     expect(err).toContain(message);
   });
+});
+
+test("backup and inspect accept all directories of a cluster while one is not mounted", async () => {
+  const directories = emptyDirectories();
+  const [a, b, c] = directories;
+  const cluster = await startCluster({ directories });
+  await allUp(cluster);
+  await cluster.stop();
+  rmSync(c, { recursive: true });
+  expect(await flotilla("backup", a, b, c, join(temporaryFolder(), "copy"))).toMatchObject({ code: 0 });
+  for (const paths of [directories, [c, a, b]]) {
+    expect(await flotilla("inspect", ...paths)).toMatchObject({ code: 1, out: expect.stringContaining("is absent") });
+  }
 });

@@ -1,7 +1,10 @@
 import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
 import { createInterface } from "node:readline";
+import type { Readable } from "node:stream";
 import { expect, onTestFinished, test } from "vitest";
 import { temporaryFolder } from "../actors/fixtures/cluster.ts";
+import { emptyDirectories, unmount } from "../actors/fixtures/directories.ts";
 import { command } from "../built/command.ts";
 import { EtcdClient } from "../etcd/client.ts";
 
@@ -95,4 +98,22 @@ test.each([
   const code = end(child);
   expect(await firstLine(child)).toMatch(message);
   expect(await code).toBe(2);
+});
+
+test("flotilla etcd serves from several directories, also when one is not mounted", async () => {
+  const directories = emptyDirectories();
+  const args = ["--listen-client-urls", "http://127.0.0.1:0", "--directories", directories.join(), "--repair"];
+  expect(await firstLine(start([...args, "--peers", "3"]))).toContain("leave out --data-dir and --peers");
+  for (const values of [[], ["1"]]) {
+    const child = start(args);
+    const [line] = await once(createInterface(child.stdout as Readable), "line");
+    const client = new EtcdClient(/http:\/\/127\.0\.0\.1:\d+/.exec(line)?.[0] ?? "");
+    expect(await client.get("a")).toEqual(values);
+    await client.put("a", "1");
+    client.close();
+    const code = end(child);
+    child.kill("SIGTERM");
+    expect(await code).toBe(0);
+    if (values.length === 0) unmount(directories[2]);
+  }
 });
