@@ -19,7 +19,7 @@ import { type DirectoryLock, lockDirectory } from "../directory/directory-lock.t
 import { renameSynced } from "../directory/durable-files.ts";
 import type { Identity } from "../directory/identity.ts";
 import { type Directories, findCluster, pathsOf, type StoredPeer, storedPeersOf } from "../directory/stored-cluster.ts";
-import { mostUpToDate, readStoredLog, type StoredLog } from "./stored-logs.ts";
+import { mostUpToDate, readEnds, type StoredLog } from "./stored-logs.ts";
 
 /** The options of `backup`. All are optional. */
 export interface BackupOptions {
@@ -185,7 +185,7 @@ class ClusterStores {
       try {
         if (peer.absence !== undefined) throw peer.absence;
         if (!peer.born || this.#broken.has(peer.id)) continue;
-        logs.push(await readStoredLog(cluster, peer, { depth: "ends", signal: this.#signal }));
+        logs.push(await readEnds(cluster, peer, this.#signal));
       } catch (error) {
         if (this.#signal?.aborted) throw error;
         problems.push((error as Error).message);

@@ -11,6 +11,8 @@ export interface DirectoryClaims {
   claim(): Promise<Claim>;
   /** Records on disk that the store exists. */
   markInitialized(): Promise<void>;
+  /** Tests whether the disk still completes writes. If not, the claim ends. */
+  probe(): void;
   /** Sets the function that is called when the directory of a claim has become absent. */
   onEnd(listener: (error: RaftError) => void): void;
 }
@@ -36,6 +38,7 @@ export function claimsOf(place: Place, id: PeerId): DirectoryClaims | undefined 
       return claim;
     },
     markInitialized: () => disks.call("markInitialized", id),
+    probe: () => void disks.call("probe", id).catch(() => {}),
     onEnd(listener) {
       onEnd = listener;
     },

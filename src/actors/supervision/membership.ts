@@ -416,7 +416,10 @@ export class Membership {
 
   #checkRunning(operation: Operation, id: PeerId): void {
     if (this.leadership.isAvailable(id)) return;
-    throw operation.refusal(`the learner ${id} is not running, so it cannot catch up. Start it, or add another one`);
+    const advice = this.#provisional.has(id)
+      ? "It is removed again. Its events say why it stopped; its disk may be too full for another store"
+      : "Start it, or add another one";
+    throw operation.refusal(`the learner ${id} is not running, so it cannot catch up. ${advice}`);
   }
 
   #spareLearner(): PeerId | undefined {

@@ -34,7 +34,7 @@ import { INITIAL, isFatal, type LifecycleInput, type LifecycleState, transition 
 import { type PeerThread, type PeerThreadOptions, type SnapshotOutcome, startPeerThread } from "./peer-thread.ts";
 import { Restarter } from "./restarter.ts";
 import { VerifyOnce } from "./verify-once.ts";
-import { watchCalls } from "./watchdog.ts";
+import { watchCalls, watchGate } from "./watchdog.ts";
 
 /** How long a thread may stay in native code before it counts as wedged. A write to a busy disk can take seconds. */
 const GATE_TIMEOUT_MS = 10_000;
@@ -343,6 +343,9 @@ export class PeerLifecycle {
     const thread = this.#thread;
     if (thread === undefined) return;
     thread.error = error;
+    // Its fence is closed, so it takes no part any more, however long its thread remains.
+    if (!this.#isWedged()) this.#setStatus("down");
+    this.#restarter.reportAbsence(error);
     // If this fails, the peer is reported as wedged.
     await this.#kill(thread).catch(() => {});
     while (this.#thread === thread) {
@@ -407,6 +410,8 @@ export class PeerLifecycle {
     }
     this.#thread = thread;
     this.#step({ kind: "spawn" });
+    const { claims } = this.#options;
+    if (claims !== undefined) void thread.exited.then(watchGate(gates, gate, claims.probe));
   }
 
   /** Replaces an exited thread with one that runs the app's preloads. Pending starts now wait for the new thread. */
@@ -516,9 +521,10 @@ export class PeerLifecycle {
       await thread.worker.terminate();
       await thread.exited;
     } else if (this.#thread === thread) {
+      const isNews = !this.#isWedged();
       this.#setStatus("wedged");
       thread.onWedged();
-      emit({ type: "wedged", peer: id });
+      if (isNews) emit({ type: "wedged", peer: id });
       throw wedged(id);
     }
   }

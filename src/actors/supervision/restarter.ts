@@ -107,12 +107,18 @@ export class Restarter {
     else this.#execute(this.#policy.onExit(performance.now(), undefined, error), errorData(error, "ERR_STOPPED"));
   }
 
+  /** If the error is that of an absent directory, emits its event, once until the peer is up again. */
+  reportAbsence(error: RaftError): void {
+    if (error.code !== "ERR_DIRECTORY_ABSENT" || this.#isAbsent) return;
+    this.#isAbsent = true;
+    const { id, emit } = this.#options;
+    emit({ type: "directory-absent", peer: id, error: errorData(error, error.code) });
+  }
+
   /** Retries until an absent directory is back. That is no crash, so the restart policy does not apply. */
   #waitsForDirectory(error: RaftError | undefined): boolean {
     if (error?.code !== "ERR_DIRECTORY_ABSENT") return false;
-    const { id, emit } = this.#options;
-    if (!this.#isAbsent) emit({ type: "directory-absent", peer: id, error: errorData(error, error.code) });
-    this.#isAbsent = true;
+    this.reportAbsence(error);
     this.#launchIn(ABSENT_POLL_MS);
     return true;
   }

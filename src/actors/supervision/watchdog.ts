@@ -1,3 +1,4 @@
+import { GateState } from "../../storage/gate.ts";
 import { clearInterval, setInterval } from "../../timers.ts";
 import type { CurrentCall, MachineCalls } from "../shared/machine-calls.ts";
 
@@ -37,5 +38,23 @@ export function watchCalls(calls: MachineCalls, stuckMs: number, onStuck: (call:
     clearInterval(timer);
     onStuck(current);
   }, stuckMs / CHECKS);
+  return () => clearInterval(timer);
+}
+
+/** How often a peer's gate is sampled, in milliseconds. */
+const GATE_CHECK_MS = 1_000;
+
+/**
+ * Detects that a peer may be waiting for its disk.
+ * @param onSuspect called whenever two samples in a row find it in native code. A busy peer is there often too.
+ * @returns a function that stops the watchdog.
+ */
+export function watchGate(gates: Int32Array, gate: number, onSuspect: () => void): () => void {
+  let wasHeld = false;
+  const timer = setInterval(() => {
+    const isHeld = Atomics.load(gates, gate) === GateState.held;
+    if (isHeld && wasHeld) onSuspect();
+    wasHeld = isHeld;
+  }, GATE_CHECK_MS);
   return () => clearInterval(timer);
 }

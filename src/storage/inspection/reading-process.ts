@@ -154,7 +154,7 @@ class Reading {
       await send({ kind: "progress", part, report: this.report });
       this.#reportedAt = now;
     } else if (now - this.#pausedAt < MAX_SLICE_MS) return;
-    await (this.#task.isPaced ? delay(now - this.#pausedAt) : pause());
+    await (this.#task.isPaced ? delay(Math.min(now - this.#pausedAt, MAX_REST_MS)) : pause());
     this.#pausedAt = performance.now();
   }
 
@@ -164,6 +164,8 @@ class Reading {
   }
 }
 
+/** The longest rest of a paced reading. A slice that took longer has waited for the disk. */
+const MAX_REST_MS = 1_000;
 const ENTRIES_PER_EVENT = 1_000;
 
 function merged(problems: readonly string[], remarks: readonly string[], report: StoreReport): StoreReport {

@@ -2,6 +2,7 @@ import type { Worker } from "node:worker_threads";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Disk } from "../../../src/actors/directory/disks/disk.ts";
 import { Disks } from "../../../src/actors/directory/disks/disks.ts";
+import { RaftError } from "../../../src/base/errors.ts";
 import { emptyDirectories, unmount } from "../fixtures/directories.ts";
 
 const PEERS = ["p1", "p2", "p3"];
@@ -47,4 +48,20 @@ test("a peer whose directory disappears while it is recorded is retired, and the
   const { identity } = disks.stored();
   expect([Object.keys(identity.peers), identity.retired]).toEqual([PEERS, ["p4"]]);
   expect((await disks.record("p5", undefined, undefined)).path).not.toContain(paths[0]);
+});
+
+test("a shortage of file descriptors fails a change of the members, and ends no hold", async () => {
+  const disks = await openDisks(emptyDirectories());
+  const holds = () => Promise.all(PEERS.map(async (id) => (await disks.claim(id)).hold));
+  const before = await holds();
+  const { call } = Disk.prototype;
+  const shortage = new RaftError("ERR_STORAGE_FAILED", "EMFILE: too many open files");
+  const spy = vi.spyOn(Disk.prototype, "call").mockImplementation(function (this: Disk, name, ...given) {
+    return name === "write" ? Promise.reject(shortage) : Reflect.apply(call, this, [name, ...given]);
+  });
+  await expect(disks.record("p4", undefined, undefined)).rejects.toThrow("EMFILE");
+  await expect(disks.recordLeaving("p3")).rejects.toBe(shortage);
+  spy.mockRestore();
+  expect(await holds()).toEqual(before);
+  expect(await disks.record("p5", undefined, undefined)).toMatchObject({ id: "p5" });
 });

@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { MessageChannel } from "node:worker_threads";
-import type { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors.ts";
+import { isShortage } from "../../../storage/files/shortage.ts";
 import type { Durability } from "../../../storage/store.ts";
 import { Control } from "../../shared/control.ts";
 import { createFence, Fence } from "../../shared/fence.ts";
@@ -21,7 +22,7 @@ export interface Hold {
   readonly directory: string;
   /** The fence of its peers. It stays closed once the hold has ended, since the stores may change afterwards. */
   readonly fence: SharedArrayBuffer;
-  /** Resolves with `ERR_DIRECTORY_ABSENT`. */
+  /** Resolves with {@link Disk.absence}. */
   readonly ended: Promise<RaftError>;
 }
 
@@ -78,10 +79,14 @@ export class Disk {
     return this.#failure;
   }
 
-  /** The same as `ERR_DIRECTORY_ABSENT`. */
+  /** Why its peers cannot run: a full disk, a shortage, or else `ERR_DIRECTORY_ABSENT`. */
   get absence(): RaftError {
     const failure = this.#failure;
-    return failure.code === "ERR_DIRECTORY_ABSENT" ? failure : absent(this.path, failure.message, failure);
+    if (failure.code === "ERR_STORAGE_FULL") {
+      return new RaftError(failure.code, `${failure.message}. Free some space on its disk`, { cause: failure });
+    }
+    const isClear = failure.code === "ERR_DIRECTORY_ABSENT" || isShortage(failure);
+    return isClear ? failure : absent(this.path, failure.message, failure);
   }
 
   /** When the lock was last confirmed. */
@@ -122,13 +127,16 @@ export class Disk {
     this.#hold = { id: randomUUID(), directory, fence: createFence(), ended, end };
   }
 
-  /** Brings the directory's copy up to date. If that fails, the hold ends. */
+  /**
+   * Brings the directory's copy up to date. If that fails, the hold ends, except after a shortage: that says nothing
+   * about the disk, and hits all directories at once.
+   */
   async write(copy: Identity): Promise<void> {
     try {
       const at = await this.call("write", copy);
       if (at !== undefined) this.#confirm(at);
     } catch (error) {
-      this.#fail(error as RaftError);
+      if (!isShortage(error)) this.#fail(error as RaftError);
       throw error;
     }
   }

@@ -20,6 +20,7 @@ function api(disks: Disks) {
     guard: async (fence: SharedArrayBuffer) => errorData(await disks.guard(fence), "ERR_DIRECTORY_IN_USE"),
     claim: (id: string) => disks.claim(id),
     holdEnd: async (hold: string) => errorData(await disks.holdEnd(hold), "ERR_DIRECTORY_ABSENT"),
+    probe: (id: string) => disks.probe(id),
     markInitialized: (id: string) => disks.markInitialized(id),
     record: (id: string, path: string | undefined, beside: string | undefined) => disks.record(id, path, beside),
     recordLeaving: (id: string) => disks.recordLeaving(id),

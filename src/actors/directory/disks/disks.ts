@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { RaftError } from "../../../base/errors.ts";
 import { majority } from "../../../raft/quorum.ts";
+import { isShortage } from "../../../storage/files/shortage.ts";
 import type { Durability } from "../../../storage/store.ts";
 import { clearInterval, setInterval } from "../../../timers.ts";
 import { Fence } from "../../shared/fence.ts";
@@ -50,7 +51,7 @@ export class Disks {
   /** Opens or creates the cluster. Call `close` also if this fails. @throws RaftError as `openDisks` does. */
   async open(paths: readonly string[], peers: readonly string[] | undefined): Promise<StoredCluster> {
     this.#known = await openDisks(paths, peers, (path) => this.#diskAt(path));
-    void this.#writeAll();
+    this.#writeAll().catch(() => {});
     return this.stored();
   }
 
@@ -76,7 +77,7 @@ export class Disks {
     return { ...this.#peerAt(disk.path, id), hold: hold.id, fence: hold.fence };
   }
 
-  /** Resolves with `ERR_DIRECTORY_ABSENT` once a hold has ended. */
+  /** Resolves with the reason once a hold has ended. */
   async holdEnd(id: string): Promise<RaftError> {
     return (
       this.#held().find(([, hold]) => hold.id === id)?.[1].ended ?? absent("of this peer", "it has just disappeared")
@@ -87,7 +88,7 @@ export class Disks {
   async markInitialized(id: string): Promise<void> {
     const identity = this.#identity;
     this.#known = { ...identity, peers: { ...identity.peers, [id]: { ...this.#record(id), born: true } } };
-    void this.#writeAll();
+    this.#writeAll().catch(() => {});
     await this.#writeHome(id);
   }
 
@@ -103,15 +104,17 @@ export class Disks {
       const home = directory === this.#identity.cluster ? {} : { directory };
       this.#known = withPeer(this.#identity, id, { ...record, ...home });
     }
-    await this.#writeAll();
-    const [disk] = await this.#writeHome(id).catch((cause: RaftError) => this.#abandon(id, cause));
+    const [disk] = await this.#writeAll()
+      .then(() => this.#writeHome(id))
+      .catch((cause: RaftError) => this.#abandon(id, cause));
     return this.#peerAt(disk.path, id);
   }
 
-  /** Retires a peer whose directory failed while it was being recorded, so that another attempt can choose anew. */
+  /** Retires a peer that could not be recorded, so that another attempt can choose anew. */
   async #abandon(id: string, cause: RaftError): Promise<never> {
     this.#known = withoutPeer(this.#identity, id);
-    await this.#writeAll();
+    // If a copy keeps the peer, the next start retires it, since it is no member.
+    await this.#writeAll().catch(() => {});
     throw new RaftError(cause.code, `${id} was not added, and its id is used up: ${cause.message}`, {
       outcome: "unknown",
       cause,
@@ -130,12 +133,23 @@ export class Disks {
       const kept = await Promise.all(this.#held().map(([disk]) => disk.call("findKept", id).catch(() => undefined)));
       return keepFolder ? kept.find((path) => path !== undefined) : undefined;
     }
-    const home = await this.#writeHome(id).catch(() => undefined);
-    this.#record(id);
+    const home = homeOf(this.#identity, this.#record(id));
     this.#known = withoutPeer(this.#identity, id);
     await this.#writeAll();
+    // A full disk has no hold, but deleting the folder is what frees it.
+    const disk = this.#lastDiskOf(home);
+    if (this.#findHeld(home) === undefined && disk?.failure.code !== "ERR_STORAGE_FULL") return undefined;
     // A failing disk must not keep its peer in the cluster.
-    return home?.[0].call("clearFolder", id, keepFolder).catch(() => undefined);
+    return disk?.call("clearFolder", id, keepFolder).catch(() => undefined);
+  }
+
+  /**
+   * Makes the thread of a peer's directory wait for a write. It otherwise only reads what the system has cached, and
+   * would not notice that the disk hangs.
+   */
+  async probe(id: string): Promise<void> {
+    const [disk] = this.#homeOf(id);
+    if (disk.isIdle) await disk.call("probe");
   }
 
   /** Releases all directories. @returns whether all threads have ended; those of hung disks have not. */
@@ -195,16 +209,22 @@ export class Disks {
 
   async #writeHome(id: string): Promise<[Disk, Hold]> {
     const [disk, hold] = this.#homeOf(id);
-    await disk.write(copyFor(this.#identity, hold.directory)).catch(() => {});
+    await this.#write(disk, hold);
     if (disk.hold !== hold) throw await hold.ended;
     return [disk, hold];
   }
 
-  /** Afterwards, each directory either has the present identity or is no longer held. */
+  /** Afterwards, each directory either has the present identity or is no longer held. @throws RaftError in a shortage. */
   async #writeAll(): Promise<void> {
-    await Promise.allSettled(
-      this.#held().map(([disk, { directory }]) => disk.write(copyFor(this.#identity, directory))),
-    );
+    const results = await Promise.allSettled(this.#held().map(([disk, hold]) => this.#write(disk, hold)));
+    for (const result of results) if (result.status === "rejected") throw result.reason;
+  }
+
+  /** @throws RaftError if the copy was not written, but the hold continues. */
+  async #write(disk: Disk, hold: Hold): Promise<void> {
+    await disk.write(copyFor(this.#identity, hold.directory)).catch((error: unknown) => {
+      if (disk.hold === hold) throw error;
+    });
   }
 
   /** Directories that no later start needs must not be the only ones to know that an id is taken. */
@@ -243,6 +263,7 @@ export class Disks {
         this.#disks.delete(path);
         disk.close().catch(() => {});
       }
+      if (isShortage(cause) || (cause as RaftError).code === "ERR_STORAGE_FULL") throw cause;
       const why = (cause as Error).message.replace(/\. If its disk .*/, "");
       const message = `directory: expected an empty directory or one of this cluster, got ${path}: ${why}`;
       throw new RaftError("ERR_INVALID_OPTION", message, { cause });

@@ -1,4 +1,4 @@
-import { existsSync, readdirSync } from "node:fs";
+import { closeSync, existsSync, fdatasyncSync, openSync, readdirSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import type { RaftError } from "../../../base/errors.ts";
@@ -12,6 +12,7 @@ import { closeDirectory, explainErrors, prepareStores, refuseOtherBoot } from ".
 import { type DirectoryLock, lockDirectory } from "../directory-lock.ts";
 import { keepSynced, makeDirectorySynced, syncNames } from "../durable-files.ts";
 import { findIdentity, IDENTITY_FILE, type Identity, textOf, writeIdentity } from "../identity.ts";
+import { lockFile } from "../lock-chain.ts";
 import { clearFolder, findKept, refuseTakenFolder, setAsideRetired } from "../peer-folders.ts";
 import { countsAsEmpty } from "../unfinished-restore.ts";
 
@@ -91,6 +92,23 @@ class Keeper {
     return this.#confirmedAt;
   }
 
+  /** Waits for the disk: rewrites the first byte of the lock, which is JSON, and flushes it. */
+  probe(): void {
+    const descriptor = openSync(lockFile(this.#path), "r+");
+    try {
+      writeSync(descriptor, "{", 0);
+      fdatasyncSync(descriptor);
+    } finally {
+      closeSync(descriptor);
+    }
+  }
+
+  /** See `clearFolder`. @throws RaftError `ERR_DIRECTORY_ABSENT` without the lock. */
+  clearFolder(id: string, keepFolder: boolean): Promise<string | undefined> {
+    if (!this.#isIntact()) throw this.#gone();
+    return clearFolder(this.#path, id, keepFolder);
+  }
+
   /** Gives up the lock without changing anything else. */
   async drop(): Promise<void> {
     const lock = this.#lock;
@@ -154,13 +172,14 @@ function api(data: KeeperData) {
   return {
     take: (wanted: Wanted) => inTurn(() => keeper.take(wanted)),
     write: (copy: Identity) => inTurn(() => keeper.write(copy)),
+    probe: () => inTurn(async () => keeper.probe()),
     drop: () => inTurn(() => keeper.drop()),
     close: () => inTurn(() => keeper.close()),
     refuseTakenFolder: (id: string) => inTurn(async () => refuseTakenFolder(join(path, id))),
     findKept: (id: string) => findKept(path, id),
     // Deleting a large store takes long, and need not delay the others.
     clearFolder: (id: string, keepFolder: boolean) =>
-      explainErrors(`cannot remove ${join(path, id)}`, () => clearFolder(path, id, keepFolder)),
+      explainErrors(`cannot remove ${join(path, id)}`, () => keeper.clearFolder(id, keepFolder)),
   } satisfies ControlApi;
 }
 export type KeeperApi = ReturnType<typeof api>;
