@@ -109,6 +109,8 @@ export const SLOW: readonly string[] = [
   "test/object/many/open.test.ts",
   "test/testing/simulator/rare-crashes.test.ts",
   "test/actors/directory/file-watchers.test.ts",
+  "test/compatibility/shop.test.ts",
+  "test/actors/troubled-disks.test.ts",
 ];
 
 /** Runs the slow files first, and the others in vitest's order. */
