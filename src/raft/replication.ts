@@ -5,7 +5,7 @@ import { type Batch, sliceBatch } from "./entry.ts";
 import type { AppendEntries, AppendEntriesReply, PeerId } from "./message.ts";
 import { Progress } from "./progress.ts";
 import { isQuorum } from "./quorum.ts";
-import { acknowledgeRound, beginRound, resendForwarded } from "./reads.ts";
+import { acknowledgeRound, beginRound, knowsCommit, resendForwarded } from "./reads.ts";
 import { becomeFollower } from "./role.ts";
 import { sendChunks } from "./snapshot.ts";
 import { currentTerm, resetElectionTimer, type State, sendAfterSave, votersOf } from "./state.ts";
@@ -140,6 +140,7 @@ const STORED_FRACTION = 1 / 4;
 /** Sends a follower entries, or chunks of the snapshot if its next entry was compacted. @returns whether anything was sent. */
 function sendEntries(state: State, progress: Progress): boolean {
   const { log, options } = state;
+  const isLearner = !votersOf(state).includes(progress.id);
   // A new peer's entry 1 is committed and cannot be overwritten. If this log has another, only a snapshot replaces it.
   const hasOtherStart = progress.nextIndex === 1 && !log.beginsAsNew;
   if (hasOtherStart && state.snapshot === undefined) return false;
@@ -151,6 +152,9 @@ function sendEntries(state: State, progress: Progress): boolean {
     progress.sendSnapshot(state.snapshot);
   }
   if (progress.state === "snapshot") return progress.hasCapacity(1, 1) && sendChunks(state, progress);
+  // A voter with an open promotion from an earlier term needs the learner's vote. If only the learner had an entry of
+  // this term, it would refuse that vote and not campaign either, and no peer could succeed this leader.
+  if (isLearner && !knowsCommit(state)) return false;
   let hasSent = false;
   while (progress.nextIndex <= log.lastIndex) {
     const fraction = log.isCached(progress.nextIndex) ? 1 : STORED_FRACTION;
