@@ -144,7 +144,10 @@ function sendEntries(state: State, progress: Progress): boolean {
   // A new peer's entry 1 is committed and cannot be overwritten. If this log has another, only a snapshot replaces it.
   const hasOtherStart = progress.nextIndex === 1 && !log.beginsAsNew;
   if (hasOtherStart && state.snapshot === undefined) return false;
-  if (progress.state !== "snapshot" && (hasOtherStart || log.termAt(progress.nextIndex - 1) === undefined)) {
+  // An empty learner begins with the snapshot even if the log is complete. The state machine's code may have changed
+  // since, and replaying the earlier commands with it would give another state.
+  const isEmpty = isLearner && progress.nextIndex <= Math.min(2, state.snapshot?.index ?? 0);
+  if (progress.state !== "snapshot" && (hasOtherStart || isEmpty || log.termAt(progress.nextIndex - 1) === undefined)) {
     invariant(
       state.snapshot !== undefined,
       () => `entry ${progress.nextIndex - 1} was compacted, but there is no snapshot`,
