@@ -293,7 +293,7 @@ export class PeerLifecycle {
     emit({ type: "resumed", peer: id });
   }
 
-  /** Starts the thread, after verifying the store if this is the first start. */
+  /** Starts the thread, after verifying the store if this is the first start since its directory was locked. */
   async #launch(): Promise<void> {
     if (this.#verification.isDone && this.#options.claims === undefined) this.#spawn();
     else {
@@ -320,7 +320,10 @@ export class PeerLifecycle {
     const { claims } = this.#options;
     if (claims === undefined) return this.#verification.verify();
     const stops = this.#stops;
+    const hold = this.#claim?.hold;
     this.#claim = await claims.claim();
+    // Anything may have happened to the store while its directory was absent.
+    if (this.#claim.hold !== hold) this.#verification.forget();
     if (this.#verification.isDone || this.#stops !== stops) return;
     // The directory may disappear while the store is read. Its error then replaces that of the verification.
     await this.#verification.verify().finally(async () => {

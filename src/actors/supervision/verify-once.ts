@@ -18,6 +18,11 @@ export class VerifyOnce {
     return this.#isDone;
   }
 
+  /** Requires another verification. */
+  forget(): void {
+    this.#isDone = this.#verify === undefined;
+  }
+
   /** Resolves once the store is safe to open, and rejects if it is not. Concurrent calls share one verification. */
   verify(): Promise<void> {
     if (this.#isDone || this.#verify === undefined) return Promise.resolve();
