@@ -111,13 +111,19 @@ export class FirstStart {
     this.#resolve();
   }
 
-  /** The voters according to the most up-to-date log. Undefined while a peer that has not failed may have a later one. */
+  /**
+   * The voters according to the most up-to-date log of a peer that may campaign. A learner's log may end with a change
+   * that no voter has, and that will be overwritten. Undefined while a peer that has not failed may have a later log.
+   */
   #latestVoters(): readonly PeerId[] | undefined {
     if (this.#peers.some((peer) => !this.#reports.has(peer) && !this.#failed.has(peer))) return undefined;
-    const [best] = [...this.#reports.values()].sort(
-      (one, other) => other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex,
+    const reports = [...this.#reports].sort(
+      ([, one], [, other]) => other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex,
     );
-    return best?.latest.voters ?? this.#peers;
+    const eligible = reports.find(([peer, { latest, committed }]) =>
+      [...latest.voters, ...committed.voters].includes(peer),
+    );
+    return (eligible ?? reports[0])?.[1].latest.voters ?? this.#peers;
   }
 
   #die(peer: PeerId, reason: ErrorData): void {

@@ -87,3 +87,18 @@ it("leaves it to a leader once the members have changed, and fails only if the l
   start.take(crash("a"));
   expect(await raftError(start.settled)).toMatchObject({ code: REASON.code });
 });
+
+it.each([
+  { voters: "abc", open: "ab", absent: "a", expected: undefined },
+  { voters: "abcd", open: "abd", absent: "ac", expected: expect.objectContaining({ code: REASON.code }) },
+])("ignores a removal that only a learner has: $voters without $absent", async ({ voters, open, absent, expected }) => {
+  const start = new FirstStart([...voters, "u"], false, () => new Promise(() => {}));
+  const committed = { voters: [...voters], learners: ["u"] };
+  start.report("u", { latest: { voters: [...open], learners: ["u"] }, committed, lastTerm: 1, lastIndex: 9 });
+  start.take(up("u"));
+  for (const peer of voters) {
+    if (!absent.includes(peer)) start.report(peer, { latest: committed, committed, lastTerm: 1, lastIndex: 8 });
+    start.take(absent.includes(peer) ? crash(peer) : up(peer));
+  }
+  expect(await outcome(start)).toEqual(expected);
+});
