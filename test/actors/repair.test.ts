@@ -120,3 +120,14 @@ test.each([
   await finish();
   expect((await supervisor.leader()).id).not.toBe(leader.id);
 });
+
+test("an interrupted repair is finished even if the damaged store opens again", async () => {
+  const directory = temporaryFolder();
+  const first = await startCluster({ directory });
+  await allUp(first);
+  await first.addPeer({ id: "p3-r1", learner: true });
+  await first.stop();
+  const supervisor = await startCluster({ directory, repair: true });
+  await hasVoters(supervisor, ["p1", "p2", "p3-r1"]);
+  await vi.waitFor(() => expect(existsSync(join(directory, "p3@removed", "data.mdb"))).toBe(true), 60_000);
+});

@@ -137,11 +137,12 @@ export class Repairer {
     if (peer !== undefined) {
       return { peer, replacement: waiting.find((id) => rootOf(id) === rootOf(peer)) ?? nextReplacement(peer, used) };
     }
-    // The process has died between the removal of a damaged voter and the promotion of its replacement.
+    // The process has died during a repair. The damaged voter may have been removed, or may run again, since a start
+    // does not always verify its store.
     for (const replacement of waiting) {
       const isRelated = (id: PeerId) => rootOf(id) === rootOf(replacement);
-      const former = removed.findLast(isRelated);
-      if (former !== undefined && !voters.some(isRelated)) return { peer: former, replacement };
+      const former = voters.find(isRelated) ?? removed.findLast(isRelated);
+      if (former !== undefined) return { peer: former, replacement };
     }
     return undefined;
   }
