@@ -131,3 +131,15 @@ test("an interrupted repair is finished even if the damaged store opens again", 
   await hasVoters(supervisor, ["p1", "p2", "p3-r1"]);
   await vi.waitFor(() => expect(existsSync(join(directory, "p3@removed", "data.mdb"))).toBe(true), 60_000);
 });
+
+test("a leader whose folder is deleted hands over before it is restarted", async () => {
+  // With these timeouts, nothing else moves the leadership, and a handover has time.
+  const supervisor = await startCluster({ repair: true, heartbeatMs: 500, electionMs: [5_000, 10_000] });
+  const { id } = await allFollow(supervisor);
+  await put(supervisor, "kept");
+  const recorder = new Recorder(supervisor);
+  rmSync(join(supervisor.directory, id), { recursive: true, maxRetries: 5 });
+  await recorder.wait("given-up");
+  const types = recorder.events.filter(({ peer }) => peer === id).map(({ type }) => type);
+  expect(types.slice(0, types.indexOf("crash"))).toContain("transfer");
+});

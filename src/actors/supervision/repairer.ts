@@ -66,7 +66,8 @@ export class Repairer {
 
   /**
    * A peer keeps writing to files that were deleted. Its restart finds out whether the store or the disk has gone. That
-   * also ends its access to the data, so it waits until the others can do without it.
+   * also ends its access to the data, so it waits until the others can do without it. A leader hands over first, so
+   * that no call is cut short.
    */
   async #probe(id: PeerId, peer: PeerLifecycle): Promise<void> {
     if (!peer.isUp || this.#probing.has(id)) return;
@@ -78,11 +79,14 @@ export class Repairer {
     this.#probing.delete(id);
     if (!isGone || !peer.isUp || this.#isBusy || this.#timer === undefined || !this.#hasMajorityWithout(id)) return;
     this.#isBusy = true;
+    await this.#options.membership.leadership.handOver(id);
     // A failure to start is reported as an event.
-    await peer
-      .crash()
-      .then(() => peer.start())
-      .catch(() => {});
+    if (peer.isUp && this.#timer !== undefined && this.#hasMajorityWithout(id)) {
+      await peer
+        .crash()
+        .then(() => peer.start())
+        .catch(() => {});
+    }
     this.#isBusy = false;
     await this.#repair();
   }
