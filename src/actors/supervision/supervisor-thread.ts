@@ -255,9 +255,10 @@ class Supervision {
   }
 
   /** Starts a peer, after a stop that was requested earlier. */
-  async startPeer(id: PeerId): Promise<void> {
-    if (this.#stopping.has(id)) await this.#stopping.get(id)?.catch(() => {});
-    await this.peer(id).start();
+  startPeer(id: PeerId): Promise<void> {
+    const start = () => this.peer(id).start();
+    // Like `stopPeer`, it waits directly on that stop, so that the calls keep their order.
+    return this.#stopping.get(id)?.then(start, start) ?? start();
   }
 
   /** Stops a peer. A leader hands over first. */
