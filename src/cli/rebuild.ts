@@ -8,7 +8,8 @@ sound. Each lost peer gets a copy of the most up-to-date log, and a term in whic
 old folder is moved aside, not deleted.
 
 If the cluster has several directories, one is enough, unless they have moved since it last ran. Name further ones after the
-first, with a slash as in ./b, which tells them from peers.
+first, with a slash as in ./b, which tells them from peers. If a disk is lost, create an empty folder at the path of its
+directory, and name that too.
 
 Options:
   --help  this text

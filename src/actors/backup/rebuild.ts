@@ -11,8 +11,9 @@ import { copyFor, peersIn } from "../directory/copies.ts";
 import { explainErrors, prepareStores, type StoredCluster } from "../directory/directory.ts";
 import { type DirectoryLock, lockDirectory } from "../directory/directory-lock.ts";
 import { syncNames } from "../directory/durable-files.ts";
-import { type Identity, peerOf, readIdentity, writeIdentity } from "../directory/identity.ts";
+import { type Identity, type PeerRecord, peerOf, readIdentity, writeIdentity } from "../directory/identity.ts";
 import { type Directories, findCluster, pathsOf, type StoredPeer, storedPeersOf } from "../directory/stored-cluster.ts";
+import { countsAsEmpty } from "../directory/unfinished-restore.ts";
 import { mostUpToDate, readStoredLog, type StoredLog } from "./stored-logs.ts";
 
 /** A peer whose store was rebuilt. */
@@ -39,6 +40,7 @@ export interface Rebuilt {
  *
  * The majorities are those of the voters in the latest configuration of that log. The next configuration may be known to
  * lost peers only, so they must not be a majority of that one either.
+ * @param directories may include an empty folder at the path of a lost peer's directory, which then replaces that.
  * @param lost fewer than a majority of the voters, and any learners. The stores of all other voters must be intact.
  * @throws RaftError `ERR_INVALID_OPTION` if they are too many or are not peers of the cluster; `ERR_STORAGE_CORRUPT` if
  * another voter's store is damaged, or no other peer has ever run; `ERR_DIRECTORY_ABSENT`; and the errors of
@@ -57,15 +59,35 @@ export async function rebuildPeers(directories: Directories, lost: readonly Peer
         await prepareStores(path, copy, peersIn(copy, id), "disk");
         if (lock.isFormerSilent) for (const peer of peersIn(copy, id)) renewLockFile(join(path, peer));
       }
+      const blank = blankDirectories(found, pathsOf(directories), lost);
+      for (const path of Object.values(blank)) locks.push(await lockDirectory(path));
       // The cluster may have run until a moment ago.
-      return await rebuildLocked({ ...found, identity: findCluster(Object.values(found.present)).identity }, lost);
+      const { identity } = findCluster(Object.values(found.present));
+      return await rebuildLocked({ ...found, identity }, blank, lost);
     } finally {
       for (const lock of locks) await lock.release();
     }
   });
 }
 
-async function rebuildLocked(cluster: StoredCluster, lost: readonly PeerId[]): Promise<Rebuilt[]> {
+/** The given paths at which an empty folder has taken the place of a lost peer's directory, by that directory's id. */
+function blankDirectories(
+  { identity, present }: StoredCluster,
+  given: readonly string[],
+  lost: readonly PeerId[],
+): StoredCluster["present"] {
+  const isBlank = (path: string) => given.includes(path) && existsSync(path) && readdirSync(path).every(countsAsEmpty);
+  const blank = Object.entries(identity.directories ?? {}).filter(
+    ([id, path]) => !(id in present) && peersIn(identity, id).some((peer) => lost.includes(peer)) && isBlank(path),
+  );
+  return Object.fromEntries(blank);
+}
+
+async function rebuildLocked(
+  cluster: StoredCluster,
+  blank: StoredCluster["present"],
+  lost: readonly PeerId[],
+): Promise<Rebuilt[]> {
   let { identity } = cluster;
   const peers = storedPeersOf(cluster);
   const { survivors, failures } = await readSurvivors(
@@ -78,7 +100,12 @@ async function rebuildLocked(cluster: StoredCluster, lost: readonly PeerId[]): P
   for (const [id, failure] of failures) if (voters.includes(id)) throw failure;
   if (best === undefined) throw new RaftError("ERR_STORAGE_CORRUPT", "no other peer of the cluster has ever run");
   const targets = peers.filter(({ id }) => lost.includes(id));
-  for (const { absence } of targets) if (absence !== undefined) throw absence;
+  const inBlank = Object.keys(blank).flatMap((id) => peersIn(identity, id));
+  for (const { id, absence } of targets) if (absence !== undefined && !inBlank.includes(id)) throw absence;
+  // Only the lost copy may have recorded that these peers had run. They must not start with empty stores.
+  for (const id of inBlank) identity = withRecord(identity, id, { born: true });
+  // The copy comes first, so that an interrupted rebuild can be repeated.
+  for (const [id, path] of Object.entries(blank)) writeIdentity(path, copyFor(identity, id));
   const rebuilt: Rebuilt[] = [];
   for (const peer of targets) {
     const store = randomUUID();
@@ -86,7 +113,8 @@ async function rebuildLocked(cluster: StoredCluster, lost: readonly PeerId[]): P
     // `cluster.json` names the store that belongs to the peer. Before this write the new one is refused, and after it the
     // old one.
     identity = withStore(identity, peer, store);
-    for (const [id, path] of Object.entries(cluster.present)) writeIdentity(path, copyFor(identity, id));
+    for (const [id, path] of Object.entries({ ...cluster.present, ...blank }))
+      writeIdentity(path, copyFor(identity, id));
   }
   return rebuilt;
 }
@@ -144,7 +172,11 @@ function tooMany(lost: number, voters: number): RaftError {
 function withStore(identity: Identity, { id, path }: StoredPeer, store: string): Identity {
   const known = peerOf(dirname(path), identity, id);
   const rebuilds = identity.format === 1 ? undefined : (known.rebuilds ?? 0) + 1;
-  return { ...identity, peers: { ...identity.peers, [id]: { ...known, store, rebuilds } } };
+  return withRecord(identity, id, { store, rebuilds });
+}
+
+function withRecord(identity: Identity, id: PeerId, change: Partial<PeerRecord>): Identity {
+  return { ...identity, peers: { ...identity.peers, [id]: { ...(identity.peers[id] as PeerRecord), ...change } } };
 }
 
 async function rebuild(

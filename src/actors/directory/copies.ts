@@ -109,7 +109,8 @@ export function mergeCopies(copies: ReadonlyMap<string, Identity>): Identity | u
 export function absent(path: string, why: string, cause?: unknown): RaftError {
   const message =
     `the directory ${path} is absent: ${why}. If its disk is not mounted, mount it. ` +
-    "If it is lost, call replacePeer with an empty directory";
+    "If it is lost, call replacePeer with an empty directory. If the other peers are no majority, create the directory " +
+    "again, and pass it to flotilla rebuild after the others";
   return new RaftError("ERR_DIRECTORY_ABSENT", message, cause === undefined ? {} : { cause });
 }
 
