@@ -792,9 +792,9 @@ const MANY_OBJECTS: readonly Mutant[] = [
     "if (superseded.has(due[0]) || superseded.has(timerName(due[0], due[1]))) continue;",
     "",
   ]),
-  mutant(BATCH, "many objects: a timer that has run stays", [
-    "if (first !== undefined) this.addEffects([first]);",
-    "void first;",
+  mutant("object/runner/timer-rules.ts", "many objects: a timer that has run runs again", [
+    "if (everyMs === undefined) return null;",
+    "if (everyMs === undefined) return { method, given, ...dueAt(now + 500) };",
   ]),
   mutant("object/runner/timer-rules.ts", "many objects: an interval has no successor", [
     "if (everyMs === undefined) return null;",
