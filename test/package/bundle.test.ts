@@ -13,7 +13,8 @@ import { makeProject, type Project } from "./project.ts";
 const APP = `
   import { Supervisor } from "flotilla";
   async function main() {
-    const supervisor = await Supervisor.start({ peers: 3, directory: process.env.DIRECTORY });
+    const attach = process.argv.includes("attach");
+    const supervisor = await Supervisor.start({ peers: 3, directory: process.env.DIRECTORY, attach });
     const { index } = await supervisor.propose({ op: "put", key: "k", value: 1 }, { timeoutMs: 60_000 });
     await supervisor.stop();
     return index > 0 ? "ok" : "no index";
@@ -39,15 +40,16 @@ beforeAll(async () => {
 });
 afterAll(() => project[Symbol.asyncDispose]());
 
-async function node(file: string): Promise<string> {
+async function node(...args: string[]): Promise<string> {
   const env = { ...process.env, DIRECTORY: "data" };
-  return (await promisify(execFile)(process.execPath, [file], { cwd: project.folder, env })).stdout;
+  return (await promisify(execFile)(process.execPath, args, { cwd: project.folder, env })).stdout;
 }
 
 describe.each(["bundle.mjs", "bundle.cjs"])("%s", (bundle) => {
   it("runs, with the files of the installed package", async () => {
     // The second bundle finds used stores, and starts processes that verify them.
     expect(await node(bundle)).toBe("ok\n");
+    expect(await node(bundle, "attach")).toBe("ok\n");
   });
 
   it("says what to do if the package is not installed", async () => {
@@ -57,6 +59,7 @@ describe.each(["bundle.mjs", "bundle.cjs"])("%s", (bundle) => {
       expect(await node(join(elsewhere, bundle))).toMatch(
         /^ERR_BUNDLED: .* is not installed .*docs\/guides\/installing\.md/,
       );
+      expect(await node(join(elsewhere, bundle), "attach")).toMatch(/^ERR_BUNDLED: /);
     } finally {
       await rm(elsewhere, { recursive: true });
     }

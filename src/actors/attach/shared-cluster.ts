@@ -1,4 +1,5 @@
 import { RaftError } from "../../base/errors.ts";
+import { checkHome } from "../../home.ts";
 import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { Proposed, ProposeOptions, QueryOptions } from "../client/call-options.ts";
@@ -47,6 +48,7 @@ export async function startShared(
   options: SupervisorOptions & { readonly attach: true },
   startOwner: StartOwner,
 ): Promise<SharedCluster> {
+  checkHome();
   const parsed = parseOptions(options);
   const { attach: _attach, ...given } = options;
   const { directory, record, machine } = parsed;
