@@ -1,3 +1,5 @@
+import { readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import type { Worker } from "node:worker_threads";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Disk } from "../../../src/actors/directory/disks/disk.ts";
@@ -64,4 +66,14 @@ test("a shortage of file descriptors fails a change of the members, and ends no 
   spy.mockRestore();
   expect(await holds()).toEqual(before);
   expect(await disks.record("p5", undefined, undefined)).toMatchObject({ id: "p5" });
+});
+
+test("the folder of a peer that was retired during a brief absence is set aside afterwards", async () => {
+  const paths = emptyDirectories();
+  const disks = await openDisks(paths);
+  writeFileSync(join(paths[2], "p3", "data"), "");
+  const mount = unmount(paths[2]);
+  await disks.retire("p3", false);
+  mount();
+  await until(() => expect(readdirSync(paths[2]).filter((name) => name.startsWith("p3"))).toEqual(["p3@removed"]));
 });

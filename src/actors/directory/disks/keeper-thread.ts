@@ -44,6 +44,8 @@ class Keeper {
   #confirmedAt: Moment | undefined;
   /** The text of the copy that is known to be durable. Undefined until the first `write` under this lock. */
   #written: string | undefined;
+  /** Whether no `write` has followed the last `take`. Peers may have been retired while the directory was absent. */
+  #hasReturned = false;
 
   constructor({ path, durability }: KeeperData) {
     this.#path = path;
@@ -55,6 +57,7 @@ class Keeper {
    * @returns its copy of `cluster.json`. Undefined if it is empty.
    */
   async take({ cluster, orEmpty = false }: Wanted): Promise<Identity | undefined> {
+    this.#hasReturned = true;
     if (!this.#isIntact()) await this.drop();
     if (this.#read(cluster) === undefined && !orEmpty) return undefined;
     this.#lock ??= await lockDirectory(this.#path, {
@@ -71,7 +74,7 @@ class Keeper {
   async write(copy: Identity): Promise<Moment | undefined> {
     const path = this.#path;
     if (!this.#isIntact()) throw this.#gone();
-    if (textOf(copy) === this.#written) return this.#confirmedAt;
+    if (textOf(copy) === this.#written && !this.#hasReturned) return this.#confirmedAt;
     const before = findIdentity(path);
     const peers = peersIn(copy, directoryIdOf(copy));
     if (this.#written === undefined) {
@@ -87,7 +90,8 @@ class Keeper {
     // An unchanged file is not rewritten, since file watchers would restart the app.
     if (before !== undefined && textOf(before) === textOf(copy)) keepSynced(join(path, IDENTITY_FILE));
     else writeIdentity(path, copy);
-    if (this.#written === undefined) setAsideRetired(path, copy.retired);
+    if (this.#hasReturned) setAsideRetired(path, copy.retired);
+    this.#hasReturned = false;
     this.#written = textOf(copy);
     return this.#confirmedAt;
   }
@@ -105,8 +109,10 @@ class Keeper {
 
   /** See `clearFolder`. @throws RaftError `ERR_DIRECTORY_ABSENT` without the lock. */
   clearFolder(id: string, keepFolder: boolean): Promise<string | undefined> {
-    if (!this.#isIntact()) throw this.#gone();
-    return clearFolder(this.#path, id, keepFolder);
+    if (this.#isIntact()) return clearFolder(this.#path, id, keepFolder);
+    // The hold must end, so that the folder is set aside when the directory returns.
+    this.#post({ lost: errorData(this.#gone(), "ERR_DIRECTORY_ABSENT") });
+    throw this.#gone();
   }
 
   /** Gives up the lock without changing anything else. */
