@@ -6,11 +6,20 @@ const MAX_POSTPONED = 10;
 /** How many entries a peer may apply while it takes a snapshot of many chunks. */
 const SLACK_ENTRIES = 2_000;
 
-/** Checks that the log does not grow without bound (§7): a snapshot soon covers the entries that were applied. */
+/** For each process, its last commit index and the largest step by which that has advanced. */
+const commits = new WeakMap<Subject, { index: number; largestStep: number }>();
+
+/**
+ * Checks that the log does not grow without bound (§7): a snapshot soon covers the entries that were applied. A backlog
+ * that is committed in one step is allowed on top, since it is applied before a snapshot can begin.
+ */
 export function checkBounds(subject: Subject, snapshotEvery: number): void {
-  const { log } = subject.raft;
+  const { log, commitIndex } = subject.raft;
+  const before = commits.get(subject) ?? { index: commitIndex, largestStep: 0 };
+  const largestStep = Math.max(before.largestStep, commitIndex - before.index);
+  commits.set(subject, { index: commitIndex, largestStep });
   const applied = subject.lastApplied - log.firstIndex;
-  const limit = (MAX_POSTPONED + 3) * snapshotEvery + SLACK_ENTRIES;
+  const limit = (MAX_POSTPONED + 3) * snapshotEvery + SLACK_ENTRIES + largestStep;
   expectThat(applied <= limit, "bounded memory", () => {
     return `${nameOf(subject)} keeps ${applied} applied entries, with a snapshot every ${snapshotEvery}`;
   });
