@@ -63,7 +63,7 @@ describe("the package", { timeout: LONG_MS }, () => {
     const files = await readdir(join(packed, "dist"), { recursive: true });
     expect(files.filter((file) => /\.\w+$/.test(file) && !/\.(js|d\.ts|js\.map)$/.test(file))).toEqual([]);
     // Threads start from these.
-    expect(files.filter((file) => file.endsWith(".bundled.js"))).toHaveLength(5);
+    expect(files.filter((file) => file.endsWith(".bundled.js"))).toHaveLength(6);
     expect(await readdir(join(packed, "bench"))).toEqual(["rivals"]);
     expect((await readdir(join(packed, "docs"))).sort()).toEqual(["guides", "reference"]);
     expect(JSON.parse(await readFile(join(packed, "dist/home.js.map"), "utf8"))).not.toHaveProperty("sourcesContent");
