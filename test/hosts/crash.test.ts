@@ -20,9 +20,9 @@ it("a host starts its replica again when that dies, and ends when it always does
   const spinning = host.query("spin", PATIENT).catch((error: unknown) => error);
   const sums = await Promise.all([2, 3, 4].map((by) => session.propose<number>({ op: "add", by }, PATIENT)));
   expect(sums.map(({ result }) => result)).toEqual([3, 6, 10]);
+  // A query that ends three threads in a row is abandoned, and so would one be that waited behind it all that time.
+  expect(await spinning).toMatchObject({ code: "ERR_PEER_DOWN", message: expect.stringContaining("3 threads") });
   expect(await host.query("sum", PATIENT)).toBe(10);
-  // A query that ends three threads in a row is abandoned.
-  expect(await spinning).toMatchObject({ code: "ERR_PEER_DOWN" });
 
   expect(await raftError(host.propose({ op: "exit" }, PATIENT))).toMatchObject({ code: "ERR_UNKNOWN_OUTCOME" });
   const told: string[] = [];

@@ -1,5 +1,6 @@
 import { RaftError, type RaftErrorCode, type RaftErrorInfo } from "../../base/errors.ts";
 import type { Thrown } from "../../machine/apply.ts";
+import type { PeerId } from "../../raft/message.ts";
 import type { Call, CallOptions } from "./call.ts";
 import type { Trouble } from "./troubles.ts";
 import { withoutStack } from "./without-stack.ts";
@@ -50,6 +51,14 @@ export function withUnknownOutcome(error: RaftError): RaftError {
 /** The error of a call whose signal was aborted before a peer had it. */
 export function aborted(signal: AbortSignal): RaftError {
   return callError("ERR_ABORTED", "the call was aborted", { cause: signal.reason });
+}
+
+/** The error of a query that was with `deaths` threads when they ended, the last of them `peer`'s. */
+export function suspected(peer: PeerId, deaths: number): RaftError {
+  const message =
+    `${peer} ended before it answered, as ${deaths} threads have now done with this query. ` +
+    "It is not sent again, since it or a call beside it may be the cause; the crash events tell why they ended";
+  return callError("ERR_PEER_DOWN", message, { outcome: "unknown" });
 }
 
 /** The error of a call that ends without an answer, because of `cause`. */

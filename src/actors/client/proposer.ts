@@ -7,7 +7,7 @@ import type { Glimpse } from "../shared/glimpse.ts";
 import type { AppliedEntry, TraceStep } from "../shared/protocol.ts";
 import { Alarm } from "./alarm.ts";
 import type { Call, CallOptions } from "./call.ts";
-import { abandoned, aborted, callError, machineThrew, timedOut, withUnknownOutcome } from "./call-errors.ts";
+import { abandoned, aborted, callError, machineThrew, suspected, timedOut, withUnknownOutcome } from "./call-errors.ts";
 import { invalidTimeout } from "./call-options.ts";
 import { Channel, type ChannelOwner, type PeerReport, type Port } from "./channel.ts";
 import type { ClientNetwork } from "./client-network.ts";
@@ -223,7 +223,8 @@ export class Proposer implements ChannelOwner {
       const maxDeaths = retryMs === undefined ? MAX_DEATHS.plain : MAX_DEATHS.inSession;
       call.channel = undefined;
       if (call.id === 0 || pipeline !== undefined) call.state = "unrouted";
-      else if (call.isCommand || ++call.deaths >= maxDeaths) this.fail(call, abandoned(call, cause));
+      else if (call.isCommand) this.fail(call, abandoned(call, cause));
+      else if (++call.deaths >= maxDeaths) this.fail(call, suspected(channel.peer, call.deaths));
       else call.state = "unrouted";
     }
     this.#follow(leader);
