@@ -2,8 +2,8 @@ import { RaftError } from "../../base/errors.ts";
 import type { Configuration } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { inspectStore, type StoreInspection } from "../../storage/inspection/inspect-store.ts";
-import { clearTimeout, setTimeout } from "../../timers.ts";
 import type { PeerDirectory } from "../directory/directory.ts";
+import { withStallLimit } from "../shared/stall-limit.ts";
 
 /** How long {@link readEnds} waits for a disk. The work does not grow with the store. */
 const ENDS_MS = 15_000;
@@ -51,25 +51,14 @@ export async function readStoredLog(
  * Like {@link readStoredLog} with the depth `ends`, for a caller that can do without a store whose disk hangs.
  * @throws RaftError also `ERR_STORAGE_FAILED`, if it does.
  */
-export async function readEnds(
+export function readEnds(
   cluster: string,
   peer: Pick<PeerDirectory, "id" | "path" | "store">,
   signal: AbortSignal | undefined,
 ): Promise<StoredLog> {
-  const late = new AbortController();
-  let timer: NodeJS.Timeout | undefined;
-  // A process that waits for a hung disk may not even die, so this does not wait for its end.
-  const hung = new Promise<never>((_, reject) => {
-    const message = `the store of ${peer.id} at ${peer.path} has not answered for ${ENDS_MS} ms`;
-    timer = setTimeout(() => reject(new RaftError("ERR_STORAGE_FAILED", message)), ENDS_MS);
-  });
-  const either = signal === undefined ? late.signal : AbortSignal.any([signal, late.signal]);
-  try {
-    return await Promise.race([readStoredLog(cluster, peer, { depth: "ends", signal: either }), hung]);
-  } finally {
-    clearTimeout(timer);
-    late.abort();
-  }
+  return withStallLimit(`reading the store of ${peer.id} at ${peer.path}`, ENDS_MS, signal, (watch) =>
+    readStoredLog(cluster, peer, { depth: "ends", signal: watch.signal }),
+  );
 }
 
 /** The most up-to-date of these logs (§5.4.1). Undefined if there are none. */
