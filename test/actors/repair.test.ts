@@ -147,3 +147,21 @@ test("a leader whose folder is deleted hands over before it is restarted", async
   const types = recorder.events.filter(({ peer }) => peer === id).map(({ type }) => type);
   expect(types.slice(0, types.indexOf("crash"))).toContain("transfer");
 });
+
+test("a repair that waits for a removal of the same peer does not count as failed", async () => {
+  const supervisor = await startCluster({ repair: true });
+  const recorder = new Recorder(supervisor);
+  await allFollow(supervisor);
+  // The promotion of an isolated learner holds up the changes behind it.
+  await supervisor.addPeer({ id: "spare", learner: true });
+  await supervisor.faults.isolate("spare");
+  await put(supervisor, "kept");
+  const changes = [supervisor.promotePeer("spare"), supervisor.removePeer("p3")];
+  rmSync(join(supervisor.directory, "p3"), { recursive: true, maxRetries: 5 });
+  await recorder.wait("repair");
+  await supervisor.faults.heal();
+  await Promise.all(changes);
+  const ended = await recorder.wait("repair", ({ stage }) => stage !== "started");
+  expect(ended).toMatchObject({ peer: "p3", stage: "done", replacement: undefined });
+  await hasVoters(supervisor, ["p1", "p2", "spare"]);
+});

@@ -422,8 +422,9 @@ export type ClusterEvent =
       readonly type: "repair";
       readonly peer: PeerId;
       readonly stage: "started" | "done" | "failed";
-      /** When it is done: the new peer, and the path of the damaged folder, unless there was none. */
+      /** When it is done: the new peer. Undefined if a call of the app has removed or replaced the peer first. */
       readonly replacement?: PeerId | undefined;
+      /** When it is done: the path of the damaged folder, unless there was none. */
       readonly kept?: string | undefined;
       readonly error?: RaftError | undefined;
     }

@@ -103,8 +103,8 @@ export class Leadership {
    * only an optimisation, so it soon gives up.
    */
   async handOver(id: PeerId): Promise<void> {
-    const { configuration, settings, emit } = this.#options;
-    const hasSuccessor = () => isQuorum(configuration().voters, (voter) => voter !== id && this.isUp(voter));
+    const { settings, emit } = this.#options;
+    const hasSuccessor = () => this.hasMajorityWithout(id);
     const began = performance.now();
     const isWithin = (ms: number) => performance.now() < began + Math.min(ms, this.#patienceMs);
     let hasBegun = false;
@@ -118,6 +118,24 @@ export class Leadership {
     if (leader === undefined || leader === id) return;
     emit({ type: "transfer", peer: id, to: leader });
     await this.drain(id);
+  }
+
+  /** Whether a majority of the voters is up without this peer. One that is being stopped does not count. */
+  hasMajorityWithout(id: PeerId | undefined): boolean {
+    const { configuration, peers } = this.#options;
+    return isQuorum(configuration().voters, (voter) => voter !== id && peers.get(voter)?.isUp === true);
+  }
+
+  /**
+   * Ends a peer's thread, unless the quorum depends on it. A leader hands over first, so that no call is cut short.
+   * `end` is called in the same turn as the last check, so two callers cannot each rely on the other's peer.
+   * @returns whether `end` was called.
+   */
+  async endIfSpare(id: PeerId, end: () => Promise<void>): Promise<boolean> {
+    await this.handOver(id);
+    if (this.#options.configuration().voters.includes(id) && !this.hasMajorityWithout(id)) return false;
+    await end();
+    return true;
   }
 
   /**

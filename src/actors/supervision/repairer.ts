@@ -1,8 +1,7 @@
 import { access } from "node:fs/promises";
-import type { RaftErrorCode } from "../../base/errors.ts";
+import type { RaftError, RaftErrorCode } from "../../base/errors.ts";
 import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { isQuorum } from "../../raft/quorum.ts";
 import { codeOf } from "../../storage/files/sync.ts";
 import { dataFile } from "../../storage/lmdb/lmdb-file.ts";
 import { clearInterval, performance, setInterval } from "../../timers.ts";
@@ -66,8 +65,7 @@ export class Repairer {
 
   /**
    * A peer keeps writing to files that were deleted. Its restart finds out whether the store or the disk has gone. That
-   * also ends its access to the data, so it waits until the others can do without it. A leader hands over first, so
-   * that no call is cut short.
+   * also ends its access to the data, so it waits until the others can do without it.
    */
   async #probe(id: PeerId, peer: PeerLifecycle): Promise<void> {
     if (!peer.isUp || this.#probing.has(id)) return;
@@ -77,23 +75,17 @@ export class Repairer {
       (error: unknown) => codeOf(error) === "ENOENT",
     );
     this.#probing.delete(id);
-    if (!isGone || !peer.isUp || this.#isBusy || this.#timer === undefined || !this.#hasMajorityWithout(id)) return;
+    const { leadership } = this.#options.membership;
+    const isDue = () => isGone && peer.isUp && this.#timer !== undefined && leadership.hasMajorityWithout(id);
+    if (this.#isBusy || !isDue()) return;
     this.#isBusy = true;
-    await this.#options.membership.leadership.handOver(id);
+    const restart = async () => {
+      if (isDue()) await peer.crash().then(() => peer.start());
+    };
     // A failure to start is reported as an event.
-    if (peer.isUp && this.#timer !== undefined && this.#hasMajorityWithout(id)) {
-      await peer
-        .crash()
-        .then(() => peer.start())
-        .catch(() => {});
-    }
+    await leadership.endIfSpare(id, restart).catch(() => {});
     this.#isBusy = false;
     await this.#repair();
-  }
-
-  #hasMajorityWithout(peer: PeerId | undefined): boolean {
-    const { configuration, leadership } = this.#options.membership;
-    return isQuorum(configuration.voters, (id) => id !== peer && leadership.isUp(id));
   }
 
   async #repair(): Promise<void> {
@@ -116,19 +108,25 @@ export class Repairer {
     this.#isBusy = false;
   }
 
-  async #replace(peer: PeerId, id: PeerId | undefined): ReturnType<Membership["replace"]> {
+  /** @returns no successor if an earlier change, which the repair had to wait for, has removed the peer. */
+  async #replace(peer: PeerId, id: PeerId | undefined): Promise<Partial<Awaited<ReturnType<Membership["replace"]>>>> {
     const { membership } = this.#options;
-    if (id === undefined || !membership.configuration.removed.includes(peer))
-      return membership.replace(peer, { id, keepFolder: true });
-    await membership.promote(id);
-    return { id, kept: undefined };
+    const isRemoved = () => membership.configuration.removed.includes(peer);
+    if (id !== undefined && isRemoved()) {
+      await membership.promote(id);
+      return { id };
+    }
+    return membership.replace(peer, { id, keepFolder: true }).catch((error: RaftError) => {
+      if (error.code === "ERR_UNKNOWN_PEER" && isRemoved()) return {};
+      throw error;
+    });
   }
 
   /** Nothing is done without a healthy majority: the damaged stores may then hold the only copy of a committed entry. */
   #nextJob(): { readonly peer: PeerId; readonly replacement: PeerId | undefined } | undefined {
     const { configuration, leadership } = this.#options.membership;
     const { voters, learners, removed } = configuration;
-    if (!this.#hasMajorityWithout(undefined)) return undefined;
+    if (!leadership.hasMajorityWithout(undefined)) return undefined;
     const members = membersOf(configuration);
     for (const id of this.#damaged) if (!members.includes(id) && !this.#options.peers.has(id)) this.#damaged.delete(id);
     const used = this.#options.membership.usedIds();

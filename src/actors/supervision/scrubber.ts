@@ -1,6 +1,5 @@
 import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { majority } from "../../raft/quorum.ts";
 import { markDiverged } from "../../storage/files/divergence.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import { type EventData, errorData, type ScrubData } from "../shared/protocol.ts";
@@ -20,8 +19,8 @@ export interface ScrubberOptions {
   readonly settings: ScrubSettings | false;
   readonly peers: () => ReadonlyMap<PeerId, Pick<PeerLifecycle, "path" | "isUp" | "start" | "fail" | "ask">>;
   readonly voters: () => readonly PeerId[];
-  /** Stops a peer. A leader first transfers its leadership, so that no call is cut short. */
-  readonly stop: (id: PeerId) => Promise<void>;
+  /** Stops a peer, unless the quorum depends on it; see `Leadership.endIfSpare`. @returns whether it did. */
+  readonly stopIfSpare: (id: PeerId) => Promise<boolean>;
   readonly emit: (event: EventData) => void;
 }
 
@@ -106,8 +105,7 @@ export class Scrubber {
       const read = () => findDamage(id, peer.path, signal);
       damage = (await read()) && (await read());
       if (this.#options.peers().get(id) !== peer) throw new RaftError("ERR_UNKNOWN_PEER", `${id} was removed`);
-      if (damage !== undefined && peer.isUp && this.#canSpare(id)) {
-        await this.#options.stop(id);
+      if (damage !== undefined && peer.isUp && (await this.#options.stopIfSpare(id))) {
         try {
           damage = await read();
           isStopped = damage !== undefined;
@@ -141,17 +139,11 @@ export class Scrubber {
   /** @returns whether the peer was stopped. */
   async #stopIfDiverged({ peer: id, outcome, error }: Judged): Promise<boolean> {
     const peer = this.#options.peers().get(id);
-    if (outcome !== "diverged" || peer === undefined || !this.#canSpare(id)) return false;
-    // Without the marker, the first pass after the next start finds the divergence again. A thread that cannot be
-    // terminated is reported as `wedged`, and serves nothing either.
-    await Promise.allSettled([this.#options.stop(id), markDiverged(peer.path, error?.message ?? "")]);
-    return true;
-  }
-
-  /** Whether a majority of the voters is up without this peer. */
-  #canSpare(id: PeerId): boolean {
-    const voters = this.#options.voters();
-    const others = voters.filter((voter) => voter !== id && this.#options.peers().get(voter)?.isUp);
-    return !voters.includes(id) || others.length >= majority(voters.length);
+    if (outcome !== "diverged" || peer === undefined) return false;
+    // A thread that cannot be terminated is reported as `wedged`, and serves nothing either.
+    const isStopped = await this.#options.stopIfSpare(id).catch(() => true);
+    // Without the marker, the first pass after the next start finds the divergence again.
+    if (isStopped) await markDiverged(peer.path, error?.message ?? "").catch(() => {});
+    return isStopped;
   }
 }

@@ -72,7 +72,7 @@ class Supervision {
       settings: data.settings.scrub,
       peers: () => this.#peers,
       voters: () => this.membership.configuration.voters,
-      stop: (id) => this.stopPeer(id),
+      stopIfSpare: (id) => this.membership.leadership.endIfSpare(id, () => this.peer(id).stop()),
       emit: (event) => this.#emit(event),
     });
     const { shared, settings, initial } = data;
