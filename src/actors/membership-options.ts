@@ -10,7 +10,8 @@ export interface ChangeOptions {
   readonly signal?: AbortSignal | undefined;
   /**
    * Rejects the call with `ERR_TIMEOUT` after this many milliseconds, including the wait for earlier changes. Default:
-   * no limit while it makes progress, and 30 seconds without any.
+   * no limit while it makes progress, and 30 seconds without any. The rejection waits up to 3 seconds for the change
+   * to be undone, and up to 10 for a write to a hung disk.
    */
   readonly timeoutMs?: number | undefined;
 }

@@ -486,7 +486,8 @@ export class Supervisor implements Engine {
 
   /**
    * Writes a backup of the running cluster to a file or a stream. It contains every command that was acknowledged
-   * before the call. The `backup` function does the same for a cluster in another process.
+   * before the call. The `backup` function does the same for a cluster in another process. Like that function it reads
+   * the stores by itself, so `stop` neither ends it nor waits for it: await it first, or abort its signal.
    * @throws RaftError the errors of the `backup` function.
    */
   async backup(target: string | Writable, options: BackupOptions = {}): Promise<BackupResult> {
