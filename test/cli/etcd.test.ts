@@ -1,8 +1,11 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { readIdentity } from "../../src/actors/directory/identity.ts";
 import { temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { emptyDirectories, unmount } from "../actors/fixtures/directories.ts";
 import { command } from "../built/command.ts";
@@ -116,4 +119,22 @@ test("flotilla etcd serves from several directories, also when one is not mounte
     expect(await code).toBe(0);
     if (values.length === 0) unmount(directories[2]);
   }
+});
+
+test("flotilla etcd --repair replaces a member whose folder is deleted", async () => {
+  const directories = emptyDirectories();
+  const child = start(["--listen-client-urls", "http://127.0.0.1:0", "--directories", directories.join(), "--repair"]);
+  const [line] = await once(createInterface(child.stdout as Readable), "line");
+  const client = new EtcdClient(/http:\/\/127\.0\.0\.1:\d+/.exec(line)?.[0] ?? "");
+  onTestFinished(() => client.close());
+  await client.put("a", "1");
+  const folder = join(directories[1], "p2");
+  // A store that is still being created would just be created again.
+  await vi.waitFor(() => expect(readIdentity(directories[1]).peers).toMatchObject({ p2: { born: true } }), 60_000);
+  rmSync(folder, { recursive: true, maxRetries: 5 });
+  await vi.waitFor(async () => {
+    const { members } = await client.call("Cluster", "MemberList");
+    expect(members).toMatchObject([{ name: "p1" }, { name: "p3" }, { name: "p2-r1", isLearner: false }]);
+  }, 60_000);
+  expect(await client.get("a")).toEqual(["1"]);
 });
