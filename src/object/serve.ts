@@ -26,7 +26,7 @@ export type CallSettings = Pick<ParsedOptions, "maxCommandBytes" | "maxPendingBy
 
 /** The object store, wherever it runs. */
 export interface Backend {
-  readonly session: EventSource & Pick<Session, "propose"> & Partial<Pick<Session, "trouble">>;
+  readonly session: EventSource & Pick<Session, "propose"> & Partial<Pick<Session, "trouble" | "stopReason">>;
   readonly clock: Clock;
   /** See `ExecutorOptions.isAlone`. */
   readonly isAlone: (() => boolean) | undefined;
@@ -73,7 +73,12 @@ export async function serve(
     isAlone: () => isAlone?.() === true,
     consumers: new Map(),
   };
-  void backend.ended.then(() => stopExecutor(served, "the object's cluster has stopped"));
+  void backend.ended.then(() => {
+    // Only a failure has a cause. The engine has told the logger; an app with nothing but timers would never learn of it.
+    const failure = session.stopReason?.cause === undefined ? undefined : session.stopReason;
+    if (failure !== undefined && logger === undefined) warn(failure);
+    return stopExecutor(served, failure ?? new RaftError("ERR_STOPPED", "the object's cluster has stopped"));
+  });
   try {
     await checkKind(served);
     await executor.open();
@@ -87,14 +92,14 @@ export async function serve(
 
 /** Finishes the calls that were made, and stops the store. @param reason the message for later calls. */
 export async function stopServing(served: Served, reason: string): Promise<void> {
-  await stopExecutor(served, reason);
+  await stopExecutor(served, new RaftError("ERR_STOPPED", reason));
   await served.backend.stop();
 }
 
 /** Consumers stop first, since their handlers may make calls. */
-async function stopExecutor({ executor, consumers }: Served, reason: string): Promise<void> {
+async function stopExecutor({ executor, consumers }: Served, reason: RaftError): Promise<void> {
   if (consumers.size > 0) await Promise.all(Array.from(consumers.values(), (consumer) => consumer.stop()));
-  await executor.stop(new RaftError("ERR_STOPPED", reason));
+  await executor.stop(reason);
 }
 
 /** The data of the other function would be invisible, and seem lost. */

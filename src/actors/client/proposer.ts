@@ -81,6 +81,11 @@ export class Proposer implements ChannelOwner {
     return this.#leaders.current?.peer;
   }
 
+  /** The error with which all calls are rejected, once {@link end} was called. */
+  get stopReason(): RaftError | undefined {
+    return this.#ended;
+  }
+
   /** Resolves with the leader, as soon as one is known. */
   waitForLeader(signal: AbortSignal | undefined): Promise<PeerId> {
     return this.#leaders.wait(signal);

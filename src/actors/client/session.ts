@@ -60,6 +60,11 @@ export class Session {
     return this.#host.proposer.trouble("propose");
   }
 
+  /** @internal Why all calls are rejected, once the cluster or the host has stopped. */
+  get stopReason(): RaftError | undefined {
+    return this.#host.proposer.stopReason;
+  }
+
   /**
    * Applies a command exactly once. You need not await one command before you propose the next: they are applied in
    * order. A command that cannot be delivered holds back the later ones.

@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { open, replicate } from "../../../src/index.ts";
 import classes, { Alarm, all } from "./classes.ts";
@@ -62,4 +63,20 @@ test("an attached app has the same objects, and its calls take effect once when 
   };
   await Promise.all([transfers(owner, 50).then(() => owner.stop()), transfers(guest, 300)]);
   expect(await Promise.all(["a", "b"].map((id) => guest.Account.get(id).total()))).toEqual([650, 350]);
+});
+
+test("the calls of a process that cannot take over say why", async () => {
+  const options = { directory: folder(), attach: true, peers: 1, ...QUIET } as const;
+  await using owner = await open(classes, options);
+  await using guest = await open<typeof classes>(MODULE, options);
+  const events = guest.cluster.events();
+  rmSync(join(options.directory, "cluster.json"));
+  await owner.stop();
+  for await (const _ of events);
+  // The objects stop a few promises after the cluster.
+  await setImmediate();
+  await expect(guest.Account.get("a").total()).rejects.toMatchObject({
+    code: "ERR_STOPPED",
+    cause: { message: expect.stringContaining("no longer holds the cluster") },
+  });
 });
