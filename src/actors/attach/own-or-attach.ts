@@ -13,6 +13,11 @@ const PATIENCE_MS = { first: 1_000, longest: 16_000 } as const;
 const DYING_MS = 3_000;
 /** The pause between two rounds. */
 const PAUSE_MS = 10;
+/** What to do about an owner that has no socket, and about one whose socket refuses or closes connections. */
+const ADVICE = {
+  nobody: "run both on the same machine and pass `attach: true` in both",
+  dead: "run both on the same machine. If they are, that process has no free file descriptors: raise its limit",
+} as const;
 
 /** The directory's cluster, which this process runs. */
 export interface Ownership<Supervisor> {
@@ -53,7 +58,8 @@ export async function ownOrAttach<Supervisor>(
       if (found === "unsure") patienceMs = Math.min(2 * patienceMs, PATIENCE_MS.longest);
       else if (holder !== undefined && holder === holderNow()) {
         if (suspect?.holder !== holder) suspect = { holder, since: performance.now() };
-        if (found === "nobody" || performance.now() - suspect.since > DYING_MS) throw notShared(error);
+        if (found === "nobody") throw notShared(error, ADVICE.nobody);
+        if (performance.now() - suspect.since > DYING_MS) throw notShared(error, ADVICE.dead);
       }
     }
     await delay(PAUSE_MS);
@@ -61,7 +67,6 @@ export async function ownOrAttach<Supervisor>(
   return undefined;
 }
 
-function notShared({ code, message }: RaftError): RaftError {
-  const advice = "to share it, run both on the same machine and pass `attach: true` in both";
-  return new RaftError(code, `${message}, which accepts no other processes; ${advice}`);
+function notShared({ code, message }: RaftError, advice: string): RaftError {
+  return new RaftError(code, `${message}, which accepts no other processes; to share it, ${advice}`);
 }

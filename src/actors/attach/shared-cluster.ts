@@ -2,6 +2,8 @@ import { RaftError } from "../../base/errors.ts";
 import { checkHome } from "../../home.ts";
 import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
+import { descriptorShortage, isShortage } from "../../storage/files/shortage.ts";
+import { delay } from "../../timers.ts";
 import type { Proposed, ProposeOptions, QueryOptions } from "../client/call-options.ts";
 import { Calls } from "../client/calls.ts";
 import { ClientNetwork } from "../client/client-network.ts";
@@ -12,7 +14,7 @@ import { FullDisks } from "../client/troubles.ts";
 import { withoutStack } from "../client/without-stack.ts";
 import { explainErrors } from "../directory/directory.ts";
 import { makeDirectorySynced } from "../directory/durable-files.ts";
-import { findIdentity } from "../directory/identity.ts";
+import { findIdentity, peersToOpen, readIdentity } from "../directory/identity.ts";
 import type { Engine } from "../engine.ts";
 import { type ClusterEvents, EventFeed, type EventsOptions } from "../event-feed.ts";
 import { logEnd } from "../logger.ts";
@@ -37,6 +39,8 @@ type Role = Ownership<Supervisor> | Attachment;
 
 /** The reason for a timeout during a takeover. */
 const NO_OWNER = withoutStack(() => new RaftError("ERR_TIMEOUT", "the directory's next owner has not started yet"));
+/** The pause before another attempt to take over, while the process lacks descriptors, memory or threads. */
+const SHORTAGE_RETRY_MS = 250;
 
 /**
  * Becomes the owner of `options.directory`, or attaches to its owner.
@@ -82,7 +86,8 @@ export class SharedCluster implements Engine {
   #peers: readonly { readonly id: PeerId }[] = [];
   #voters: readonly PeerId[] = [];
   #supervisor: Supervisor | undefined;
-  #hasOwner = false;
+  /** Why calls get no answer between two owners. Undefined while there is one. */
+  #noOwner: RaftError | undefined = NO_OWNER;
   /** Settles when this process has left the cluster for good. */
   #ended: Promise<void> | undefined;
 
@@ -105,8 +110,7 @@ export class SharedCluster implements Engine {
     this.#events = new EventFeed(options.peers);
     const network = new ClientNetwork(new FaultTable(options.peers), Math.random);
     this.#proposer = new Proposer(options.maxPendingBytes, network, {
-      trouble: () =>
-        this.#hasOwner ? this.#fullDisks.trouble(this.#voters, this.#proposer.leader !== undefined) : NO_OWNER,
+      trouble: () => this.#noOwner ?? this.#fullDisks.trouble(this.#voters, this.#proposer.leader !== undefined),
       onLeader: (peer, term) => this.#events.push({ type: "leader", peer, term }),
     });
     this.#calls = new Calls({
@@ -184,14 +188,13 @@ export class SharedCluster implements Engine {
     try {
       for (let role = first; role !== undefined; role = signal.aborted ? undefined : await this.#rejoin()) {
         const leave = "socket" in role ? () => role.socket.destroy() : () => role.supervisor.stop().catch(() => {});
-        this.#hasOwner = true;
+        this.#noOwner = undefined;
         this.#fullDisks = new FullDisks();
         const over = "socket" in role ? this.#follow(role) : this.#own(role);
         if (signal.aborted) leave();
         else whenAborted(signal, leave);
         await over;
         forgetAbort(signal, leave);
-        this.#hasOwner = false;
       }
     } finally {
       this.#events.end();
@@ -211,21 +214,41 @@ export class SharedCluster implements Engine {
       if (this.#cluster !== "") this.#checkCluster(findIdentity(this.directory)?.cluster);
       return this.#startOwner();
     };
-    return explainErrors(`cannot attach to ${this.directory}`, () => ownOrAttach(search, start));
+    return explainErrors(`cannot attach to ${this.directory}`, async () => {
+      const role = await ownOrAttach(search, start);
+      if (role !== undefined && "socket" in role) this.#checkOwner(role);
+      return role;
+    });
   }
 
-  /** Like `#join`, after the owner has ended. A failure ends this cluster. */
-  async #rejoin(): Promise<Role | undefined> {
-    let role: Role | undefined;
+  /** Leaves an owner of another cluster, or one from which this process could not take over, and throws. */
+  #checkOwner({ socket, welcome }: Attachment): void {
     try {
-      role = await this.#join();
-      if (role !== undefined && "socket" in role) this.#checkCluster(role.welcome.cluster);
-      return role;
-    } catch (cause) {
-      if (role !== undefined && "socket" in role) role.socket.destroy();
-      if (!this.#stopping.signal.aborted) this.#fail(cause as Error);
-      return undefined;
+      if (this.#cluster !== "") this.#checkCluster(welcome.cluster);
+      else peersToOpen(this.directory, readIdentity(this.directory), this.#options.peers);
+    } catch (error) {
+      socket.destroy();
+      throw error;
     }
+  }
+
+  /** Like `#join`, after the owner has ended. It outlasts a shortage; any other failure ends this cluster. */
+  async #rejoin(): Promise<Role | undefined> {
+    const { signal } = this.#stopping;
+    this.#noOwner = NO_OWNER;
+    while (!signal.aborted) {
+      try {
+        return await this.#join();
+      } catch (cause) {
+        if (signal.aborted) break;
+        // Without descriptors, a start also fails with errors that do not say so.
+        const shortage = isShortage(cause) ? (cause as Error) : descriptorShortage();
+        if (shortage === undefined) this.#fail(cause as Error);
+        else this.#noOwner = new RaftError("ERR_TIMEOUT", `this process cannot take over yet: ${shortage.message}`);
+        await delay(SHORTAGE_RETRY_MS, undefined, { signal }).catch(() => {});
+      }
+    }
+    return undefined;
   }
 
   #fail(cause: Error): void {

@@ -1,6 +1,6 @@
 import { chmodSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { newSocketName } from "../../../src/actors/attach/files.ts";
 import { encodeFrame } from "../../../src/actors/attach/frames.ts";
 import { machineKind } from "../../../src/actors/attach/messages.ts";
@@ -172,4 +172,29 @@ test("a cluster whose supervisor has ended finds an owner again", async () => {
   await kv.put("a", 1);
   await owner.supervisor?.stop();
   expect(await kv.get("a", PATIENT)).toMatchObject({ value: 1 });
+});
+
+test("a takeover outlasts a shortage of file descriptors, and calls name it meanwhile", async () => {
+  const directory = await newDirectory();
+  const owner = await share(directory, ONE);
+  let isShort = true;
+  const attached = await startShared({ ...ONE, directory, attach: true, verify: false }, async (options) => {
+    if (isShort) throw Object.assign(new Error("too many open files"), { code: "EMFILE" });
+    return Supervisor.start(options);
+  });
+  onTestFinished(() => attached.stop());
+  const kv = new KvClient(attached);
+  await owner.stop();
+  await vi.waitFor(() => expect(kv.get("a", { timeoutMs: 10 })).rejects.toThrow("too many open files"), 60_000);
+  isShort = false;
+  expect(await kv.append("a", "x", { timeoutMs: 60_000 })).toBe(1);
+});
+
+test("a process that could not take over with its peers is refused when it attaches", async () => {
+  const directory = await newDirectory();
+  await share(directory, ONE);
+  await expect(share(directory, { peers: 5 })).rejects.toMatchObject({
+    code: "ERR_INVALID_OPTION",
+    message: expect.stringContaining("peers: expected [ 'p1' ]"),
+  });
 });
