@@ -135,7 +135,7 @@ function park(words: Int32Array, index: number): never {
  * Takes the gate if the peer is outside native code. If not, marks the gate as wanted.
  * @returns whether the gate is taken.
  */
-function takeOrRequest(words: Int32Array, index: number): boolean {
+export function takeOrRequest(words: Int32Array, index: number): boolean {
   for (;;) {
     const found = Atomics.compareExchange(words, index, GateState.free, GateState.killed);
     if (found === GateState.free || found === GateState.killed) return true;

@@ -1,4 +1,4 @@
-import { GateState, takeGateSync } from "../../storage/gate.ts";
+import { GateState, takeGateSync, takeOrRequest } from "../../storage/gate.ts";
 import { performance } from "../../timers.ts";
 
 /**
@@ -13,8 +13,11 @@ const FIRST = 2;
 /** Enough for a peer that dies every second for three days. The OS backs only the used part of this megabyte. */
 const WORDS = 1 << 18;
 
-/** How long an exiting thread waits for all peers to leave native code. */
-const EXIT_DEADLINE_MS = 1_000;
+/**
+ * How long a thread may hold its gate before it counts as wedged. A write to a busy disk can take seconds, and so can a
+ * start on a busy machine.
+ */
+export const GATE_TIMEOUT_MS = 10_000;
 
 export function createGates(): SharedArrayBuffer {
   return new SharedArrayBuffer(WORDS * Int32Array.BYTES_PER_ELEMENT);
@@ -58,11 +61,14 @@ export function guardExit(gates: Int32Array): () => void {
   };
 }
 
+/** Requests all gates before it waits for any, so that a wedged peer does not use up the time of the others. */
 function takeAllGates(): void {
-  const deadline = performance.now() + EXIT_DEADLINE_MS;
+  const deadline = performance.now() + GATE_TIMEOUT_MS;
+  const held: [gates: Int32Array, gate: number][] = [];
   for (const gates of guarded) {
     closeGates(gates);
     const end = Math.min(FIRST + Atomics.load(gates, COUNT), gates.length);
-    for (let gate = FIRST; gate < end; gate++) takeGateSync(gates, gate, deadline);
+    for (let gate = FIRST; gate < end; gate++) if (!takeOrRequest(gates, gate)) held.push([gates, gate]);
   }
+  for (const [gates, gate] of held) takeGateSync(gates, gate, deadline);
 }

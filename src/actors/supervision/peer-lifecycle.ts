@@ -5,7 +5,7 @@ import { takeGate } from "../../storage/gate.ts";
 import { performance, setTimeout } from "../../timers.ts";
 import type { Claim } from "../directory/disks/disks.ts";
 import { createChannelMemory } from "../shared/channel-ends.ts";
-import { nextGate, retireGate } from "../shared/gates.ts";
+import { GATE_TIMEOUT_MS, nextGate, retireGate } from "../shared/gates.ts";
 import { type CurrentCall, describeCall, type MachineCalls } from "../shared/machine-calls.ts";
 import { monotonicNow } from "../shared/monotonic.ts";
 import { askToFreeze, isFrozen, thaw } from "../shared/pause.ts";
@@ -36,8 +36,6 @@ import { Restarter } from "./restarter.ts";
 import { VerifyOnce } from "./verify-once.ts";
 import { watchCalls, watchGate } from "./watchdog.ts";
 
-/** How long a thread may stay in native code before it counts as wedged. A write to a busy disk can take seconds. */
-const GATE_TIMEOUT_MS = 10_000;
 /** How long a peer may take to close its store before its thread is killed. */
 const STOP_TIMEOUT_MS = 5_000;
 const FREEZE_TIMEOUT_MS = 10_000;
