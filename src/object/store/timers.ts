@@ -9,7 +9,7 @@ import { classIn, type KeyedTimer, type Timer, type TimerPage } from "./protocol
 // An executor therefore sets and cancels timers without reading them, and holds only those that are due.
 
 /** The limits of one answer: timers, and characters of their arguments. It has at least one timer. */
-const PAGE_TIMERS = 256;
+const PAGE_TIMERS = 500;
 const PAGE_LENGTH = 256 << 10;
 /** A position after every entry of an index. */
 const AFTER_ALL = "~";

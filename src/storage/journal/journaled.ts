@@ -39,7 +39,10 @@ const MIN_BYTES_FOR_VALUE_FILE = 8 << 10;
  * second flush makes little difference.
  */
 const MIN_BYTES_FOR_TABLES = 128 << 10;
-/** The maximum number of pending removals. Each slows down range reads a little. */
+/**
+ * The maximum number of pending removals. Each slows down range reads a little. A commit that removes as many records of
+ * `machine` goes directly into the tables, since the next commit would move it there anyway.
+ */
 const MAX_PENDING_REMOVALS = 1_024;
 /** About how many bytes one transaction moves from the value files into the tables. */
 const MOVE_BYTES = 16 << 20;
@@ -151,12 +154,14 @@ class JournaledRecords implements Records {
     try {
       let long = 0;
       let short = 0;
+      let removals = 0;
       for (const write of writes) {
         const bytes = write.value?.length ?? 0;
         if (isLong(write)) long += bytes;
         else short += bytes;
+        if (write.value === undefined && write.table === "machine") removals++;
       }
-      if (short >= MIN_BYTES_FOR_TABLES) this.#checkpoint(writes);
+      if (short >= MIN_BYTES_FOR_TABLES || removals >= MAX_PENDING_REMOVALS) this.#checkpoint(writes);
       else if (long >= MIN_BYTES_FOR_VALUE_FILE) this.#appendLong(writes, long, short);
       else this.#append(writes);
     } catch (error) {
