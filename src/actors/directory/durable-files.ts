@@ -19,12 +19,20 @@ export function createSynced(file: string, text: string): void {
 /**
  * Replaces the content of a file atomically: after a power failure the file has the old content or the new one. When it
  * returns, the new content is on disk. Only one thread at a time may call it for a file.
+ * @param confirm throws unless the path leads to the intended folder. It runs between the write and the rename, so the
+ * file never appears in a mount point: the rename fails if the disk is unmounted afterwards.
  */
-export function replaceSynced(file: string, text: string): void {
+export function replaceSynced(file: string, text: string, confirm = (): void => {}): void {
   const temporary = temporaryOf(file);
   // A process that died in this function may have left the file.
   rmSync(temporary, { force: true });
   createSynced(temporary, text);
+  try {
+    confirm();
+  } catch (error) {
+    rmSync(temporary, { force: true });
+    throw error;
+  }
   renameSynced(temporary, file);
 }
 

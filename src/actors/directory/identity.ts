@@ -187,9 +187,12 @@ function refuseNewerFormat(file: string, content: unknown): void {
   );
 }
 
-/** Replaces `cluster.json` atomically and durably. The caller has locked the directory. */
-export function writeIdentity(path: string, identity: Identity): void {
-  replaceSynced(join(path, IDENTITY_FILE), textOf(identity));
+/**
+ * Replaces `cluster.json` atomically and durably. The caller has locked the directory.
+ * @param confirm see {@link replaceSynced}.
+ */
+export function writeIdentity(path: string, identity: Identity, confirm?: () => void): void {
+  replaceSynced(join(path, IDENTITY_FILE), textOf(identity), confirm);
 }
 
 /** The content of `cluster.json`, with its fields in a fixed order. */

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { RaftError } from "../../base/errors.ts";
@@ -62,6 +63,9 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   // This thread holds its gate, so it could not be terminated while it waited for a fence that never opens again.
   if (data.ownFence === undefined) pass();
   else if (!fence.isOpen) throw new RaftError("ERR_DIRECTORY_ABSENT", `the directory of ${path} does not answer`);
+  // The folder was created for this start. The fence closes only a second after an unmount, and the store would be
+  // created in the mount point.
+  else if (!born && !existsSync(path)) throw new RaftError("ERR_DIRECTORY_ABSENT", `${path} has disappeared`);
   // The supervisor flushes the files when all peers have stopped.
   const flushesAtClose = false;
   const opening = LmdbStore.open({ path, identity, configuration, born, durability, flushesAtClose, gate });

@@ -1,4 +1,6 @@
-import { readdirSync, writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { join } from "node:path";
 import type { Worker } from "node:worker_threads";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -77,3 +79,25 @@ test("the folder of a peer that was retired during a brief absence is set aside 
   mount();
   await until(() => expect(readdirSync(paths[2]).filter((name) => name.startsWith("p3"))).toEqual(["p3@removed"]));
 });
+
+test.skipIf(process.platform === "win32")(
+  "a disk that is unmounted during a write leaves its mount point empty",
+  async () => {
+    const paths = emptyDirectories();
+    const disks = await openDisks(paths);
+    // Waits for the writes that are under way.
+    await Promise.all(PEERS.map((id) => disks.claim(id)));
+    const file = join(paths[0], "cluster.json");
+    const content = readFileSync(file);
+    // A write begins by reading the old copy, and a FIFO holds it up there.
+    execFileSync("mkfifo", [`${file}.fifo`]);
+    renameSync(`${file}.fifo`, file);
+    const recording = disks.record("p4", undefined, "p1").catch((error: unknown) => error);
+    const fifo = await open(file, "w");
+    unmount(paths[0]);
+    await fifo.writeFile(content);
+    await fifo.close();
+    expect(await recording).toMatchObject({ code: "ERR_DIRECTORY_ABSENT" });
+    expect(readdirSync(paths[0])).toEqual([]);
+  },
+);

@@ -64,36 +64,46 @@ class Keeper {
       onConfirmed: (at) => this.#onConfirmed(at),
       onLost: (error) => this.#post({ lost: errorData(error, "ERR_DIRECTORY_IN_USE") }),
     });
-    return this.#read(cluster);
+    const copy = this.#read(cluster);
+    // The disk was unmounted meanwhile, and the lock may be in its mount point.
+    if (copy === undefined && !orEmpty) await this.drop();
+    return copy;
   }
 
   /**
-   * Checks that the directory is still there and locked, and brings its copy up to date.
+   * Checks that the directory is still there and locked, brings its copy up to date, and creates the folders of new peers.
    * @returns when the lock was last confirmed.
    */
   async write(copy: Identity): Promise<Moment | undefined> {
+    this.#checkIntact();
+    if (textOf(copy) !== this.#written || this.#hasReturned) await this.#update(copy);
+    for (const id of copy.isUnfinished ? [] : peersIn(copy, directoryIdOf(copy))) {
+      if (copy.peers[id]?.born) continue;
+      this.#checkIntact();
+      makeDirectorySynced(join(this.#path, id));
+    }
+    return this.#confirmedAt;
+  }
+
+  async #update(copy: Identity): Promise<void> {
     const path = this.#path;
-    if (!this.#isIntact()) throw this.#gone();
-    if (textOf(copy) === this.#written && !this.#hasReturned) return this.#confirmedAt;
     const before = findIdentity(path);
     const peers = peersIn(copy, directoryIdOf(copy));
     if (this.#written === undefined) {
       await prepareStores(path, before, peers, this.#durability);
       if (this.#lock?.isFormerSilent) for (const id of peers) renewLockFile(join(path, id));
     }
-    for (const id of copy.isUnfinished ? [] : peers) {
-      const folder = join(path, id);
-      if (!copy.peers[id]?.born) makeDirectorySynced(folder);
-      // A new store has flushed its files, but not their directory entries.
-      else if (!before?.peers[id]?.born && existsSync(folder)) syncNames(folder);
+    // A new store has flushed its files, but not their directory entries.
+    for (const id of peers) {
+      if (copy.peers[id]?.born && !before?.peers[id]?.born && existsSync(join(path, id))) syncNames(join(path, id));
     }
     // An unchanged file is not rewritten, since file watchers would restart the app.
     if (before !== undefined && textOf(before) === textOf(copy)) keepSynced(join(path, IDENTITY_FILE));
-    else writeIdentity(path, copy);
+    // A copy in the mount point would make that pass for the directory.
+    else writeIdentity(path, copy, () => this.#checkIntact());
     if (this.#hasReturned) setAsideRetired(path, copy.retired);
     this.#hasReturned = false;
     this.#written = textOf(copy);
-    return this.#confirmedAt;
   }
 
   /** Waits for the disk: rewrites the first byte of the lock, which is JSON, and flushes it. */
@@ -148,6 +158,10 @@ class Keeper {
     return (
       this.#lock?.isInPlace() === true && (this.#written === undefined || existsSync(join(this.#path, IDENTITY_FILE)))
     );
+  }
+
+  #checkIntact(): void {
+    if (!this.#isIntact()) throw this.#gone();
   }
 
   #onConfirmed(at: Moment): void {
