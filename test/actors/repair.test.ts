@@ -1,5 +1,6 @@
 import { existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { nextReplacement } from "../../src/actors/supervision/replacement-names.ts";
 import type { Supervisor } from "../../src/actors/supervisor.ts";
@@ -149,13 +150,15 @@ test("a leader whose folder is deleted hands over before it is restarted", async
 });
 
 test("a repair that waits for a removal of the same peer does not count as failed", async () => {
-  const supervisor = await startCluster({ repair: true });
+  const supervisor = await startCluster({ repair: true, electionMs: [500, 1_000] });
   const recorder = new Recorder(supervisor);
   await allFollow(supervisor);
   // The promotion of an isolated learner holds up the changes behind it.
   await supervisor.addPeer({ id: "spare", learner: true });
   await supervisor.faults.isolate("spare");
   await put(supervisor, "kept");
+  // For an election timeout it still counts as caught up.
+  await delay(1_100);
   const changes = [supervisor.promotePeer("spare"), supervisor.removePeer("p3")];
   rmSync(join(supervisor.directory, "p3"), { recursive: true, maxRetries: 5 });
   await recorder.wait("repair");
