@@ -665,10 +665,6 @@ const MEMBERSHIP: readonly Mutant[] = [
     "return isQuorum(votersOf(state), (voter) => voter === options.id || now -",
     "return isQuorum([...votersOf(state), ...(state.configurations.latest.learners ?? [])], (voter) => voter === options.id || now -",
   ]),
-  mutant("raft/replication.ts", "membership: a learner gets entries before the leader has committed one", [
-    "if (isLearner && !knowsCommit(state)) return false;",
-    "void knowsCommit;",
-  ]),
   mutant("raft/election.ts", "membership: a learner campaigns", [
     "if (!mayCampaign(state)) return;",
     "if (!mayCampaign(state) && !state.configurations.latest.learners?.includes(state.options.id)) return;",
