@@ -56,8 +56,8 @@ export function aborted(signal: AbortSignal): RaftError {
 /** The error of a query that was with `deaths` threads when they ended, the last of them `peer`'s. */
 export function suspected(peer: PeerId, deaths: number): RaftError {
   const message =
-    `${peer} ended before it answered, as ${deaths} threads have now done with this query. ` +
-    "It is not sent again, since it or a call beside it may be the cause; the crash events tell why they ended";
+    `${peer} ended before it answered. The query is not sent again: ${deaths} threads have ended while they had it, ` +
+    "so it or a call beside it may be the cause. The crash events say why they ended";
   return callError("ERR_PEER_DOWN", message, { outcome: "unknown" });
 }
 
