@@ -1,14 +1,14 @@
-import { createHash } from "node:crypto";
 import { invalidFreshness, invalidTimeout } from "../actors/client/call-options.ts";
 import { RaftError } from "../base/errors.ts";
 import type { Call, ObjectReadOptions } from "./executor/call-queue.ts";
 import type { Executor } from "./executor/executor.ts";
-import { checkName, MAX_KEY_BYTES, quote } from "./limits.ts";
+import { fingerprintOf, type Idempotency, receiptKeyOf } from "./idempotency.ts";
+import { quote } from "./limits.ts";
 import { isCopied } from "./runner/invoke.ts";
-import type { Builtin, Description, Idempotency, Invocation } from "./runner/runner.ts";
+import type { Builtin, Description, Invocation } from "./runner/runner.ts";
 import { SINGLETON } from "./store/protocol.ts";
 import { type Classes, NO_CLASSES } from "./values/classes.ts";
-import { serialize, serializeSized } from "./values/copy.ts";
+import { serializeSized } from "./values/copy.ts";
 import { isObject } from "./values/format.ts";
 
 // Turns what the app calls into calls of an executor. No function here is async: that would add two promises to each.
@@ -96,11 +96,7 @@ function callerOf(target: Target, { reads, classes }: Description, method: strin
       const idempotency: Idempotency | undefined =
         key === undefined || isRead
           ? undefined
-          : [
-              hashOf(JSON.stringify([object, method, checkName("idempotencyKey", key, MAX_KEY_BYTES)])),
-              fingerprintOf(values, classes),
-              target.idempotencyMs,
-            ];
+          : [receiptKeyOf(object, method, key), fingerprintOf(values, classes), target.idempotencyMs];
       const invocation = { object, method, isBuiltin: false, given, isRead, idempotency };
       target.executor.submit(callOf(invocation, options, classes, bytes, resolve, reject));
     });
@@ -143,21 +139,6 @@ function checkOptions(options: ObjectReadOptions): void {
 export function checkOptionNames(options: unknown, known: readonly string[]): void {
   if (isObject(options) && Object.keys(options).every((name) => known.includes(name))) return;
   throw new RaftError("ERR_INVALID_OPTION", `options: expected only ${known.join(", ")}, got ${quote(options)}`);
-}
-
-/** A hash of arguments that ignores the order of properties, and omitted arguments. */
-function fingerprintOf(values: readonly unknown[], classes: Classes): string {
-  const text = serialize(values.slice(0, values.findLastIndex((value) => value !== undefined) + 1), "", classes);
-  const sorted = (_: string, json: unknown) =>
-    isObject(json) && !Array.isArray(json)
-      ? Object.fromEntries(Object.entries(json).sort(([one], [other]) => (one < other ? -1 : 1)))
-      : json;
-  return hashOf(text.includes("{") ? JSON.stringify(JSON.parse(text), sorted) : text);
-}
-
-/** 132 bits of SHA-256. */
-function hashOf(text: string): string {
-  return createHash("sha256").update(text).digest("base64url").slice(0, 22);
 }
 
 /** @throws RaftError `ERR_INVALID_COMMAND` for arguments that are too large, or cannot be copied. */

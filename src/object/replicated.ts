@@ -49,8 +49,8 @@ export class ReplicatedObject<Class extends Replicable> extends ObjectHandle<Eve
     options: ObjectEventsOptions = {},
   ): AsyncGenerator<ObjectEvent<Event>, void, undefined> {
     const { session, descriptions } = this.#served;
-    for await (const { event, position } of readEvents<Event>(session, descriptions, options))
-      yield { event, position };
+    for await (const { class: _class, id: _id, ...event } of readEvents<Event>(session, descriptions, options))
+      yield event;
   }
 
   /**

@@ -1,4 +1,5 @@
 import { RaftError } from "../../base/errors.ts";
+import { hasSameArguments, type Idempotency } from "../idempotency.ts";
 import { MAX_INTERRUPTIONS } from "../limits.ts";
 import { perThread, type Scope } from "../per-thread.ts";
 import {
@@ -20,7 +21,7 @@ import type { CachedObject } from "./cached-object.ts";
 import { type Interruptions, type Lane, siteOf } from "./interruptions.ts";
 import { hasThrown } from "./invoke.ts";
 import type { ObjectCache } from "./object-cache.ts";
-import { type Builtin, type Idempotency, type Invocation, type Outcome, timerName, type Work } from "./runner.ts";
+import { type Builtin, type Invocation, type Outcome, timerName, type Work } from "./runner.ts";
 import { afterFailure, successorOf } from "./timer-rules.ts";
 import { Transaction, type TransactionHost } from "./transaction.ts";
 
@@ -186,7 +187,8 @@ export class OpenBatch implements TransactionHost {
   }
 
   /** Runs a call unless its key has a receipt. A call that throws has no effect, so it gets none. */
-  #runOnce(call: Invocation, [key, fingerprint, retentionMs]: Idempotency): Outcome | typeof STALLED {
+  #runOnce(call: Invocation, idempotency: Idempotency): Outcome | typeof STALLED {
+    const [key, fingerprint, retentionMs] = idempotency;
     const receipt = this.#receipts.get(key) ?? this.#work.receipts.get(key);
     if (receipt === undefined) {
       this.transaction = new Transaction(this);
@@ -194,7 +196,7 @@ export class OpenBatch implements TransactionHost {
     }
     const now = this.#surroundings.wallNow();
     if (receipt !== null && receipt[0] >= now) {
-      if (receipt[1] === fingerprint) return { serialized: receipt[2] };
+      if (hasSameArguments(receipt, idempotency)) return { serialized: receipt[2] };
       const message = `${call.method}(): this idempotencyKey was used by a call with other arguments, which took effect; a retry must repeat those, and another request needs its own key`;
       return { thrown: new RaftError("ERR_IDEMPOTENCY_CONFLICT", message) };
     }

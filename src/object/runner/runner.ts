@@ -1,4 +1,5 @@
 import type { RaftError } from "../../base/errors.ts";
+import type { Idempotency } from "../idempotency.ts";
 import type { Cursor, Effect, KeyedTimer, Receipt, View } from "../store/protocol.ts";
 import type { Classes } from "../values/classes.ts";
 
@@ -10,9 +11,6 @@ import type { Classes } from "../values/classes.ts";
  * - `position` results in the position of the latest event.
  */
 export type Builtin = "create" | "exists" | "delete" | "cancel" | "retry" | "discard" | "position";
-
-/** An idempotency key as it is stored, a hash of the call's arguments, and for how many milliseconds to keep the result. */
-export type Idempotency = readonly [key: string, fingerprint: string, retentionMs: number];
 
 /** A call of a method. */
 export interface Invocation {
