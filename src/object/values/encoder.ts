@@ -65,7 +65,10 @@ export abstract class Encoder {
     if (prototype === null) return { $: "dictionary", of: this.#fields(value, depth, links, true) };
     const name = prototype === Object.prototype ? undefined : this.#nameOf(prototype);
     if (name !== undefined) return { $: "instance", class: name, of: this.#fields(value, depth, links, false) };
-    if (!isObjectPrototype(prototype)) return this.#builtIn(value, depth);
+    if (!isObjectPrototype(prototype)) {
+      if (this.#isExact || !isEmptyChain(prototype)) return this.#builtIn(value, depth);
+      return { $: "dictionary", of: this.#fields(value, depth, links, true) };
+    }
     const fields = this.#fields(value, depth, links, true);
     return Object.hasOwn(fields, "$") ? { $: "Object", of: fields } : fields;
   }
@@ -178,6 +181,13 @@ function lockOf(value: object): Lock | undefined {
 /** Whether this is the `Object.prototype` of any realm. Test runners have several. */
 function isObjectPrototype(prototype: object): boolean {
   return prototype === Object.prototype || (Object.getPrototypeOf(prototype) === null && "isPrototypeOf" in prototype);
+}
+
+/** Whether nothing is inherited from this prototype. Parsers such as Fastify's use one, since `null` is slower in V8. */
+function isEmptyChain(prototype: object | null): boolean {
+  return (
+    prototype === null || (Reflect.ownKeys(prototype).length === 0 && isEmptyChain(Object.getPrototypeOf(prototype)))
+  );
 }
 
 /** Refuses properties that would not be restored as they are. */
