@@ -2,7 +2,7 @@ import { invalidFreshness, invalidTimeout } from "../actors/client/call-options.
 import { RaftError } from "../base/errors.ts";
 import type { Call, ObjectReadOptions } from "./executor/call-queue.ts";
 import type { Executor } from "./executor/executor.ts";
-import { fingerprintOf, type Idempotency, receiptKeyOf } from "./idempotency.ts";
+import { idempotencyOf, receiptKeyOf } from "./idempotency.ts";
 import { quote } from "./limits.ts";
 import { isCopied } from "./runner/invoke.ts";
 import type { Builtin, Description, Invocation } from "./runner/runner.ts";
@@ -93,10 +93,10 @@ function callerOf(target: Target, { reads, classes }: Description, method: strin
       if (options !== NO_OPTIONS) checkOptions(options);
       const { given, bytes } = copyArguments(method, values, classes, target.maxCommandBytes);
       const { idempotencyKey: key } = options;
-      const idempotency: Idempotency | undefined =
+      const idempotency =
         key === undefined || isRead
           ? undefined
-          : [receiptKeyOf(object, method, key), fingerprintOf(values, classes), target.idempotencyMs];
+          : idempotencyOf(receiptKeyOf(object, method, key), values, classes, target.idempotencyMs);
       const invocation = { object, method, isBuiltin: false, given, isRead, idempotency };
       target.executor.submit(callOf(invocation, options, classes, bytes, resolve, reject));
     });
