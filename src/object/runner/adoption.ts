@@ -1,5 +1,7 @@
 import type { Method, ObjectClass } from "../object-class.ts";
+import { copyExactly } from "../state/exact-copy.ts";
 import type { ObjectState } from "../state/object-state.ts";
+import { isObject } from "../values/format.ts";
 
 const NEWER = "deploy that version or a later one, or restore a backup from before the migration";
 
@@ -8,13 +10,14 @@ export type Migrate = (migrate: Method, given: readonly [from: number, old: obje
 
 /**
  * Adapts a loaded or new instance to its class, in one transaction: adds the constructor's new fields, and migrates.
- * @param fields what the constructor has produced.
+ * @param fields what the constructor has produced. The instance gets copies: these may be needed again after a
+ * conflict, or be a module's constants, and no call must change them.
  * @returns whether `migrate` has run.
  * @throws Error if the class is incompatible with the stored state, or `migrate` throws.
  */
 export function adopt(
   state: ObjectState,
-  { name, version }: ObjectClass,
+  { name, version, classes }: ObjectClass,
   fields: PropertyDescriptorMap,
   run: Migrate,
 ): boolean {
@@ -31,12 +34,15 @@ export function adopt(
     const old: object = isOlder ? { ...instance } : {};
     for (const field of Object.keys(old)) if (!Object.hasOwn(fields, field)) Reflect.deleteProperty(instance, field);
     const declared = state.root.declared.filter((field) => !isOlder || Object.hasOwn(fields, field));
-    for (const field of Reflect.ownKeys(fields) as string[]) {
-      if (declared.includes(field)) continue;
-      declared.push(field);
-      if (!Object.hasOwn(instance, field)) Object.defineProperty(instance, field, fields[field] ?? {});
+    const added = (Reflect.ownKeys(fields) as string[]).filter((field) => !declared.includes(field));
+    const missing = added.filter((field) => !Object.hasOwn(instance, field));
+    const originals = missing.map((field) => fields[field]?.value);
+    const values = copyExactly(originals, classes, instance);
+    for (const [at, field] of missing.entries()) {
+      const value = values[at];
+      Object.defineProperty(instance, field, isObject(value) ? { ...fields[field], value } : (fields[field] ?? {}));
     }
-    state.declare(version, declared);
+    state.declare(version, [...declared, ...added]);
     try {
       if (isOlder) run(migrate as Method, [from, old]);
     } catch (cause) {

@@ -3,6 +3,7 @@ import type { Classes } from "../values/classes.ts";
 import { Encoder } from "../values/encoder.ts";
 import { isObject } from "../values/format.ts";
 import { Refusal } from "../values/refusal.ts";
+import { overlapIn } from "./exact-copy.ts";
 import { Field } from "./fields.ts";
 import type { Graph } from "./graph.ts";
 import { INSTANCE_ID, NO_REFS, Node, type Row, tableText } from "./rows.ts";
@@ -55,7 +56,8 @@ export class Capture extends Encoder {
       for (let at = 0; at < this.#drafts.length; at++) this.#encodeRow(this.#drafts[at] as Draft);
       if (this.#unreached.size > 0 && !this.#mustRepeat) this.#dropTables();
     } while (this.#mustRepeat);
-    if (this.#views.length > 1) refuseOverlaps(this.#views);
+    const view = overlapIn(this.#views);
+    if (view !== undefined) throw new Refusal(view, "a view of the same memory as another typed array", "store a copy");
     return this.#drafts.splice(0);
   }
 
@@ -186,16 +188,4 @@ function canBeTable(value: unknown): value is Collection {
   const kind = types.isMap(value) ? "Map" : types.isSet(value) ? "Set" : undefined;
   if (kind === undefined || !Object.isExtensible(value) || Object.keys(value as object).length > 0) return false;
   return Object.hasOwn(Object.getPrototypeOf(value) ?? {}, Symbol.toStringTag);
-}
-
-/** Two typed arrays that share memory would be independent after a restart. */
-function refuseOverlaps(views: readonly NodeJS.TypedArray[]): void {
-  const ends = new Map<ArrayBufferLike, number>();
-  for (const view of views.toSorted((one, other) => one.byteOffset - other.byteOffset)) {
-    if (view.byteLength === 0) continue;
-    if (view.byteOffset < (ends.get(view.buffer) ?? 0)) {
-      throw new Refusal(view, "a view of the same memory as another typed array", "store a copy");
-    }
-    ends.set(view.buffer, view.byteOffset + view.byteLength);
-  }
 }

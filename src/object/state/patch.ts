@@ -209,7 +209,7 @@ export class Patch {
     const entry = table.entryOf(this.#decoder.decode(json));
     if (entry?.id !== id) return;
     this.#graph.store(entry, undefined);
-    // A collection that leaves the state keeps its contents: the constructor's are used again after a conflict.
+    // A collection that leaves the state keeps its contents, since a module variable may hold it too.
     if (!removed.has(table)) table.remove(entry);
   }
 }
