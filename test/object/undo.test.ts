@@ -69,3 +69,18 @@ describe.each(SIZES)("a %s object", (_, padding) => {
     }
   });
 });
+
+test("an object that cannot be loaded is deleted and created anew in one batch", async () => {
+  const cluster = new MemoryCluster();
+  const { Steps, at } = classOf("");
+  await (await openSteps(cluster, { Steps, at })).run("a", (self) => (self.count = 1));
+  class Unloadable extends Steps {
+    static readonly version = 1;
+  }
+  const { Steps: objects } = await cluster.openMany({ Steps: Unloadable });
+  const set = () => objects.get("a").run(at((self) => (self.count = 2)));
+  const settled = await Promise.allSettled([set(), objects.delete("a"), set()]);
+  expect(settled.map(({ status }) => status)).toEqual(["rejected", "fulfilled", "fulfilled"]);
+  const loaded = await cluster.openMany({ Steps: Unloadable });
+  expect(await loaded.Steps.get("a").read(at((self) => self.count))).toBe(2);
+});

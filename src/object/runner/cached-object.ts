@@ -32,6 +32,8 @@ interface Content {
   /** The fields that the constructor has produced, until the instance has adopted them for good. */
   initial: PropertyDescriptorMap | undefined;
   isAdopted: boolean;
+  /** Why the stored object cannot be instantiated. Its calls in this batch fail with this error. */
+  failure: RaftError | undefined;
 }
 
 /**
@@ -51,8 +53,6 @@ export class CachedObject {
    * - `replaced`: it was created, deleted or migrated, and must be loaded again.
    */
   inBatch: "no" | "changed" | "adopted" | "replaced" = "no";
-  /** Why it cannot be instantiated. All calls of the batch fail with this error. */
-  failure: RaftError | undefined;
   /** The cache's notes: the batches that last used and queued it, and the bytes that it was last charged. */
   usedIn = 0;
   queuedIn = 0;
@@ -68,7 +68,13 @@ export class CachedObject {
   }
 
   get exists(): boolean {
-    return this.#content.state !== undefined || this.#content.rows.length > 0;
+    const { state, rows, failure } = this.#content;
+    return state !== undefined || rows.length > 0 || failure !== undefined;
+  }
+
+  /** See `Content.failure`. */
+  get failure(): RaftError | undefined {
+    return this.#content.failure;
   }
 
   /** Whether a method can run on it without a constructor or `migrate` running first. */
@@ -137,7 +143,9 @@ export class CachedObject {
     } catch (cause) {
       const problem = cause instanceof Error ? cause.message : String(cause);
       const message = `${this.title} cannot be ${this.name === SINGLETON ? "replicated" : "loaded"}: ${problem}`;
-      throw new RaftError("ERR_MACHINE_MODULE", message, { cause });
+      content.failure = new RaftError("ERR_MACHINE_MODULE", message, { cause });
+      this.inBatch = "replaced";
+      throw content.failure;
     }
   }
 
@@ -151,7 +159,7 @@ export class CachedObject {
 
   /** The batch is not committed. @returns whether the entry is still valid. */
   rollBack(): boolean {
-    if (this.inBatch === "replaced" || this.failure !== undefined) return false;
+    if (this.inBatch === "replaced") return false;
     this.state?.rollBack();
     if (this.inBatch === "adopted") this.#content.isAdopted = false;
     this.inBatch = "no";
@@ -184,7 +192,15 @@ export class CachedObject {
 }
 
 function empty(): Content {
-  return { rows: [], rowLength: 0, mayRepeat: false, state: undefined, initial: undefined, isAdopted: false };
+  return {
+    rows: [],
+    rowLength: 0,
+    mayRepeat: false,
+    state: undefined,
+    initial: undefined,
+    isAdopted: false,
+    failure: undefined,
+  };
 }
 
 /** The last text of each key. */

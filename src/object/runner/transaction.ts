@@ -236,13 +236,7 @@ export class Transaction {
   /** The instance of an existing object. A migration that this needs stands, even if the call fails. */
   #ready(object: CachedObject): ObjectState {
     if (object.failure !== undefined) throw this.abort(object.failure);
-    try {
-      if (!object.isAdopted) this.#host.addEffects(this.#instantiate(object));
-    } catch (error) {
-      object.failure = error as RaftError;
-      object.inBatch = "replaced";
-      throw error;
-    }
+    if (!object.isAdopted) this.#host.addEffects(this.#instantiate(object));
     if (object.inBatch === "no" && !this.#host.isPeeking) object.inBatch = "changed";
     return object.state as ObjectState;
   }
