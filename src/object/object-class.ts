@@ -2,7 +2,9 @@ import { inspect } from "node:util";
 import { RaftError } from "../base/errors.ts";
 import { privateFieldOf } from "./private-fields.ts";
 import { Classes } from "./values/classes.ts";
-import { isObject } from "./values/format.ts";
+import { CheckedCodec, type ClassCodec } from "./values/codec.ts";
+import { hasOwnKind } from "./values/encoder.ts";
+import { ENCODED, isObject } from "./values/format.ts";
 
 type Constructor = new (argument: unknown) => object;
 
@@ -38,28 +40,51 @@ export function readClass(given: unknown): ObjectClass {
   if (!Number.isSafeInteger(version) || (version as number) < 0) {
     throw refuse(`version: expected a whole number, 0 or more, got ${inspect(version)}`);
   }
-  const listed = listedClasses(classes);
-  if (listed === undefined) {
-    throw refuse(`classes: expected different classes by name, such as { Money }, got ${inspect(classes)}`);
+  const problem = hiddenStateOf(Class);
+  if (problem !== undefined) throw refuse(problem);
+  return { name, version: version as number, methods, reads, classes: readClasses(classes, refuse), Class };
+}
+
+/** Validates `static classes`: an array or an object, whose entries are classes or have the form of `ClassCodec`. */
+function readClasses(given: unknown, refuse: (problem: string) => RaftError): Classes {
+  const invalid = () => refuse(`classes: expected different classes by name, such as { Money }, got ${inspect(given)}`);
+  if (!isObject(given)) throw invalid();
+  const seen = new Set<unknown>();
+  const prototypes: [string, object][] = [];
+  const codecs: CheckedCodec[] = [];
+  for (const [key, entry] of Object.entries(given)) {
+    const hasCodec = isObject(entry);
+    if (hasCodec && !isCodec(entry)) {
+      throw refuse(
+        `classes: ${key}: expected a class or { class, encode, decode }, got ${inspect(entry, { depth: 0 })}`,
+      );
+    }
+    const Class: unknown = hasCodec ? (entry as ClassCodec).class : entry;
+    if (!isClass(Class)) throw invalid();
+    const name = Array.isArray(given) ? Class.name : key;
+    if (seen.has(name) || seen.has(Class.prototype) || name.endsWith(ENCODED)) throw invalid();
+    seen.add(name).add(Class.prototype);
+    if (hasCodec && hasOwnKind(Class.name) && isNative(Class)) {
+      throw refuse(`classes: ${key}: an instance of ${Class.name} is stored as it is; remove this entry`);
+    }
+    const problem = hiddenStateOf(Class);
+    if (problem === undefined) prototypes.push([name, Class.prototype]);
+    else if (!hasCodec) throw refuse(`${problem}; or list ${name} as { class, encode, decode }`);
+    if (hasCodec) codecs.push(new CheckedCodec(name, entry as ClassCodec));
   }
-  for (const stored of [Class, ...listed.values()]) {
-    const problem = hiddenStateOf(stored);
-    if (problem !== undefined) throw refuse(problem);
-  }
-  const prototypes = Array.from(listed, ([key, { prototype }]) => [key, prototype] as const);
-  return { name, version: version as number, methods, reads, classes: new Classes(prototypes), Class };
+  return new Classes(prototypes, codecs);
+}
+
+function isCodec({ class: Class, encode, decode }: Partial<ClassCodec>): boolean {
+  return isClass(Class) && typeof encode === "function" && typeof decode === "function";
+}
+
+function isNative(Class: Constructor): boolean {
+  return /\{\s*\[native code\]\s*\}$/.test(Function.prototype.toString.call(Class));
 }
 
 function isClass(value: unknown): value is Constructor {
   return typeof value === "function" && isObject(value.prototype);
-}
-
-/** The classes of an array or an object by their stored names; undefined unless names and classes are all different. */
-function listedClasses(classes: unknown): Map<string, Constructor> | undefined {
-  if (!isObject(classes) || !Object.values(classes).every(isClass)) return undefined;
-  const entries: [string, Constructor][] = Object.entries(classes);
-  const listed = new Map(Array.isArray(classes) ? entries.map(([, Class]) => [Class.name, Class]) : entries);
-  return new Set(listed.values()).size === entries.length ? listed : undefined;
 }
 
 /** Includes inherited methods. */
@@ -77,7 +102,7 @@ function methodsOf(prototype: object): Map<string, Method> {
 /** Describes state that instances of a class have outside their properties; undefined if there is none. */
 function hiddenStateOf(Class: Constructor): string | undefined {
   for (let owner = Class; isClass(owner) && owner.name !== "Object"; owner = Object.getPrototypeOf(owner)) {
-    if (/\{\s*\[native code\]\s*\}$/.test(Function.prototype.toString.call(owner))) {
+    if (isNative(owner)) {
       return `${Class.name} extends ${owner.name}, whose contents are not in fields; keep the ${owner.name} in a field`;
     }
     const field = privateFieldOf(owner);

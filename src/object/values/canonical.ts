@@ -1,4 +1,4 @@
-import { isObject, isTagged, type Json } from "./format.ts";
+import { ENCODED, isObject, isTagged, type Json } from "./format.ts";
 
 /*
  * Texts by which values are compared. Two values have the same canonical text if they differ only in the order of
@@ -15,7 +15,7 @@ const MAX_TREE_HEIGHT = 1_000;
 const MIN_ROUNDS = 8;
 const MAX_VISITS = 1 << 20;
 
-const IRREGULAR = /"\$":"(ref|undefined|dictionary)"/;
+const IRREGULAR = /"\$":"(ref|undefined|dictionary)"|"encoded":"/;
 
 /** A text of copy.ts with its properties sorted. */
 export function sortedText(text: string): string {
@@ -50,6 +50,7 @@ function normalize(json: Json, shared: readonly object[]): Json {
   const { $: kind, of } = tagged;
   if (kind === "ref") return shared[of as number];
   if (!isObject(of)) return json;
+  if (tagged.class?.endsWith(ENCODED) && "encoded" in of) return { ...tagged, of: canonicalText(String(of.encoded)) };
   if (Array.isArray(of)) return { ...tagged, of: normalize(of, shared) };
   const entries = Object.entries(of).filter(([, inner]) => kind === "sparse" || inner?.$ !== "undefined");
   const fields = recordOf(entries.map(([key, inner]) => [key, normalize(inner, shared)]));

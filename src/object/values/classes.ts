@@ -1,19 +1,73 @@
+import { inspect } from "node:util";
+import { ENCODED } from "./format.ts";
 import { Misuse } from "./refusal.ts";
 
 /** Properties that Node and libraries look for on any object. */
 export const PROBED: ReadonlySet<string> = new Set(["then", "toJSON", "length", "href"]);
 
+/** Converts the instances of one class to texts and back. `isStored` tells the state of an object from a copy. */
+export interface Codec {
+  /** The name under which the class is listed. */
+  readonly name: string;
+  readonly class: { readonly prototype: object; readonly name: string };
+  /** @throws Refusal */
+  encode(value: object, classes: Classes, isStored: boolean): string;
+  /** @throws TypeError */
+  decode(text: string, classes: Classes, isStored: boolean): object;
+  /** Whether decoding is known to give this very instance, as for a member of an enumeration. */
+  isInterned(value: object): boolean;
+}
+
 /** The user's classes whose instances may be stored and sent, by the names under which they are stored. */
 export class Classes {
   readonly #prototypes = new Map<string, object>();
   readonly #names = new Map<object, string>();
+  readonly #codecs = new Map<object, Codec>();
+  readonly #codecsByName = new Map<string, Codec>();
+  /** Instances that were stored field by field before their class got a codec. They stay in that form. */
+  readonly #unencoded = new WeakSet<object>();
 
-  constructor(prototypes: Iterable<readonly [name: string, prototype: object]> = []) {
+  /** @param prototypes those of the classes whose instances can be restored from their fields. */
+  constructor(prototypes: Iterable<readonly [name: string, prototype: object]> = [], codecs: readonly Codec[] = []) {
     for (const [name, prototype] of prototypes) this.#add(name, prototype);
+    for (const codec of codecs) {
+      this.#codecs.set(codec.class.prototype, codec);
+      this.#codecsByName.set(codec.name + ENCODED, codec);
+    }
   }
 
+  /** How many names stored instances may have. */
   get size(): number {
-    return this.#names.size;
+    return this.#names.size + this.#codecs.size;
+  }
+
+  get hasCodecs(): boolean {
+    return this.#codecs.size > 0;
+  }
+
+  /** The codec that encodes this object, if any. */
+  codecOf(value: object, isStored: boolean): Codec | undefined {
+    const codec = this.#codecs.get(Object.getPrototypeOf(value));
+    return codec !== undefined && isStored && this.#unencoded.has(value) ? undefined : codec;
+  }
+
+  /** The codec of the listed class with this class name. See `nameOfCopy`. */
+  codecOfCopy(className: string): Codec | undefined {
+    for (const codec of this.#codecs.values()) if (className !== "" && codec.class.name === className) return codec;
+    return undefined;
+  }
+
+  /** The codec that decodes instances with this stored name, if any. */
+  codecNamed(name: string): Codec | undefined {
+    return this.#codecsByName.get(name);
+  }
+
+  /** An instance without fields of the class with this name. */
+  create(name: string): object {
+    const prototype = this.prototypeOf(name);
+    const instance = Object.create(prototype);
+    if (this.#codecs.has(prototype)) this.#unencoded.add(instance);
+    return instance;
   }
 
   /** The name of the class with this prototype; undefined if it is not listed. */
@@ -36,7 +90,13 @@ export class Classes {
    * rollback. Such instances get a placeholder, under which they are stored again unchanged.
    */
   prototypeOf(name: string): object {
-    return this.#prototypes.get(name) ?? this.#add(name, placeholderOf(name));
+    return this.#prototypes.get(name) ?? this.#add(name, this.#placeholderOf(name));
+  }
+
+  #placeholderOf(name: string): object {
+    if (name.endsWith(ENCODED)) return opaquePlaceholderOf(name.slice(0, -ENCODED.length));
+    if (!this.#codecsByName.has(name + ENCODED)) return placeholderOf(name, "which `static classes` does not list");
+    return placeholderOf(name, "from before the class had `encode`: make a new one from its fields in migrate()");
   }
 
   #add(name: string, prototype: object): object {
@@ -47,12 +107,25 @@ export class Classes {
 }
 
 /** A prototype that throws on any access that may be meant for a method or getter of the missing class. */
-function placeholderOf(name: string): object {
+function placeholderOf(name: string, problem: string): object {
   const get = (target: object, key: string | symbol, receiver: unknown) => {
     if (typeof key === "symbol" || key in target || PROBED.has(key)) return Reflect.get(target, key, receiver);
-    throw new Misuse(`${key}: this is a stored instance of ${name}, which \`static classes\` does not list`);
+    throw new Misuse(`${key}: this is a stored instance of ${name}, ${problem}`);
   };
   return new Proxy({}, { get });
+}
+
+/** A prototype for encoded instances. They have no fields, so it also throws on assignment and on conversion. */
+function opaquePlaceholderOf(name: string): object {
+  const refuse = (key: string | symbol): never => {
+    const problem = "which `static classes` does not list with `encode` and `decode`";
+    throw new Misuse(`${String(key)}: this is a stored instance of ${name}, ${problem}`);
+  };
+  const get = (target: object, key: string | symbol) =>
+    typeof key === "symbol" || key === "then" || key === "constructor" ? Reflect.get(target, key) : refuse(key);
+  // With `encoded` in the prototype, the decoder defines that property instead of assigning it.
+  const target = { encoded: "", [inspect.custom]: () => `[${name}${ENCODED}]` };
+  return new Proxy(target, { get, set: (_, key) => refuse(key) });
 }
 
 /** The name of the class with this prototype; empty if it is the prototype of no class. */

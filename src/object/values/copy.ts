@@ -34,7 +34,7 @@ export function deserialize(text: string, classes: Classes): unknown {
   const parts: Json[] = JSON.parse(text);
   if (!text.includes('"$"')) return parts[0];
   const shared: object[] = [];
-  const decoder = new Decoder(classes, (id) => shared[id] as object);
+  const decoder = new Decoder(classes, (id) => shared[id] as object, false);
   for (let id = 1; id < parts.length; id++) shared[id] = decoder.allocate(parts[id]);
   for (let id = 1; id < parts.length; id++) decoder.fill(shared[id] as object, parts[id]);
   return decoder.decode(parts[0]);

@@ -1,6 +1,7 @@
 import { types } from "node:util";
-import type { Classes } from "./classes.ts";
+import type { Classes, Codec } from "./classes.ts";
 import { isObject, isTagged, type Json, type Tagged } from "./format.ts";
+import { Misuse } from "./refusal.ts";
 
 type Fields = Record<string, unknown>;
 
@@ -11,9 +12,14 @@ type Fields = Record<string, unknown>;
 export class Decoder {
   readonly #classes: Classes;
   readonly #resolve: (id: number) => object;
+  readonly #isStored: boolean;
 
-  /** @param resolve returns the object with an id. It need not be filled yet. */
-  constructor(classes: Classes, resolve: (id: number) => object) {
+  /**
+   * @param resolve returns the object with an id. It need not be filled yet.
+   * @param isStored whether the values become the state of an object, and are no mere copies.
+   */
+  constructor(classes: Classes, resolve: (id: number) => object, isStored = true) {
+    this.#isStored = isStored;
     this.#classes = classes;
     this.#resolve = resolve;
   }
@@ -53,15 +59,22 @@ export class Decoder {
     }
   }
 
-  /** An empty object of the kind that `json` describes. */
+  /**
+   * An empty object of the kind that `json` describes. One that a codec makes is complete.
+   * @throws TypeError if the codec fails.
+   */
   allocate(json: Json): object {
     const tagged = tagOf(json);
     switch (tagged.$) {
       case "Object":
         return {};
       case "dictionary":
+        return Object.create(null);
       case "instance":
-        return Object.create(this.#prototypeOf(tagged));
+        return (
+          this.#codecOf(tagged)?.decode(encodedIn(tagged), this.#classes, this.#isStored) ??
+          this.#classes.create(tagged.class ?? "")
+        );
       case "Array":
       case "sparse":
         return [];
@@ -84,7 +97,9 @@ export class Decoder {
 
   /** Gives an empty object the contents that `json` describes. */
   fill(target: object, json: Json): void {
-    const { $: kind, of, length = 0, lock } = tagOf(json);
+    const tagged = tagOf(json);
+    if (this.#codecOf(tagged) !== undefined) return;
+    const { $: kind, of, length = 0, lock } = tagged;
     if (kind === "Array") for (const item of of as Json[]) (target as unknown[]).push(this.decode(item));
     else if (kind === "Set") for (const item of of as Json[]) (target as Set<unknown>).add(this.decode(item));
     else if (kind === "Date") (target as Date).setTime((of as number | null) ?? Number.NaN);
@@ -103,8 +118,10 @@ export class Decoder {
 
   /** Replaces the contents of an object, which keeps its identity. @returns false if it cannot be changed like that. */
   refill(target: object, json: Json): boolean {
-    if (!Object.isExtensible(target)) return false;
     const tagged = tagOf(json);
+    const codec = this.#codecOf(tagged);
+    if (codec !== undefined) return this.#isEncodedAs(target, codec, encodedIn(tagged));
+    if (!Object.isExtensible(target)) return false;
     if (types.isTypedArray(target)) {
       if (target.byteLength !== Buffer.byteLength(tagged.of as string, "base64")) return false;
     } else {
@@ -119,6 +136,19 @@ export class Decoder {
     return true;
   }
 
+  #codecOf({ $: kind, class: name = "" }: Tagged): Codec | undefined {
+    return kind === "instance" ? this.#classes.codecNamed(name) : undefined;
+  }
+
+  /** A codec cannot change an instance, so all that can be done is to see whether it needs no change. */
+  #isEncodedAs(target: object, codec: Codec, text: string): boolean {
+    try {
+      return codec.encode(target, this.#classes, this.#isStored) === text;
+    } catch {
+      return false;
+    }
+  }
+
   #prototypeOf({ $: kind, class: name = "" }: Tagged): object | null {
     return kind === "instance" ? this.#classes.prototypeOf(name) : kind === "dictionary" ? null : Object.prototype;
   }
@@ -128,6 +158,13 @@ export class Decoder {
 export function tagOf(json: Json): Tagged {
   if (Array.isArray(json)) return { $: "Array", of: json };
   return isTagged(json as object) ? (json as Tagged) : { $: "Object", of: json };
+}
+
+/** The text in an encoded instance. @throws TypeError if code without the codec has changed its properties. */
+function encodedIn({ class: name, of }: Tagged): string {
+  const { encoded } = of as Fields;
+  if (typeof encoded === "string" && Object.keys(of as Fields).length === 1) return encoded;
+  throw new Misuse(`a stored instance of ${name}: expected only the text \`encoded\`, got ${JSON.stringify(of)}`);
 }
 
 /** Adds a property without calling an inherited setter, such as that of `__proto__`. */

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual, types } from "node:util";
-import { type Classes, classNameOf } from "./classes.ts";
-import type { Json, Lock, Tagged } from "./format.ts";
+import { type Classes, type Codec, classNameOf } from "./classes.ts";
+import { ENCODED, type Json, type Lock, type Tagged } from "./format.ts";
 import { Refusal, STUB_NAME, stepOf } from "./refusal.ts";
 
 /** An object that is nested deeper is encoded by reference, so that no depth overflows the stack. */
@@ -12,6 +12,8 @@ const UNDEFINED: Tagged = { $: "undefined" };
 /** The classes of typed arrays that can be encoded. */
 export const KINDS_OF_BYTES =
   /^(Buffer|Uint8ClampedArray|(Int|Uint)(8|16|32)Array|Float(16|32|64)Array|Big(Int|Uint)64Array)$/;
+
+const CODEC_ENTRY = "{ class, encode, decode }";
 
 type Fields = Record<string, unknown>;
 
@@ -42,18 +44,37 @@ export abstract class Encoder {
    */
   encode(value: unknown, depth = 0, isLinked = false): Json {
     if (typeof value !== "object" || value === null) return encodePrimitive(value);
-    const id = this.link(value, isLinked || depth > MAX_DEPTH);
+    const isForced = isLinked || depth > MAX_DEPTH;
+    // Decoding restores its identity, however many places hold it.
+    const isInterned = !isForced && this.#classes.hasCodecs && this.#codecOf(value)?.isInterned(value);
+    const id = isInterned ? undefined : this.link(value, isForced);
     return id === undefined ? this.encodeBody(value, depth + 1) : { $: "ref", of: id };
   }
 
   /** Encodes an object in place. @param linksChildren whether the objects in its properties are encoded by reference. */
   encodeBody(value: object, depth = 0, linksChildren = false): Json {
     if (this.#isExact && types.isProxy(value)) throw new Refusal(value, "a Proxy");
+    const codec = this.#classes.hasCodecs ? this.#codecOf(value) : undefined;
+    if (codec !== undefined) {
+      const encoded = codec.encode(value, this.#classes, this.#isExact);
+      return { $: "instance", class: codec.name + ENCODED, of: { encoded: this.encode(encoded) } };
+    }
     const lock = this.#isExact ? lockOf(value) : undefined;
     const json = this.#contents(value, depth, linksChildren);
     if (lock === undefined) return json;
     if (Array.isArray(json)) return { $: "Array", of: json, lock };
     return Object.hasOwn(json, "$") ? { ...json, lock } : { $: "Object", of: json, lock };
+  }
+
+  #codecOf(value: object): Codec | undefined {
+    const classes = this.#classes;
+    const codec = classes.codecOf(value, this.#isExact);
+    if (codec !== undefined || this.#isExact) return codec;
+    const prototype: object | null = Object.getPrototypeOf(value);
+    if (prototype === null || prototype === Object.prototype || classes.nameOf(prototype) !== undefined)
+      return undefined;
+    const name = constructorNameOf(value);
+    return hasOwnKind(name) ? undefined : classes.codecOfCopy(name);
   }
 
   #contents(value: object, depth: number, links: boolean): object {
@@ -131,6 +152,11 @@ export abstract class Encoder {
       of: Buffer.from(view.buffer, view.byteOffset, view.byteLength).toString("base64"),
     };
   }
+}
+
+/** Whether the built-in class of this name is stored without being listed. */
+export function hasOwnKind(className: string): boolean {
+  return /^(Object|Array|Map|Set|Date)$/.test(className) || KINDS_OF_BYTES.test(className);
 }
 
 /** @throws Refusal for a function or a symbol. */
@@ -219,13 +245,27 @@ function hasNamedProperties(items: readonly unknown[]): boolean {
   return Object.keys(items).length !== items.length || hasSymbols(items);
 }
 
+/** The name of an object's class; empty if it has none. Decimal.js sets `constructor` on each instance. */
+function constructorNameOf(value: object): string {
+  const prototype: object = Object.getPrototypeOf(value);
+  const own: unknown = Object.getOwnPropertyDescriptor(value, "constructor")?.value;
+  return typeof own === "function" && own.prototype === prototype ? own.name : classNameOf(prototype);
+}
+
 function notListed(value: object): Refusal {
   if (STUB_NAME in value) return new Refusal(value, "a result of objectOf()", "use the object's id");
-  const name = classNameOf(Object.getPrototypeOf(value));
+  const name = constructorNameOf(value);
   const tag = Object.prototype.toString.call(value).slice("[object ".length, -1);
   if (Symbol.iterator in value && "next" in value) return new Refusal(value, "an iterator", "spread it into an array");
   if (name === "") return new Refusal(value, "an object that inherits from another object");
   const what = `an instance of ${name}`;
-  if (tag === "Object") return new Refusal(value, what, "if the class is yours, list it in `static classes`");
-  return new Refusal(value, name === tag ? what : `${what}, which extends ${tag},`);
+  if (tag === "Object") {
+    return new Refusal(
+      value,
+      what,
+      `if the class is yours, list it in \`static classes\`; otherwise list it there as ${CODEC_ENTRY}`,
+    );
+  }
+  const advice = /^(Promise|Weak)/.test(tag) ? "" : `list the class in \`static classes\` as ${CODEC_ENTRY}`;
+  return new Refusal(value, name === tag ? what : `${what}, which extends ${tag},`, advice);
 }

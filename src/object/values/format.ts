@@ -15,6 +15,13 @@
  *     {"$":"Date","of":1700000000000}                  null for an invalid date
  *     {"$":"bytes","class":"Uint32Array","of":"AQI="}  a typed array or a Buffer, in base64
  *
+ * An instance of a class with `encode` and `decode` holds the result of `encode` as a text of copy.ts:
+ *
+ *     {"$":"instance","class":"Decimal (encoded)","of":{"encoded":"[\"1.5\"]"}}
+ *
+ * To code without that codec this is an instance of an unlisted class, which it keeps unchanged. A text cannot refer to
+ * other objects, so the instance is complete as soon as it exists.
+ *
  * An object that is frozen, sealed or not extensible has the name of the function that made it so in `lock`.
  */
 
@@ -32,6 +39,9 @@ export interface Tagged {
   readonly length?: number;
   readonly lock?: Lock;
 }
+
+/** Ends the stored name of a class with a codec. */
+export const ENCODED = " (encoded)";
 
 export function isObject(value: unknown): value is object {
   return typeof value === "object" && value !== null;

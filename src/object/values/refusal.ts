@@ -14,19 +14,22 @@ export class Refusal {
   readonly #value: unknown;
   readonly #what: string;
   readonly #advice: string;
+  readonly #cause: unknown;
 
   /** @param what describes the value, such as "a function". */
-  constructor(value: unknown, what: string, advice = "") {
+  constructor(value: unknown, what: string, advice = "", cause?: unknown) {
     this.#value = value;
     this.#what = what;
     this.#advice = advice;
+    this.#cause = cause;
   }
 
   /** The error for the caller, with the path of the value within `root`, which is called `name`. */
   locate(root: unknown, name: string): Misuse {
     const path = `${name}${pathTo(this.#value, root)}`.replace(/^\./, "");
     const advice = this.#advice && `: ${this.#advice}`;
-    return new Misuse(`${path}: ${this.#what} cannot be a part of a replicated object${advice}`);
+    const options = this.#cause === undefined ? undefined : { cause: this.#cause };
+    return new Misuse(`${path}: ${this.#what} cannot be a part of a replicated object${advice}`, options);
   }
 }
 
