@@ -6,9 +6,10 @@ import {
   RunningConsumer,
   sendConsume,
 } from "./events/consumer.ts";
+import type { HandleTarget } from "./forwarder.ts";
 import { checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES, quote } from "./limits.ts";
 import { callBuiltin } from "./remote.ts";
-import { type Served, stopServing } from "./serve.ts";
+import { stopServing } from "./serve.ts";
 import { type Consumer, nameOf, SINGLETON } from "./store/protocol.ts";
 import { readTimers, type TimerAddress, type TimerInfo } from "./timer-info.ts";
 
@@ -16,11 +17,11 @@ const LEASE_MS = 5_000;
 
 /** What the results of `open` and `replicate` have in common. */
 export class ObjectHandle<Event = unknown> implements AsyncDisposable {
-  readonly #served: Served;
+  readonly #served: HandleTarget;
   #stopped: Promise<void> | undefined;
 
   /** @internal Use `open` or `replicate`. */
-  constructor(served: Served) {
+  constructor(served: HandleTarget) {
     this.#served = served;
   }
 
@@ -31,27 +32,39 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
    *
    * A new consumer starts at the oldest retained event. From then on no event is dropped before it has handled it, so
    * call {@link removeConsumer} when you retire one.
+   *
+   * If this thread has opened the directory several times, it replaces a consumer of this name in another handle.
    * @param name up to 64 bytes.
    * @returns once the consumer is registered.
-   * @throws RaftError `ERR_INVALID_OPTION`, also if this process runs the consumer already; the errors of `Session`.
+   * @throws RaftError `ERR_INVALID_OPTION`, also if this handle runs the consumer already; the errors of `Session`.
    */
   async consume<Consumed = Event>(
     name: string,
     handler: EventHandler<Consumed>,
-    { leaseMs = LEASE_MS }: ConsumeOptions = {},
+    options: ConsumeOptions = {},
   ): Promise<EventConsumer> {
+    const { leaseMs = LEASE_MS } = options;
     const served = this.#served;
     if (typeof handler !== "function") throw invalid("handler", "a function", handler);
     if (!(typeof leaseMs === "number" && leaseMs >= 100 && leaseMs < 2 ** 31)) {
       throw invalid("leaseMs", "a number of milliseconds, 100 or more", leaseMs);
     }
+    const all = this.#allConsumers;
     const registered = (await sendConsume(served.session, "register", "", named(name))) as Consumer;
     if (this.#stopped !== undefined) throw new RaftError("ERR_STOPPED", STOPPED);
     if (served.consumers.has(name))
-      throw invalid("name", "that of a consumer which this process does not run yet", name);
+      throw invalid("name", "that of a consumer which this handle does not run yet", name);
+    const replaced = all.get(name);
+    if (replaced !== undefined) {
+      await replaced.stop();
+      // It has stored a later position.
+      return this.consume(name, handler, options);
+    }
     const consumer = new RunningConsumer(served, registered, handler, leaseMs);
-    served.consumers.set(name, consumer);
-    void consumer.ended.then(() => served.consumers.delete(name));
+    for (const consumers of [served.consumers, all]) {
+      consumers.set(name, consumer);
+      void consumer.ended.then(() => consumers.delete(name));
+    }
     return consumer;
   }
 
@@ -61,9 +74,8 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
    * @throws RaftError `ERR_INVALID_OPTION`; the errors of `Session`.
    */
   async removeConsumer(name: string): Promise<boolean> {
-    const { session, consumers } = this.#served;
-    await consumers.get(name)?.stop();
-    return (await sendConsume(session, "remove", "", named(name))) !== null;
+    await this.#allConsumers.get(name)?.stop();
+    return (await sendConsume(this.#served.session, "remove", "", named(name))) !== null;
   }
 
   /**
@@ -93,15 +105,23 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
   /**
    * Stops the consumers, finishes the calls already made, then stops the cluster or host. Idempotent: later calls
    * return the same promise.
+   *
+   * If this thread has opened the directory several times, the newest handle stops them all. An earlier one ends only
+   * its own calls, subscriptions and consumers.
    */
   stop(): Promise<void> {
-    this.#stopped ??= stopServing(this.#served, STOPPED);
+    this.#stopped ??= this.#served.forwarder?.stop(STOPPED) ?? stopServing(this.#served, STOPPED);
     return this.#stopped;
   }
 
   /** Calls {@link stop}, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();
+  }
+
+  /** Includes those of the other handles of the directory. */
+  get #allConsumers(): Map<string, EventConsumer> {
+    return (this.#served.forwarder ?? this.#served).consumers;
   }
 
   #changeTimer(action: "retry" | "cancel" | "discard", { class: name, id, key }: TimerAddress): Promise<void> {

@@ -1,43 +1,63 @@
-import { type SharedCluster, startShared } from "../actors/attach/shared-cluster.ts";
+import { realpathSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { startShared } from "../actors/attach/shared-cluster.ts";
 import { parseOptions, type SupervisorOptions } from "../actors/options.ts";
 import { ownsDirectory, Supervisor } from "../actors/supervisor.ts";
-import { replacing } from "./hot-reload.ts";
+import { readCatalog } from "./catalog.ts";
+import { Forwarder } from "./forwarder.ts";
+import { joinGroup, type Started } from "./hot-reload.ts";
 import type { Upgrade } from "./legacy/options.ts";
 import { startSpread, startUpgraded } from "./legacy/upgrade-directory.ts";
 import { type Code, loadClasses } from "./load-classes.ts";
 import type { ObjectSettings } from "./options.ts";
-import { backendOf, type Served, serve } from "./serve.ts";
+import { backendOf, serve } from "./serve.ts";
 import { withObjectStore } from "./store/engine-options.ts";
 
-/** Starts or attaches to a cluster that runs the object store, and opens its objects. @throws RaftError as `replicate` does. */
+/**
+ * Starts or attaches to a cluster that runs the object store, and opens its objects. Classes that are given directly
+ * replace those that this thread has opened the directory with; see hot-reload.ts. `engines` follows such replacements.
+ * @throws RaftError as `replicate` does.
+ */
 export async function serveInDirectory(
   code: Code,
   options: SupervisorOptions,
   settings: ObjectSettings,
   upgrade: Upgrade,
-): Promise<{ readonly served: Served; readonly engine: Supervisor | SharedCluster }> {
+): Promise<Started> {
   const parsed = parseOptions(options);
-  const { directory, directories, stuckMs, attach } = parsed;
-  const loaded = await loadClasses(code, settings.cacheBytes, parsed);
+  const { directory, directories, stuckMs, attach, maxPendingBytes } = parsed;
   const storeOptions = withObjectStore(options, stuckMs, { isShared: attach });
-  const start = (own: SupervisorOptions) => {
+  const startOwner = (own: SupervisorOptions) => {
     if (directories !== undefined) return startSpread({ options: own, stuckMs, upgrade });
     return directory === undefined
       ? Supervisor.start(own)
       : startUpgraded(directory, { options: own, stuckMs, upgrade });
   };
-  const open = async () => {
+  const start = async (): Promise<Started> => {
+    const loaded = await loadClasses(code, settings.cacheBytes, parsed);
     try {
-      const engine = await (attach ? startShared({ ...storeOptions, attach }, start) : start(storeOptions));
+      const engine = await (attach ? startShared({ ...storeOptions, attach }, startOwner) : startOwner(storeOptions));
       const isAlone = engine instanceof Supervisor ? () => ownsDirectory(engine) : undefined;
-      return { served: await serve(backendOf(engine, isAlone), loaded, { ...parsed, ...settings }), engine };
+      const served = await serve(backendOf(engine, isAlone), loaded, { ...parsed, ...settings });
+      return { served, engines: engine instanceof Supervisor ? { supervisor: engine } : { cluster: engine } };
     } catch (error) {
       await loaded.runner.close();
       throw error;
     }
   };
-  if (typeof code.source === "string") return open();
-  // Resolving the links of a hung disk would block this thread.
-  if (directories !== undefined) return replacing(directories.toSorted().join(", "), open, (paths) => paths);
-  return directory === undefined ? open() : replacing(directory, open);
+  // Resolving the links of one of several disks would block this thread if that disk hangs.
+  const paths = directories?.toSorted() ?? (directory === undefined ? undefined : [realPathOf(directory)]);
+  if (typeof code.source === "string" || paths === undefined) return start();
+  const evaluation = { catalog: readCatalog(code.source, code.isMany), maxPendingBytes, start };
+  const { group, served } = await joinGroup(JSON.stringify(paths), evaluation);
+  return { served: new Forwarder(group, evaluation, served).target, engines: group.engines };
+}
+
+/** Resolves symbolic links, with the same result before and after the directory is created. */
+function realPathOf(path: string): string {
+  try {
+    return realpathSync(path);
+  } catch {
+    return dirname(path) === path ? path : join(realPathOf(dirname(path)), basename(path));
+  }
 }

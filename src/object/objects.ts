@@ -3,7 +3,7 @@ import { ClassObjects } from "./class-objects.ts";
 import { type AddressedEvent, type ObjectEventsOptions, readEvents } from "./events/read-events.ts";
 import { latestPosition, Subscriptions } from "./events/subscriptions.ts";
 import { ObjectHandle } from "./handle.ts";
-import { type Served, stopServing } from "./serve.ts";
+import type { Served } from "./serve.ts";
 import type { ClassesByName, EventOf } from "./types.ts";
 
 /** What the methods of any of the classes yield; unknown if one of them has no generator. */
@@ -45,6 +45,14 @@ export type Objects<Classes extends ClassesByName> = AllObjects<AnyEventOf<Class
 /** The names that any result of `open` may have besides the methods of {@link AllObjects}. */
 const RESERVED: readonly string[] = ["then", "supervisor", "cluster", "host", "clock"];
 
+/** @throws RaftError `ERR_MACHINE_MODULE` if the name of a class is taken. */
+export function checkClassNames(names: readonly string[]): void {
+  const taken = names.find((name) => name in AllObjects.prototype || RESERVED.includes(name));
+  if (taken === undefined) return;
+  const message = `classes: the result of open() needs the name ${taken} for itself; list the class under another one`;
+  throw new RaftError("ERR_MACHINE_MODULE", message);
+}
+
 /** @throws RaftError `ERR_MACHINE_MODULE` if the name of a class is taken, after stopping the objects. */
 export async function objectsOf<Classes extends ClassesByName, Extra extends object>(
   served: Served,
@@ -52,11 +60,11 @@ export async function objectsOf<Classes extends ClassesByName, Extra extends obj
 ): Promise<Objects<Classes> & Extra> {
   const all = new AllObjects(served);
   const names = [...served.descriptions.keys()];
-  const taken = names.find((name) => name in all || RESERVED.includes(name));
-  if (taken !== undefined) {
-    const message = `classes: the result of open() needs the name ${taken} for itself; list the class under another one`;
-    await stopServing(served, message);
-    throw new RaftError("ERR_MACHINE_MODULE", message);
+  try {
+    checkClassNames(names);
+  } catch (error) {
+    await all.stop();
+    throw error;
   }
   const subscriptions = new Subscriptions(served);
   const classes = Object.fromEntries(names.map((name) => [name, new ClassObjects(served, name, subscriptions)]));

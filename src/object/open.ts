@@ -1,13 +1,13 @@
 import type { SharedCluster } from "../actors/attach/shared-cluster.ts";
 import { parseOptions, type SupervisorOptions } from "../actors/options.ts";
 import { invalidOption } from "../actors/parse-strictly.ts";
-import { Supervisor } from "../actors/supervisor.ts";
+import type { Supervisor } from "../actors/supervisor.ts";
 import { checkHome } from "../home.ts";
 import type { Host } from "../hosts/host.ts";
 import type { HostOptions } from "../hosts/options.ts";
 import { serveInDirectory } from "./in-directory.ts";
 import type { Upgrade } from "./legacy/options.ts";
-import { type Objects, objectsOf } from "./objects.ts";
+import { checkClassNames, type Objects, objectsOf } from "./objects.ts";
 import { type ManyObjectOptions, parseObjectOptions } from "./options.ts";
 import type { ClassesByName, Openable } from "./types.ts";
 
@@ -29,7 +29,8 @@ const NO_UPGRADE: Upgrade = { class: undefined, argument: undefined, ignoreCodeH
  * @param classes either the classes by the names under which they are stored, whose methods then run in this thread,
  * or a module whose default export is that, whose methods then run in a dedicated thread. A module is given as a
  * `file:` or `data:` URL or as a path. If classes are passed and this thread has already opened the directory with
- * classes, those objects are stopped first.
+ * classes, these replace them: the earlier handles, with their subscriptions and consumers, forward to the new objects.
+ * If this call fails, they keep their own.
  * @throws RaftError as `Supervisor.start` or `Host.start` does; `ERR_MACHINE_MODULE` if a class cannot be replicated;
  * `ERR_INVALID_OPTION` if the data is that of `replicate`. Nothing is left running after an error.
  */
@@ -55,11 +56,17 @@ export async function open<Classes extends ClassesByName & Openable<Classes>>(
   const settings = parseObjectOptions({ idempotencyMs, runTimers, cacheBytes });
   const isModule = typeof classes === "string" || classes instanceof URL;
   const source = isModule ? parseOptions({ machine: classes }).machine.module : classes;
+  // Before the objects of an earlier call are replaced.
+  if (!isModule) checkClassNames(Object.keys(classes ?? {}));
   const code = { source, isMany: true, argument: undefined };
   if ("etcd" in options) {
     const { served, engine } = await (await import("./on-hosts.ts")).serveOnHosts(code, options, settings, NO_UPGRADE);
     return objectsOf(served, { host: engine });
   }
-  const { served, engine } = await serveInDirectory(code, options, settings, NO_UPGRADE);
-  return objectsOf(served, engine instanceof Supervisor ? { supervisor: engine } : { cluster: engine });
+  const { served, engines } = await serveInDirectory(code, options, settings, NO_UPGRADE);
+  const key = options.attach ? "cluster" : "supervisor";
+  return Object.defineProperty(await objectsOf<Classes, object>(served, {}), key, {
+    get: () => engines[key],
+    enumerable: true,
+  });
 }

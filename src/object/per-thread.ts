@@ -13,11 +13,17 @@ export interface Scope {
   deleteObject(target: object): void;
 }
 
+/** What a method needs of a `ReloadGroup`. */
+export interface OpenDirectory {
+  /** The class of the newest `open` that has taken the place of this one. */
+  successorOf(Class: object): object | undefined;
+}
+
 interface PerThread {
   /** Undefined between calls. */
   scope: Scope | undefined;
-  /** By a directory's real path: stops the objects that were last opened there with their classes. See hot-reload.ts. */
-  readonly opened: Map<string, () => Promise<void>>;
+  /** The directories that are open with classes that were given directly. See hot-reload.ts. */
+  readonly opened: Map<string, OpenDirectory>;
 }
 
 const KEY = Symbol.for("flotilla.objects");

@@ -1,6 +1,5 @@
 import { parseOptions, type SupervisorOptions } from "../actors/options.ts";
 import { invalidOption } from "../actors/parse-strictly.ts";
-import { Supervisor } from "../actors/supervisor.ts";
 import { checkHome } from "../home.ts";
 import type { HostOptions } from "../hosts/options.ts";
 import { serveInDirectory } from "./in-directory.ts";
@@ -38,7 +37,8 @@ export interface ReplicateOnHostsOptions<Class extends Replicable = Replicable>
  * with other hosts. Each call runs on one instance of the class, and its changes are replicated.
  * @param source either the class, whose methods then run in this thread, or a module whose default export is the class,
  * whose methods then run in a dedicated thread. A module is given as a `file:` or `data:` URL or as a path. If a class
- * is passed and this thread has already opened the directory with a class, that object is stopped first.
+ * is passed and this thread has already opened the directory with a class, this one replaces it: the earlier handles,
+ * with their subscriptions and consumers, forward to the new object. If this call fails, they keep their own.
  * @throws RaftError as `Supervisor.start` or `Host.start` does; `ERR_MACHINE_MODULE` if the class cannot be replicated,
  * if its constructor or `migrate` throws, or if the data was written by a higher `version` of it. Nothing is left
  * running after an error.
@@ -70,10 +70,8 @@ export async function replicate<Class extends Replicable & WithReads<Class>>(
     const { served, engine } = await (await import("./on-hosts.ts")).serveOnHosts(code, options, settings, upgrade);
     return new ReplicatedOnHosts<Class>(served, engine);
   }
-  const { served, engine } = await serveInDirectory(code, options, settings, upgrade);
-  return engine instanceof Supervisor
-    ? new Replicated<Class>(served, engine)
-    : new ReplicatedShared<Class>(served, engine);
+  const { served, engines } = await serveInDirectory(code, options, settings, upgrade);
+  return options.attach ? new ReplicatedShared<Class>(served, engines) : new Replicated<Class>(served, engines);
 }
 
 /** @throws RaftError `ERR_INVALID_OPTION` */

@@ -4,6 +4,7 @@ import type { Host } from "../hosts/host.ts";
 import { type ObjectEvent, type ObjectEventsOptions, readEvents } from "./events/read-events.ts";
 import type { ObjectCallOptions, ObjectReadOptions } from "./executor/call-queue.ts";
 import { ObjectHandle } from "./handle.ts";
+import type { Engines } from "./hot-reload.ts";
 import { remoteMethods } from "./remote.ts";
 import type { Served } from "./serve.ts";
 import { SINGLETON } from "./store/protocol.ts";
@@ -64,25 +65,33 @@ export class ReplicatedObject<Class extends Replicable> extends ObjectHandle<Eve
 
 /** A replicated object, and the cluster in this process that stores it. */
 export class Replicated<Class extends Replicable> extends ReplicatedObject<Class> {
-  /** The cluster, for its events, metrics, backups and faults. */
-  readonly supervisor: Supervisor;
+  readonly #engines: Engines;
 
   /** @internal Use `replicate`. */
-  constructor(served: Served, supervisor: Supervisor) {
+  constructor(served: Served, engines: Engines) {
     super(served);
-    this.supervisor = supervisor;
+    this.#engines = engines;
+  }
+
+  /** The cluster, for its events, metrics, backups and faults. A later `replicate` of the directory replaces it. */
+  get supervisor(): Supervisor {
+    return this.#engines.supervisor as Supervisor;
   }
 }
 
 /** A replicated object in a directory that several processes share. */
 export class ReplicatedShared<Class extends Replicable> extends ReplicatedObject<Class> {
-  /** The cluster, for its events and metrics. */
-  readonly cluster: SharedCluster;
+  readonly #engines: Engines;
 
   /** @internal Use `replicate`. */
-  constructor(served: Served, cluster: SharedCluster) {
+  constructor(served: Served, engines: Engines) {
     super(served);
-    this.cluster = cluster;
+    this.#engines = engines;
+  }
+
+  /** The cluster, for its events and metrics. A later `replicate` of the directory replaces it. */
+  get cluster(): SharedCluster {
+    return this.#engines.cluster as SharedCluster;
   }
 }
 

@@ -207,7 +207,8 @@ test("a second replicate of a directory replaces an object that was given by its
   const [second, third] = await Promise.all([replicate(Reloaded, options), replicate(Reloaded, options)]);
   expect([await made, await third.object.receive("bolt", 1)]).toEqual([1, 2]);
   for (const replaced of [first, second]) {
-    await expect(replaced.object.count("bolt")).rejects.toThrow("has replaced this object");
+    expect(await replaced.object.count("bolt")).toBe(2);
+    expect(replaced.supervisor).toBe(third.supervisor);
   }
   await expect(replicate(STOCK, options)).rejects.toMatchObject({ code: "ERR_DIRECTORY_IN_USE" });
   await third.stop();

@@ -60,7 +60,7 @@ export class MethodScope implements Scope {
   }
 
   objectOf(Class: Replicable, id: string): object {
-    const [name, prototype] = this.#stubs.get(Class) ?? [];
+    const [name, prototype] = this.#stubs.get(Class) ?? this.#stubOfSuccessor(Class) ?? [];
     if (name === undefined || prototype === undefined) {
       const message = `objectOf: ${quote(Class)} is not among the classes that were passed to open()`;
       throw this.#host.transaction.abort(new RaftError("ERR_MACHINE_MODULE", message));
@@ -104,6 +104,15 @@ export class MethodScope implements Scope {
     const transaction = this.#inMethod("delete an object");
     transaction.checkWritable("deletes an object");
     transaction.delete(object);
+  }
+
+  /** Code of an earlier evaluation of the module that calls `open` knows only that evaluation's classes. */
+  #stubOfSuccessor(Class: Replicable) {
+    for (const group of perThread().opened.values()) {
+      const stub = this.#stubs.get(group.successorOf(Class));
+      if (stub !== undefined) return stub;
+    }
+    return undefined;
   }
 
   #nameOf(target: unknown, caller: string): string {
