@@ -196,6 +196,8 @@ export interface SupervisorOptions {
    * How many bytes of the log's tail each peer caches in memory. A follower that lags by less is served without reading
    * the disk. Default 16 MiB.
    */
+  readonly logCacheBytes?: number | undefined;
+  /** Another name for `logCacheBytes`. If both are given, they must be equal. */
   readonly cacheBytes?: number | undefined;
   /**
    * Receives a line for each event of interest to an operator, on the thread that called `Supervisor.start`: `error`
@@ -237,7 +239,7 @@ export function settingsOf(options: ParsedOptions): Settings {
  * unknown name it suggests the most similar option.
  */
 export function parseOptions(options: unknown = {}): ParsedOptions {
-  const output = parseStrictly(optionsSchema, KNOWN_OPTIONS, options);
+  const { logCacheBytes, ...output } = parseStrictly(optionsSchema, KNOWN_OPTIONS, options);
   const { heartbeatMs, electionMs, maxCommandBytes, maxPendingBytes } = output;
   if (heartbeatMs * 2 > electionMs[0]) {
     throw invalidOption("heartbeatMs", `at most half of the shortest election timeout, ${electionMs[0]}`, heartbeatMs);
@@ -261,6 +263,7 @@ export function parseOptions(options: unknown = {}): ParsedOptions {
   if (output.attach && process.platform === "win32") throw invalidOption("attach", "false on Windows", true);
   return {
     ...output,
+    cacheBytes: cacheBytesOf("logCacheBytes", logCacheBytes, output.cacheBytes) ?? 16 << 20,
     directory: output.directory,
     directories: output.directories,
     scrub: output.scrub ?? (output.repair && DEFAULT_SCRUB),
@@ -268,4 +271,17 @@ export function parseOptions(options: unknown = {}): ParsedOptions {
     logger: output.logger,
     machine: output.machine ?? { module: undefined, options: undefined },
   };
+}
+
+/**
+ * The size of a cache that has an option of its own, for which `cacheBytes` is another name.
+ * @throws RaftError `ERR_INVALID_OPTION` if the two differ.
+ */
+export function cacheBytesOf(
+  name: string,
+  own: number | undefined,
+  cacheBytes: number | undefined,
+): number | undefined {
+  if (own === undefined || cacheBytes === undefined || own === cacheBytes) return own ?? cacheBytes;
+  throw invalidOption("cacheBytes", `no value, since here it is another name for ${name}, which is ${own}`, cacheBytes);
 }

@@ -15,7 +15,7 @@ import type { ClassesByName, Openable } from "./types.ts";
  * The options of {@link open}: those of `Supervisor.start`, plus those for the objects. `maxCommandBytes` limits the
  * arguments of a call, and `stuckMs` limits a method that runs in a dedicated thread.
  */
-export interface OpenOptions extends Omit<SupervisorOptions, "machine">, ManyObjectOptions {}
+export interface OpenOptions extends Omit<SupervisorOptions, "machine" | "cacheBytes">, ManyObjectOptions {}
 
 /** The options of {@link open} for objects that several hosts share: those of `Host.start`, plus those for the objects. */
 export interface OpenOnHostsOptions extends Omit<HostOptions, "machine">, ManyObjectOptions {}
@@ -52,8 +52,8 @@ export async function open<Classes extends ClassesByName & Openable<Classes>>(
 ): Promise<Objects<Classes>> {
   checkHome();
   if (typeof all !== "object" || all === null) throw invalidOption("", "an object", all);
-  const { idempotencyMs, runTimers, cacheBytes, ...options } = all;
-  const settings = parseObjectOptions({ idempotencyMs, runTimers, cacheBytes });
+  const { idempotencyMs, runTimers, objectCacheBytes, cacheBytes, ...options } = all;
+  const settings = parseObjectOptions({ idempotencyMs, runTimers, objectCacheBytes, cacheBytes });
   const isModule = typeof classes === "string" || classes instanceof URL;
   const source = isModule ? parseOptions({ machine: classes }).machine.module : classes;
   // Before the objects of an earlier call are replaced.

@@ -1,4 +1,5 @@
 import * as v from "valibot";
+import { cacheBytesOf } from "../actors/options.ts";
 import { parseStrictly } from "../actors/parse-strictly.ts";
 
 /** The options that `open` and `replicate` add to those of their cluster. */
@@ -15,6 +16,8 @@ export interface ManyObjectOptions extends CommonObjectOptions {
    * About how many bytes the loaded objects may take. Beyond it, those that were not used recently are evicted, except
    * those of the latest batch of calls. Default 64 MiB.
    */
+  readonly objectCacheBytes?: number | undefined;
+  /** Another name for `objectCacheBytes`, and not for `logCacheBytes`. If both are given, they must be equal. */
   readonly cacheBytes?: number | undefined;
 }
 
@@ -22,12 +25,15 @@ export interface ManyObjectOptions extends CommonObjectOptions {
 export interface ObjectSettings {
   readonly idempotencyMs: number;
   readonly runTimers: boolean;
+  /** The budget of the object cache. */
   readonly cacheBytes: number;
 }
 
 const DAY_MS = 86_400_000;
 const MILLISECONDS = "a whole number of milliseconds, from 1 to that of a century";
 const BYTES = "a number of bytes, 0 or more";
+
+const bytes = v.optional(v.pipe(v.number(BYTES), v.minValue(0, BYTES)));
 
 const schema = v.strictObject({
   idempotencyMs: v.optional(
@@ -40,10 +46,16 @@ const schema = v.strictObject({
     DAY_MS,
   ),
   runTimers: v.optional(v.boolean("true or false"), true),
-  cacheBytes: v.optional(v.pipe(v.number(BYTES), v.minValue(0, BYTES)), 64 << 20),
+  objectCacheBytes: bytes,
+  cacheBytes: bytes,
 });
 
 /** @throws RaftError `ERR_INVALID_OPTION` */
 export function parseObjectOptions(options: ManyObjectOptions): ObjectSettings {
-  return parseStrictly(schema, { "": Object.keys(schema.entries) }, options);
+  const { objectCacheBytes, cacheBytes, ...others } = parseStrictly(
+    schema,
+    { "": Object.keys(schema.entries) },
+    options,
+  );
+  return { ...others, cacheBytes: cacheBytesOf("objectCacheBytes", objectCacheBytes, cacheBytes) ?? 64 << 20 };
 }
