@@ -760,8 +760,8 @@ const OBJECTS: readonly Mutant[] = [
     "",
   ]),
   mutant("object/state/object-state.ts", "objects: a call that throws is not undone", [
-    "if (!new Patch(graph, this.#classes, true).undo(graph.touched)) this.isSound = false;",
-    "",
+    "graph.stamps.returnBorrowed(); this.#undo();",
+    "graph.isOpen = false; this.#untouch();",
   ]),
   mutant("object/state/object-state.ts", "objects: the pages of a rolled-back batch count as stored", [
     "this.#pages.discard();",
@@ -816,7 +816,7 @@ const MANY_OBJECTS: readonly Mutant[] = [
     "void object;",
   ]),
   mutant("object/runner/object-cache.ts", "many objects: a deletion is not applied to a cached object", [
-    "else object.clear();",
+    "else object.discard();",
     "",
   ]),
 ];

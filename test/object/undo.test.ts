@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { objectOf } from "../../src/index.ts";
 import { MemoryCluster } from "./memory-cluster.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: the steps treat the fields in any way.
@@ -67,6 +68,109 @@ describe.each(SIZES)("a %s object", (_, padding) => {
       const loaded = await openSteps(cluster, classOf(padding));
       expect(await loaded.read(id, (self) => self.added)).toEqual(expected);
     }
+  });
+
+  test.each<[string, () => Any]>([
+    ["a property that looks like a lock", () => ({ n: 0, lock: "freeze" })],
+    ["a sealed value", () => Object.seal({ n: 0 })],
+    ["a value that the call freezes", () => ({ n: 0 })],
+  ])("undoes a call that has changed %s in two places", async (_kind, make) => {
+    const cluster = new MemoryCluster();
+    const steps = classOf(padding);
+    const { run } = await openSteps(cluster, steps);
+    await run("a", (self) => void Object.assign(self, { one: make(), map: new Map([[1, 1]]) }));
+    await run("a", (self) => void Object.assign(self, { two: self.one }));
+    const change = steps.at((self) => {
+      self.one.n++;
+      if (!("lock" in self.one)) Object.freeze(self.one);
+      self.map.delete(1);
+      self.map.set(2, 2);
+      throw new Error("as planned");
+    });
+    const show: Step = (self) => [self.two, self.one === self.two, Object.isFrozen(self.one), self.map];
+    const shown = await run("b", () => {
+      expect(() => objectOf(steps.Steps, "a").run(change)).toThrow("as planned");
+      return objectOf(steps.Steps, "a").run(steps.at(show));
+    }).catch((error) => error);
+    expect(shown).toEqual([make(), true, false, new Map([[1, 1]])]);
+    expect(await (await openSteps(cluster, steps)).read("a", show)).toEqual(shown);
+  });
+
+  test.each<[string, (self: Any) => unknown, (thrown: Any) => Any]>([
+    ["a property", (self) => Object.assign(new Error(), { item: self.one }), (error) => error.item],
+    ["its cause", (self) => new Error("", { cause: [new Set([self.one])] }), (error) => [...error.cause[0]][0]],
+    ["a Map", (self) => Object.assign(new Error(), { map: self.map }), (error) => error.map.get(1)],
+    ["a frozen property", (self) => Object.freeze(Object.assign(new Error(), { item: self.one })), ({ item }) => item],
+    ["the instance", (self) => Object.assign(new Error(), { self }), (error) => error.self.one],
+    ["its own value", (self) => self.one, (thrown) => thrown],
+  ])("is not reachable through %s of what it throws", async (_kind, make, find) => {
+    const cluster = new MemoryCluster();
+    const steps = classOf(padding);
+    const { run, read } = await openSteps(cluster, steps);
+    await run("a", (self) => {
+      self.one = { n: 0 };
+      self.map = new Map([[1, self.one]]);
+    });
+    const fail = steps.at((self) => {
+      self.one.n += 10;
+      throw make(self);
+    });
+    const caught = find(await run("a", (self) => self.run(fail)).catch((thrown) => thrown));
+    expect(caught.n++).toBe(10);
+    await run("b", (self) => {
+      try {
+        objectOf(steps.Steps, "a").run(fail);
+      } catch (thrown) {
+        self.kept = find(thrown);
+      }
+    });
+    await run("a", (self) => self.one.n++);
+    for (const reader of [read, (await openSteps(cluster, steps)).read]) {
+      expect([await reader("a", (self) => self.one), await reader("b", (self) => self.kept)]).toEqual([
+        { n: 1 },
+        { n: 10 },
+      ]);
+    }
+  });
+
+  test("throws the very error, and its properties that are not state keep their identity", async () => {
+    const { run } = await openSteps(new MemoryCluster(), classOf(padding));
+    const details = { item: {} };
+    const error = Object.assign(new RangeError(), { details });
+    await run("a", (self) => void Object.assign(self, { item: { n: 0 } }));
+    const failed = run("a", (self) => {
+      details.item = self.item;
+      throw error;
+    });
+    await expect(failed).rejects.toBe(error);
+    expect(error.details).toBe(details);
+  });
+
+  test.each<[string, () => Any]>([
+    ["frozen", () => Object.freeze({ label: "open" })],
+    ["mutable", () => ({ label: "open" })],
+    ["partly frozen", () => Object.freeze({ label: "open", tags: [] })],
+  ])("can be read after it has stored a %s constant that others store too", async (_kind, make) => {
+    const constant = make();
+    const { run, read } = await openSteps(
+      new MemoryCluster(),
+      classOf(padding, () => ({ map: new Map() })),
+    );
+    for (const id of ["red", "blue", "red", "blue"])
+      await run(id, (self) => self.map.set(self.map.size, { constant }).size);
+    for (const id of ["red", "blue"]) {
+      expect(await read(id, (self) => [...self.map.values()])).toEqual([{ constant }, { constant }]);
+    }
+  });
+
+  test("is not changed through a module variable that another object has stored too", async () => {
+    const settings = { tags: [] };
+    const { run, read } = await openSteps(new MemoryCluster(), classOf(padding));
+    for (const id of ["a", "b", "c"])
+      await run(id, (self) => void Object.assign(self, { one: settings, two: settings }));
+    for (const id of ["a", "b"]) await run(id, (self) => self.one.tags.push(id));
+    const tags = await Promise.all(["a", "b", "c"].map((id) => read(id, (self) => self.two.tags)));
+    expect(tags).toEqual([["a"], ["b"], []]);
   });
 });
 

@@ -118,12 +118,22 @@ export class CachedObject {
     };
   }
 
-  /** Applies the collected changes to the instance. If another executor has migrated it, the instance is unsound. */
+  /** Makes it absent for good. */
+  discard(): void {
+    this.state?.close();
+    this.clear();
+  }
+
+  /** Applies the collected changes to the instance. If another executor has migrated it, or a row cannot be decoded, the instance is unsound. */
   catchUp(): void {
     const { state, rows } = this.#content;
     if (state === undefined || rows.length === 0 || !state.isSound) return;
     const { version } = state.root;
-    state.patch(this.#takeRows());
+    try {
+      state.patch(this.#takeRows());
+    } catch {
+      // Loading it again reports the error.
+    }
     if (state.root.version !== version) state.isSound = false;
   }
 

@@ -45,7 +45,7 @@ export class ObjectCache {
       const object = this.#objects.get(change[1]);
       if (object === undefined) continue;
       if (change[0] === ROWS) object.addChange(change[2]);
-      else object.clear();
+      else object.discard();
       this.#charge(object);
     }
     for (const page of pages) this.use(page[0]).addPage(page);

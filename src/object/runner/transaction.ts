@@ -146,7 +146,9 @@ export class Transaction {
     const isSound = object.state?.isSound !== false;
     if (!isSound && !isFirstUse && !this.missing.includes(object)) {
       throw this.abort(
-        new Misuse(`${object.title} has frozen its state and then thrown, so this call cannot use it again`),
+        new Misuse(
+          `${object.title} was frozen, or changed in a way that cannot be undone, so this call cannot use it again`,
+        ),
       );
     }
     const isCommitted = object.inBatch === "no" ? object.isAdopted || !object.exists : object.inBatch === "changed";
@@ -205,8 +207,7 @@ export class Transaction {
     const { object } = frame;
     const { inBatch } = object;
     const discard = () => {
-      object.state?.close();
-      object.clear();
+      object.discard();
       object.inBatch = inBatch;
     };
     this.#undoLog.push(discard);
@@ -228,7 +229,7 @@ export class Transaction {
     try {
       return this.#instantiate(object);
     } catch (error) {
-      object.clear();
+      object.discard();
       throw error;
     }
   }
@@ -300,7 +301,8 @@ export class Transaction {
     return outcome;
   }
 
-  #invoke({ root: { instance } }: ObjectState, frame: Frame, given: Invocation["given"]): Outcome {
+  #invoke(state: ObjectState, frame: Frame, given: Invocation["given"]): Outcome {
+    const { instance } = state.root;
     const { methods, classes } = frame.object.class;
     const name = frame.method as string;
     const method = methods.get(name);
@@ -313,7 +315,7 @@ export class Transaction {
     try {
       result = this.#host.enter(() => invoke(method, name, instance, values, this));
     } catch (thrown) {
-      throw this.#abort ?? thrown;
+      throw this.#abort ?? state.detach(thrown);
     } finally {
       this.#frames.pop();
     }

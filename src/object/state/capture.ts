@@ -7,7 +7,7 @@ import { overlapIn } from "./exact-copy.ts";
 import { Field } from "./fields.ts";
 import type { Graph } from "./graph.ts";
 import { INSTANCE_ID, NO_REFS, Node, type Row, tableText } from "./rows.ts";
-import { restamp, type Stamp } from "./stamp.ts";
+import type { Stamp } from "./stamp.ts";
 import { type Collection, Entry, Table } from "./table.ts";
 import { observerOf } from "./tracked-collection.ts";
 
@@ -135,11 +135,10 @@ export class Capture extends Encoder {
     const draft = this.#draft as Draft;
     let node = graph.nodeOf(value);
     if (node === undefined) {
-      const before = restamp(value, draft);
-      const isOurs = before?.owner === graph;
-      const isShared = isOurs && before.pass === this.#pass;
+      const before = graph.stamps.set(value, draft);
+      const isShared = before?.pass === this.#pass;
       // The call got the object from outside the state, such as a module-level constant, and another row holds it too.
-      if (isOurs && before.row.stored === before) this.#include(before.row);
+      if (before !== undefined && before.row.stored === before) this.#include(before.row);
       if (!isShared && !isForced && !this.#isLarge(value)) return undefined;
       this.#mustRepeat ||= isShared;
       node = this.#promote(value);

@@ -1,6 +1,8 @@
+import { invariant } from "../../base/errors.ts";
 import { Misuse } from "../values/refusal.ts";
 import { type Field, Root } from "./fields.ts";
 import { type Encoding, INSTANCE_ID, NO_REFS, type Node, type Row, type Tracker } from "./rows.ts";
+import { Stamps } from "./stamp.ts";
 import { Table } from "./table.ts";
 
 const OUTSIDE =
@@ -8,7 +10,7 @@ const OUTSIDE =
   "do asynchronous work in the app, and pass the result to a method";
 
 /** About how many characters the key of a row takes. */
-const KEY_LENGTH = 16;
+export const KEY_LENGTH = 16;
 
 /** What a row counts towards the size of its object, in characters. */
 export function lengthOf(encoding: Encoding | undefined): number {
@@ -20,6 +22,7 @@ export class Graph implements Tracker {
   readonly root: Root;
   readonly fields = new Map<number, Field>();
   readonly nodes = new Map<number, Node>();
+  readonly stamps = new Stamps(this);
   readonly #byValue = new Map<object, Node>();
   /**
    * Invariant: if it contains a row, it contains all nodes that the row refers to, since the call can reach those too.
@@ -44,6 +47,7 @@ export class Graph implements Tracker {
   store(row: Row, encoding: Encoding | undefined): void {
     this.length += lengthOf(encoding) - lengthOf(row.stored);
     row.store(encoding);
+    invariant(this.length >= 0, () => `the rows have ${this.length} characters after ${row.key} was stored`);
   }
 
   touch(row: Row): void {
@@ -85,6 +89,26 @@ export class Graph implements Tracker {
       this.touch(node);
       if (node instanceof Table) this.touchEntries(node);
     }
+  }
+
+  /** The stored text of each row, by its key. What the running call has changed is not in it. */
+  texts(): Map<string, string> {
+    const texts = new Map<string, string>();
+    const add = ({ key, stored }: Row) => stored && texts.set(key, stored.text);
+    add(this.root);
+    for (const field of this.fields.values()) add(field);
+    for (const node of this.nodes.values()) {
+      add(node);
+      if (node instanceof Table) for (const entry of node.entries()) add(entry);
+    }
+    // A table has forgotten the entries that the call has deleted.
+    for (const row of this.touched) if (row.isDeleted) add(row);
+    return texts;
+  }
+
+  /** Stops tracking collections, which a module-level variable may still hold. */
+  close(): void {
+    for (const node of this.nodes.values()) if (node instanceof Table) node.release();
   }
 
   nodeOf(value: object): Node | undefined {

@@ -1,10 +1,11 @@
-import { RaftError } from "../../base/errors.ts";
-import { type Lines, lineOf } from "../store/protocol.ts";
+import { InvariantError, invariant, RaftError } from "../../base/errors.ts";
+import { type Lines, lineOf, REMOVED } from "../store/protocol.ts";
 import type { Classes } from "../values/classes.ts";
 import { Misuse, Refusal } from "../values/refusal.ts";
 import { Capture } from "./capture.ts";
+import { detach } from "./detach.ts";
 import { Field, type Root } from "./fields.ts";
-import { Graph, lengthOf } from "./graph.ts";
+import { Graph, KEY_LENGTH, lengthOf } from "./graph.ts";
 import { Pages } from "./pages.ts";
 import { Patch, removalOf } from "./patch.ts";
 import { type Encoding, NEXT_KEY, Node, type Row, type RowSource } from "./rows.ts";
@@ -20,6 +21,10 @@ interface Change {
 }
 
 const NO_CHANGES: readonly Change[] = [];
+const NO_ROWS: readonly Row[] = [];
+
+/** An object of up to this many characters is small. */
+const SMALL_LENGTH = 4_096;
 
 /**
  * An instance of the user's class, and the rows that it is stored as.
@@ -27,13 +32,16 @@ const NO_CHANGES: readonly Change[] = [];
  * Calls run in transactions, and the transactions since the last `seal` form a batch. A sealed batch is then either kept
  * or rolled back, before the next transaction begins. Within the open batch, `rewind` undoes the latest transactions.
  *
+ * The texts of the rows are the truth. To undo a change, a small object is rebuilt from them, so that none of its values
+ * survives. A large one is patched row by row, and rebuilt only if that is impossible, as for a value that was frozen.
+ *
  * Lists are emptied, not replaced. A new list would live until the next call to this object, which among many objects
  * is long enough for the garbage collector to copy it twice.
  */
 export class ObjectState {
-  readonly #graph: Graph;
+  #graph: Graph;
   readonly #classes: Classes;
-  readonly #capture: Capture;
+  #capture: Capture;
   readonly #pages = new Pages();
   readonly #maxLength: number;
   /** The changes of the open batch up to the last `mark`, in order. A row may occur several times. */
@@ -46,8 +54,10 @@ export class ObjectState {
   #sealedNextId = 0;
   /** How many characters the transactions of the open batch have encoded for rows that changed. */
   changedLength = 0;
+  /** Whether a thrown value still refers to values of the state, which must therefore all be replaced. */
+  #isExposed = false;
   /**
-   * False after an undo has failed, for example on an object that the call froze. The instance must then be replaced.
+   * False once the instance cannot be made to match its rows, as after a call has frozen it. It must then be loaded again.
    */
   isSound = true;
 
@@ -79,21 +89,32 @@ export class ObjectState {
    */
   transact<Result>(work: () => Result, isReadOnly: boolean): Result {
     const graph = this.#graph;
+    invariant(
+      !graph.isOpen && this.isSound,
+      () => "a transaction begins within another one, or on an unsound instance",
+    );
     graph.isOpen = true;
+    let result: Result;
+    let encodings: readonly Encoding[];
     try {
-      const result = work();
-      this.#record(isReadOnly);
-      return result;
+      result = work();
+      encodings = this.#encodeChecked(isReadOnly);
     } catch (thrown) {
       const error = thrown instanceof Refusal ? thrown.locate(this.root.values(), "") : thrown;
-      graph.isOpen = false;
-      this.#inspectTables();
-      if (!new Patch(graph, this.#classes, true).undo(graph.touched)) this.isSound = false;
+      graph.stamps.returnBorrowed();
+      this.#undo();
       throw error;
-    } finally {
-      graph.isOpen = false;
-      this.#untouch();
     }
+    if (graph.stamps.returnBorrowed() || this.#isExposed) this.#recordAsCopies(encodings);
+    else this.#record(encodings);
+    return result;
+  }
+
+  /** Within a transaction: replaces the parts of a thrown value that belong to the state with copies. */
+  detach(value: unknown): unknown {
+    const { thrown, isComplete } = detach(value, this.#graph, this.#classes);
+    this.#isExposed ||= !isComplete;
+    return thrown;
   }
 
   /**
@@ -114,11 +135,11 @@ export class ObjectState {
    */
   describeChanges(): string | undefined {
     try {
-      const encodings = this.#encodeTouched(true);
-      const alive = new Set(encodings.map(({ row }) => row));
-      const removed = this.#graph.touched.filter((row) => row.stored !== undefined && !alive.has(row));
-      const changed = encodings.filter(({ row, text }) => text !== row.stored?.text);
-      return [...removed.map(({ key }) => key), ...changed.map(({ row, text }) => lineOf(row.key, text))].sort().join();
+      const changes = this.#changesOf(this.#encodeTouched(true));
+      return changes
+        .map(({ key, after }) => lineOf(key, after))
+        .sort()
+        .join();
     } catch {
       return undefined;
     }
@@ -131,13 +152,7 @@ export class ObjectState {
       const after = row.stored;
       row.isDirty = false;
       if (row instanceof Entry) row.table.compact(row);
-      const either = before ?? after;
-      if (either === undefined || before?.text === after?.text) continue;
-      this.#marked.push({
-        key: row.key,
-        before: before?.text ?? removalOf(either),
-        after: after?.text ?? removalOf(either),
-      });
+      if (before?.text !== after?.text) this.#marked.push(changeOf(row, before, after));
     }
     this.#dirty.length = 0;
     return this.#marked.length;
@@ -145,12 +160,16 @@ export class ObjectState {
 
   /** Undoes the transactions since a `mark`. */
   rewind(mark: number): void {
-    this.mark();
+    invariant(
+      mark <= this.mark(),
+      () => `the savepoint ${mark} is beyond the ${this.#marked.length} changes of the batch`,
+    );
     this.#move(netOf(this.#marked.splice(mark)), "before");
   }
 
   /** Ends the batch. @returns the lines that commit it; none if it has changed nothing. */
   seal(): Lines {
+    invariant(this.#sealed.length === 0, () => "a batch is sealed before the previous one was kept or rolled back");
     const mayRepeat = this.#marked.length > 0;
     if (this.mark() === 0) return "";
     const changes = this.#marked.splice(0);
@@ -183,41 +202,128 @@ export class ObjectState {
     this.#move(this.#sealed, side);
   }
 
-  /** Applies committed rows. Each key must occur only once. */
+  /** Applies committed rows. Each key must occur only once. @throws Error if a row cannot be decoded. */
   patch(rows: RowSource): void {
-    // It stays false if the rows are damaged.
+    // It stays false if this throws.
     this.isSound = false;
-    this.isSound = new Patch(this.#graph, this.#classes, false).apply(this.#pages.read(rows));
+    this.isSound = new Patch(this.#graph, this.#classes, false).apply(this.#pages.read(rows)) || this.#rebuild();
   }
 
-  /** Stops tracking collections, which a module-level variable may still hold. */
+  /** See `Graph.close`. */
   close(): void {
-    for (const node of this.#graph.nodes.values()) if (node instanceof Table) node.release();
+    this.#graph.close();
+  }
+
+  get #isSmall(): boolean {
+    return this.#graph.length <= SMALL_LENGTH;
+  }
+
+  /** Ends the running transaction, and reverts it. */
+  #undo(): void {
+    const graph = this.#graph;
+    const { touched, accessed, root } = graph;
+    graph.isOpen = false;
+    this.#inspectTables();
+    const isTableLocked = accessed.some(({ value }) => !Object.isExtensible(value));
+    if (this.#isExposed || isTableLocked || (this.#isSmall && (touched.length > 0 || !root.isIntact))) {
+      this.#restore(() => this.#rebuild());
+    } else this.#restore(() => new Patch(graph, this.#classes, true).undo(touched) || this.#rebuild());
+    this.#isExposed = false;
+    this.#untouch();
   }
 
   #move(changes: readonly Change[], side: "before" | "after"): void {
-    if (changes.length === 0 || !this.isSound) return;
+    invariant(!this.#graph.isOpen, () => "the rows of an object are moved while its method runs");
+    if (changes.length === 0) return;
     const rows: RowSource = (visit) => {
       for (const change of changes) visit(change.key, change[side]);
     };
-    this.isSound = new Patch(this.#graph, this.#classes, side === "before").apply(rows);
+    if (this.#isSmall) this.#restore(() => this.#rebuild(rows));
+    else this.#restore(() => new Patch(this.#graph, this.#classes, side === "before").apply(rows) || this.#rebuild());
   }
 
-  /** Finds the running call's changes. No row's `stored` is modified until nothing can fail any more. */
-  #record(isReadOnly: boolean): void {
-    const graph = this.#graph;
+  /** @param restore returns whether it has succeeded. It may throw, since decoding can run the user's code. */
+  #restore(restore: () => boolean): void {
+    try {
+      this.isSound &&= restore();
+    } catch (error) {
+      if (error instanceof InvariantError) throw error;
+      this.isSound = false;
+    }
+  }
+
+  /**
+   * Replaces all values of the instance with new ones, decoded from the texts of the rows.
+   * @param changed rows that take the place of the stored ones.
+   * @returns false if the instance itself cannot be changed.
+   */
+  #rebuild(changed?: RowSource): boolean {
+    const old = this.#graph;
+    const texts = old.texts();
+    changed?.((key, text) => (text.startsWith(REMOVED) ? texts.delete(key) : texts.set(key, text)));
+    // The dirty rows belong to the old graph.
+    this.mark();
+    old.close();
+    this.#graph = new Graph(old.root.instance);
+    this.#graph.nextId = old.nextId;
+    this.#capture = new Capture(this.#graph, this.#classes);
+    const rows: RowSource = (visit) => {
+      for (const [key, text] of texts) visit(key, text);
+    };
+    return this.root.install([]) && new Patch(this.#graph, this.#classes, false).apply(rows);
+  }
+
+  /** The encodings of the rows that the running call has touched and that still exist. No row is modified yet. */
+  #encodeChecked(isReadOnly: boolean): readonly Encoding[] {
+    const { touched } = this.#graph;
     const encodings = this.#encodeTouched(isReadOnly);
-    if (graph.touched.length === 0) return;
-    const isAnyRemoved = encodings.length < graph.touched.length;
+    if (touched.length === 0) return encodings;
+    const isAnyRemoved = encodings.length < touched.length;
     if (isReadOnly && (isAnyRemoved || encodings.some(({ row, text }) => text !== row.stored?.text))) {
       throw new Misuse(READ_ONLY);
     }
     this.#checkLength(encodings);
-    if (isAnyRemoved) {
-      const alive = new Set(encodings.map(({ row }) => row));
-      for (const row of graph.touched) if (!alive.has(row)) this.#store(row, undefined);
-    }
+    return encodings;
+  }
+
+  /** Ends the running transaction, and adds its changes to the batch. */
+  #record(encodings: readonly Encoding[]): void {
+    for (const row of this.#removedBy(encodings)) this.#store(row, undefined);
     for (const encoding of encodings) this.#store(encoding.row, encoding);
+    this.#graph.isOpen = false;
+    this.#untouch();
+  }
+
+  /**
+   * Like `#record`, for a transaction whose values something else holds too, such as another object that has stored the
+   * same module variable. It is undone, and its changes are applied as text.
+   */
+  #recordAsCopies(encodings: readonly Encoding[]): void {
+    const changes = this.#changesOf(encodings);
+    this.#undo();
+    this.mark();
+    for (const change of changes) {
+      this.#marked.push(change);
+      this.changedLength += change.after.length + KEY_LENGTH;
+    }
+    this.#move(changes, "after");
+  }
+
+  #changesOf(encodings: readonly Encoding[]): Change[] {
+    const removed = this.#removedBy(encodings).filter(({ stored }) => stored !== undefined);
+    const changed = encodings.filter(({ row, text }) => text !== row.stored?.text);
+    return [
+      ...removed.map((row) => changeOf(row, row.stored, undefined)),
+      ...changed.map((encoding) => changeOf(encoding.row, encoding.row.stored, encoding)),
+    ];
+  }
+
+  /** The touched rows that have no encoding. */
+  #removedBy(encodings: readonly Encoding[]): readonly Row[] {
+    const { touched } = this.#graph;
+    if (encodings.length === touched.length) return NO_ROWS;
+    const alive = new Set(encodings.map(({ row }) => row));
+    return touched.filter((row) => !alive.has(row));
   }
 
   #encodeTouched(isReadOnly: boolean): readonly Encoding[] {
@@ -270,7 +376,7 @@ export class ObjectState {
       else if (before === undefined) this.#graph.fields.set(row.id, row);
     }
     if (before?.text === encoding?.text) return;
-    this.changedLength += (encoding?.text.length ?? 0) + 16;
+    this.changedLength += (encoding?.text.length ?? 0) + KEY_LENGTH;
     if (row.isDirty) return;
     row.isDirty = true;
     this.#dirty.push({ row, before });
@@ -287,6 +393,12 @@ export class ObjectState {
     }
     graph.touched.length = 0;
   }
+}
+
+/** @param before and `after` must not both be undefined. */
+function changeOf({ key }: Row, before: Encoding | undefined, after: Encoding | undefined): Change {
+  const either = (before ?? after) as Encoding;
+  return { key, before: before?.text ?? removalOf(either), after: after?.text ?? removalOf(either) };
 }
 
 /** One change for each row, from its first text to its last. */

@@ -3,6 +3,7 @@ import type { Classes } from "../values/classes.ts";
 import { Decoder, tagOf } from "../values/decoder.ts";
 import { encodePrimitive } from "../values/encoder.ts";
 import { isObject, type Json } from "../values/format.ts";
+import { isImmutable } from "./exact-copy.ts";
 import { Field } from "./fields.ts";
 import type { Graph } from "./graph.ts";
 import {
@@ -30,8 +31,8 @@ export function removalOf({ row, refs }: Encoding): string {
 }
 
 /**
- * Updates an instance to match a set of rows. This one operation loads an object, undoes a call, rolls back a batch,
- * and applies other executors' writes. Each `Patch` is used once.
+ * Updates an instance to match a set of rows. This one operation builds an instance, applies other executors'
+ * writes, and undoes calls to a large object. Each `Patch` is used once.
  */
 export class Patch {
   readonly #graph: Graph;
@@ -58,7 +59,8 @@ export class Patch {
 
   /**
    * Applies rows. Each key must occur only once.
-   * @returns false if some object could not be changed in place, in which case the instance must be reloaded.
+   * @returns false if some object could not be changed in place, in which case the instance must be rebuilt. The
+   * rows have their texts all the same.
    */
   apply(rows: RowSource): boolean {
     const graph = this.#graph;
@@ -157,8 +159,7 @@ export class Patch {
 
   #writeNode(node: Node, text: string): void {
     const { value, stored } = node;
-    // It was frozen before, so it has not changed.
-    if (stored?.text === text && text.endsWith('"lock":"freeze"}') && !hasInternalState(value)) return;
+    if (stored?.text === text && isImmutable(value) && tagOf(JSON.parse(text)).lock === "freeze") return;
     this.#write(node, text, (json) => {
       if (!(node instanceof Table) && !this.#decoder.refill(value, json)) this.#isComplete = false;
     });
@@ -212,8 +213,4 @@ export class Patch {
     // A collection that leaves the state keeps its contents, since a module variable may hold it too.
     if (!removed.has(table)) table.remove(entry);
   }
-}
-
-function hasInternalState(value: object): boolean {
-  return value instanceof Map || value instanceof Set || value instanceof Date;
 }

@@ -1,3 +1,4 @@
+import { isImmutable } from "./exact-copy.ts";
 import type { Encoding } from "./rows.ts";
 
 // Each object of a state carries the encoding in which it was last seen, which reveals when a second row holds it too.
@@ -45,4 +46,42 @@ class Stamped extends Existing {
   }
 }
 
-export const { restamp } = Stamped;
+/** The stamps that one state sets. */
+export class Stamps {
+  readonly #owner: object;
+  /** Any number of states may hold an immutable object, so each keeps its own stamp for it. */
+  #immutable: WeakMap<object, Stamp> | undefined;
+  /** The mutable objects that another state has stamped before, with those stamps. */
+  #borrowed: [value: object, stamp: Stamp][] | undefined;
+
+  constructor(owner: object) {
+    this.#owner = owner;
+  }
+
+  /** Stamps an object. @returns the stamp that this state had given it. */
+  set(value: object, stamp: Stamp): Stamp | undefined {
+    if (isImmutable(value)) {
+      this.#immutable ??= new WeakMap();
+      const before = this.#immutable.get(value);
+      this.#immutable.set(value, stamp);
+      return before;
+    }
+    const before = Stamped.restamp(value, stamp);
+    if (before === undefined || before.owner === this.#owner) return before;
+    this.#borrowed ??= [];
+    this.#borrowed.push([value, before]);
+    return undefined;
+  }
+
+  /**
+   * Gives the objects of other states their stamps back.
+   * @returns whether there were any. This state must then replace them with copies.
+   */
+  returnBorrowed(): boolean {
+    const borrowed = this.#borrowed;
+    if (borrowed === undefined) return false;
+    this.#borrowed = undefined;
+    for (const [value, stamp] of borrowed) Stamped.restamp(value, stamp);
+    return true;
+  }
+}

@@ -106,6 +106,11 @@ export class Table extends Node implements Observer {
     return entry;
   }
 
+  /** All entries, as rows. */
+  *entries(): Generator<Entry> {
+    for (const item of this.#entries.keys()) yield this.entryOf(item) as Entry;
+  }
+
   /** The entries that are kept as rows, among them all that hold objects. */
   *rows(): Generator<Entry> {
     for (const entry of this.#entries.values()) if (typeof entry === "object") yield entry;
