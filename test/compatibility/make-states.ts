@@ -26,9 +26,9 @@ import {
 
 // Makes a version of flotilla write the directories that `states.test.ts` reads; see README.md.
 //
-//   npx tsx test/compatibility/make-states.ts <checkout in which that version is built>
+//   npx tsx test/compatibility/make-states.ts <checkout in which that version is built> [names of archives]
 
-const [given] = process.argv.slice(2);
+const [given, ...wanted] = process.argv.slice(2);
 if (given === undefined) throw new Error("expected the path of a checkout in which flotilla is built");
 const checkout = resolve(given);
 const version = execFileSync("git", ["rev-parse", "--short=7", "HEAD"], { cwd: checkout, encoding: "utf8" }).trim();
@@ -129,6 +129,21 @@ if (existsSync(join(checkout, "dist/object/open.js"))) {
     const command = [join(checkout, "dist/cli/main.js"), "objects", parts.directory, "--export", parts.export];
     execFileSync(process.execPath, command);
   });
+
+  await make("shop-killed", (directory) => writeAndKill("shop", { directory }));
+
+  await make("shop-on-hosts", async (directory) => {
+    const { startEtcd }: typeof etcd = await load("etcd/index.js");
+    const server = await startEtcd({ peers: 1, directory });
+    const at = (prefix: string) => ({ name: "host", etcd: { hosts: server.hosts, prefix } });
+    const shop = await built.open(shopOf(built), { ...at(OBJECT_PREFIXES.stopped), ...SHOP_OPTIONS });
+    await fillShop(shop);
+    await shop.stop();
+    await writeAndKill("shop", at(OBJECT_PREFIXES.killed));
+    // Until the lease of the killed host has expired.
+    await delay(12_000);
+    await server.stop();
+  });
 }
 
 async function writeAndStop(options: object): Promise<void> {
@@ -153,7 +168,7 @@ function pathOf(name: string, ending: string): string {
 /** Makes an archive of a directory, unless it exists: old files are never replaced, since they could not be made again. */
 async function make(name: string, work: (directory: string) => Promise<void>): Promise<void> {
   const path = pathOf(name, "tar.br");
-  if (existsSync(path)) return;
+  if (existsSync(path) || (wanted.length > 0 && !wanted.includes(name))) return;
   const directory = await mkdtemp(join(tmpdir(), "flotilla-promises-"));
   try {
     await work(directory);

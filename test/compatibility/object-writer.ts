@@ -2,14 +2,16 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import type * as flotilla from "../../src/index.ts";
+import { fillShop, SHOP_OPTIONS, shopOf } from "./shop.ts";
 import { ARGUMENT, fillLedger, LEDGER, type Ledger, SPINNER, type Spinner } from "./states.ts";
 
 // Writes an object with the flotilla of a checkout, and then kills its own process. `make-states.ts` runs it.
 //
-//   object-writer.ts <checkout> <ledger | spinner> <options of replicate as JSON> [file for a backup]
+//   object-writer.ts <checkout> <ledger | spinner | shop> <options as JSON> [file for a backup]
 
 const [checkout = "", name, json = "", backupFile] = process.argv.slice(2);
-const { backup, replicate }: typeof flotilla = await import(pathToFileURL(join(checkout, "dist/index.js")).href);
+const built: typeof flotilla = await import(pathToFileURL(join(checkout, "dist/index.js")).href);
+const { backup, replicate } = built;
 const options: flotilla.ReplicateOptions<typeof Ledger> = JSON.parse(json);
 
 if (name === "ledger") {
@@ -22,6 +24,8 @@ if (name === "ledger") {
   const drawn = await Promise.all([object.draw(), object.draw()]);
   await Promise.all(drawn.map((draw) => object.tell(draw)));
   if (backupFile !== undefined) await backup(options.directory ?? "", backupFile);
+} else if (name === "shop") {
+  await fillShop(await built.open(shopOf(built), { ...(options as flotilla.SupervisorOptions), ...SHOP_OPTIONS }));
 } else {
   const { object } = await replicate<typeof Spinner>(SPINNER, JSON.parse(json));
   await object.add("a");
