@@ -1,4 +1,5 @@
 import { hashSeed } from "../base/random.ts";
+import { setLineage } from "./restores.ts";
 import type { ApplyContext } from "./state-machine.ts";
 
 // The clocks and random numbers that commands see. They are derived from the command's log entry, so they are the same
@@ -27,11 +28,12 @@ export interface FormerCluster {
 
 /**
  * Seeds the commands' random numbers, so that they differ between clusters. Entries from former clusters keep their
- * original seed, since clients have already received their results.
+ * original seed, since clients have already received their results. It also records the lineage; see restores.ts.
  */
 export function seedCommands(cluster: string, former: readonly FormerCluster[] = []): void {
   const all = [...former, { cluster, lastIndex: Number.POSITIVE_INFINITY }];
   seeds = all.map(({ cluster: id, lastIndex }) => ({ seed: hashSeed(id), lastIndex }));
+  setLineage(all.map(({ cluster: id }) => id));
 }
 
 /**

@@ -37,6 +37,8 @@ const timerLine = (more: object = {}) => {
   const timer = { key: "k", method: "add", arguments: [1], at: 1, due: 1, order: 1 };
   return JSON.stringify({ type: "timer", class: "Account", id: "a", ...timer, ...more });
 };
+const eventLine = (position: number) =>
+  JSON.stringify({ type: "event", class: "Account", id: "a", position, eventId: "e", event: 1 });
 
 class Money {
   cents = 5;
@@ -167,7 +169,9 @@ test("a running cluster is shown, and its timers, receipts, events and consumers
   );
   await other.Account.get("b").add(1);
   await other.consume("mail", ({ position }) => void handled.push(position));
-  await until(() => expect(handled).toEqual([1, 2, 3]));
+  await until(() => expect(handled).toHaveLength(3));
+  expect(handled.slice(0, 2)).toEqual([1, 2]);
+  expect(handled[2]).toBeGreaterThan(2 ** 36);
 });
 
 test("a file from an editor is imported, and shared values and failed timers are shown", async () => {
@@ -206,7 +210,11 @@ const withValue = (value: unknown) => fileOf(objectLine({ fields: { value } }), 
 test.each([
   ["line 1: the export is empty", Buffer.alloc(0)],
   ["line 1: expected the header", Buffer.from(objectLine())],
-  ["line 1: format: expected 1", Buffer.from(HEADER.replace(":1,", ":2,"))],
+  ["line 1: format: expected 1 or 2", Buffer.from(HEADER.replace(":1,", ":3,"))],
+  ["line 1: gaps: expected pairs", Buffer.from(HEADER.replace(":0}", ':9,"gaps":[[1,5],[4,8]]}'))],
+  ["line 1: gaps: one begins at 1", Buffer.from(HEADER.replace(":0}", ':0,"gaps":[[1,5]]}'))],
+  ["line 1: lastEvent: 3 lies in one of the gaps", Buffer.from(HEADER.replace(":0}", ':3,"gaps":[[1,5]]}'))],
+  ["line 3: the eventId 'e' is also in an earlier line", fileOf(eventLine(1), eventLine(2), END)],
   ["line 1: this is UTF-16", Buffer.from(`\ufeff${HEADER}\n${END}`, "utf16le")],
   ["line 1: this is compressed", gzipSync(fileOf(END))],
   ["line 2: invalid UTF-8", Buffer.from(`${HEADER}\n${objectLine({ id: "é" })}`, "latin1")],

@@ -19,6 +19,9 @@ const KINDS = {
   killed: { draws: 3, hasBytes: true },
 };
 
+/** Matches the position of an event that follows a restore. */
+export const BEYOND_GAP = { asymmetricMatch: (position: number) => position > 2 ** 36 };
+
 export type LedgerKind = keyof typeof KINDS;
 
 /** Unpacks an archive of this folder into a directory that is removed after the test. */
@@ -34,9 +37,10 @@ export async function checkLedger(
   options: ReplicateOptions<typeof Ledger> | ReplicateOnHostsOptions<typeof Ledger>,
   kind: LedgerKind,
   source: URL | typeof Ledger = LEDGER,
+  isRestored = false,
 ): Promise<void> {
   const open = () => replicate<typeof Ledger>(source, { argument: ARGUMENT, ...options });
-  const added = { event: LEDGER_STATE.last, position: LEDGER_EVENTS.length + 1 };
+  const added = { event: LEDGER_STATE.last, position: isRestored ? BEYOND_GAP : LEDGER_EVENTS.length + 1 };
   {
     await using ledger = await open();
     await expectLedger(ledger, kind, LEDGER_EVENTS);
@@ -52,7 +56,7 @@ export async function checkLedger(
 export async function expectLedger(
   ledger: ReplicatedObject<typeof Ledger>,
   kind: LedgerKind,
-  events: readonly unknown[] = LEDGER_EVENTS,
+  events: readonly object[] = LEDGER_EVENTS,
 ): Promise<void> {
   const { draws, hasBytes } = KINDS[kind];
   const expected = new Map(
@@ -64,5 +68,10 @@ export async function expectLedger(
   expect([...entries.keys(), ...marks]).toEqual([...expected.keys(), ...LEDGER_STATE.marks]);
   expect(drawn, "what the replay has drawn").toEqual(told);
   expect(drawn.length).toBeGreaterThanOrEqual(draws);
-  for (const [after, event] of events.entries()) expect((await ledger.events({ after }).next()).value).toEqual(event);
+  let after = 0;
+  for (const expected of events) {
+    const { value } = await ledger.events({ after }).next();
+    expect(value).toEqual({ eventId: expect.any(String), ...expected });
+    after = value?.position ?? 0;
+  }
 }

@@ -1,20 +1,25 @@
 import { createReadStream, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
+import { startEtcd } from "../../src/etcd/index.ts";
 import * as flotilla from "../../src/index.ts";
 import { importLines } from "../../src/object/data/import.ts";
 import { all } from "../object/many/classes.ts";
-import { unpackAside } from "./open-states.ts";
+import { BEYOND_GAP, unpackAside } from "./open-states.ts";
 import { FAR, KEY, NOTES, partsIn, type Shop, shopOf } from "./shop.ts";
+import { OBJECT_PREFIXES } from "./states.ts";
 import { keep } from "./versions.ts";
 
-const VERSIONS = readdirSync(new URL(".", import.meta.url)).flatMap(
-  (file) => /^shop\.([0-9a-f]{7})\./.exec(file)?.[1] ?? [],
-);
+const versionsOf = (name: string) =>
+  readdirSync(new URL(".", import.meta.url)).flatMap((file) =>
+    file.startsWith(`${name}.`) && file.endsWith(".tar.br") ? (file.split(".")[1] ?? []) : [],
+  );
+/** The id of the second event, which was stored without one. */
+const SECOND_ID = "NGXFaM4gwhzKf_zCt616bT";
 const until = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000, interval: 10 });
 
-/** Checks what `fillShop` has left. */
-async function expectShop(shop: Shop): Promise<void> {
+/** Checks what `fillShop` has left. @param next the position of the next event. */
+async function expectShop(shop: Shop, next: unknown = 3): Promise<void> {
   const tea = shop.Item.get("tea/é");
   await until(async () => expect(await tea.count()).toBe(14));
   expect(await shop.Item.get("tea/é", KEY).sell(300)).toBe(300);
@@ -23,16 +28,16 @@ async function expectShop(shop: Shop): Promise<void> {
   expect(await all(shop.Item.timers("tea/é"))).toMatchObject([{ key: "far", method: "restock", due: new Date(FAR) }]);
   expect(await tea.sell(1)).toBe(321);
   const handled: unknown[] = [];
-  await shop.consume("books", ({ position, event }) => void handled.push([position, event]));
+  await shop.consume("books", ({ position, event, eventId }) => void handled.push([position, event, eventId]));
   await until(() =>
     expect(handled).toEqual([
-      [2, { cents: 20 }],
-      [3, { cents: 1 }],
+      [2, { cents: 20 }, SECOND_ID],
+      [next, { cents: 1 }, expect.stringContaining(".")],
     ]),
   );
 }
 
-describe.each(VERSIONS)("the objects of version %s", (version) => {
+describe.each(versionsOf("shop"))("the objects of version %s", (version) => {
   const unpack = () => unpackAside(`shop.${version}.tar.br`);
 
   test.each(["directory", "directories"] as const)("are complete in their %s, whose members can change", (option) =>
@@ -52,7 +57,7 @@ describe.each(VERSIONS)("the objects of version %s", (version) => {
       const directory = join(folder, "restored");
       await flotilla.restore(partsIn(folder).backup, directory);
       await using shop = await flotilla.open(shopOf(flotilla), { directory });
-      await expectShop(shop);
+      await expectShop(shop, BEYOND_GAP);
     }));
 
   test("are complete in their export", () =>
@@ -62,6 +67,25 @@ describe.each(VERSIONS)("the objects of version %s", (version) => {
       const options = { peers: undefined, signal: new AbortController().signal, onLine() {} };
       await importLines(createReadStream(partsIn(folder).export), directory, options);
       await using shop = await flotilla.open(shopOf(flotilla), { directory });
-      await expectShop(shop);
+      await expectShop(shop, BEYOND_GAP);
     }));
 });
+
+test.each(versionsOf("shop-killed"))("the objects of version %s are complete after a kill", (version) =>
+  keep("stored", version, async () => {
+    await using shop = await flotilla.open(shopOf(flotilla), {
+      directory: unpackAside(`shop-killed.${version}.tar.br`),
+    });
+    await expectShop(shop);
+  }),
+);
+
+test.each(versionsOf("shop-on-hosts"))("the objects of version %s are complete in etcd, also after a kill", (version) =>
+  keep("stored", version, async () => {
+    await using server = await startEtcd({ peers: 1, directory: unpackAside(`shop-on-hosts.${version}.tar.br`) });
+    for (const prefix of [OBJECT_PREFIXES.stopped, OBJECT_PREFIXES.killed]) {
+      await using shop = await flotilla.open(shopOf(flotilla), { etcd: { hosts: server.hosts, prefix } });
+      await expectShop(shop);
+    }
+  }),
+);

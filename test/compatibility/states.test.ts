@@ -30,7 +30,7 @@ test.each(STORED.filter(({ name }) => name === "backup-of-ledger"))(
       const folder = unpackAside(file);
       const directory = join(folder, "restored");
       await restore(join(folder, "backup"), directory);
-      await checkLedger({ directory }, "killed");
+      await checkLedger({ directory }, "killed", undefined, true);
     }),
 );
 

@@ -17,8 +17,8 @@ const NONE = { first: 2, events: [], last: 1 };
 
 test("a reader waits while the cluster is away", async () => {
   const away = (["ERR_TIMEOUT", "ERR_TIMEOUT", "ERR_NOT_LEADER"] as const).map((code) => new RaftError(code, "away"));
-  const events = readFrom(NONE, ...away, { first: 2, events: ['["back"]'], objects: ["Show/a"], last: 2 });
-  expect((await events.next()).value).toEqual({ event: "back", position: 2, class: "Show", id: "a" });
+  const events = readFrom(NONE, ...away, { first: 2, events: ['["back"]'], objects: ["Show/a"], ids: ["e"], last: 2 });
+  expect((await events.next()).value).toEqual({ event: "back", position: 2, eventId: "e", class: "Show", id: "a" });
 });
 
 test("a reader whose position was lost with a restored backup gets an error, and skips nothing", async () => {

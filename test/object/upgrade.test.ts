@@ -137,9 +137,9 @@ describe("a directory that was stopped", () => {
   test("keeps the positions of events after the oldest were dropped", async () => {
     await using box = await replicate<typeof Box>(BOX, { directory: await writeOld(BOX, [["announce", 10_005]]) });
     await expect(box.events({ after: 4 }).next()).rejects.toEqual(refusal("oldest one is 6", "ERR_COMPACTED"));
-    expect((await box.events({ after: 5 }).next()).value).toEqual({ event: 6, position: 6 });
+    expect((await box.events({ after: 5 }).next()).value).toMatchObject({ event: 6, position: 6 });
     await box.object.announce(1);
-    expect((await box.events({ after: 10_005 }).next()).value).toEqual({ event: 1, position: 10_006 });
+    expect((await box.events({ after: 10_005 }).next()).value).toMatchObject({ event: 1, position: 10_006 });
   });
 
   test("is migrated by a class of a higher version", async () => {
@@ -369,7 +369,7 @@ describe("a prefix in etcd", () => {
     const at = await startStored();
     const directory = newDirectory();
     await moveFromEtcd(at(OBJECT_PREFIXES.stopped), directory);
-    await checkLedger({ directory }, "stopped", LedgerClass);
+    await checkLedger({ directory }, "stopped", LedgerClass, true);
     await moveToEtcd(unpackAside(KILLED), at("moved/"));
     await checkLedger({ etcd: at("moved/") }, "killed");
   });

@@ -1,9 +1,11 @@
+import { randomUUID } from "node:crypto";
 import { createReadStream, existsSync } from "node:fs";
 import { rmdir } from "node:fs/promises";
 import { join } from "node:path";
 import { addAbortSignal, Readable } from "node:stream";
 import { RaftError } from "../../base/errors.ts";
 import type { FormerCluster } from "../../machine/command-clock.ts";
+import { restoredClusterId } from "../../machine/restores.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { BackupHeader } from "../../storage/backup/backup-format.ts";
 import { copyStore } from "../../storage/backup/copy-store.ts";
@@ -31,22 +33,26 @@ export interface RestoreResult {
   readonly backup: BackupHeader;
 }
 
+type Purpose = "restore" | "move";
+
 /**
  * Implements `restore`.
  * @param peers the names of the new cluster's peers. Default: those in the backup.
+ * @param purpose a restore abandons what the old cluster did after the backup; a move continues its whole history.
  */
 export async function makeCluster(
   source: string | AsyncIterable<Uint8Array>,
   directories: Directories,
   peers: readonly PeerId[] | undefined,
   signal: AbortSignal | undefined,
+  purpose: Purpose = "restore",
 ): Promise<RestoreResult> {
   const path = pathsOf(directories).join(", ");
   try {
     const stream = streamOf(source);
     if (signal !== undefined) addAbortSignal(signal, stream);
     try {
-      return await restoreInto(directories, await openBackup(stream), peers, signal);
+      return await restoreInto(directories, await openBackup(stream), peers, signal, purpose);
     } finally {
       stream.destroy();
     }
@@ -62,19 +68,21 @@ export async function restoreInto(
   backup: OpenBackup,
   peers: readonly PeerId[] | undefined,
   signal: AbortSignal | undefined,
+  purpose: Purpose = "restore",
 ): Promise<RestoreResult> {
   const paths = pathsOf(directories);
+  const cluster = purpose === "restore" ? restoredClusterId() : randomUUID();
   const { header } = backup;
   const began = peers === undefined ? header.began?.slice() : undefined;
   if (typeof directories === "string") {
     const names = peers ?? header.peers;
-    const identity = { ...newIdentity(names), began };
+    const identity = { ...newIdentity(names), cluster, began };
     return inDirectory(paths[0], (lock) =>
       fill(new Map([[identity.cluster, { path: paths[0], lock }]]), identity, names, backup, signal),
     );
   }
   const names = peers ?? (header.peers.length === paths.length ? header.peers : numberedPeers(paths.length));
-  const identity = { ...newSpreadIdentity(names, paths), began };
+  const identity = { ...newSpreadIdentity(names, paths), cluster, began };
   const targets = new Map<string, Target>();
   try {
     for (const [id, path] of Object.entries(identity.directories ?? {})) {

@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import { consumerLines, lastEventOf, objectLines, timerLines } from "../../object/data/export.ts";
+import { consumersOf, objectLines, positionsOf, timerLines } from "../../object/data/export.ts";
 import type { TimerLine } from "../../object/data/lines.ts";
 import { STAND_INS } from "../../object/data/stand-ins.ts";
 import type { StoredCopy } from "../../object/data/stored-copy.ts";
@@ -29,10 +29,8 @@ export async function* showOverview(copy: StoredCopy, isJson: boolean): AsyncGen
     of(timer.class)[timer.due === null ? "failedTimers" : "pendingTimers"]++;
     if (timer.due === null && failed.length < MAX_FAILED) failed.push(timer);
   }
-  const lastEvent = await lastEventOf(copy);
-  const consumers = (await consumerLines(copy)).map(({ name, position }) => {
-    return { name, position, lag: lastEvent - position };
-  });
+  const { lastEvent } = await positionsOf(copy);
+  const consumers = await consumersOf(copy);
   const classes = [...counts.values()];
   if (isJson) return yield `${jsonOf({ classes, failed, lastEvent, consumers })}\n`;
   if (classes.length === 0) yield "no objects\n";

@@ -19,10 +19,14 @@ const shared = optional(["an array of objects", (value) => Array.isArray(value) 
 /** The properties of each type of line. Any other is refused, since it may be misspelt. */
 const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
   "flotilla-objects": {
-    format: [`${EXPORT_FORMAT}, which this version of flotilla reads`, (value) => value === EXPORT_FORMAT],
+    format: [
+      `1 or ${EXPORT_FORMAT}, which this version of flotilla reads`,
+      (value) => value === 1 || value === EXPORT_FORMAT,
+    ],
     peers: TEXTS,
     began: optional(TEXTS),
     lastEvent: COUNT,
+    gaps: optional(["pairs of positions in ascending order", areGaps]),
   },
   object: { ...ADDRESS, version: COUNT, fields: ["an object", isRecord], declared: TEXTS, shared },
   timer: {
@@ -34,7 +38,7 @@ const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
     error: optional(TEXT),
   },
   receipt: { key: TEXT, expires: COUNT, fingerprint: TEXT, result: VALUE, shared },
-  event: { ...ADDRESS, position: COUNT, event: VALUE, shared },
+  event: { ...ADDRESS, position: COUNT, eventId: optional(TEXT), event: VALUE, shared },
   consumer: { name: TEXT, position: COUNT },
   end: {},
 };
@@ -63,6 +67,7 @@ export function checkLine(json: Json): Line {
 
 function checkNames(line: Line): void {
   if ("key" in line) checkName("key", line.key, MAX_KEY_BYTES);
+  if ("eventId" in line) checkName("eventId", line.eventId, MAX_KEY_BYTES);
   if ("name" in line) checkName("name", line.name, MAX_NAME_BYTES);
   if (!("class" in line) || (line.class === "" && line.id === "")) return;
   if (!CLASS_NAME.test(line.class)) throw new Error(`class: expected an identifier, got ${quote(line.class)}`);
@@ -74,6 +79,17 @@ function checkValues(values: readonly Json[], { shared = [] }: Sharing, lowestId
   mapReferences([values, shared], (id) => {
     if (id < lowestId || id > shared.length) throw new Error(`the reference ${id} is to nothing in shared`);
   });
+}
+
+function areGaps(json: Json): boolean {
+  if (!Array.isArray(json)) return false;
+  let lowest = 0;
+  for (const gap of json) {
+    if (!Array.isArray(gap) || gap.length !== 2 || !gap.every(isCount)) return false;
+    if (gap[0] < lowest || gap[1] <= gap[0]) return false;
+    lowest = gap[1];
+  }
+  return true;
 }
 
 function hasIdentity(json: Json): boolean {

@@ -1,15 +1,18 @@
+import { identityAt } from "../events/identity.ts";
 import { RECEIPT_PREFIX, ROW_PREFIX, TIMER_PREFIX } from "../store/keys.ts";
-import type { Consumer, EventPage, Head, Receipt } from "../store/protocol.ts";
+import { type Gap, positionOf } from "../store/positions.ts";
+import type { Consumer, EventPage, Receipt } from "../store/protocol.ts";
 import type { StoredTimer } from "../store/timers.ts";
 import type { Json } from "../values/format.ts";
-import { type ConsumerLine, EXPORT_FORMAT, type Line, type ObjectLine, type TimerLine } from "./lines.ts";
+import { EXPORT_FORMAT, type Line, type ObjectLine, type TimerLine } from "./lines.ts";
 import { addressOf, lineOfRows } from "./object-line.ts";
 import type { StoredCopy } from "./stored-copy.ts";
 
 /** All lines of an export. Turns and staged commits are left out: they belong to running executors. */
 export async function* exportLines(copy: StoredCopy): AsyncGenerator<Line> {
   const { peers, began } = copy;
-  yield { type: "flotilla-objects", format: EXPORT_FORMAT, peers, began, lastEvent: await lastEventOf(copy) };
+  const { lastEvent, gaps } = await positionsOf(copy);
+  yield { type: "flotilla-objects", format: EXPORT_FORMAT, peers, began, lastEvent, ...(gaps.length > 0 && { gaps }) };
   yield* objectLines(copy);
   yield* timerLines(copy);
   for await (const page of copy.records(RECEIPT_PREFIX)) {
@@ -20,20 +23,25 @@ export async function* exportLines(copy: StoredCopy): AsyncGenerator<Line> {
     }
   }
   for (let after = 0; ; ) {
-    const { first, events, objects } = await copy.ask<EventPage>({ ask: "events", after });
+    const page = await copy.ask<EventPage>({ ask: "events", after });
+    const { first, events, objects } = page;
     if (events.length === 0) break;
     for (const [at, text] of events.entries()) {
       const [event, sharing] = parseCopy(text);
-      yield { type: "event", ...addressOf(objects[at] as string), position: first + at, event, ...sharing };
+      yield { type: "event", ...addressOf(objects[at] as string), ...identityAt(page, at), event, ...sharing };
     }
     after = first + events.length - 1;
   }
-  yield* await consumerLines(copy);
+  for (const { name, position } of await consumersOf(copy)) yield { type: "consumer", name, position };
   yield { type: "end" };
 }
 
-export async function lastEventOf(copy: StoredCopy): Promise<number> {
-  return (await copy.ask<Head>({ ask: "head", classes: [] })).lastEvent;
+/** The number and the position of the latest event, and the gaps in the positions. */
+export async function positionsOf(
+  copy: StoredCopy,
+): Promise<{ last: number; lastEvent: number; gaps: readonly Gap[] }> {
+  const { last, gaps = [] } = await copy.ask<EventPage>({ ask: "events", after: undefined });
+  return { last, lastEvent: positionOf(gaps, last), gaps };
 }
 
 /** The lines of all objects, or of one. */
@@ -77,9 +85,11 @@ export async function* timerLines(copy: StoredCopy, only?: string): AsyncGenerat
   }
 }
 
-export async function consumerLines(copy: StoredCopy): Promise<ConsumerLine[]> {
+/** Each consumer, the position of the last event that it has handled, and how many events follow that. */
+export async function consumersOf(copy: StoredCopy): Promise<{ name: string; position: number; lag: number }[]> {
+  const { last, gaps } = await positionsOf(copy);
   const consumers = await copy.ask<Consumer[]>({ ask: "consumers" });
-  return consumers.map(({ name, position }) => ({ type: "consumer", name, position }));
+  return consumers.map(({ name, position }) => ({ name, position: positionOf(gaps, position), lag: last - position }));
 }
 
 function prefixOf(prefix: string, object: string | undefined): string {

@@ -42,7 +42,12 @@ export async function importLines(
   const { value: first } = await lines.next();
   if (first === undefined) throw badLine(1, "the export is empty");
   const header = inLine(first, parseHeader);
-  const parts = stateOf(lines, first[0], new LineRecords(header.lastEvent), options);
+  const parts = stateOf(
+    lines,
+    first[0],
+    inLine(first, () => new LineRecords(header)),
+    options,
+  );
   await restoreInto(resolve(directory), { header: backupHeader(header), parts }, options.peers, options.signal);
 }
 

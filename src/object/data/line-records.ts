@@ -2,18 +2,32 @@ import { randomBytes } from "node:crypto";
 import type { StateRecord } from "../../machine/offers.ts";
 import { quote } from "../limits.ts";
 import type { KeptEvents, StoredEvent } from "../store/event-log.ts";
+import type { History } from "../store/history.ts";
 import * as keys from "../store/keys.ts";
+import { type Gap, numberOf, positionOf } from "../store/positions.ts";
 import { type Consumer, forEachLine, nameOf, type Receipt, SINGLETON } from "../store/protocol.ts";
 import { expiryKey } from "../store/receipts.ts";
 import { indexKey, type StoredTimer } from "../store/timers.ts";
 import type { Json } from "../values/format.ts";
-import type { Address, ConsumerLine, EventLine, Line, ObjectLine, ReceiptLine, Sharing, TimerLine } from "./lines.ts";
+import type {
+  Address,
+  ConsumerLine,
+  EventLine,
+  HeaderLine,
+  Line,
+  ObjectLine,
+  ReceiptLine,
+  Sharing,
+  TimerLine,
+} from "./lines.ts";
 import { rowsOfLine } from "./object-line.ts";
 
 /** Turns the checked lines after an export's header into the records of a store, and checks that they fit together. */
 export class LineRecords {
+  /** The number of the latest event. */
   readonly #lastEvent: number;
-  /** A key for each object, timer, receipt and consumer so far. */
+  readonly #gaps: readonly Gap[];
+  /** A key for each object, timer, receipt, event id and consumer so far. */
   readonly #seen = new Set<string>();
   readonly #consumers: Consumer[] = [];
   #events: KeptEvents | undefined;
@@ -21,9 +35,12 @@ export class LineRecords {
   #isSingleton: boolean | undefined;
   hasEnded = false;
 
-  /** @param lastEvent that of the header. */
-  constructor(lastEvent: number) {
-    this.#lastEvent = lastEvent;
+  /** @throws Error if `lastEvent` does not fit the gaps. */
+  constructor({ lastEvent, gaps = [] }: HeaderLine) {
+    this.#gaps = gaps;
+    this.#lastEvent = this.#numberOf("lastEvent", lastEvent);
+    const [before = 0] = gaps.at(-1) ?? [];
+    if (before > lastEvent) throw new Error(`gaps: one begins at ${before}, after lastEvent; remove it`);
   }
 
   /** The records of the next line. @throws Error, which says what is wrong with it. */
@@ -85,22 +102,29 @@ export class LineRecords {
   }
 
   #event(line: EventLine): StateRecord[] {
-    const { position } = line;
-    const [first, last, length] = this.#events ?? [position, Math.max(0, position - 1), 0];
-    if (position !== last + 1) throw new Error(`position: expected ${last + 1}, got ${position}; events have no gaps`);
-    const event: StoredEvent = [this.#nameOf(line), copyText(line.event, line)];
-    this.#events = [first, position, length + event[1].length];
-    return [[keys.eventKey(position), event]];
+    const { position, eventId } = line;
+    const number = this.#numberOf("position", position);
+    const [first, last, length] = this.#events ?? [number, Math.max(0, number - 1), 0];
+    if (number !== last + 1) {
+      const expected = positionOf(this.#gaps, last + 1);
+      throw new Error(`position: expected ${expected}, got ${position}; events have no gaps but those in the header`);
+    }
+    if (eventId !== undefined) this.#once(`${keys.EVENTS}/${eventId}`, () => `the eventId ${quote(eventId)}`);
+    const [object, text] = [this.#nameOf(line), copyText(line.event, line)];
+    const event: StoredEvent = eventId === undefined ? [object, text] : [object, text, eventId];
+    this.#events = [first, number, length + text.length];
+    return [[keys.eventKey(number), event]];
   }
 
   #consumer({ name, position }: ConsumerLine): StateRecord[] {
     this.#once(`${keys.CONSUMERS}/${name}`, () => `the consumer ${quote(name)}`);
     const [first] = this.#kept();
-    if (position < first - 1 || position > this.#lastEvent) {
-      const range = `${first - 1} to ${this.#lastEvent}`;
+    const number = this.#numberOf("position", position);
+    if (number < first - 1 || number > this.#lastEvent) {
+      const range = `${positionOf(this.#gaps, first - 1)} to ${positionOf(this.#gaps, this.#lastEvent)}`;
       throw new Error(`position: expected ${range}, got ${position}; the events that it needs must precede it`);
     }
-    this.#consumers.push({ name, position, holder: "", beat: 0 });
+    this.#consumers.push({ name, position: number, holder: "", beat: 0 });
     return [];
   }
 
@@ -108,16 +132,24 @@ export class LineRecords {
     this.hasEnded = true;
     const kept = this.#kept();
     if (kept[1] !== this.#lastEvent) {
-      throw new Error(`the events end at position ${kept[1]}, but lastEvent in the header is ${this.#lastEvent}`);
+      const [found, expected] = [kept[1], this.#lastEvent].map((number) => positionOf(this.#gaps, number));
+      throw new Error(`the events end at position ${found}, but lastEvent in the header is ${expected}`);
     }
     const records: StateRecord[] = [
       [keys.FORMAT, 2],
       [keys.VERSION, randomBytes(9).toString("base64url")],
       [keys.EVENTS, kept],
+      [keys.HISTORY, ["", this.#gaps] satisfies History],
       [keys.TIMERS, this.#lastTimer],
       [keys.CONSUMERS, this.#consumers.length > 0 ? this.#consumers : undefined],
     ];
     return records.filter(([, value]) => value !== undefined);
+  }
+
+  #numberOf(property: string, position: number): number {
+    const number = numberOf(this.#gaps, position);
+    if (number === undefined) throw new Error(`${property}: ${position} lies in one of the gaps in the header`);
+    return number;
   }
 
   #kept(): KeptEvents {

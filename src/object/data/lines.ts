@@ -1,8 +1,10 @@
+import type { Gap } from "../store/positions.ts";
 import type { Json } from "../values/format.ts";
 
 // The lines of an export. docs/guides/object-data.md describes them to users. This is a stored format: add, never change.
 
-export const EXPORT_FORMAT = 1;
+/** Format 1 lacks `gaps` and `eventId`, and is otherwise the same. */
+export const EXPORT_FORMAT = 2;
 
 /** The first line. */
 export interface HeaderLine {
@@ -13,6 +15,8 @@ export interface HeaderLine {
   readonly began?: readonly string[] | undefined;
   /** The position of the latest event; 0 if there was none. */
   readonly lastEvent: number;
+  /** Absent if the positions have none. */
+  readonly gaps?: readonly Gap[] | undefined;
 }
 
 /** Names an object. Both are empty for the object of `replicate`. */
@@ -63,6 +67,8 @@ export interface ReceiptLine extends Sharing {
 export interface EventLine extends Address, Sharing {
   readonly type: "event";
   readonly position: number;
+  /** Without one, the event gets an id that is derived from its position and content. */
+  readonly eventId?: string;
   readonly event: Json;
 }
 

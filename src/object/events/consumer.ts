@@ -5,6 +5,7 @@ import { RaftError } from "../../base/errors.ts";
 import { clearInterval, clearTimeout, delay, performance, setInterval, setTimeout } from "../../timers.ts";
 import type { Description } from "../runner/runner.ts";
 import { CONSUME, type Consume, type Consumer, type EventPage, type Query } from "../store/protocol.ts";
+import { identityAt } from "./identity.ts";
 import { type AddressedEvent, eventAt, POLL_TIMEOUT_MS, unlessTransient } from "./read-events.ts";
 
 /** How often a process that does not hold the lease looks at it, and the delay after a failed request. */
@@ -162,7 +163,7 @@ export class RunningConsumer<Event> implements EventConsumer {
       } catch (cause) {
         if (signal.aborted) return false;
         const problem = cause instanceof Error ? cause.message : "see `cause`";
-        const message = `the consumer ${this.#seen?.name} failed on event ${page.first + at}, and retries in ${waitMs} ms: ${problem}`;
+        const message = `the consumer ${this.#seen?.name} failed on event ${identityAt(page, at).position}, and retries in ${waitMs} ms: ${problem}`;
         warn(new RaftError("ERR_MACHINE_THREW", message, { cause }));
         await pause(waitMs, signal);
       }

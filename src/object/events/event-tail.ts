@@ -1,12 +1,15 @@
 import { forgetAbort, whenAborted } from "../../actors/shared/abort.ts";
 import { Fifo } from "../../base/fifo.ts";
 import { MAX_EVENTS, MAX_LENGTH } from "../store/event-log.ts";
+import type { Gap } from "../store/positions.ts";
 import type { EventPage } from "../store/protocol.ts";
+import { type EventIdentity, identityAt } from "./identity.ts";
 import { compacted, type EventSource, readPages } from "./read-events.ts";
 
 /** An event of the object that a subscriber has asked for. */
-export interface Found {
-  readonly position: number;
+export interface Found extends EventIdentity {
+  readonly number: number;
+  readonly object: string;
   readonly text: string;
 }
 
@@ -20,16 +23,18 @@ interface Waiter {
  * and a subscriber that does not read holds nothing. It follows until the cluster stops.
  */
 export class EventTail {
-  readonly #events = new Fifo<readonly [object: string, text: string]>();
+  readonly #events = new Fifo<Found>();
   /** By object, the subscribers that have seen all its events. */
   readonly #waiters = new Map<string, Set<Waiter>>();
-  /** The position of the last event that was read. */
+  /** The number of the last event that was read. */
   #last: number;
   #length = 0;
+  #gaps: readonly Gap[] | undefined;
   #failure: { readonly error: unknown } | undefined;
 
-  /** @param last the position of the store's latest event. */
-  constructor(session: EventSource, last: number) {
+  /** @param last the number of the store's latest event. @param gaps those in its positions. */
+  constructor(session: EventSource, last: number, gaps: readonly Gap[] | undefined) {
+    this.#gaps = gaps;
     this.#last = Math.max(0, last - MAX_EVENTS);
     this.#follow(session).catch((error: unknown) => {
       this.#failure = { error };
@@ -42,16 +47,16 @@ export class EventTail {
   }
 
   /**
-   * The object's first event after a position, as soon as there is one; undefined once the signal is aborted.
+   * The object's first event after a number, as soon as there is one; undefined once the signal is aborted.
    * @throws RaftError `ERR_COMPACTED`, and as `readPages` does.
    */
   async next(object: string, after: number, signal: AbortSignal | undefined): Promise<Found | undefined> {
     if (signal?.aborted) return undefined;
     const first = this.#last - this.#events.length + 1;
-    if (after + 1 < first) throw compacted(after, first);
-    for (let position = after + 1; position <= this.#last; position++) {
-      const [emitter, text] = this.#events.at(position - first) as readonly [string, string];
-      if (emitter === object) return { position, text };
+    if (after + 1 < first) throw compacted(this.#gaps, after, first);
+    for (let number = after + 1; number <= this.#last; number++) {
+      const found = this.#events.at(number - first) as Found;
+      if (found.object === object) return found;
     }
     if (this.#failure !== undefined) throw this.#failure.error;
     return new Promise((resolve, reject) => {
@@ -72,7 +77,8 @@ export class EventTail {
   }
 
   async #follow(session: EventSource): Promise<void> {
-    for await (const { page } of readPages(session, this.#last, undefined)) {
+    for await (const { page } of readPages(session, () => this.#last, undefined)) {
+      this.#gaps = page.gaps;
       if (page.first > this.#last + 1) this.#skipTo(page.first);
       this.#append(page);
     }
@@ -80,26 +86,25 @@ export class EventTail {
 
   #skipTo(first: number): void {
     for (const waiter of this.#allWaiters()) {
-      if (waiter.after + 1 < first) waiter.settle(undefined, compacted(Math.max(waiter.after, this.#last), first));
+      if (waiter.after + 1 < first)
+        waiter.settle(undefined, compacted(this.#gaps, Math.max(waiter.after, this.#last), first));
     }
     while (this.#events.length > 0) this.#shift();
     this.#last = first - 1;
   }
 
-  #append({ events, objects }: EventPage): void {
+  #append(page: EventPage): void {
     while (this.#events.length > MAX_EVENTS || this.#length > MAX_LENGTH) this.#shift();
-    for (const [at, text] of events.entries()) {
-      const object = objects[at] as string;
-      const position = ++this.#last;
-      this.#events.push([object, text]);
+    for (const [at, text] of page.events.entries()) {
+      const found = { number: ++this.#last, object: page.objects[at] as string, text, ...identityAt(page, at) };
+      this.#events.push(found);
       this.#length += text.length;
-      for (const waiter of this.#waiters.get(object) ?? [])
-        if (waiter.after < position) waiter.settle({ position, text });
+      for (const waiter of this.#waiters.get(found.object) ?? []) if (waiter.after < found.number) waiter.settle(found);
     }
   }
 
   #shift(): void {
-    this.#length -= this.#events.shift()?.[1].length ?? 0;
+    this.#length -= this.#events.shift()?.text.length ?? 0;
   }
 
   #allWaiters(): Waiter[] {

@@ -4,9 +4,11 @@ import type { Session } from "../../actors/client/session.ts";
 import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
 import { delay } from "../../timers.ts";
 import type { Description } from "../runner/runner.ts";
+import { type Gap, numberOf, positionOf } from "../store/positions.ts";
 import { classIn, type EventPage, idIn, type Query } from "../store/protocol.ts";
 import { NO_CLASSES } from "../values/classes.ts";
 import { deserialize } from "../values/copy.ts";
+import { identityAt } from "./identity.ts";
 
 /** The timeout for a query to one peer, which may be partitioned from the others. */
 export const POLL_TIMEOUT_MS = 1_000;
@@ -19,8 +21,16 @@ const TRANSIENT: readonly RaftErrorCode[] = ["ERR_TIMEOUT", "ERR_NOT_LEADER", "E
 /** An event that a method has emitted or yielded. */
 export interface ObjectEvent<Event> {
   readonly event: Event;
-  /** The event's sequence number, from 1. Pass it to `events` as `after` to resume after this event. */
+  /**
+   * The event's place among all events. Pass it to `events` as `after` to resume after this event. Positions count from
+   * 1, and after a restore or an import they continue at a much higher safe integer.
+   */
   readonly position: number;
+  /**
+   * Names this event and no other, even after a restore of etcd. It is the same in each delivery and process, and in
+   * backups and exports, so use it as the idempotency key of a side effect.
+   */
+  readonly eventId: string;
 }
 
 /** An event, and the object that has emitted it. */
@@ -51,22 +61,23 @@ export async function* readEvents<Event>(
   { after, signal }: ObjectEventsOptions,
 ): AsyncGenerator<AddressedEvent<Event>, void, undefined> {
   checkPosition(after);
-  for await (const { page, position } of readPages(session, after, signal)) {
-    if (page.first > position + 1) throw compacted(position, page.first);
+  const start = (head: EventPage) => (after === undefined ? head.last : numberAt(head, after));
+  for await (const { page, number } of readPages(session, start, signal)) {
+    if (page.first > number + 1) throw compacted(page.gaps, number, page.first);
     for (let at = 0; at < page.events.length; at++) yield eventAt(page, at, descriptions);
   }
 }
 
 /** Decodes an event of a page. */
 export function eventAt<Event>(
-  { first, events, objects }: Omit<EventPage, "last">,
+  page: EventPage,
   at: number,
   descriptions: ReadonlyMap<string, Description>,
 ): AddressedEvent<Event> {
-  const object = objects[at] as string;
+  const object = page.objects[at] as string;
   const name = classIn(object);
-  const event = deserialize(events[at] as string, descriptions.get(name)?.classes ?? NO_CLASSES) as Event;
-  return { event, position: first + at, class: name, id: idIn(object) };
+  const event = deserialize(page.events[at] as string, descriptions.get(name)?.classes ?? NO_CLASSES) as Event;
+  return { event, ...identityAt(page, at), class: name, id: idIn(object) };
 }
 
 /** @throws RaftError `ERR_INVALID_OPTION` */
@@ -79,67 +90,83 @@ export function checkPosition(after: number | undefined): void {
 }
 
 /**
- * Reads pages of events as they are committed, each with the position that it was to follow. A page begins later if
- * events are no longer kept.
+ * Reads pages of events as they are committed, each with the number of the event that it was to
+ * follow. A page begins later if events are no longer kept.
  *
  * This is a long poll: a query waits at a peer until that peer has applied the next entry. It names the last event
  * read, so it does not matter which peer answers, or how often. After a host's restart, etcd may have been restored and
- * have a different event at the position, so that one is compared.
+ * have a different event under that number, so its id is compared.
+ * @param start given an empty page of the latest state, returns the number of the event after which to begin.
  */
 export async function* readPages(
   session: EventSource,
-  after: number | undefined,
+  start: (head: EventPage) => number,
   signal: AbortSignal | undefined,
-): AsyncGenerator<{ readonly page: EventPage; readonly position: number }, void, undefined> {
+): AsyncGenerator<{ readonly page: EventPage; readonly number: number }, void, undefined> {
   const { restarts } = session;
-  const fetchPage = async (position: number | undefined, options: QueryOptions) => {
-    const query: Query = { ask: "events", after: position };
-    const { answer, index } = await session.read<EventPage>(query, { ...options, ...(signal && { signal }) });
-    return { ...answer, index };
-  };
-  const fetchWithRetry = async (position: number | undefined) => {
-    for (; ; await delay(RETRY_MS)) {
-      const page = await fetchPage(position, {}).catch(unlessTransient);
-      if (page !== undefined) return page;
-    }
-  };
   /** Undefined if the event is no longer retained. */
-  const textAt = async (position: number) => {
-    const page = await fetchWithRetry(position - 1);
-    return page.first === position ? page.events[0] : undefined;
+  const idAt = async (number: number) => {
+    const page = await fetchWithRetry(session, number - 1, signal);
+    return page.first === number && page.events.length > 0 ? identityAt(page, 0).eventId : undefined;
   };
   try {
-    let page = await fetchWithRetry(after);
-    let position = after ?? page.last;
+    let page = await fetchWithRetry(session, undefined, signal);
+    let number = start(page);
     let checkedAt = restarts?.count;
-    let lastText = restarts !== undefined && position > 0 ? await textAt(position) : undefined;
+    let lastId = restarts !== undefined && number > 0 ? await idAt(number) : undefined;
     for (;;) {
-      if (position > page.last) throw beyondLast(position, page.last);
+      if (number > page.last) throw beyondLast(page, positionOf(page.gaps ?? [], number));
       if (page.events.length > 0) {
-        yield { page, position };
-        position = page.first + page.events.length - 1;
+        yield { page, number };
+        number = page.first + page.events.length - 1;
+        lastId = identityAt(page, page.events.length - 1).eventId;
       }
-      lastText = page.events.at(-1) ?? lastText;
-      const hasMore = position < page.last;
-      const { index } = page;
-      const next = { consistency: "local", minIndex: hasMore ? index : index + 1, timeoutMs: POLL_TIMEOUT_MS } as const;
-      page = (await fetchPage(position, next).catch(unlessTransient)) ?? (await fetchWithRetry(position));
-      if (checkedAt === restarts?.count || lastText === undefined) continue;
+      const minIndex = number < page.last ? page.index : page.index + 1;
+      const next = { consistency: "local", minIndex, timeoutMs: POLL_TIMEOUT_MS, ...(signal && { signal }) } as const;
+      page =
+        (await fetchPage(session, number, next).catch(unlessTransient)) ??
+        (await fetchWithRetry(session, number, signal));
+      if (checkedAt === restarts?.count || lastId === undefined) continue;
       checkedAt = restarts?.count;
-      if (((await textAt(position)) ?? lastText) !== lastText) throw unknown(`event ${position} has been replaced`);
+      if (((await idAt(number)) ?? lastId) !== lastId) {
+        throw unknown(`event ${positionOf(page.gaps ?? [], number)} has been replaced`);
+      }
     }
   } catch (error) {
     if (!signal?.aborted) throw error;
   }
 }
 
-export function compacted(position: number, first: number): RaftError {
-  const message = `the events after ${position} are no longer kept; the oldest one is ${first}`;
-  return new RaftError("ERR_COMPACTED", message, { firstIndex: first });
+/** Reads the page after an event's number from the latest state, and waits for as long as the cluster is away. */
+export async function fetchWithRetry(session: EventSource, after: number | undefined, signal: AbortSignal | undefined) {
+  for (; ; await delay(RETRY_MS)) {
+    const page = await fetchPage(session, after, signal === undefined ? {} : { signal }).catch(unlessTransient);
+    if (page !== undefined) return page;
+  }
 }
 
-export function beyondLast(position: number, last: number): RaftError {
-  return unknown(`there is no event ${position}, the last is ${last}`);
+async function fetchPage(session: EventSource, after: number | undefined, options: QueryOptions) {
+  const { answer, index } = await session.read<EventPage>({ ask: "events", after } satisfies Query, options);
+  return { ...answer, index };
+}
+
+/** The number of the event at a position. @throws RaftError `ERR_UNKNOWN_POSITION` if this history has none there. */
+export function numberAt(page: EventPage, position: number): number {
+  const number = numberOf(page.gaps ?? [], position);
+  if (number === undefined) throw unknown(`there is no event ${position}`);
+  if (number > page.last) throw beyondLast(page, position);
+  return number;
+}
+
+/** The error for a reader after the event with this number, if `first` is the number of the oldest one. */
+export function compacted(gaps: readonly Gap[] = [], number: number, first: number): RaftError {
+  const firstIndex = positionOf(gaps, first);
+  const message = `the events after ${positionOf(gaps, number)} are no longer kept; the oldest one is ${firstIndex}`;
+  return new RaftError("ERR_COMPACTED", message, { firstIndex });
+}
+
+function beyondLast({ last, gaps = [] }: EventPage, position: number): RaftError {
+  return unknown(`there is no event ${position}, the last is ${positionOf(gaps, last)}`);
 }
 
 function unknown(problem: string): RaftError {

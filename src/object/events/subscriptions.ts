@@ -1,10 +1,11 @@
 import { callBuiltin } from "../remote.ts";
 import type { Description } from "../runner/runner.ts";
 import type { Served } from "../serve.ts";
+import { positionOf } from "../store/positions.ts";
 import { classIn, SINGLETON } from "../store/protocol.ts";
 import { deserialize } from "../values/copy.ts";
 import { EventTail } from "./event-tail.ts";
-import { beyondLast, checkPosition, type ObjectEvent, type ObjectEventsOptions } from "./read-events.ts";
+import { checkPosition, fetchWithRetry, numberAt, type ObjectEvent, type ObjectEventsOptions } from "./read-events.ts";
 
 /** The subscriptions of a process to the events of single objects. The first one starts the tail that all share. */
 export class Subscriptions {
@@ -17,7 +18,8 @@ export class Subscriptions {
 
   subscribe<Event>(object: string, options: ObjectEventsOptions): AsyncGenerator<ObjectEvent<Event>, void, undefined> {
     checkPosition(options.after);
-    return this.#read(object, latestPosition(this.#served, options.signal), options);
+    const { signal } = options;
+    return this.#read(object, unlessAborted(latestNumber(this.#served, signal), signal), options);
   }
 
   async *#read<Event>(
@@ -29,14 +31,18 @@ export class Subscriptions {
     const { classes } = descriptions.get(classIn(object)) as Description;
     const last = await latest;
     if (last === undefined) return;
-    let position = after ?? last;
-    if (position > last) throw beyondLast(position, last);
-    if (this.#tail === undefined || this.#tail.hasFailed) this.#tail = new EventTail(session, last);
+    let number = last;
+    if (after !== undefined || this.#tail?.hasFailed !== false) {
+      const head = await unlessAborted(fetchWithRetry(session, undefined, signal), signal);
+      if (head === undefined) return;
+      if (after !== undefined) number = numberAt(head, after);
+      if (this.#tail?.hasFailed !== false) this.#tail = new EventTail(session, last, head.gaps);
+    }
     for (const tail = this.#tail; ; ) {
-      const found = await tail.next(object, position, signal);
+      const found = await tail.next(object, number, signal);
       if (found === undefined) return;
-      position = found.position;
-      yield { event: deserialize(found.text, classes) as Event, position };
+      number = found.number;
+      yield { event: deserialize(found.text, classes) as Event, position: found.position, eventId: found.eventId };
     }
   }
 }
@@ -46,10 +52,21 @@ export class Subscriptions {
  * @returns undefined if the signal is aborted.
  */
 export function latestPosition(served: Served, signal: AbortSignal | undefined): Promise<number | undefined> {
-  const latest = callBuiltin<number>(served, "position", SINGLETON, signal && { signal }).catch((error: unknown) =>
-    signal?.aborted ? undefined : Promise.reject(error),
-  );
-  // The iteration reports the error, if it ever begins.
-  latest.catch(() => {});
-  return latest;
+  const read = async () => {
+    const number = await latestNumber(served, signal);
+    const { gaps = [] } = await fetchWithRetry(served.session, undefined, signal);
+    return positionOf(gaps, number);
+  };
+  return unlessAborted(read(), signal);
+}
+
+function latestNumber(served: Served, signal: AbortSignal | undefined): Promise<number> {
+  return callBuiltin<number>(served, "position", SINGLETON, signal && { signal });
+}
+
+/** Turns an abort into undefined. The iteration reports any other error, if it ever begins. */
+function unlessAborted<Result>(work: Promise<Result>, signal: AbortSignal | undefined): Promise<Result | undefined> {
+  const result = work.catch((error: unknown) => (signal?.aborted ? undefined : Promise.reject(error)));
+  result.catch(() => {});
+  return result;
 }

@@ -4,6 +4,7 @@ import type { RaftError } from "../../base/errors.ts";
 import { pack } from "../../machine/codec.ts";
 import {
   ABSENT,
+  BEGIN,
   COMMIT,
   type Command,
   type Commit,
@@ -45,11 +46,13 @@ export class StoreClient {
   readonly #channel: Channel;
   readonly #partBytes: number;
   #commits = 0;
+  /** See `Head.toBegin`. */
+  #toBegin: string | undefined;
   /** Unique among all executors, past and present. */
   readonly id: string;
   /** The version that the executor's objects have, without the batch in flight. */
   version: Version = ABSENT;
-  /** The position of the latest event in that version. */
+  /** The number of the latest event in that version. */
   lastEvent = 0;
 
   /** @param commandBytes the size of the largest command. */
@@ -83,7 +86,8 @@ export class StoreClient {
   }
 
   /** Notes that the executor's objects now have this version. */
-  moveTo({ version, lastEvent }: Head): void {
+  moveTo({ version, lastEvent, toBegin }: Head): void {
+    this.#toBegin = toBegin;
     this.version = version;
     this.lastEvent = lastEvent;
   }
@@ -97,6 +101,10 @@ export class StoreClient {
   async commit(effects: readonly Effect[], turnMs: number, now: number, timeouts: Timeouts): Promise<boolean> {
     const id = this.nextId;
     this.#commits++;
+    if (this.#toBegin !== undefined && effects.some(([op]) => op === EVENT)) {
+      await this.#prepare([BEGIN, this.id, id, now, this.#toBegin], timeouts);
+      this.#toBegin = undefined;
+    }
     const commit: Commit = [COMMIT, this.id, id, turnMs, this.version, now, effects];
     const last = sizeOf(effects) <= this.#partBytes ? commit : await this.#stage(id, pack(commit), timeouts);
     const { result } = await this.#channel.propose(last, { timeoutMs: timeouts.timeoutMs() });
@@ -116,15 +124,18 @@ export class StoreClient {
     const size = this.#partBytes;
     const parts = Math.ceil(bytes.length / size);
     for (let part = 0; part < parts; part++) {
-      const command: Command = [STAGE, this.id, id, part, bytes.subarray(part * size, (part + 1) * size)];
-      await this.#channel.propose(command, { timeoutMs: timeouts.timeoutMs() }).catch((error: RaftError) => {
-        // Whatever happened to the part, the commit was not applied.
-        throw notApplied(error);
-      });
-      timeouts.progress();
+      await this.#prepare([STAGE, this.id, id, part, bytes.subarray(part * size, (part + 1) * size)], timeouts);
     }
     timeouts.progress((bytes.length / (1 << 20)) * FINISH_MS_PER_MIB);
     return [FINISH, this.id, id, parts];
+  }
+
+  /** Sends a command that precedes a commit. Whatever happens to it, the commit was not applied. */
+  async #prepare(command: Command, timeouts: Timeouts): Promise<void> {
+    await this.#channel.propose(command, { timeoutMs: timeouts.timeoutMs() }).catch((error: RaftError) => {
+      throw notApplied(error);
+    });
+    timeouts.progress();
   }
 }
 

@@ -4,7 +4,9 @@ import { NO_FORMER_HOST } from "../../hosts/join.ts";
 import { type Code, decodeJson, type Guard } from "../../hosts/layout.ts";
 import { at } from "../../hosts/move.ts";
 import type { EtcdOptions, HostOptions } from "../../hosts/options.ts";
+import { OBJECT_VERSIONS } from "../../machine/offers.ts";
 import { delay, performance } from "../../timers.ts";
+import { storeMachine } from "../store/engine-options.ts";
 import { type Command, type Head, type Query, RELEASE } from "../store/protocol.ts";
 import { IMPORTED } from "./import-snapshot.ts";
 import { replayMachine, type Upgrade } from "./options.ts";
@@ -15,6 +17,8 @@ import { explainReplay, IS_UPGRADED, NEEDS_REPLAY, SEE_MANUAL, says } from "./re
  * snapshot. Otherwise a host with the old machine replays the batches and writes a snapshot, either when it stops or
  * when a host of the store requests the handover. Writing a snapshot is atomic, so a kill leaves either the old state
  * or the new one.
+ *
+ * The old machine of format 2 is the store itself, since the commands of that format have kept their meaning.
  */
 
 /** Several hosts may replay at once and each leave the snapshot to another. They then retry after a random delay. */
@@ -40,7 +44,7 @@ interface Status {
 }
 
 /**
- * Starts a host of the object store, after upgrading data of format 1.
+ * Starts a host of the object store, after upgrading data of an earlier format.
  * @throws RaftError as `Host.start` does; `ERR_MACHINE_MODULE` or `ERR_MACHINE_STUCK` if calls cannot be replayed.
  */
 export async function startUpgradedHost(upgrading: Upgrading): Promise<Host> {
@@ -52,10 +56,10 @@ export async function startUpgradedHost(upgrading: Upgrading): Promise<Host> {
       const isMoved = says(error, NEEDS_REPLAY);
       if (!isMoved && !says(error, NO_FORMER_HOST)) throw error;
       const status = await statusOf(upgrading.options.etcd);
-      // Only the old machine has a hash. Without one, the store has taken over meanwhile.
-      const isOld = isMoved || Boolean(status.code?.hash);
+      // Only the machine of format 1 has a hash. If the code is not old, this store has taken over meanwhile.
+      const isOld = isMoved || Boolean(status.code?.hash) || isFormat2(status.code);
       if (attempt === MAX_ATTEMPTS) throw isOld ? noSnapshot(error) : error;
-      if (isOld) await replay(upgrading, status);
+      if (isOld) await replay(upgrading, status, !isMoved && isFormat2(status.code));
     }
     if (attempt > 1) await delay(Math.random() * MAX_PAUSE_MS);
   }
@@ -76,8 +80,12 @@ async function startStore(options: HostOptions): Promise<Host> {
 }
 
 /** Returns without an error if another host has made progress in the meantime. */
-async function replay({ options, stuckMs, upgrade }: Upgrading, { code, progress }: Status): Promise<void> {
-  const machine = replayMachine(upgrade, code);
+async function replay(
+  { options, stuckMs, upgrade }: Upgrading,
+  { code, progress }: Status,
+  isStore: boolean,
+): Promise<void> {
+  const machine = isStore ? storeMachine({ isShared: true, format: 2 }) : replayMachine(upgrade, code);
   // Only a host that is alone writes a snapshot when it stops.
   for (const until = performance.now() + LEASE_MS; performance.now() < until; await delay(POLL_MS)) {
     const status = await statusOf(options.etcd);
@@ -85,11 +93,21 @@ async function replay({ options, stuckMs, upgrade }: Upgrading, { code, progress
     if (status.hosts === 0) break;
   }
   try {
-    const host = await Host.start({ ...options, machine, stuckMs, logger: undefined, trace: false });
+    const host = await Host.start({
+      ...options,
+      machine,
+      ...(!isStore && { stuckMs }),
+      logger: undefined,
+      trace: false,
+    });
     await host.stop();
   } catch (error) {
     if (!says(error, IS_UPGRADED) && (await statusOf(options.etcd)).progress === progress) throw explainReplay(error);
   }
+}
+
+function isFormat2(code: Code | undefined): boolean {
+  return code?.version === OBJECT_VERSIONS + 2;
 }
 
 function noSnapshot(cause: unknown): RaftError {

@@ -2,7 +2,7 @@ import { beginStep } from "../../machine/command-clock.ts";
 import type { StateWriter } from "../../machine/state-machine.ts";
 import { appendEvents, type StoredEvent } from "./event-log.ts";
 import { deleteRows, writeRows } from "./object-rows.ts";
-import { DELETE, DISCARD, type Effect, EVENT, RECEIPT, RETRY, ROWS, TIMER } from "./protocol.ts";
+import { DELETE, DISCARD, type Effect, EVENT, RECEIPT, RETRY, ROWS, TIMER, type Version } from "./protocol.ts";
 import { purgeReceipts, putReceipt } from "./receipts.ts";
 import { cancelTimers, resolveFailed, setTimer } from "./timers.ts";
 
@@ -12,7 +12,7 @@ const EFFECTS_PER_STEP = 1_024;
 const PURGES_PER_RECEIPT = 8;
 
 /** Applies the effects of a commit in order. @param now the executor's wall clock. */
-export function applyEffects(state: StateWriter, effects: readonly Effect[], now: number): void {
+export function applyEffects(state: StateWriter, commit: Version, effects: readonly Effect[], now: number): void {
   const events: StoredEvent[] = [];
   let receipts = 0;
   let count = 0;
@@ -44,6 +44,6 @@ export function applyEffects(state: StateWriter, effects: readonly Effect[], now
         throw new TypeError(`${(effect satisfies never)[0]} is not an effect of a commit`);
     }
   }
-  if (events.length > 0) appendEvents(state, events);
+  if (events.length > 0) appendEvents(state, events, commit);
   if (receipts > 0) purgeReceipts(state, now, receipts * PURGES_PER_RECEIPT);
 }

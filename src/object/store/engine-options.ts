@@ -11,6 +11,10 @@ export function withObjectStore<Options extends { maxCommandBytes?: unknown; max
   stuckMs: number,
   storeOptions: ObjectStoreOptions,
 ) {
-  const machine: MachineOptions = { module: ownModule("object/store/object-store"), options: storeOptions };
-  return { ...options, machine, stuckMs: stuckMs && Math.max(stuckMs, MIN_STUCK_MS) };
+  return { ...options, machine: storeMachine(storeOptions), stuckMs: stuckMs && Math.max(stuckMs, MIN_STUCK_MS) };
+}
+
+/** The object store as the option `machine`. */
+export function storeMachine(options: ObjectStoreOptions): MachineOptions {
+  return { module: ownModule("object/store/object-store"), options };
 }

@@ -1,11 +1,12 @@
 /*
- * The keys of the object store, format 2. The name of an object contains no NUL.
+ * The keys of the object store, format 3. The name of an object contains no NUL.
  *
- *     format                     1 after a snapshot of that format was imported; 2 from the first command of format 2 on
+ *     format                     1 after a snapshot of that format was imported; 2 from the first command of a later one on
  *     v/                         the version
  *     r/<object>\0<row>          the text of a row; see state/rows.ts
- *     e/<position>               an event: [object, text]
+ *     e/<number>                 an event: [object, text, id]; without an id if it precedes `history`
  *     events                     which events are kept: see `KeptEvents`
+ *     history                    see `History`. Format 2 lacks it, and is otherwise the same
  *     consumers                  the consumers of events, if there are any
  *     t/<object>\0<key>          a timer: [number, timer]
  *     timers                     the number of the latest timer. It orders those that are due at the same time
@@ -22,6 +23,7 @@ export const FORMAT = "format";
 export const VERSION = "v/";
 export const ROW_PREFIX = "r/";
 export const EVENTS = "events";
+export const HISTORY = "history";
 export const CONSUMERS = "consumers";
 export const TIMER_PREFIX = "t/";
 export const TIMERS = "timers";
@@ -36,8 +38,8 @@ export function rowPrefix(object: string): string {
   return `${ROW_PREFIX}${object}\0`;
 }
 
-export function eventKey(position: number): string {
-  return `e/${position}`;
+export function eventKey(number: number): string {
+  return `e/${number}`;
 }
 
 /** The key prefix of the timers of a class that will be due. */

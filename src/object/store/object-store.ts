@@ -9,10 +9,12 @@ import { changeConsumer, consumersIn } from "./consumers.ts";
 import { DueFloors } from "./due-floors.ts";
 import { applyEffects } from "./effects.ts";
 import { keptIn, readEventPage } from "./event-log.ts";
+import { beginHistory, historyToBegin } from "./history.ts";
 import { FORMAT, VERSION } from "./keys.ts";
 import { listObjects, readPages } from "./object-rows.ts";
 import {
   ABSENT,
+  BEGIN,
   type Change,
   COMMIT,
   CONSUME,
@@ -45,6 +47,8 @@ import { currentTurn, leaveQueue, takeTurn } from "./turns.ts";
 export interface ObjectStoreOptions {
   /** Whether several executors write, and so need each other's changes. */
   readonly isShared: boolean;
+  /** 2 for a host that only turns a log of that format into a snapshot; see legacy/upgrade-prefix.ts. Default 3. */
+  readonly format?: 2 | 3;
 }
 
 /**
@@ -53,13 +57,14 @@ export interface ObjectStoreOptions {
  */
 export default class ObjectStore implements DurableStateMachine<Command, boolean | Consumer | null, Query> {
   readonly durable = true;
-  /** Format 2. In format 1 this number was the `version` of the user's class, so it must exceed all of those. */
-  readonly version = OBJECT_VERSIONS + 2;
+  /** In format 1 this number was the `version` of the user's class, so it must exceed all of those. */
+  readonly version: number;
   readonly #isShared: boolean;
   #recent = new RecentChanges();
   #floors = new DueFloors();
 
-  constructor({ isShared }: ObjectStoreOptions = { isShared: false }) {
+  constructor({ isShared, format = 3 }: ObjectStoreOptions = { isShared: false }) {
+    this.version = OBJECT_VERSIONS + format;
     this.#isShared = isShared;
   }
 
@@ -72,7 +77,7 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
     return new ObjectImport();
   }
 
-  /** An imported state is converted already. Any other one of a lower version belongs to another state machine. */
+  /** An imported state and one of format 2 are valid as they are. Any other one belongs to another state machine. */
   migrate(_from: number, state: StateReader): void {
     if (state.get(FORMAT) === undefined) throw new Error("it is not that of a replicated object");
   }
@@ -103,6 +108,9 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
       }
       case CONSUME:
         return changeConsumer(state, command, keptIn(state)[0] - 1);
+      case BEGIN:
+        beginHistory(state, command, keptIn(state)[1]);
+        return true;
       default:
         throw new TypeError(`${inspect(command)} is not a command of the object store: call the object's methods`);
     }
@@ -131,7 +139,9 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
 
   #head(state: StateReader, classes: readonly string[]): Head {
     const version = versionOf(state);
-    return { version, nextDue: nextDue(state, classes, this.#floors.of(version)), lastEvent: keptIn(state)[1] };
+    const head = { version, nextDue: nextDue(state, classes, this.#floors.of(version)), lastEvent: keptIn(state)[1] };
+    const toBegin = historyToBegin(state);
+    return toBegin === undefined ? head : { ...head, toBegin };
   }
 
   #view(since: Version, { objects, receipts, classes, dueBy }: Needs, state: StateReader): View {
@@ -149,7 +159,7 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
   #commit(command: Commit | SingleCommit, time: number, state: StateWriter): boolean {
     const [, executor, id, turnMs, expected, now, effects] = command[0] === COMMIT ? command : widened(command, time);
     if (!takeTurn(state, [executor, turnMs], versionOf(state) === expected, time)) return false;
-    applyEffects(state, effects, now);
+    applyEffects(state, id, effects, now);
     state.put(VERSION, id);
     this.#floors.follow(expected, id, effects, now);
     if (this.#isShared) this.#recent.add(expected, id, effects.filter(isChange));

@@ -1,5 +1,7 @@
+import type { Gap } from "./positions.ts";
+
 // The commands and queries of the object store. Commands are arrays that begin with a number, which distinguishes them
-// from the calls in a format 1 log.
+// from the calls in a format 1 log. They refer to events by number; see positions.ts.
 
 /**
  * Changes to rows as text: a line for each, with the row's key, a tab and the row's text. A text that begins with
@@ -123,7 +125,7 @@ export type Release = readonly [op: 3, executor: string, isAlone: boolean];
 /** A named reader of events. */
 export interface Consumer {
   readonly name: string;
-  /** The last event that it has handled. All later ones are retained. */
+  /** The number of the last event that it has handled. All later ones are retained. */
   readonly position: number;
   /** Who may run it; empty if anyone may. */
   readonly holder: string;
@@ -134,7 +136,10 @@ export interface Consumer {
 /** Changes a consumer; see consumers.ts. `seen` is the record as the sender last saw it, with its own position. */
 export type Consume = readonly [op: 5, action: "register" | "claim" | "release" | "remove", by: string, seen: Consumer];
 
-export type Command = Commit | SingleCommit | Stage | Finish | Release | Consume;
+/** Begins a history before the commit with this id; see history.ts. `now` is the executor's wall clock. */
+export type Begin = readonly [op: 6, executor: string, id: Version, now: number, restore: string];
+
+export type Command = Commit | SingleCommit | Stage | Finish | Release | Consume | Begin;
 
 export const SINGLE_COMMIT = 0;
 export const STAGE = 1;
@@ -142,6 +147,7 @@ export const FINISH = 2;
 export const RELEASE = 3;
 export const COMMIT = 4;
 export const CONSUME = 5;
+export const BEGIN = 6;
 
 /** An executor that has lost a conflict, and how long the others wait for it, in milliseconds. */
 export type Turn = readonly [executor: string, ms: number];
@@ -181,8 +187,10 @@ export interface Head {
   readonly version: Version;
   /** When the first timer of the requested classes is due; null if they have none. */
   readonly nextDue: number | null;
-  /** The position of the latest event. */
+  /** The number of the latest event. */
   readonly lastEvent: number;
+  /** Present if a {@link Begin} with this restore must precede the next event. A store of format 2 never asks for one. */
+  readonly toBegin?: string;
 }
 
 /** Rows of an object. `next` is the row at which the following page begins; null after the last one. */
@@ -207,12 +215,17 @@ export interface TimerPage {
   readonly next: string | undefined;
 }
 
+/** A process may be attached to an owner whose store has format 2. Its pages have neither `ids` nor `gaps`. */
 export interface EventPage {
-  /** The position of the first of them; the others follow. */
+  /** The number of the first of them; the others follow. */
   readonly first: number;
   readonly events: readonly string[];
   /** The object that has emitted each of them. */
   readonly objects: readonly string[];
-  /** The position of the latest event. */
+  /** The id of each of them; empty if it was stored without one. */
+  readonly ids?: readonly string[];
+  /** The number of the latest event. */
   readonly last: number;
+  /** All gaps in the positions. */
+  readonly gaps?: readonly Gap[];
 }

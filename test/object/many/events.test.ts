@@ -14,12 +14,12 @@ test("a subscription has one object's events, from its place among the calls on"
   void app.Account.get("a").add(1);
   const events = app.Account.events("a", { signal: stop.signal });
   await Promise.all([app.Account.get("b").add(2), app.Account.get("a").add(3)]);
-  expect((await events.next()).value).toEqual({ event: { amount: 3 }, position: 3 });
+  expect((await events.next()).value).toEqual({ event: { amount: 3 }, position: 3, eventId: expect.any(String) });
   // A quiet object's subscriber outlasts the retention of others' events.
   const next = events.next();
   await addMany(app, 11_000);
   await app.Account.get("a").add(4);
-  expect((await next).value).toEqual({ event: { amount: 4 }, position: 11_004 });
+  expect((await next).value).toEqual({ event: { amount: 4 }, position: 11_004, eventId: expect.any(String) });
   const rest = all(events);
   stop.abort();
   expect(await rest).toEqual([]);
@@ -50,7 +50,7 @@ test("a consumer gets all events in order, through failures and its own absence"
     seen.push(position);
   };
   const first = await app.consume("mail", handler);
-  await expect(app.consume("mail", handler)).rejects.toThrow("which this process does not run yet");
+  await expect(app.consume("mail", handler)).rejects.toThrow("does not run yet");
   await addMany(app, 3);
   await until(() => expect(seen).toEqual([1, 2, 3]));
   expect(cluster.warnings).toEqual([expect.stringContaining("no mail today")]);

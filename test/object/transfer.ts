@@ -1,0 +1,26 @@
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { jsonOf } from "../../src/cli/objects/printable.ts";
+import { exportLines } from "../../src/object/data/export.ts";
+import { importLines } from "../../src/object/data/import.ts";
+import { withCopy } from "../../src/object/data/stored-copy.ts";
+import { temporaryFolder } from "../actors/fixtures/cluster.ts";
+import { all } from "./many/classes.ts";
+
+const { signal } = new AbortController();
+
+/** The lines that `flotilla objects --export` writes. */
+export function exportOf(directory: string): Promise<string[]> {
+  return withCopy(directory, signal, async (copy) => (await all(exportLines(copy))).map(jsonOf));
+}
+
+/** Imports lines as `flotilla objects --import` does. @returns the new directory. */
+export async function importOf(lines: readonly string[]): Promise<string> {
+  const directory = join(temporaryFolder(), "imported");
+  await importLines(Readable.from([Buffer.from(lines.join("\n"))]), directory, {
+    peers: undefined,
+    signal,
+    onLine() {},
+  });
+  return directory;
+}
