@@ -1,21 +1,24 @@
 import { randomBytes } from "node:crypto";
 import type { Session } from "../../actors/client/session.ts";
 import { forgetAbort, whenAborted } from "../../actors/shared/abort.ts";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
 import { clearInterval, clearTimeout, delay, performance, setInterval, setTimeout } from "../../timers.ts";
 import type { Description } from "../runner/runner.ts";
 import { CONSUME, type Consume, type Consumer, type EventPage, type Query } from "../store/protocol.ts";
-import { identityAt } from "./identity.ts";
-import { type AddressedEvent, eventAt, POLL_TIMEOUT_MS, unlessTransient } from "./read-events.ts";
+import { type EventIdentity, identityAt } from "./identity.ts";
+import { type AddressedEvent, eventAt, fetchWithRetry, POLL_TIMEOUT_MS, unlessTransient } from "./read-events.ts";
 
 /** How often a process that does not hold the lease looks at it, and the delay after a failed request. */
 const STANDBY_MS = 200;
 /** The delay before a handler that has thrown is called again. It doubles with each failure. */
 const RETRY_MS = { first: 100, longest: 30_000 } as const;
+/** A handler is reported when it has run for this many leases, and again each time that its duration has doubled. */
+const HANG_LEASES = 2;
 
 /**
  * Handles an event. If it throws or rejects, it is called again with the same event, after a delay that doubles from
- * 0.1 to 30 seconds. `signal` is aborted when the consumer stops, or another process has taken it over.
+ * 0.1 to 30 seconds. `signal` is aborted when the consumer stops, or another process has taken it over. The `logger` is
+ * told of each failure, of a handler that has run for two leases, and of one that has lost its lease.
  */
 export type EventHandler<Event> = (event: AddressedEvent<Event>, context: { readonly signal: AbortSignal }) => unknown;
 
@@ -43,6 +46,17 @@ export interface ConsumerHost {
   readonly warn: (error: RaftError) => void;
 }
 
+/** A call of the handler. */
+interface Attempt {
+  readonly page: EventPage;
+  readonly at: number;
+  /** The consumer's beat when it began. A lower one means that the consumer was removed or restored since. */
+  readonly beat: number;
+  readonly began: number;
+  /** The duration at which it is next reported, in milliseconds. */
+  reportMs: number;
+}
+
 /** Sends a command about a consumer. @returns it afterwards; null if there is none. */
 export async function sendConsume(session: Pick<Session, "propose">, action: Consume[1], by: string, seen: Consumer) {
   return (await session.propose<Consumer | null>([CONSUME, action, by, seen] satisfies Consume)).result;
@@ -51,6 +65,9 @@ export async function sendConsume(session: Pick<Session, "propose">, action: Con
 /**
  * Delivers events to a handler, at least once and in order, while it holds the consumer's lease; see
  * store/consumers.ts. The lease is renewed only while there are events, so an idle consumer writes nothing.
+ *
+ * A handler that blocks for longer than the lease would do so in each process that takes over. So a success counts even
+ * after the lease is lost: the process takes the lease back to store it.
  */
 export class RunningConsumer<Event> implements EventConsumer {
   /** Resolves when it has stopped, or its consumer was removed. */
@@ -60,13 +77,18 @@ export class RunningConsumer<Event> implements EventConsumer {
   readonly #leaseMs: number;
   readonly #id = randomBytes(9).toString("base64url");
   readonly #stopping = new AbortController();
-  /** Belongs to the page that is being delivered. */
+  /** The page that is being delivered, or was last; and the controller of its signal. */
+  #page: EventPage | undefined;
   #delivery = new AbortController();
   /** The consumer as it was last seen, with the position that this process has reached. Null once it is removed. */
   #seen: Consumer | null;
   /** Until when the lease is certain, on the monotonic clock. */
   #leasedUntil = 0;
   #renewal: Promise<void> | undefined;
+  /** The attempt that the delivery is waiting for. */
+  #running: Attempt | undefined;
+  /** The attempt that has succeeded for the latest event, until the store is known to have that position. */
+  #succeeded: Attempt | undefined;
 
   constructor(host: ConsumerHost, registered: Consumer, handler: EventHandler<Event>, leaseMs: number) {
     this.#host = host;
@@ -90,6 +112,7 @@ export class RunningConsumer<Event> implements EventConsumer {
     const { signal } = this.#stopping;
     while (!signal.aborted && this.#seen !== null) {
       try {
+        if (this.#succeeded !== undefined) await this.#recordLate(this.#succeeded);
         const page = await this.#nextPage(this.#seen.position);
         if (await this.#acquire(page.first - 1)) await this.#deliver(page);
       } catch (error) {
@@ -101,6 +124,22 @@ export class RunningConsumer<Event> implements EventConsumer {
     // If this fails, the lease runs out and some events are delivered again.
     if (this.#seen?.holder === this.#id)
       await sendConsume(this.#host.session, "release", this.#id, this.#seen).catch(() => {});
+  }
+
+  /** Stores a success that no renewal has stored, unless the consumer is past it or its event no longer exists. */
+  async #recordLate(attempt: Attempt): Promise<void> {
+    const number = numberOf(attempt);
+    const page = await fetchWithRetry(this.#host.session, number - 1, this.#stopping.signal);
+    const isSame =
+      page.first === number && page.events.length > 0 && identityAt(page, 0).eventId === identityOf(attempt).eventId;
+    // A claim that fails returns the current beat, and the next one quotes it.
+    while (isSame && this.#succeeded === attempt && this.#seen !== null && this.#seen.beat >= attempt.beat) {
+      if (this.#seen.holder === this.#id)
+        this.#seen = { ...this.#seen, position: Math.max(this.#seen.position, number) };
+      else if (this.#seen.position >= number) break;
+      await this.#renew();
+    }
+    if (this.#succeeded === attempt) this.#succeeded = undefined;
   }
 
   /** Waits for events after a position, or until the store shows that the position is not valid any more. */
@@ -127,7 +166,7 @@ export class RunningConsumer<Event> implements EventConsumer {
         signal,
       });
       this.#seen = answer.find((consumer) => consumer.name === name) ?? null;
-      if (this.#seen?.position !== position) return false;
+      if (this.#seen?.position !== position || this.#succeeded !== undefined) return false;
       if (this.#seen.beat !== beat) since = performance.now();
     }
     if (this.#leasedUntil - performance.now() < this.#leaseMs / 2 || this.#seen?.position !== position)
@@ -137,14 +176,14 @@ export class RunningConsumer<Event> implements EventConsumer {
 
   async #deliver(page: EventPage): Promise<void> {
     const delivery = new AbortController();
+    this.#page = page;
     this.#delivery = delivery;
-    const renewals = setInterval(() => this.#renew().catch(() => {}), this.#leaseMs / 4);
+    const renewals = setInterval(() => {
+      this.#reportHang();
+      this.#renew().catch(() => {});
+    }, this.#leaseMs / 4);
     try {
-      for (let at = 0; at < page.events.length && (await this.#handle(page, at, delivery.signal)); at++) {
-        if (this.#seen?.holder === this.#id && this.#seen.position === page.first + at - 1) {
-          this.#seen = { ...this.#seen, position: page.first + at };
-        }
-      }
+      for (let at = 0; at < page.events.length; at++) if (!(await this.#handle(page, at, delivery.signal))) break;
     } finally {
       clearInterval(renewals);
     }
@@ -154,25 +193,65 @@ export class RunningConsumer<Event> implements EventConsumer {
 
   /** Calls the handler until it succeeds. @returns false if the delivery has ended first. */
   async #handle(page: EventPage, at: number, signal: AbortSignal): Promise<boolean> {
-    const { descriptions, warn } = this.#host;
+    const { descriptions } = this.#host;
     for (let waitMs: number = RETRY_MS.first; ; waitMs = Math.min(2 * waitMs, RETRY_MS.longest)) {
       if (performance.now() > this.#leasedUntil) await this.#renew();
-      if (signal.aborted || this.#stopping.signal.aborted) return false;
+      if (signal.aborted || this.#stopping.signal.aborted || this.#seen === null) return false;
+      const { beat } = this.#seen;
+      const attempt = { page, at, beat, began: performance.now(), reportMs: HANG_LEASES * this.#leaseMs };
       try {
-        return await this.#unlessStuck(this.#handler(eventAt(page, at, descriptions), { signal }), signal);
+        return await this.#await(attempt, this.#handler(eventAt(page, at, descriptions), { signal }), signal);
       } catch (cause) {
         if (signal.aborted) return false;
         const problem = cause instanceof Error ? cause.message : "see `cause`";
-        const message = `the consumer ${this.#seen?.name} failed on event ${identityAt(page, at).position}, and retries in ${waitMs} ms: ${problem}`;
-        warn(new RaftError("ERR_MACHINE_THREW", message, { cause }));
+        this.#warn("ERR_MACHINE_THREW", "failed on", attempt, `, and retries in ${waitMs} ms: ${problem}`, { cause });
         await pause(waitMs, signal);
       }
     }
   }
 
+  /** Waits for what the handler has returned, and notes its success whenever that comes. @returns whether it has come. */
+  async #await(attempt: Attempt, handled: unknown, signal: AbortSignal): Promise<boolean> {
+    if (typeof (handled as PromiseLike<unknown> | undefined)?.then !== "function") {
+      this.#succeed(attempt);
+      return true;
+    }
+    this.#running = attempt;
+    try {
+      const noted = Promise.resolve(handled).then(() => this.#succeed(attempt));
+      return await this.#unlessStuck(noted, signal);
+    } finally {
+      this.#running = undefined;
+    }
+  }
+
+  #succeed(attempt: Attempt): void {
+    const number = numberOf(attempt);
+    if (this.#seen === null || this.#seen.position >= number) return;
+    if (this.#succeeded === undefined || numberOf(this.#succeeded) < number) this.#succeeded = attempt;
+    if (this.#seen.holder === this.#id && this.#seen.position === number - 1 && attempt.page === this.#page) {
+      this.#seen = { ...this.#seen, position: number };
+    } else {
+      // It is late, and this process may be repeating the event by now. `#recordLate` runs once the delivery has ended.
+      this.#delivery.abort();
+    }
+  }
+
+  #reportHang(): void {
+    const attempt = this.#running;
+    if (attempt === undefined || performance.now() - attempt.began < attempt.reportMs) return;
+    const advice = ` for over ${attempt.reportMs} ms, and later events wait: give the handler's requests a timeout`;
+    this.#warn("ERR_MACHINE_STUCK", "has been handling", attempt, advice);
+    attempt.reportMs *= 2;
+  }
+
+  #warn(code: RaftErrorCode, verb: string, attempt: Attempt, rest: string, options: ErrorOptions = {}): void {
+    const message = `the consumer ${this.#seen?.name} ${verb} event ${identityOf(attempt).position}${rest}`;
+    this.#host.warn(new RaftError(code, message, options));
+  }
+
   /** Waits for a handler, but only for one more lease once the signal is aborted. @returns whether it has finished. */
-  async #unlessStuck(handled: unknown, signal: AbortSignal): Promise<boolean> {
-    if (typeof (handled as PromiseLike<unknown> | undefined)?.then !== "function") return true;
+  #unlessStuck(handled: Promise<void>, signal: AbortSignal): Promise<boolean> {
     return new Promise((resolve, reject) => {
       let timer: NodeJS.Timeout | undefined;
       const giveUp = () => {
@@ -180,7 +259,7 @@ export class RunningConsumer<Event> implements EventConsumer {
       };
       if (signal.aborted) giveUp();
       else whenAborted(signal, giveUp);
-      Promise.resolve(handled)
+      handled
         .then(() => resolve(true), reject)
         .finally(() => {
           clearTimeout(timer);
@@ -204,6 +283,14 @@ export class RunningConsumer<Event> implements EventConsumer {
     const stored = await sendConsume(this.#host.session, "claim", this.#id, sent);
     const isHeld = stored?.holder === this.#id;
     this.#leasedUntil = isHeld ? sentAt + this.#leaseMs : 0;
+    const attempt = this.#running ?? this.#succeeded;
+    if (sent.holder === this.#id && stored !== null && !isHeld && attempt !== undefined) {
+      const advice = `, which another process repeats: if the handler blocks for ${this.#leaseMs} ms, raise leaseMs`;
+      this.#warn("ERR_TIMEOUT", "has lost its lease at", attempt, advice);
+    }
+    if (this.#succeeded !== undefined && stored !== null && stored.position >= numberOf(this.#succeeded)) {
+      this.#succeeded = undefined;
+    }
     if (isHeld && stored.position === sent.position) {
       this.#seen = { ...stored, position: this.#seen?.position ?? stored.position };
     } else {
@@ -211,6 +298,14 @@ export class RunningConsumer<Event> implements EventConsumer {
       this.#delivery.abort();
     }
   }
+}
+
+function numberOf({ page, at }: Attempt): number {
+  return page.first + at;
+}
+
+function identityOf({ page, at }: Attempt): EventIdentity {
+  return identityAt(page, at);
 }
 
 /** A delay that ends early, without an error, when the signal is aborted. */

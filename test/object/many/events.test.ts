@@ -120,3 +120,57 @@ test("the events of all objects begin at the subscription, not at the iteration"
   await addMany(app, 2);
   expect((await events.next()).value).toMatchObject({ position: 2, id: "0" });
 });
+
+/** Leaves the first process in the handler of event 1 without its lease, and the second in that of the same event. */
+async function loseLease() {
+  const cluster = new MemoryCluster();
+  const [one, other] = await Promise.all([cluster.openMany({ Account }), cluster.openMany({ Account })]);
+  const calls: { by: string; position: number; eventId: string; signal: AbortSignal; finish: () => void }[] = [];
+  const consume = (app: typeof one, by: string) =>
+    app.consume(
+      "mail",
+      ({ position, eventId }, { signal }) =>
+        new Promise<void>((finish) => {
+          calls.push({ by, position, eventId, signal, finish });
+          if (position > 1) finish();
+        }),
+      { leaseMs: 100 },
+    );
+  await addMany(one, 2);
+  await consume(one, "one");
+  await until(() => expect(calls).toHaveLength(1));
+  let deliver: (() => void) | undefined;
+  cluster.fault = (apply) => new Promise<void>((resolve) => (deliver = resolve)).then(apply);
+  await until(() => expect(deliver).toBeDefined());
+  await consume(other, "other");
+  await until(() => expect(calls).toHaveLength(2));
+  const stop = () => Promise.all([one.stop(), other.stop()]);
+  return { cluster, calls, deliver: deliver as () => void, stop };
+}
+
+test.each(["before", "after"])("a success counts that comes %s the loss of the lease is noticed", async (when) => {
+  const { cluster, calls, deliver, stop } = await loseLease();
+  const [first, second] = calls;
+  expect(second?.eventId).toBe(first?.eventId);
+  if (when === "before") first?.finish();
+  deliver();
+  await until(() => expect(cluster.warnings).toContainEqual(expect.stringContaining("has lost its lease at event 1")));
+  // By the second report of the other process's handler, this one has usually stopped waiting for its own.
+  if (when === "after") await until(() => expect(cluster.warnings.join()).toContain("for over 400 ms"));
+  first?.finish();
+  await until(() => expect(calls.map(({ position }) => position)).toContain(2));
+  await until(() => expect(second?.signal.aborted).toBe(true));
+  await stop();
+});
+
+test("a handler that hangs is reported at doubling intervals", async () => {
+  const cluster = new MemoryCluster();
+  const app = await cluster.openMany({ Account });
+  await addMany(app, 1);
+  await app.consume("mail", () => new Promise(() => {}), { leaseMs: 100 });
+  await until(() => expect(cluster.warnings.length).toBeGreaterThan(1));
+  expect(cluster.warnings.slice(0, 2)).toEqual(
+    [200, 400].map((ms) => expect.stringContaining(`the consumer mail has been handling event 1 for over ${ms} ms`)),
+  );
+  await app.stop();
+});
