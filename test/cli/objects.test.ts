@@ -228,7 +228,7 @@ test.each([
   ["line 2: the reference 1 is to nothing", withValue({ $: "ref", of: 1 })],
   ["line 2: a value of the kind Date", withValue({ $: "Date", of: "2020" })],
   ["line 2: a value of the kind bytes", withValue({ $: "bytes", class: "Array", of: "" })],
-  ["line 2: the timer belongs to the object 'Account/a'", fileOf(timerLine(), END)],
+  ["line 2: the timer has an empty class", fileOf(timerLine({ class: "", id: "" }), END)],
   ["line 4: a timer with the same due time", fileOf(objectLine(), timerLine(), timerLine({ key: "l" }), END)],
   ["line 2: position: expected 0 to 0", fileOf('{"type":"consumer","name":"mail","position":1}', END)],
 ])("an import is refused, and leaves nothing: %s", async (message, bytes) => {

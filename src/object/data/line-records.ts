@@ -75,12 +75,13 @@ export class LineRecords {
 
   #timer(line: TimerLine): StateRecord[] {
     const { type: _type, class: _class, id: _id, shared: _shared, key, order, arguments: values, ...timer } = line;
-    const object = this.#nameOf(line);
+    const object = nameOf(line.class, line.id);
     const name = `${object}\0${key}`;
     const stored: StoredTimer = [order, { ...timer, given: copyText(values, line) }];
     const index = indexKey(object, name, stored);
-    if (!this.#seen.has(keys.rowPrefix(object))) {
-      throw new Error(`the timer belongs to the object ${quote(object)}, which is in no earlier line`);
+    // A call may be scheduled for an object that has no rows yet, but that of `replicate` always has some.
+    if (object === SINGLETON && !this.#seen.has(keys.rowPrefix(object))) {
+      throw new Error("the timer has an empty class, but no earlier object has: give it a class and an id");
     }
     this.#once(keys.TIMER_PREFIX + name, () => `the timer ${quote(key)} of ${quote(object)}`);
     this.#once(index, () => `a timer with the same due time and the order ${order}`);
@@ -110,7 +111,7 @@ export class LineRecords {
       throw new Error(`position: expected ${expected}, got ${position}; events have no gaps but those in the header`);
     }
     if (eventId !== undefined) this.#once(`${keys.EVENTS}/${eventId}`, () => `the eventId ${quote(eventId)}`);
-    const [object, text] = [this.#nameOf(line), copyText(line.event, line)];
+    const [object, text] = [nameOf(line.class, line.id), copyText(line.event, line)];
     const event: StoredEvent = eventId === undefined ? [object, text] : [object, text, eventId];
     this.#events = [first, number, length + text.length];
     return [[keys.eventKey(number), event]];
@@ -156,13 +157,13 @@ export class LineRecords {
     return this.#events ?? [this.#lastEvent + 1, this.#lastEvent, 0];
   }
 
-  /** Neither `open` nor `replicate` could use a store that has objects of both. */
+  /** Neither `open` nor `replicate` could use a store that has objects of both. Events and timers may outlast objects. */
   #nameOf(address: Address): string {
     const isSingleton = address.class === SINGLETON;
     this.#isSingleton ??= isSingleton;
     if (isSingleton === this.#isSingleton) return nameOf(address.class, address.id);
     throw new Error(
-      "some lines have a class and others have an empty one: give all of them a class and an id, or none",
+      "some lines have a class and other objects have an empty one: give all of them a class and an id, or none",
     );
   }
 

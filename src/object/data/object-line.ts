@@ -1,8 +1,7 @@
-import { MAX_OBJECT_LENGTH } from "../limits.ts";
 import { ObjectState } from "../state/object-state.ts";
 import { Pages } from "../state/pages.ts";
 import { FIELD_PREFIX, INSTANCE_ID, NODE_PREFIX, parseEntryKey, ROOT_KEY, type Shape } from "../state/rows.ts";
-import { classIn, idIn, type Lines, SINGLETON } from "../store/protocol.ts";
+import { classIn, idIn, type Lines } from "../store/protocol.ts";
 import { Decoder } from "../values/decoder.ts";
 import type { Json } from "../values/format.ts";
 import type { Address, ObjectLine } from "./lines.ts";
@@ -68,11 +67,11 @@ function parseRows(rows: readonly (readonly [key: string, text: string])[]): Map
 
 /**
  * The rows of a checked line, which is used up. They are encoded as a call would encode them: a method in `reads` takes
- * any other text for a change.
- * @throws RaftError `ERR_LIMIT_EXCEEDED`; TypeError if a value cannot be stored.
+ * any other text for a change. Their size has no limit, since they may be longer than the rows that were exported.
+ * @throws TypeError if a value cannot be stored.
  */
-export function rowsOfLine({ class: name, version, fields, declared, shared = [] }: ObjectLine): Lines {
-  const state = new ObjectState({}, STAND_INS, name === SINGLETON ? Number.POSITIVE_INFINITY : MAX_OBJECT_LENGTH);
+export function rowsOfLine({ version, fields, declared, shared = [] }: ObjectLine): Lines {
+  const state = new ObjectState({}, STAND_INS, Number.POSITIVE_INFINITY);
   const { instance } = state.root;
   const decoder = new Decoder(STAND_INS, (id): object => (id === INSTANCE_ID ? instance : (nodes[id - 1] as object)));
   const nodes = shared.map((json) => decoder.allocate(json));
