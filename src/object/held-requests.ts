@@ -1,3 +1,4 @@
+import { AsyncResource } from "node:async_hooks";
 import { aborted, callError, late } from "../actors/client/call-errors.ts";
 import type { WaitOptions } from "../actors/client/call-options.ts";
 import { forgetAbort, whenAborted } from "../actors/shared/abort.ts";
@@ -45,7 +46,8 @@ export class HeldRequests {
       remove();
       reject(error);
     };
-    const release = () => {
+    // A method runs in the async context in which its call is submitted.
+    const release = AsyncResource.bind(() => {
       remove();
       const waitedMs = Math.floor(performance.now() - since);
       try {
@@ -53,7 +55,7 @@ export class HeldRequests {
       } catch (error) {
         reject(error);
       }
-    };
+    });
     const onAbort = () => fail(aborted(signal as AbortSignal));
     const onTimeout = () =>
       fail(late("ERR_TIMEOUT", "a later replicate() or open() has not finished", timeoutMs as number, undefined));
