@@ -76,6 +76,7 @@ export { type OpenOnHostsOptions, type OpenOptions, open } from "./object/open.t
 export { type ReplicateOnHostsOptions, type ReplicateOptions, replicate } from "./object/replicate.ts";
 export type { Replicated, ReplicatedObject, ReplicatedOnHosts, ReplicatedShared } from "./object/replicated.ts";
 export type { TimerAddress, TimerInfo } from "./object/timer-info.ts";
+export type { ClassCodec } from "./object/values/codec.ts";
 export type { MessageType, PeerId } from "./raft/message.ts";
 export type { Role } from "./raft/state.ts";
 export type { BackupHeader } from "./storage/backup/backup-format.ts";
