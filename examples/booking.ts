@@ -59,10 +59,10 @@ async function serve(): Promise<void> {
   // The first worker owns the directory and the others attach to it. When the owner ends, one of them takes over.
   const app = await open({ Account, Show }, { directory: "booking-data", attach: true });
 
-  // One worker at a time runs this. An event may come again after a crash, so give its position to the mail service.
-  await app.consume<SeatEvent>("tickets", ({ id, event, position }) => {
+  // One worker at a time runs this. An event may come again after a crash, so give its eventId to the mail service.
+  await app.consume<SeatEvent>("tickets", ({ id, event, eventId }) => {
     if (event.state === "sold")
-      console.log(`mail ${position} to ${event.customer}: your ticket for ${id}, ${event.seat}`);
+      console.log(`mail ${eventId} to ${event.customer}: your ticket for ${id}, ${event.seat}`);
   });
 
   // A request that is repeated with its Idempotency-Key gets the first answer, from any worker, and has no effect.

@@ -86,7 +86,8 @@ test("the booking example sells a seat once, also if the request is repeated aft
   expect(await call("/accounts/ada/deposit", { amount: 5 }, "first")).toEqual(refused(422, "other arguments"));
   expect(await call("/shows/hamlet/buy", ada, "second")).toEqual([200, { balance: 60 }]);
   await vi.waitFor(() => expect(live).toEqual([{}, { A7: "held" }, { A7: "sold" }]), PATIENCE);
-  await vi.waitFor(() => expect(lines).toContain("mail 2 to ada: your ticket for hamlet, A7"), PATIENCE);
+  const mail = expect.stringMatching(/^mail \S{8,} to ada: your ticket for hamlet, A7$/);
+  await vi.waitFor(() => expect(lines).toContainEqual(mail), PATIENCE);
 
   await killWorkers();
   expect(await call("/shows/hamlet/buy", ada, "second")).toEqual([200, { balance: 60 }]);
