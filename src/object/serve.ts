@@ -66,6 +66,7 @@ export async function serve(
     store: new StoreClient(session, randomBytes(9).toString("base64url"), commandBytes),
     timerClasses: runTimers ? [...descriptions.keys()] : [],
     onTimerFailure: (timer) => warn(failureOf(timer)),
+    onWarning: warn,
     trouble: () => session.trouble,
   });
   const served: Served = {

@@ -728,8 +728,8 @@ const OBJECTS: readonly Mutant[] = [
     "false",
   ]),
   mutant(EXECUTOR, "objects: reads catch up with a local query", [
-    'if (isCertain) this.#current = queue.last; const consistency = isExact && !isCertain && !queue.isEmpty ? "linearizable" : "local";',
-    'if (isExact) this.#current = queue.last; const consistency = "local";',
+    'const consistency = freshness === "read-first" && !queue.isEmpty ? "linearizable" : "local";',
+    'if (freshness === "read-first") this.#current = queue.last; const consistency = "local";',
   ]),
   mutant(EXECUTOR, "objects: calls made during a query count as checked by it", [
     'if (consistency !== "local") this.#current = Math.max(this.#current, last);',
@@ -748,7 +748,7 @@ const OBJECTS: readonly Mutant[] = [
     "",
   ]),
   mutant(EXECUTOR, "objects: a sole owner ignores a commit of unknown outcome", [
-    'this.#isIndeterminate ||= (error as RaftError).outcome === "unknown";',
+    'if ((error as RaftError).outcome === "unknown") this.#standing = "indeterminate";',
     "",
   ]),
   mutant("object/executor/call-queue.ts", "objects: a call that is abandoned during its commit counts as not applied", [
@@ -788,9 +788,9 @@ const MANY_OBJECTS: readonly Mutant[] = [
     "throw this.abort(INTERRUPTED);",
     "throw INTERRUPTED;",
   ]),
-  mutant(BATCH, "many objects: a timer that its batch has superseded still runs", [
-    "if (superseded.has(due[0]) || superseded.has(timerName(due[0], due[1]))) continue;",
-    "",
+  mutant("object/runner/due-timers.ts", "many objects: a timer that its batch has superseded still runs", [
+    "return (changedAt.get(object) ?? 0) <= setAt && (changedAt.get(timerName(object, key)) ?? 0) <= setAt;",
+    "return changedAt.has(object + key) || setAt >= 0;",
   ]),
   mutant("object/runner/timer-rules.ts", "many objects: a timer that has run runs again", [
     "if (everyMs === undefined) return null;",

@@ -3,7 +3,8 @@ import { aborted, callError, late, restated, verdict } from "../../actors/client
 import type { QueryOptions, WaitOptions } from "../../actors/client/call-options.ts";
 import type { Trouble } from "../../actors/client/troubles.ts";
 import { forgetAbort, whenAborted } from "../../actors/shared/abort.ts";
-import { RaftError } from "../../base/errors.ts";
+import { invariant, RaftError } from "../../base/errors.ts";
+import { currentContext } from "../async-context.ts";
 import type { Invocation } from "../runner/runner.ts";
 import type { Classes } from "../values/classes.ts";
 import type { Clock } from "./clock.ts";
@@ -101,6 +102,7 @@ export class CallQueue {
       call.onAbort = () => this.#abandon(call, aborted(signal));
       whenAborted(signal, call.onAbort);
     }
+    call.context = currentContext();
     call.number = ++this.last;
     call.submittedAt = this.#clock.now();
     this.#unsettled++;
@@ -111,6 +113,10 @@ export class CallQueue {
 
   /** Takes the first unsettled calls, up to the one with the number `last`. They stay taken until `putBack`. */
   take(count: number, last: number): readonly Call[] {
+    invariant(
+      this.#taken.every(({ isSettled }) => isSettled),
+      () => "calls are taken while earlier ones are unsettled",
+    );
     const waiting = this.#waiting;
     let end = 0;
     while (end < count && end < waiting.length && (waiting[end] as Call).number <= last) end++;

@@ -1,7 +1,8 @@
 import { DEFAULT_OPTIONS } from "../../actors/client/call.ts";
 import type { Trouble } from "../../actors/client/troubles.ts";
 import type { Consistency } from "../../actors/shared/protocol.ts";
-import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
+import { invariant, RaftError, type RaftErrorCode } from "../../base/errors.ts";
+import { emptyContext } from "../async-context.ts";
 import { hasThrown, resultOf } from "../runner/invoke.ts";
 import { type Batch, type Outcome, type Runner, RunnerLost, timerName, type Work } from "../runner/runner.ts";
 import type { Cursor, KeyedTimer, Needs, View } from "../store/protocol.ts";
@@ -38,8 +39,25 @@ const TRANSIENT: ReadonlySet<RaftErrorCode> = new Set([
   "ERR_SESSION_EXPIRED",
 ]);
 
-const NOT_RUN: Batch = { outcomes: [], effects: [], missing: [], assumed: [] };
-const NOTHING_READ: Pick<View, "timers" | "receipts"> = { timers: [], receipts: [] };
+const NOT_RUN: Batch = { outcomes: [], effects: [], missing: [], assumed: [], warnings: [] };
+const NOTHING_READ: Pick<Work, "timers" | "dueBy" | "receipts"> = { timers: [], dueBy: 0, receipts: new Map() };
+
+/**
+ * What the store may hold of this executor, between two requests:
+ * - `clear`: nothing.
+ * - `queued`: a place in the queue for a turn, since its last commit had a conflict.
+ * - `indeterminate`: that, staged parts, or a commit that is applied without this executor's knowledge.
+ */
+type Standing = "clear" | "queued" | "indeterminate";
+
+/**
+ * How a cycle ensures that its calls see the latest state:
+ * - `certain`: no other executor can commit, so the runner has it.
+ * - `read-first`: a linearizable read comes first, and only the calls that were made before it run.
+ * - `check-after`: a local read comes first, which avoids most conflicts. The commit checks the version or, if the batch
+ *   changes nothing, a linearizable read does.
+ */
+type Freshness = "certain" | "read-first" | "check-after";
 
 /** The dependencies and limits of an {@link Executor}. */
 export interface ExecutorOptions {
@@ -50,6 +68,8 @@ export interface ExecutorOptions {
   readonly timerClasses: readonly string[];
   /** Called with each timer that has thrown, once its failure is committed. */
   readonly onTimerFailure?: (timer: KeyedTimer) => void;
+  /** Called with what the runner has to tell the logger. */
+  readonly onWarning?: (warning: RaftError) => void;
   readonly maxPendingBytes: number;
   /** Whether no other executor can commit right now. Undefined if the store is shared. */
   readonly isAlone: (() => boolean) | undefined;
@@ -76,10 +96,7 @@ export class Executor {
   readonly #timers: TimerWatch;
   /** What the last batch lacked. */
   #missing: readonly Cursor[] = [];
-  /** Whether a commit may be applied without this executor's knowledge. */
-  #isIndeterminate: boolean;
-  /** Whether this executor is in the store's queue for a turn. */
-  #isQueued = false;
+  #standing: Standing;
   /** The calls up to this number were made before the runner was last known to have the latest state. */
   #current = 0;
   /** The time from the start of the last batch to the end of its commit, if that commit had a conflict. */
@@ -102,17 +119,18 @@ export class Executor {
     const { timerClasses, clock, isAlone, onTimerFailure = () => {} } = options;
     this.#timers = new TimerWatch(timerClasses, clock, isAlone === undefined, onTimerFailure);
     // The directory's last owner may have left a turn or staged parts.
-    this.#isIndeterminate = options.isAlone !== undefined;
+    this.#standing = options.isAlone === undefined ? "clear" : "indeterminate";
   }
 
   /** Finds the store's version, and starts serving calls and timers. @throws RaftError as `Session` does. */
   async open(): Promise<void> {
-    if (this.#isIndeterminate) await this.#leaveQueue(OPEN_MS);
+    if (this.#standing === "indeterminate") await this.#leaveQueue(OPEN_MS);
     const head = await this.#store.head(this.#timers.classes, { consistency: "linearizable", timeoutMs: OPEN_MS });
-    this.#isIndeterminate = false;
+    this.#standing = "clear";
     this.#store.moveTo(head);
     this.#timers.read(head);
-    void this.#serve();
+    // The loop outlives the request in which the app may have opened its objects.
+    void emptyContext().runInAsyncScope(() => this.#serve());
   }
 
   /** Adds a call. @throws RaftError `ERR_STOPPED`, and as `CallQueue.add` does. */
@@ -184,40 +202,54 @@ export class Executor {
 
   async #cycle(): Promise<void> {
     const queue = this.#queue;
-    const store = this.#store;
-    const needs = this.#needs();
-    // A commit checks the version anyway, so before a write a local read suffices. It avoids most conflicts.
-    const isExact = this.#options.isAlone !== undefined || queue.waiting.every((call) => call.isRead && !isLocal(call));
-    const isCertain = !this.#isIndeterminate && !this.#isQueued && this.#options.isAlone?.() === true;
-    if (isCertain) this.#current = queue.last;
-    const consistency = isExact && !isCertain && !queue.isEmpty ? "linearizable" : "local";
-    const hasTimers = needs.dueBy !== undefined;
-    const { timers, receipts } =
-      isCertain && !hasTimers && needs.objects.length + needs.receipts.length === 0
-        ? NOTHING_READ
-        : await this.#catchUp(needs, consistency, this.#timeoutsOf(queue.waiting, hasTimers));
+    const freshness = this.#freshness();
+    const read = await this.#read(freshness);
     if (this.#stopReason !== undefined && queue.isEmpty) return;
 
-    const taken = queue.take(BATCH_CALLS, isExact ? this.#current : queue.last);
-    const work: Work = {
-      ...{ id: store.nextId, timers, crashed: this.#timers.crashed, calls: taken, lastEvent: store.lastEvent },
-      receipts: new Map(receipts.map((receipt, at) => [needs.receipts[at] as string, receipt])),
-    };
+    const taken = queue.take(BATCH_CALLS, freshness === "check-after" ? queue.last : this.#current);
+    const { nextId: id, lastEvent } = this.#store;
+    const { crashed, mayChain } = this.#timers;
     const began = this.#clock.now();
-    const ran = await this.#paused(() => this.#run(work, taken));
-    const timeouts = this.#timeoutsOf(taken, timers.length > 0);
+    const ran = await this.#paused(() => this.#run({ ...read, id, lastEvent, crashed, mayChain, calls: taken }, taken));
+    const timeouts = this.#timeoutsOf(taken, read.timers.length > 0);
     const batch = ran.assumed.length === 0 ? ran : await this.#checkAssumptions(ran, timeouts);
     const calls = taken.slice(0, batch.outcomes.length);
-    const isEmpty = batch.effects.length === 0;
     this.#missing = batch.missing;
     queue.putBack(calls.length);
-    if (isEmpty) await this.#releaseUnchanged(calls, batch.outcomes);
-    else if (await this.#commitCalls(batch, calls, began, timeouts)) {
-      this.#release(calls, batch.outcomes);
-    }
+    if (batch.effects.length === 0) await this.#releaseUnchanged(calls, batch.outcomes);
+    else if (await this.#commitCalls(batch, calls, began, timeouts)) this.#release(calls, batch.outcomes);
     queue.putBack();
-    const needsTurn = !this.#isIdle && (!isEmpty || batch.missing.length > 0);
-    if (this.#isQueued && !needsTurn) await this.#leaveQueue(DEFAULT_OPTIONS.timeoutMs);
+    if (this.#standing === "queued" && !this.#needsTurn(batch)) await this.#leaveQueue(DEFAULT_OPTIONS.timeoutMs);
+  }
+
+  #freshness(): Freshness {
+    const { isAlone } = this.#options;
+    if (isAlone !== undefined) return this.#standing === "clear" && isAlone() ? "certain" : "read-first";
+    return this.#queue.waiting.every((call) => call.isRead && !isLocal(call)) ? "read-first" : "check-after";
+  }
+
+  /** Brings the runner up to date, and reads what the next batch needs. */
+  async #read(freshness: Freshness): Promise<Pick<Work, "timers" | "dueBy" | "receipts">> {
+    const queue = this.#queue;
+    const needs = this.#needs();
+    const { objects, receipts: keys, dueBy } = needs;
+    if (freshness === "certain") {
+      this.#current = queue.last;
+      if (dueBy === undefined && objects.length + keys.length === 0) return NOTHING_READ;
+    }
+    const consistency = freshness === "read-first" && !queue.isEmpty ? "linearizable" : "local";
+    const timeouts = this.#timeoutsOf(queue.waiting, dueBy !== undefined);
+    const { timers, receipts } = await this.#catchUp(needs, consistency, timeouts);
+    return {
+      timers,
+      dueBy: dueBy ?? 0,
+      receipts: new Map(receipts.map((receipt, at) => [keys[at] as string, receipt])),
+    };
+  }
+
+  /** Whether the work that follows this batch will probably be committed. */
+  #needsTurn({ effects, missing }: Batch): boolean {
+    return !this.#isIdle && effects.length + missing.length > 0;
   }
 
   #needs(): Needs {
@@ -233,7 +265,12 @@ export class Executor {
   async #run(work: Work, calls: readonly Call[]): Promise<Batch> {
     try {
       const batch = await this.#runner.run(work);
+      invariant(
+        batch.outcomes.length <= calls.length,
+        () => `${calls.length} calls have ${batch.outcomes.length} outcomes`,
+      );
       this.#losses = 0;
+      for (const [code, message] of batch.warnings) this.#options.onWarning?.(new RaftError(code, message));
       return batch;
     } catch (error) {
       if (!this.#blame(error, work.timers, calls)) throw error;
@@ -257,15 +294,15 @@ export class Executor {
   /** Follows what others have committed. If this executor is queued, it keeps following until it has the turn. */
   async #catchUp(needs: Needs, consistency: Consistency, timeouts: Timeouts): Promise<View> {
     const store = this.#store;
-    if (this.#isIndeterminate) await this.#leaveQueue(timeouts.timeoutMs());
+    if (this.#standing === "indeterminate") await this.#leaveQueue(timeouts.timeoutMs());
     const last = this.#queue.last;
     let view = await store.view(needs, { consistency, timeoutMs: timeouts.timeoutMs() });
-    this.#isIndeterminate = false;
+    if (this.#standing === "indeterminate") this.#standing = "clear";
     for (let holder = "", until = 0; ; ) {
       const { turn, index } = view;
       await this.#follow(view);
       if (consistency !== "local") this.#current = Math.max(this.#current, last);
-      if (!this.#isQueued || turn === undefined || turn[0] === store.id) return view;
+      if (this.#standing !== "queued" || turn === undefined || turn[0] === store.id) return view;
       if (turn[0] !== holder) [holder, until] = [turn[0], this.#clock.now() + turn[1]];
       const timeoutMs = Math.max(0, until - this.#clock.now());
       timeouts.progress(timeoutMs);
@@ -314,17 +351,18 @@ export class Executor {
 
   /** Commits a batch, or rolls it back. @param began when the batch began to run. @returns false after a conflict. */
   async #commit({ effects }: Batch, began: number, timeouts: Timeouts): Promise<boolean> {
+    invariant(this.#standing !== "indeterminate", () => "a commit follows one whose outcome is unknown");
     const last = this.#queue.last;
     const turnMs = Math.ceil(TURN_MS + 2 * Math.max(this.#attemptMs, this.#clock.now() - began));
     let isApplied = false;
     try {
       isApplied = await this.#store.commit(effects, turnMs, this.#clock.wallNow(), timeouts);
       timeouts.progress();
-      this.#isQueued = !isApplied;
+      this.#standing = isApplied ? "clear" : "queued";
       // A turn must also cover staging, which this attempt has measured.
       this.#attemptMs = isApplied ? 0 : this.#clock.now() - began;
     } catch (error) {
-      this.#isIndeterminate ||= (error as RaftError).outcome === "unknown";
+      if ((error as RaftError).outcome === "unknown") this.#standing = "indeterminate";
       throw error;
     } finally {
       this.#yieldedAt = this.#clock.now();
@@ -338,7 +376,7 @@ export class Executor {
   }
 
   async #leaveQueue(timeoutMs: number): Promise<void> {
-    this.#isQueued = false;
+    if (this.#standing === "queued") this.#standing = "clear";
     await this.#store.release(this.#options.isAlone !== undefined, timeoutMs);
   }
 
@@ -394,8 +432,8 @@ export class Executor {
     const timer = timers[lost.culprit];
     const call = calls[lost.culprit - timers.length];
     if (timer !== undefined) this.#timers.crashed.set(timerName(timer[0], timer[1]), message);
-    else if (call?.isBuiltin) this.#queue.reject(call, lost.error);
-    else if (call === undefined) return false;
+    else if (call === undefined) this.#timers.mayChain = false;
+    else if (call.isBuiltin) this.#queue.reject(call, lost.error);
     else
       this.#queue.reject(
         call,

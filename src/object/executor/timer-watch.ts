@@ -15,6 +15,11 @@ export class TimerWatch {
   readonly isPolling: boolean;
   /** See `Work.crashed`. */
   readonly crashed = new Map<string, string>();
+  /**
+   * See `Work.mayChain`. It is false after a timer that its own batch had set has killed the runner's thread: only one
+   * that was read from the store can be identified.
+   */
+  mayChain = true;
   readonly #clock: Clock;
   readonly #onFailure: (timer: KeyedTimer) => void;
   /** No later than the first timer that this executor knows of, on the wall clock. */
@@ -52,7 +57,7 @@ export class TimerWatch {
       if (effect[0] === RETRY) this.#expect(effect[1], 0);
       if (effect[0] !== TIMER) continue;
       const [, object, key, timer] = effect;
-      if (this.crashed.size > 0) this.crashed.delete(timerName(object, key));
+      if (this.crashed.size > 0 && this.crashed.delete(timerName(object, key))) this.mayChain = true;
       if (timer?.due != null) this.#expect(object, timer.due);
       if (timer?.error !== undefined) this.#onFailure([object, key, timer]);
     }

@@ -4,11 +4,15 @@ import { MethodScope } from "./method-scope.ts";
 import { ObjectCache } from "./object-cache.ts";
 import { OpenBatch, type Surroundings } from "./open-batch.ts";
 import type { Batch, Invocation, Outcome, Runner, Update, Work } from "./runner.ts";
+import { Warnings } from "./warnings.ts";
 
 /** The most objects that one request asks for. */
 const MAX_MISSING = 1_024;
 
-export const NO_WORK: Work = { id: "", timers: [], crashed: new Map(), calls: [], receipts: new Map(), lastEvent: 0 };
+export const NO_WORK: Work = {
+  ...{ id: "", timers: [], dueBy: 0, mayChain: false, crashed: new Map() },
+  ...{ calls: [], receipts: new Map(), lastEvent: 0 },
+};
 
 /** The options of an {@link InstanceRunner}. */
 export interface InstanceRunnerOptions extends Surroundings {
@@ -23,21 +27,22 @@ export class InstanceRunner implements Runner {
   readonly #options: InstanceRunnerOptions;
   readonly #scope: MethodScope;
   readonly #interruptions = new Interruptions();
+  readonly #warnings = new Warnings();
   #batch: OpenBatch | undefined;
   /** Timers and calls take turns at the head of a request, since its answer may have room for one object only. */
   #areTimersFirst = false;
-  /** Not while nothing gets through: the next attempt may need what an earlier one has loaded. */
+  /** False while no call completes: the next attempt may need what an earlier one has loaded. */
   #mayEvict = true;
 
   constructor(options: InstanceRunnerOptions) {
     this.#options = options;
-    this.cache = new ObjectCache(options.catalog, options.cacheBytes);
+    this.cache = new ObjectCache(options.catalog, options.cacheBytes, this.#warnings);
     const batch = () => this.#batch as OpenBatch;
     this.#scope = new MethodScope(options.catalog, {
       get transaction() {
         return batch().transaction;
       },
-      wallNow: options.wallNow,
+      times: () => batch().times(),
       newKey: () => batch().newKey(),
     });
   }
@@ -59,7 +64,7 @@ export class InstanceRunner implements Runner {
     if (effects.length + assumed.length === 0) this.keep();
     this.#areTimersFirst = !this.#areTimersFirst;
     const missing = this.#areTimersFirst ? forTimers.concat(forCalls) : forCalls.concat(forTimers);
-    return { outcomes, effects, assumed, missing: missing.slice(0, MAX_MISSING) };
+    return { outcomes, effects, assumed, missing: missing.slice(0, MAX_MISSING), warnings: this.#warnings.take() };
   }
 
   peek(calls: readonly Invocation[]): readonly Outcome[] {
@@ -89,7 +94,7 @@ export class InstanceRunner implements Runner {
   }
 
   #begin(work: Work, interruptions: Interruptions | undefined): OpenBatch {
-    this.#batch = new OpenBatch(work, this.cache, this.#scope, this.#options, interruptions);
+    this.#batch = new OpenBatch(work, this.cache, this.#scope, this.#options, this.#warnings, interruptions);
     return this.#batch;
   }
 }

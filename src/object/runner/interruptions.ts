@@ -14,10 +14,12 @@ export function siteOf({ object, method }: Invocation, reach: number, reached: s
 interface Lack {
   readonly site: string;
   readonly object: string;
+  /** All objects that the call had reached. */
+  readonly reached: readonly string[];
   isAbsent: boolean;
 }
 
-/** How the first item of a lane is getting on. */
+/** Retry state of a lane's head. */
 class Attempts {
   /** The batches that have run since the first item last got through. */
   count = 0;
@@ -71,12 +73,25 @@ export class Interruptions {
   }
 
   /** @param isFirst whether it is the lane's first item, and so the one that was interrupted in the batch before. */
-  interrupted(name: Lane, isFirst: boolean, site: string, object: string): void {
+  interrupted(name: Lane, isFirst: boolean, { site, object, reached }: Omit<Lack, "isAbsent">): void {
     const lane = this.#lanes[name];
     const { before } = lane;
     if (isFirst && before?.isAbsent && before.site === site && before.object !== object) lane.madeUp.add(site);
     lane.isStuck = isFirst;
-    lane.lack = { site, object, isAbsent: false };
+    lane.lack = { site, object, reached, isAbsent: false };
+  }
+
+  /** What the lane's first item has lacked in the batch before. */
+  lacked(lane: Lane): Lack | undefined {
+    return this.#lanes[lane].before;
+  }
+
+  /** The lane's first item does not run in this batch, since a part of that object has not arrived. This is no attempt. */
+  keepWaiting(name: Lane): void {
+    const lane = this.#lanes[name];
+    lane.count--;
+    lane.isStuck = true;
+    lane.lack = lane.before;
   }
 
   kept(): void {

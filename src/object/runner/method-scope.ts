@@ -10,7 +10,7 @@ import { serialize, serializeSized } from "../values/copy.ts";
 import { isObject } from "../values/format.ts";
 import { Misuse, STUB_NAME } from "../values/refusal.ts";
 import { isCopied, resultOf } from "./invoke.ts";
-import { planTimer } from "./timer-rules.ts";
+import { planTimer, type Times } from "./timer-rules.ts";
 import type { Transaction } from "./transaction.ts";
 
 interface Stub {
@@ -35,8 +35,7 @@ function refuseField(key: string | symbol): never {
 export interface ScopeHost {
   /** The running call. */
   readonly transaction: Transaction;
-  /** Milliseconds since 1970. */
-  wallNow(): number;
+  times(): Times;
   /** A key that no timer has had. */
   newKey(): string;
 }
@@ -84,7 +83,7 @@ export class MethodScope implements Scope {
       const message = `schedule: the arguments of ${method}() have ${bytes} bytes or more, and the limit is ${MAX_TIMER_BYTES}`;
       throw new RaftError("ERR_LIMIT_EXCEEDED", `${message}: keep the data in a field, and pass its key`);
     }
-    const [key = host.newKey(), timer] = planTimer(when, method, text, host.wallNow());
+    const [key = host.newKey(), timer] = planTimer(when, method, text, host.times());
     host.transaction.add([TIMER, object, key, timer], "schedules a call");
     return key;
   }

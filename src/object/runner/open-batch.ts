@@ -1,10 +1,10 @@
-import { RaftError } from "../../base/errors.ts";
+import { invariant, RaftError } from "../../base/errors.ts";
+import { emptyContext } from "../async-context.ts";
 import { hasSameArguments, type Idempotency } from "../idempotency.ts";
 import { MAX_INTERRUPTIONS } from "../limits.ts";
 import { perThread, type Scope } from "../per-thread.ts";
 import {
   type Cursor,
-  DELETE,
   DISCARD,
   type Effect,
   EVENT,
@@ -14,16 +14,19 @@ import {
   type Receipt,
   TIMER,
 } from "../store/protocol.ts";
+import { PAGE_TIMERS } from "../store/timers.ts";
 import { NO_CLASSES } from "../values/classes.ts";
 import { serialize } from "../values/copy.ts";
 import { isObject } from "../values/format.ts";
 import type { CachedObject } from "./cached-object.ts";
+import { type DueTimer, DueTimers } from "./due-timers.ts";
 import { type Interruptions, type Lane, siteOf } from "./interruptions.ts";
 import { hasThrown } from "./invoke.ts";
 import type { ObjectCache } from "./object-cache.ts";
 import { type Builtin, type Invocation, type Outcome, timerName, type Work } from "./runner.ts";
-import { afterFailure, successorOf } from "./timer-rules.ts";
+import { afterFailure, successorOf, type Times } from "./timer-rules.ts";
 import { Transaction, type TransactionHost } from "./transaction.ts";
+import type { Warnings } from "./warnings.ts";
 
 /** The limits of a batch: characters of effects, number of events, and running time. Timers may use half of each. */
 const BATCH_LENGTH = 256 << 10;
@@ -54,6 +57,7 @@ export interface Surroundings {
 /** A batch while it runs: the transactions of its timers and calls, in order, and their effects. */
 export class OpenBatch implements TransactionHost {
   readonly cache: ObjectCache;
+  readonly warnings: Warnings;
   readonly argument: unknown;
   readonly isPeeking: boolean;
   readonly effects: Effect[] = [];
@@ -72,6 +76,11 @@ export class OpenBatch implements TransactionHost {
   /** The running timer or call, and its position. */
   #call: Invocation | undefined;
   #position = 0;
+  #lane: Lane = "timers";
+  /** Whether it is the first one of its lane in this batch. */
+  #isFirst = true;
+  /** When the running timer was due. */
+  #due: number | undefined;
   #isEntered = false;
   #length = 0;
   #events = 0;
@@ -83,8 +92,10 @@ export class OpenBatch implements TransactionHost {
     cache: ObjectCache,
     scope: Scope,
     surroundings: Surroundings,
+    warnings: Warnings,
     interruptions: Interruptions | undefined,
   ) {
+    this.warnings = warnings;
     this.cache = cache;
     this.argument = surroundings.argument;
     this.isPeeking = interruptions === undefined;
@@ -96,22 +107,19 @@ export class OpenBatch implements TransactionHost {
     this.#began = surroundings.now();
   }
 
-  /** Runs a prefix of the timers. @returns what the others lack. */
+  /** Runs the first timers that are due. @returns what the others lack. */
   runTimers(): Cursor[] {
-    const { timers } = this.#work;
-    /** The timers and objects that this batch has replaced or deleted. */
-    const superseded = new Set<string>();
-    let noted = 0;
-    for (const [at, due] of timers.entries()) {
-      if (at > 0 && this.#isFull(0.5)) break;
-      for (; noted < this.effects.length; noted++) {
-        const effect = this.effects[noted] as Effect;
-        if (effect[0] === TIMER) superseded.add(timerName(effect[1], effect[2]));
-        else if (effect[0] === DELETE) superseded.add(effect[1]);
+    const { timers, calls, dueBy, mayChain } = this.#work;
+    if (timers.length === 0) return [];
+    const queue = new DueTimers(timers, dueBy, this.effects);
+    for (let count = 0; count < PAGE_TIMERS && (count === 0 || !this.#isFull(0.5)); count++) {
+      const next = queue.take();
+      if (next === undefined || (next.position === undefined && !mayChain)) break;
+      this.#position = next.position ?? timers.length + calls.length;
+      this.#isFirst = count === 0;
+      if (this.#isWaiting() || !this.#runTimer(next, queue)) {
+        return this.#lookAhead(timers.slice(queue.taken).map(invocationOf), queue.taken);
       }
-      if (superseded.has(due[0]) || superseded.has(timerName(due[0], due[1]))) continue;
-      this.#position = at;
-      if (!this.#runTimer(due)) return this.#lookAhead(timers.slice(at + 1).map(invocationOf));
     }
     return [];
   }
@@ -119,14 +127,23 @@ export class OpenBatch implements TransactionHost {
   /** Runs a prefix of the calls, and appends their outcomes. @returns what the others lack. */
   runCalls(outcomes: Outcome[]): Cursor[] {
     const { timers, calls } = this.#work;
+    this.#lane = "calls";
     for (const call of calls) {
       if (outcomes.length > 0 && this.#isFull(1)) break;
       this.#position = timers.length + outcomes.length;
-      const outcome = call.idempotency === undefined ? this.#run(call) : this.#runOnce(call, call.idempotency);
-      if (outcome === STALLED) return this.isPeeking ? [] : this.#lookAhead(calls.slice(outcomes.length + 1));
+      this.#isFirst = outcomes.length === 0;
+      const outcome = this.#isWaiting() ? STALLED : this.#runCall(call);
+      if (outcome === STALLED) {
+        return this.isPeeking ? [] : this.#lookAhead(calls.slice(outcomes.length + 1), this.#position + 1);
+      }
       outcomes.push(outcome);
     }
     return [];
+  }
+
+  times(): Times {
+    const now = this.#surroundings.wallNow();
+    return { now, due: this.#due ?? now };
   }
 
   newKey(): string {
@@ -139,7 +156,9 @@ export class OpenBatch implements TransactionHost {
     this.#isEntered = true;
     this.#thread.scope = this.#scope;
     try {
-      return enter === undefined ? code() : enter(this.#position, code);
+      const entered = enter === undefined ? code : () => enter(this.#position, code);
+      const context = this.#lane === "timers" ? emptyContext() : this.#call?.context;
+      return context === undefined ? entered() : context.runInAsyncScope(entered);
     } finally {
       this.#thread.scope = undefined;
       this.#isEntered = false;
@@ -162,28 +181,53 @@ export class OpenBatch implements TransactionHost {
     }
   }
 
-  get #lane(): Lane {
-    return this.#position < this.#work.timers.length ? "timers" : "calls";
-  }
-
   #isFull(share: number): boolean {
     if (this.assumed.length >= share * BATCH_ASSUMED) return true;
     if (this.#length >= share * BATCH_LENGTH || this.#events >= share * BATCH_EVENTS) return true;
     return this.#surroundings.now() - this.#began >= share * BATCH_MS;
   }
 
-  /** The timer's successor is set first, so that the method can replace or cancel it. @returns false if it stalls. */
-  #runTimer(due: KeyedTimer): boolean {
-    const [object, key, timer] = due;
-    const now = this.#surroundings.wallNow();
-    const crash = this.#work.crashed.get(timerName(object, key));
-    const outcome =
-      crash === undefined
-        ? this.#run(invocationOf(due), [TIMER, object, key, successorOf(timer, now)])
-        : { thrown: crash };
-    if (outcome === STALLED) return false;
-    if (hasThrown(outcome)) this.addEffects([[TIMER, object, key, afterFailure(timer, outcome.thrown, now)]]);
+  /**
+   * Whether the object for which the lane's first item was interrupted is still being loaded. Running that item for each
+   * page of a large object would be in vain. The objects that it had reached stay in the cache.
+   */
+  #isWaiting(): boolean {
+    const lack = this.#isFirst ? this.#interruptions?.lacked(this.#lane) : undefined;
+    if (lack === undefined || this.cache.use(lack.object).next === null) return false;
+    for (const name of lack.reached) this.cache.use(name);
+    this.#interruptions?.keepWaiting(this.#lane);
+    this.transaction = new Transaction(this);
+    this.transaction.missing.push(this.cache.use(lack.object));
     return true;
+  }
+
+  /** @returns false if it stalls. */
+  #runTimer(next: DueTimer, queue: DueTimers): boolean {
+    const [object, key, timer] = next.timer;
+    const call = invocationOf(next.timer);
+    const crash = this.#work.crashed.get(timerName(object, key));
+    let outcome: Outcome | typeof STALLED = crash === undefined ? undefined : { thrown: crash };
+    // A migration comes first, since it may replace or cancel this timer.
+    if (outcome === undefined && !this.cache.use(object).isAdopted) outcome = this.#attempt(call, load);
+    const now = this.#surroundings.wallNow();
+    if (outcome === undefined && queue.isCurrent(next)) {
+      this.#due = next.due;
+      outcome = this.#attempt(call, callMethod);
+      this.#due = undefined;
+    }
+    if (outcome === STALLED) return false;
+    const hasFailed = hasThrown(outcome);
+    // Its successor precedes the method's own effects, so that the method can replace or cancel it.
+    if (queue.isCurrent(next)) {
+      const after = hasThrown(outcome) ? afterFailure(timer, outcome.thrown, now) : successorOf(timer, now);
+      this.addEffects([[TIMER, object, key, after]]);
+    }
+    if (!hasFailed) this.#keepEffects();
+    return true;
+  }
+
+  #runCall(call: Invocation): Outcome | typeof STALLED {
+    return call.idempotency === undefined ? this.#run(call) : this.#runOnce(call, call.idempotency);
   }
 
   /** Runs a call unless its key has a receipt. A call that throws has no effect, so it gets none. */
@@ -209,35 +253,41 @@ export class OpenBatch implements TransactionHost {
     return outcome;
   }
 
-  /** @param first an effect that precedes the call's own, if it succeeds. */
-  #run(call: Invocation, first?: Effect): Outcome | typeof STALLED {
-    const transaction = new Transaction(this);
-    this.transaction = transaction;
+  #run(call: Invocation): Outcome | typeof STALLED {
+    const outcome = this.#attempt(call, call.isBuiltin ? () => this.#runBuiltin(call) : callMethod);
+    if (outcome !== STALLED && !hasThrown(outcome)) this.#keepEffects();
+    return outcome;
+  }
+
+  /** Runs `work` in a new transaction, whose effects are not yet those of the batch. */
+  #attempt(call: Invocation, work: (transaction: Transaction, call: Invocation) => Outcome): Outcome | typeof STALLED {
+    this.transaction = new Transaction(this);
     this.#call = call;
     try {
-      const outcome = call.isBuiltin ? this.#runBuiltin(call) : transaction.call(call.object, call.method, call.given);
-      if (first !== undefined) this.addEffects([first]);
-      this.addEffects(transaction.effects);
-      this.#length += transaction.changedLength;
-      return outcome;
+      return work(this.transaction, call);
     } catch (thrown) {
-      return transaction.missing.length > 0 ? this.#interrupted(call) : { thrown };
+      return this.transaction.missing.length > 0 ? this.#interrupted(call) : { thrown };
     }
   }
 
+  #keepEffects(): void {
+    const { effects, missing, changedLength } = this.transaction;
+    invariant(missing.length === 0, () => `a call has succeeded although it lacked ${missing[0]?.title}`);
+    this.addEffects(effects);
+    this.#length += changedLength;
+  }
+
   #interrupted(call: Invocation): Outcome | typeof STALLED {
-    const { name, next } = this.transaction.missing[0] as CachedObject;
-    const { length: timers } = this.#work.timers;
-    const lane = this.#lane;
-    // Each page of a large object is progress.
-    const isFirst = (this.#position === 0 || this.#position === timers) && !next;
+    const { missing, firstMissingAt, reached } = this.transaction;
+    const { name: object } = missing[0] as CachedObject;
+    const [lane, isFirst] = [this.#lane, this.#isFirst];
     if (isFirst && this.#interruptions?.isHopeless(lane)) {
       const problem = `${call.method}() was interrupted ${MAX_INTERRUPTIONS} times, and needs other objects in each run`;
       return {
         thrown: new RaftError("ERR_LIMIT_EXCEEDED", `${problem}: choose them before the call, and pass their ids`),
       };
     }
-    this.#interruptions?.interrupted(lane, isFirst, siteOf(call, this.transaction.firstMissingAt, name), name);
+    this.#interruptions?.interrupted(lane, isFirst, { site: siteOf(call, firstMissingAt, object), object, reached });
     return STALLED;
   }
 
@@ -266,16 +316,19 @@ export class OpenBatch implements TransactionHost {
   /**
    * What the stalled call and the later ones lack, so that one request loads it all. If the stalled call has reached
    * another object than its own, the later ones probably do too, and are probed: they run, and are undone.
+   * @param first the position of the first of them.
    */
-  #lookAhead(later: readonly Invocation[]): Cursor[] {
+  #lookAhead(later: readonly Invocation[], first: number): Cursor[] {
     const missing = new Set<CachedObject>(this.transaction.missing);
     let probes = this.transaction.reach > 1 && !this.#interruptions?.madeUp(this.#lane).size ? FRUITLESS_PROBES : 0;
-    for (const { object: name, method, given, isBuiltin } of later) {
-      this.#position++;
+    for (const [at, call] of later.entries()) {
+      const { object: name, method, given, isBuiltin } = call;
       if (isBuiltin && method !== "exists" && method !== "delete") continue;
       const object = this.cache.use(name);
       if (object.next !== null) missing.add(object);
       else if (probes > 0 && !isBuiltin && !this.#isFull(2)) {
+        this.#position = first + at;
+        this.#call = call;
         this.transaction = new Transaction(this);
         this.transaction.probe(name, method, given);
         for (const lacking of this.transaction.missing) missing.add(lacking);
@@ -284,6 +337,14 @@ export class OpenBatch implements TransactionHost {
     }
     return Array.from(missing, ({ name, next }) => [name, next ?? ""]);
   }
+}
+
+function callMethod(transaction: Transaction, { object, method, given }: Invocation): Outcome {
+  return transaction.call(object, method, given);
+}
+
+function load(transaction: Transaction, { object }: Invocation): Outcome {
+  return void transaction.load(object);
 }
 
 function invocationOf([object, , { method, given }]: KeyedTimer): Invocation {

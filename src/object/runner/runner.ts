@@ -1,4 +1,5 @@
-import type { RaftError } from "../../base/errors.ts";
+import type { AsyncResource } from "node:async_hooks";
+import type { RaftError, RaftErrorCode } from "../../base/errors.ts";
 import type { Idempotency } from "../idempotency.ts";
 import type { Cursor, Effect, KeyedTimer, Receipt, View } from "../store/protocol.ts";
 import type { Classes } from "../values/classes.ts";
@@ -24,6 +25,8 @@ export interface Invocation {
   /** Whether the method is listed in `reads`. */
   readonly isRead: boolean;
   readonly idempotency: Idempotency | undefined;
+  /** The `AsyncLocalStorage` context in which the method runs. It does not reach another thread. */
+  context?: AsyncResource;
 }
 
 /** The outcome of a call: a primitive result, a serialized result, or an error. */
@@ -42,6 +45,10 @@ export interface Work {
   /** Unique among all batches. The keys of new timers are derived from it. */
   readonly id: string;
   readonly timers: readonly KeyedTimer[];
+  /** The time up to which `timers` were read. */
+  readonly dueBy: number;
+  /** Whether the batch may run timers that it has set itself. Otherwise its timers end before the first of those. */
+  readonly mayChain: boolean;
   /** By `timerName`, the errors of timers that have killed the runner's thread. They fail without running. */
   readonly crashed: ReadonlyMap<string, string>;
   readonly calls: readonly Invocation[];
@@ -66,7 +73,12 @@ export interface Batch {
   readonly missing: readonly Cursor[];
   /** The objects that it has taken for absent without loading them. If one exists, the batch must be rolled back. */
   readonly assumed: readonly string[];
+  /** What the logger is to be told. */
+  readonly warnings: readonly Warning[];
 }
+
+/** The makings of a `RaftError`, which could not cross threads. */
+export type Warning = readonly [code: RaftErrorCode, message: string];
 
 /** What an app knows of a class. */
 export interface Description {
@@ -102,7 +114,10 @@ export interface Runner {
 
 /** Thrown by a runner whose thread has died. The operation had no effect, and the cache is empty. */
 export class RunnerLost {
-  /** The position of what was running among the timers and then the calls of the operation. */
+  /**
+   * The position of what was running among the timers and then the calls of the operation. A timer that the batch had
+   * set itself has the position after all of them.
+   */
   readonly culprit: number | undefined;
   readonly error: RaftError;
 

@@ -16,11 +16,18 @@ const ERROR_LENGTH = 2_000;
 const MAX_TIME = 8.64e15;
 const OPTIONS: readonly string[] = ["in", "at", "every", "skipMissed", "key"] satisfies (keyof ScheduleOptions)[];
 
+/** When a timer is set, in milliseconds since 1970. */
+export interface Times {
+  readonly now: number;
+  /** When the running timer was due; `now` in a call. After downtime it is long before `now`. */
+  readonly due: number;
+}
+
 /**
  * The timer that `schedule` sets, and its key if that is not to be a new one.
  * @throws RaftError `ERR_INVALID_OPTION`, `ERR_LIMIT_EXCEEDED`
  */
-export function planTimer(when: unknown, method: string, given: string, now: number): [string | undefined, Timer] {
+export function planTimer(when: unknown, method: string, given: string, times: Times): [string | undefined, Timer] {
   const options: ScheduleOptions = isObject(when) ? when : {};
   const {
     in: delay,
@@ -41,18 +48,28 @@ export function planTimer(when: unknown, method: string, given: string, now: num
   const start = types.isDate(time) ? time.getTime() : time;
   if (start !== undefined && !isTime(start)) throw invalid("at", "a Date, or milliseconds since 1970", time);
   if (typeof skipMissed !== "boolean") throw invalid("skipMissed", "true or false", skipMissed);
-  const at = Math.max(now, start ?? now + (delay ?? everyMs ?? 0));
+  const first = start ?? times.now + Math.max(0, delay ?? everyMs ?? 0);
   const repeats = everyMs !== undefined && { everyMs, skipsMissed: skipMissed };
   return [
     key === undefined ? key : checkName("schedule: key", key, MAX_KEY_BYTES),
-    { method, given, ...dueAt(at), ...repeats },
+    { method, given, ...firstOccurrence(first, everyMs, times), ...repeats },
   ];
+}
+
+/**
+ * A time that has passed means now, and an interval keeps its phase. A timer that catches up may set another one after
+ * its own time, which keeps its place in the backlog. One at or before that time could go on for ever and starve the rest.
+ */
+function firstOccurrence(time: number, everyMs: number | undefined, { now, due }: Times): Pick<Timer, "at" | "due"> {
+  if (time >= now || time > due) return dueAt(time);
+  const at = everyMs === undefined ? now : now - ((now - time) % everyMs);
+  return { at, due: Math.ceil(now) };
 }
 
 /** What replaces a timer that has run: its next occurrence, or null. */
 export function successorOf({ method, given, at, everyMs, skipsMissed = false }: Timer, now: number): Timer | null {
   if (everyMs === undefined) return null;
-  const intervals = skipsMissed ? Math.floor((now - at) / everyMs) + 1 : 1;
+  const intervals = skipsMissed ? Math.max(0, Math.floor((now - at) / everyMs)) + 1 : 1;
   return { method, given, ...dueAt(at + intervals * everyMs), everyMs, skipsMissed };
 }
 

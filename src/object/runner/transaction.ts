@@ -1,13 +1,14 @@
-import { RaftError } from "../../base/errors.ts";
+import { invariant, RaftError } from "../../base/errors.ts";
 import { MAX_DEPTH, MAX_REACH } from "../limits.ts";
 import { type ObjectState, READ_ONLY } from "../state/object-state.ts";
-import { DELETE, type Effect, EVENT, idIn, SINGLETON } from "../store/protocol.ts";
+import { classIn, DELETE, type Effect, EVENT, idIn, SINGLETON, TIMER } from "../store/protocol.ts";
 import { serialize } from "../values/copy.ts";
 import { Misuse } from "../values/refusal.ts";
 import type { CachedObject, Loader } from "./cached-object.ts";
 import { argumentsOf, invoke, outcomeOf } from "./invoke.ts";
 import type { ObjectCache } from "./object-cache.ts";
 import type { Invocation, Outcome } from "./runner.ts";
+import type { Warnings } from "./warnings.ts";
 
 /** Ends a call that needs an object which is not loaded. Such a call has no effect, even if it catches this. */
 const INTERRUPTED = new Error("an object must be loaded first; this call is undone, and will run again");
@@ -15,6 +16,7 @@ const INTERRUPTED = new Error("an object must be loaded first; this call is undo
 /** What a transaction needs of its runner. */
 export interface TransactionHost {
   readonly cache: ObjectCache;
+  readonly warnings: Warnings;
   /** The argument of the constructor of `replicate`. */
   readonly argument: unknown;
   /** Whether only the committed state may be seen, and nothing may be added to the batch. */
@@ -73,6 +75,11 @@ export class Transaction {
     return this.#reached.length;
   }
 
+  /** The names of those objects. */
+  get reached(): string[] {
+    return this.#reached.map(({ name }) => name);
+  }
+
   /** What `reach` was when it first lacked an object. A method that catches the interruption may reach further. */
   get firstMissingAt(): number {
     return this.#reached.indexOf(this.missing[0] as CachedObject) + 1;
@@ -114,6 +121,12 @@ export class Transaction {
     const object = this.use(name);
     if (object.exists) this.#ready(object);
     else this.effects.push(...this.#instantiateAbsent(object));
+  }
+
+  /** Makes an object ready for calls if it exists, which may migrate it. */
+  load(name: string): void {
+    const object = this.use(name);
+    if (object.exists) this.#ready(object);
   }
 
   /** Deletes an object, now or when its running method returns. @returns whether it exists. */
@@ -216,8 +229,7 @@ export class Transaction {
     const mark = state.mark();
     const { length } = this.effects;
     const outcome = this.#transact(state, frame, given);
-    const isWritten =
-      state.mark() > mark || this.effects.some((effect, at) => at >= length && effect[1] === object.name);
+    const isWritten = state.mark() > mark || this.effects.some((effect, at) => at >= length && creates(effect, object));
     if (isWritten) this.effects.splice(length, 0, ...initial);
     else discard();
     return outcome;
@@ -250,7 +262,7 @@ export class Transaction {
     const loader: Loader = {
       construct: ({ name, class: { Class } }) => {
         const instance = host.enter(() => new Class(name === SINGLETON ? structuredClone(host.argument) : idIn(name)));
-        if (exists) this.effects = [];
+        if (exists) this.#ignoreConstructorEffects(object);
         return instance;
       },
       migrate: (migrate, given) => {
@@ -268,6 +280,17 @@ export class Transaction {
       this.#frames.pop();
       this.effects = effects;
     }
+  }
+
+  /** A constructor runs at each load, but what it emits and schedules counts only when it creates the object. */
+  #ignoreConstructorEffects({ class: { name }, name: object }: CachedObject): void {
+    if (this.effects.some(([op]) => op === TIMER)) {
+      const className = classIn(object) || name;
+      const problem = `the constructor of ${className} calls schedule() or unschedule(), which has no effect on an object that is already stored`;
+      const advice = "to give stored objects a timer, increase `version` and call schedule() in migrate()";
+      this.#host.warnings.once(`constructor ${className}`, "ERR_MACHINE_MODULE", `${problem}; ${advice}`);
+    }
+    this.effects = [];
   }
 
   #transact(state: ObjectState, frame: Frame, given: Invocation["given"]): Outcome {
@@ -326,6 +349,10 @@ export class Transaction {
   }
 
   #undo(effects: number, undoable: number, thrown: unknown): void {
+    invariant(
+      effects <= this.effects.length && undoable <= this.#undoLog.length,
+      () => `a savepoint of ${effects} effects and ${undoable} changes is ahead of its transaction`,
+    );
     this.effects.length = effects;
     while (this.#undoLog.length > undoable) this.#undoLog.pop()?.(thrown);
   }
@@ -333,4 +360,9 @@ export class Transaction {
   #exceed(problem: string): Error {
     return this.abort(new RaftError("ERR_LIMIT_EXCEEDED", `${problem}: divide the work with schedule()`));
   }
+}
+
+/** Whether an effect makes an absent object a stored one. Cancelling a timer does not. */
+function creates(effect: Effect, { name }: CachedObject): boolean {
+  return effect[1] === name && !(effect[0] === TIMER && effect[3] === null);
 }

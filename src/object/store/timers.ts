@@ -9,7 +9,7 @@ import { classIn, type KeyedTimer, type Timer, type TimerPage } from "./protocol
 // An executor therefore sets and cancels timers without reading them, and holds only those that are due.
 
 /** The limits of one answer: timers, and characters of their arguments. It has at least one timer. */
-const PAGE_TIMERS = 500;
+export const PAGE_TIMERS = 500;
 const PAGE_LENGTH = 256 << 10;
 /** A position after every entry of an index. */
 const AFTER_ALL = "~";
@@ -57,6 +57,11 @@ export function nextDue(state: StateReader, classes: readonly string[], floors: 
 /** The first timers of these classes that are due by `time`, earliest first. */
 export function dueTimers(state: StateReader, classes: readonly string[], floors: Floors, time: number): KeyedTimer[] {
   return readTimers(state, dueNames(state, classes, floors, time, PAGE_TIMERS)).timers;
+}
+
+/** Whether more timers may be due than these, which `dueTimers` has returned. */
+export function isFullPage(timers: readonly KeyedTimer[]): boolean {
+  return timers.length >= PAGE_TIMERS || timers.reduce((sum, [, , { given }]) => sum + given.length, 0) >= PAGE_LENGTH;
 }
 
 /** The timers of an object in the order of their keys or, without an object, those that have failed for good. */

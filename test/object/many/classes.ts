@@ -66,6 +66,7 @@ export class Alarm {
     this.rung.push([note, Date.now()]);
     if (note.startsWith("cancel ")) unschedule(this, note.slice("cancel ".length));
     if (note.startsWith("pay ")) objectOf(Account, note.slice("pay ".length)).add(1);
+    if (note === "exit at the third" && this.rung.length === 3) this.exit();
     if (note === "delete") deleteObject(this);
     if (this.isBroken) throw new Error("broken bell");
   }

@@ -53,6 +53,17 @@ test("in a dedicated thread, a timer that kills it fails alone", async () => {
   expect(await all(app.Alarm.timers("a"))).toEqual([]);
 });
 
+test("in a dedicated thread, an interval that kills it while it catches up fails at that occurrence", async () => {
+  const options = { directory: folder(), peers: 1, ...QUIET };
+  {
+    await using script = await open(classes, { ...options, runTimers: false });
+    await script.Alarm.get("a").set({ every: 1 }, "exit at the third");
+  }
+  await using app = await open<typeof classes>(MODULE, options);
+  await until(async () => expect(await all(app.Alarm.timers("a"))).toMatchObject([{ error: expect.any(String) }]));
+  expect(await app.Alarm.get("a").history()).toHaveLength(2);
+});
+
 test("an attached app has the same objects, and its calls take effect once when the owner ends", async () => {
   const options = { directory: folder(), attach: true } as const;
   await using owner = await open(classes, options);

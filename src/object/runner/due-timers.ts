@@ -1,0 +1,75 @@
+import { DELETE, type Effect, type KeyedTimer, TIMER } from "../store/protocol.ts";
+import { isFullPage } from "../store/timers.ts";
+import { timerName } from "./runner.ts";
+
+/** A timer that is due. */
+export interface DueTimer {
+  readonly timer: KeyedTimer;
+  readonly due: number;
+  /** Its position among the timers that were read from the store; undefined if the batch has set it. */
+  readonly position: number | undefined;
+  /** How many effects the batch had once it was set. */
+  readonly setAt: number;
+}
+
+/**
+ * The timers that a batch may run, in the order of the store's index: by due time, and then in the order in which they
+ * were set. They are those that were read, merged with those that the batch itself sets, such as the next occurrence of
+ * an interval. So timers take effect in the same order however they are divided into batches.
+ */
+export class DueTimers {
+  readonly #stored: readonly KeyedTimer[];
+  readonly #effects: readonly Effect[];
+  /** Every stored timer that is due before this time is in `#stored`. */
+  readonly #horizon: number;
+  /** The timers that the batch has set before the horizon, the last one first. */
+  readonly #added: DueTimer[] = [];
+  /** By the name of a timer or an object: how many effects the batch had once it was last set, cancelled or deleted. */
+  readonly #changedAt = new Map<string, number>();
+  #followed = 0;
+  /** How many of the stored timers have been taken. */
+  taken = 0;
+
+  /**
+   * @param stored a page of the timers that are due by `dueBy`.
+   * @param effects those of the batch. They are followed as they grow.
+   */
+  constructor(stored: readonly KeyedTimer[], dueBy: number, effects: readonly Effect[]) {
+    this.#stored = stored;
+    this.#effects = effects;
+    this.#horizon = isFullPage(stored) ? (stored.at(-1)?.[2].due as number) : dueBy;
+  }
+
+  /** Removes and returns the first timer that the batch has not superseded. */
+  take(): DueTimer | undefined {
+    for (;;) {
+      this.#follow();
+      const timer = this.#stored[this.taken];
+      const due = timer?.[2].due ?? Number.POSITIVE_INFINITY;
+      const isStoredFirst = timer !== undefined && due <= (this.#added.at(-1)?.due ?? due);
+      const first = isStoredFirst ? { timer, due, position: this.taken++, setAt: 0 } : this.#added.pop();
+      if (first === undefined || this.isCurrent(first)) return first;
+    }
+  }
+
+  /** Whether the batch has neither replaced nor cancelled a timer, nor deleted its object. */
+  isCurrent({ timer: [object, key], setAt }: DueTimer): boolean {
+    this.#follow();
+    const changedAt = this.#changedAt;
+    return (changedAt.get(object) ?? 0) <= setAt && (changedAt.get(timerName(object, key)) ?? 0) <= setAt;
+  }
+
+  #follow(): void {
+    while (this.#followed < this.#effects.length) {
+      const effect = this.#effects[this.#followed++] as Effect;
+      if (effect[0] === DELETE) this.#changedAt.set(effect[1], this.#followed);
+      if (effect[0] !== TIMER) continue;
+      const [, object, key, timer] = effect;
+      this.#changedAt.set(timerName(object, key), this.#followed);
+      if (timer === null || timer.due === null || timer.due >= this.#horizon) continue;
+      const { due } = timer;
+      const after = this.#added.findLastIndex((other) => other.due > due) + 1;
+      this.#added.splice(after, 0, { timer: [object, key, timer], due, position: undefined, setAt: this.#followed });
+    }
+  }
+}

@@ -1,0 +1,19 @@
+import type { RaftErrorCode } from "../../base/errors.ts";
+import type { Warning } from "./runner.ts";
+
+/** What a runner has to tell the logger, once for each subject. */
+export class Warnings {
+  readonly #subjects = new Set<string>();
+  readonly #untold: Warning[] = [];
+
+  once(subject: string, code: RaftErrorCode, message: string): void {
+    if (this.#subjects.has(subject)) return;
+    this.#subjects.add(subject);
+    this.#untold.push([code, message]);
+  }
+
+  /** The warnings since the last call. */
+  take(): readonly Warning[] {
+    return this.#untold.splice(0);
+  }
+}
