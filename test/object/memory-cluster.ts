@@ -53,14 +53,21 @@ export class MemoryCluster {
   #serve(
     source: unknown,
     isMany: boolean,
-    { commandBytes = 1 << 20, isAlone = false, cacheBytes = 1 << 30, runTimers = true },
+    {
+      commandBytes = 1 << 20,
+      isAlone = false,
+      cacheBytes = 1 << 30,
+      runTimers = true,
+      holdsTimers = (): boolean => false,
+    },
   ) {
     const catalog = readCatalog(source, isMany);
     const wallNow = () => this.time;
     const runner = new InstanceRunner({ catalog, argument: undefined, cacheBytes, now: () => 0, wallNow });
     const backend: Backend = {
       session: this.#session as Backend["session"],
-      clock: { ...REAL_CLOCK, wallNow },
+      // While it holds its timers, an executor finds none of them due. Its methods still see the right time.
+      clock: { ...REAL_CLOCK, wallNow: () => (holdsTimers() ? 0 : this.time) },
       isAlone: isAlone ? () => true : undefined,
       ended: this.store.ended,
       stop: async () => {},
