@@ -210,7 +210,6 @@ export class Model {
         return running === undefined ? this.#delete(step.id) : this.#set({ deleting: [...deleting, running] });
       }
       case "cancel":
-        this.#set({ written: [...written, step.id] });
         return this.#setTimer(step.id, step.key, undefined);
       case "schedule": {
         const { key, ms, steps } = step;
