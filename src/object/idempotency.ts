@@ -30,9 +30,15 @@ export function idempotencyOf(
   return fingerprint === literal ? [key, fingerprint, retentionMs] : [key, fingerprint, retentionMs, literal];
 }
 
+/** The receipt of a call that succeeded at the time `now`. */
+export function receiptOf([, fingerprint, retentionMs, literal]: Idempotency, now: number, result: string): Receipt {
+  const expires = now + retentionMs;
+  return literal === undefined ? [expires, fingerprint, result] : [expires, literal, result, fingerprint];
+}
+
 /** Whether the call that left this receipt had equal arguments. */
-export function hasSameArguments([, stored]: Receipt, [, fingerprint, , literal]: Idempotency): boolean {
-  return stored === fingerprint || stored === literal;
+export function hasSameArguments([, stored, , canonical]: Receipt, [, fingerprint, , literal]: Idempotency): boolean {
+  return (canonical ?? stored) === fingerprint || stored === literal;
 }
 
 /** 132 bits of SHA-256. */

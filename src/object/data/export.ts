@@ -17,7 +17,7 @@ export async function* exportLines(copy: StoredCopy): AsyncGenerator<Line> {
   yield* timerLines(copy);
   for await (const page of copy.records(RECEIPT_PREFIX)) {
     for (const [key, receipt] of page) {
-      const [expires, fingerprint, text] = receipt as Receipt;
+      const [expires, literal, text, fingerprint = literal] = receipt as Receipt;
       const [result, sharing] = parseCopy(text);
       yield { type: "receipt", key: key.slice(RECEIPT_PREFIX.length), expires, fingerprint, result, ...sharing };
     }

@@ -1,6 +1,6 @@
 import { invariant, RaftError } from "../../base/errors.ts";
 import { emptyContext } from "../async-context.ts";
-import { hasSameArguments, type Idempotency } from "../idempotency.ts";
+import { hasSameArguments, type Idempotency, receiptOf } from "../idempotency.ts";
 import { MAX_INTERRUPTIONS } from "../limits.ts";
 import { perThread, type Scope } from "../per-thread.ts";
 import {
@@ -232,7 +232,7 @@ export class OpenBatch implements TransactionHost {
 
   /** Runs a call unless its key has a receipt. A call that throws has no effect, so it gets none. */
   #runOnce(call: Invocation, idempotency: Idempotency): Outcome | typeof STALLED {
-    const [key, fingerprint, retentionMs] = idempotency;
+    const [key] = idempotency;
     const receipt = this.#receipts.get(key) ?? this.#work.receipts.get(key);
     if (receipt === undefined) {
       this.transaction = new Transaction(this);
@@ -247,7 +247,7 @@ export class OpenBatch implements TransactionHost {
     const outcome = this.#run(call);
     if (outcome === STALLED || hasThrown(outcome)) return outcome;
     const result = isObject(outcome) ? outcome.serialized : serialize(outcome, "", NO_CLASSES);
-    const added: Receipt = [now + retentionMs, fingerprint, result];
+    const added = receiptOf(idempotency, now, result);
     this.#receipts.set(key, added);
     this.addEffects([[RECEIPT, key, added]]);
     return outcome;

@@ -66,8 +66,11 @@ export interface Timer {
 
 export type KeyedTimer = readonly [object: string, key: string, timer: Timer];
 
-/** What is stored for an idempotency key: until when, a hash of the call's arguments, and its serialized result. */
-export type Receipt = readonly [expires: number, fingerprint: string, result: string];
+/**
+ * What is stored for an idempotency key: until when, a hash of the call's arguments, and its serialized result. If the
+ * arguments have two hashes (see `Idempotency`), the first is the literal one, which is all that ea6ca9d5 reads.
+ */
+export type Receipt = readonly [expires: number, fingerprint: string, result: string, canonical?: string];
 
 export const ROWS = 0;
 export const DELETE = 1;

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { hasSameArguments, idempotencyOf } from "../../../src/object/idempotency.ts";
+import { hasSameArguments, idempotencyOf, receiptOf } from "../../../src/object/idempotency.ts";
 import { Classes } from "../../../src/object/values/classes.ts";
 import { openInMemory } from "../../../src/testing/memory/open-in-memory.ts";
 
@@ -102,6 +102,11 @@ test("sharing makes no difference in any value", () => {
     expect(fingerprint([value, value])).toBe(fingerprint([value, structuredClone(value)]));
   });
   fc.assert(property, { seed: 1, numRuns: 300 });
+});
+
+test("a receipt has the hash of ea6ca9d5 where that release looks for it", () => {
+  expect(receiptOf(keyed(1, "a"), 0, "[1]")).toEqual([1, "qYDBSzf0fk9iRU-DvTd5DO", "[1]"]);
+  expect(receiptOf(keyed({ note: undefined }), 0, "[1]")[1]).toBe("lEIr9ROZsgXNtUOtziDBx4");
 });
 
 test.each([
