@@ -418,7 +418,17 @@ export class Executor {
       const call = calls[at] as Call;
       const outcome = outcomes[at];
       if (hasThrown(outcome)) queue.reject(call, outcome.thrown);
-      else queue.resolve(call, resultOf(outcome, call.classes));
+      else this.#resolve(call, outcome);
+    }
+  }
+
+  /** Decoding a result may run the user's `decode`, which may fail on a result that another release has stored. */
+  #resolve(call: Call, outcome: Outcome): void {
+    try {
+      this.#queue.resolve(call, resultOf(outcome, call.classes));
+    } catch (cause) {
+      const message = `${call.method}() has succeeded, but its result cannot be decoded: ${(cause as Error).message}`;
+      this.#queue.reject(call, new TypeError(message, { cause }));
     }
   }
 

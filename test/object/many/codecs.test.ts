@@ -157,6 +157,27 @@ test("a read changes nothing after encode has changed, and a decode that fails l
   expect(await (await release([url])).read("pathname")).toBe("/a");
 });
 
+test("a stored result that cannot be decoded fails only its call", async () => {
+  const cluster = new MemoryCluster();
+  const maker = async (entry: object) => {
+    class Maker {
+      static readonly classes = [entry];
+      make() {
+        return link("/a");
+      }
+      ping() {
+        return 1;
+      }
+    }
+    return (await cluster.open(Maker)).with({ idempotencyKey: "1" });
+  };
+  await (await maker(url)).make();
+  const { make, ping } = await maker({ ...url, decode: () => new URL("") });
+  await expect(make()).rejects.toThrow("make() has succeeded, but its result cannot be decoded: classes.URL.decode()");
+  expect(await ping()).toBe(1);
+  await cluster.store.stop();
+});
+
 test("decode may return a constant", async () => {
   class Unit {
     static readonly METRE = new Unit();
