@@ -73,6 +73,8 @@ export class ReloadGroup implements OpenDirectory {
   readonly #key: string;
   /** The names under which the classes of all evaluations were given. */
   readonly #names = new WeakMap<object, string>();
+  /** By class name, the same for the prototypes of its `static classes`. */
+  readonly #listed = new Map<string, WeakMap<object, string>>();
   #queue: Promise<unknown> = Promise.resolve();
   #hasEnded = false;
 
@@ -118,6 +120,11 @@ export class ReloadGroup implements OpenDirectory {
   async #start(evaluation: Evaluation): Promise<Served> {
     const { served, engines } = await evaluation.start();
     for (const [name, { Class }] of evaluation.catalog) this.#names.set(Class, name);
+    for (const [name, { classes }] of served.descriptions) {
+      const listed = this.#listed.get(name) ?? new WeakMap();
+      this.#listed.set(name, listed);
+      classes.join(listed);
+    }
     Object.assign(this.engines, engines);
     this.newest = evaluation;
     this.served = served;

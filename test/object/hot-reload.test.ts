@@ -142,6 +142,31 @@ test("the classes of an earlier evaluation work in objectOf, arguments and resul
   await expect(second.Caller.get("c").ask(false)).rejects.toThrow("is not among the classes");
   const money = (cents: number) => Object.assign(new earlier.Money(), { cents });
   expect(await first.Account.get("a").double(money(2))).toStrictEqual(money(4));
+  expect(await second.Account.get("a").double(money(2))).toEqual({ cents: 4 });
+  expect(await first.Account.get("a").double(Object.assign(new later.Money(), { cents: 2 }))).toStrictEqual(money(4));
+});
+
+test("an instance that an earlier evaluation would encode is an argument for the newest handle", async () => {
+  const options = await inDirectory();
+  const start = async (name: string) => {
+    class Tag {
+      readonly text: string;
+      constructor(text: string) {
+        this.text = text;
+      }
+    }
+    Object.defineProperty(Tag, "name", { value: name });
+    class Reader {
+      static classes = { Tag: { class: Tag, encode: (tag: Tag) => tag.text, decode: (text: string) => new Tag(text) } };
+      read(tag: object) {
+        return tag instanceof Tag && tag.text;
+      }
+    }
+    return { Tag, app: await open({ Reader }, options) };
+  };
+  const { Tag } = await start("a");
+  await using app = (await start("b")).app;
+  expect(await app.Reader.get("r").read(new Tag("text"))).toBe("text");
 });
 
 test("a call says what the newest classes lack, and follows their reads", async () => {

@@ -26,6 +26,8 @@ export class Classes {
   readonly #codecsByName = new Map<string, Codec>();
   /** Instances that were stored field by field before their class got a codec. They stay in that form. */
   readonly #unencoded = new WeakSet<object>();
+  /** By prototype, the listed names of the classes of all evaluations of the app's module. */
+  #evaluated: WeakMap<object, string> | undefined;
 
   /** @param prototypes those of the classes whose instances can be restored from their fields. */
   constructor(prototypes: Iterable<readonly [name: string, prototype: object]> = [], codecs: readonly Codec[] = []) {
@@ -51,8 +53,17 @@ export class Classes {
     return codec !== undefined && isStored && this.#unencoded.has(value) ? undefined : codec;
   }
 
-  /** The codec of the listed class with this class name. See `nameOfCopy`. */
-  codecOfCopy(className: string): Codec | undefined {
+  /** Adds these classes to those of the module's other evaluations, and recognizes all of them as copies. */
+  join(evaluated: WeakMap<object, string>): void {
+    this.#evaluated = evaluated;
+    for (const [prototype, name] of this.#names) evaluated.set(prototype, name);
+    for (const [prototype, { name }] of this.#codecs) evaluated.set(prototype, name);
+  }
+
+  /** The codec of the listed class of which this one is a copy. See `nameOfCopy`. */
+  codecOfCopy(copy: object, className: string): Codec | undefined {
+    const listed = this.#evaluated?.get(copy);
+    if (listed !== undefined) return this.#codecsByName.get(listed + ENCODED);
     for (const codec of this.#codecs.values()) if (className !== "" && codec.class.name === className) return codec;
     return undefined;
   }
@@ -76,10 +87,14 @@ export class Classes {
   }
 
   /**
-   * The stored name of the listed class with this class name. Under a test runner or after a hot reload, the app may
-   * hold a different copy of a class than the executor.
+   * The stored name of the listed class of which this prototype's is a copy. Under a test runner or after a hot reload,
+   * the app may hold a different copy of a class than the executor. The class name is the last resort, since a minifier
+   * gives one name to different classes.
    */
-  nameOfCopy(className: string): string | undefined {
+  nameOfCopy(copy: object): string | undefined {
+    const listed = this.#evaluated?.get(copy);
+    if (listed !== undefined) return this.#prototypes.has(listed) ? listed : undefined;
+    const className = classNameOf(copy);
     for (const [prototype, name] of this.#names)
       if (className !== "" && classNameOf(prototype) === className) return name;
     return undefined;

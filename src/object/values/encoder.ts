@@ -74,7 +74,7 @@ export abstract class Encoder {
     if (prototype === null || prototype === Object.prototype || classes.nameOf(prototype) !== undefined)
       return undefined;
     const name = constructorNameOf(value);
-    return hasOwnKind(name) ? undefined : classes.codecOfCopy(name);
+    return hasOwnKind(name) ? undefined : classes.codecOfCopy(prototype, name);
   }
 
   #contents(value: object, depth: number, links: boolean): object {
@@ -96,7 +96,7 @@ export abstract class Encoder {
 
   #nameOf(prototype: object): string | undefined {
     const classes = this.#classes;
-    return classes.nameOf(prototype) ?? (this.#isExact ? undefined : classes.nameOfCopy(classNameOf(prototype)));
+    return classes.nameOf(prototype) ?? (this.#isExact ? undefined : classes.nameOfCopy(prototype));
   }
 
   /** @param isPlain whether `JSON.stringify` may be given the object itself. */
