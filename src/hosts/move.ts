@@ -62,7 +62,7 @@ export async function moveFromEtcd(
   directory: string | readonly string[],
   { signal = new AbortController().signal }: { readonly signal?: AbortSignal } = {},
 ): Promise<RestoreResult> {
-  return at(etcd, signal, (place) => makeCluster(backupOf(place), directory, undefined, signal));
+  return at(etcd, signal, (place) => makeCluster(backupOf(place), directory, undefined, signal, "move"));
 }
 
 /**

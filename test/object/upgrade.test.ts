@@ -369,7 +369,7 @@ describe("a prefix in etcd", () => {
     const at = await startStored();
     const directory = newDirectory();
     await moveFromEtcd(at(OBJECT_PREFIXES.stopped), directory);
-    await checkLedger({ directory }, "stopped", LedgerClass, true);
+    await checkLedger({ directory }, "stopped", LedgerClass);
     await moveToEtcd(unpackAside(KILLED), at("moved/"));
     await checkLedger({ etcd: at("moved/") }, "killed");
   });
