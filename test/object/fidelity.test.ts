@@ -115,6 +115,14 @@ test.each<[string, Step]>([
     "o: an object with the getter or setter .n",
     set(() => ({ o: Object.defineProperty({}, "n", { get: Date.now, enumerable: true }) })),
   ],
+  [
+    "m: an instance of Tagged",
+    set(() => {
+      class Tagged extends Map {}
+      Object.defineProperty(Tagged.prototype, Symbol.toStringTag, { value: "Tagged" });
+      return { m: new Tagged() };
+    }),
+  ],
   ["o: an object with the hidden property Symbol(s)", set(() => ({ o: { [Symbol("s")]: 1 } }))],
   ["o: a Proxy", set(() => ({ o: new Proxy({}, {}) }))],
   [

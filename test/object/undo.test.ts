@@ -188,3 +188,23 @@ test("an object that cannot be loaded is deleted and created anew in one batch",
   const loaded = await cluster.openMany({ Steps: Unloadable });
   expect(await loaded.Steps.get("a").read(at((self) => self.count))).toBe(2);
 });
+
+test("a frozen instance whose private state a call has changed is undone", async () => {
+  class Dial {
+    #turns: number;
+    constructor(turns: number) {
+      this.#turns = turns;
+      Object.freeze(this);
+    }
+    turn(by: number): number {
+      this.#turns += by;
+      return this.#turns;
+    }
+  }
+  const { Steps, at } = classOf(SIZES[1][1]);
+  const codec = { class: Dial, encode: (dial: Dial) => dial.turn(0), decode: (turns: number) => new Dial(turns) };
+  const { run } = await openSteps(new MemoryCluster(), { Steps: Object.assign(Steps, { classes: [codec] }), at });
+  await run("a", (self) => void Object.assign(self, { two: Object.assign(self, { one: new Dial(0) }).one }));
+  await expect(run("a", (self) => self.one.turn(1).missing())).rejects.toThrow(TypeError);
+  expect(await run("a", (self) => self.two.turn(0))).toBe(0);
+});

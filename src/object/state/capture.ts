@@ -3,7 +3,7 @@ import type { Classes } from "../values/classes.ts";
 import { Encoder } from "../values/encoder.ts";
 import { isObject } from "../values/format.ts";
 import { Refusal } from "../values/refusal.ts";
-import { overlapIn } from "./exact-copy.ts";
+import { isImmutable, overlapIn } from "./exact-copy.ts";
 import { Field } from "./fields.ts";
 import type { Graph } from "./graph.ts";
 import { INSTANCE_ID, NO_REFS, Node, type Row, tableText } from "./rows.ts";
@@ -27,6 +27,7 @@ interface Draft extends Stamp {
  */
 export class Capture extends Encoder {
   readonly #graph: Graph;
+  readonly #classes: Classes;
   #pass = 0;
   /** The rows that this pass has reached, in order. */
   readonly #drafts: Draft[] = [];
@@ -42,6 +43,7 @@ export class Capture extends Encoder {
   constructor(graph: Graph, classes: Classes) {
     super(classes, true);
     this.#graph = graph;
+    this.#classes = classes;
   }
 
   /**
@@ -135,7 +137,7 @@ export class Capture extends Encoder {
     const draft = this.#draft as Draft;
     let node = graph.nodeOf(value);
     if (node === undefined) {
-      const before = graph.stamps.set(value, draft);
+      const before = graph.stamps.set(value, draft, isImmutable(value, this.#classes));
       const isShared = before?.pass === this.#pass;
       // The call got the object from outside the state, such as a module-level constant, and another row holds it too.
       if (before !== undefined && before.row.stored === before) this.#include(before.row);
@@ -186,5 +188,8 @@ export class Capture extends Encoder {
 function canBeTable(value: unknown): value is Collection {
   const kind = types.isMap(value) ? "Map" : types.isSet(value) ? "Set" : undefined;
   if (kind === undefined || !Object.isExtensible(value) || Object.keys(value as object).length > 0) return false;
-  return Object.hasOwn(Object.getPrototypeOf(value) ?? {}, Symbol.toStringTag);
+  // Only `Object.prototype` comes after the prototype of a Map or a Set itself.
+  const prototype = Object.getPrototypeOf(value);
+  const parent = prototype && Object.getPrototypeOf(prototype);
+  return parent !== null && Object.hasOwn(prototype, Symbol.toStringTag) && Object.getPrototypeOf(parent) === null;
 }

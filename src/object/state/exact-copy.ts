@@ -24,7 +24,7 @@ export function copyExactly(
   const bodies: Json[] = [];
   // The loop also visits the objects that it adds.
   for (const original of encoder.ids.keys()) {
-    const body = original === instance || isConstant(original) ? undefined : encoder.bodyOf(original);
+    const body = original === instance || isConstant(original, classes) ? undefined : encoder.bodyOf(original);
     bodies.push(body);
     copies.push(body !== undefined ? decoder.allocate(body) : original === instance ? standIn : original);
   }
@@ -33,9 +33,13 @@ export function copyExactly(
   return ids.map((id, at) => (id === undefined ? values[at] : copies[id]));
 }
 
-/** Whether an object's own contents cannot change. Freezing does not protect those of a Map, a Set or a Date. */
-export function isImmutable(value: object): boolean {
-  return Object.isFrozen(value) && !types.isMap(value) && !types.isSet(value) && !types.isDate(value);
+/**
+ * Whether an object's own contents cannot change. Freezing does not protect those of a Map, a Set or a Date, nor the
+ * private fields that an instance with a codec may have.
+ */
+export function isImmutable(value: object, classes: Classes): boolean {
+  if (!Object.isFrozen(value) || types.isMap(value) || types.isSet(value) || types.isDate(value)) return false;
+  return classes.codecOf(value, true) === undefined;
 }
 
 /** A typed array that shares memory with another one. The two would be independent after a restart. */
@@ -51,11 +55,11 @@ export function overlapIn(views: readonly NodeJS.TypedArray[]): NodeJS.TypedArra
 }
 
 /** Whether an object is immutable at every depth. */
-function isConstant(value: object): boolean {
+function isConstant(value: object, classes: Classes): boolean {
   if (Object.isExtensible(value)) return false;
   const reached = new Set([value]);
   for (const part of reached) {
-    if (!isImmutable(part)) return false;
+    if (!isImmutable(part, classes)) return false;
     for (const { value: inner } of Object.values(Object.getOwnPropertyDescriptors(part))) {
       if (isObject(inner)) reached.add(inner);
     }

@@ -27,7 +27,10 @@ import { Entry, Table } from "./table.ts";
  */
 export function removalOf({ row, refs }: Encoding): string {
   if (!(row instanceof Entry)) return REMOVED;
-  return REMOVED + JSON.stringify(isObject(row.item) ? { $: "ref", of: refs[0]?.id } : encodePrimitive(row.item));
+  if (!isObject(row.item)) return REMOVED + JSON.stringify(encodePrimitive(row.item));
+  // A key is the entry's first reference, unless it is the instance, which is no node.
+  const [first] = refs;
+  return REMOVED + JSON.stringify({ $: "ref", of: first?.value === row.item ? first.id : INSTANCE_ID });
 }
 
 /**
@@ -36,6 +39,7 @@ export function removalOf({ row, refs }: Encoding): string {
  */
 export class Patch {
   readonly #graph: Graph;
+  readonly #classes: Classes;
   readonly #decoder: Decoder;
   readonly #isRewind: boolean;
   /** The nodes that the row being decoded refers to. */
@@ -48,6 +52,7 @@ export class Patch {
   /** @param isRewind whether the rows are older than the instance. Entries that come back then belong before others. */
   constructor(graph: Graph, classes: Classes, isRewind: boolean) {
     this.#graph = graph;
+    this.#classes = classes;
     this.#isRewind = isRewind;
     this.#decoder = new Decoder(classes, (id) => {
       if (id === INSTANCE_ID) return graph.root.instance;
@@ -159,7 +164,7 @@ export class Patch {
 
   #writeNode(node: Node, text: string): void {
     const { value, stored } = node;
-    if (stored?.text === text && isImmutable(value) && tagOf(JSON.parse(text)).lock === "freeze") return;
+    if (stored?.text === text && isImmutable(value, this.#classes) && tagOf(JSON.parse(text)).lock === "freeze") return;
     this.#write(node, text, (json) => {
       if (!(node instanceof Table) && !this.#decoder.refill(value, json)) this.#isComplete = false;
     });

@@ -1,4 +1,3 @@
-import { isImmutable } from "./exact-copy.ts";
 import type { Encoding } from "./rows.ts";
 
 // Each object of a state carries the encoding in which it was last seen, which reveals when a second row holds it too.
@@ -59,8 +58,8 @@ export class Stamps {
   }
 
   /** Stamps an object. @returns the stamp that this state had given it. */
-  set(value: object, stamp: Stamp): Stamp | undefined {
-    if (isImmutable(value)) {
+  set(value: object, stamp: Stamp, isImmutable: boolean): Stamp | undefined {
+    if (isImmutable) {
       this.#immutable ??= new WeakMap();
       const before = this.#immutable.get(value);
       this.#immutable.set(value, stamp);
