@@ -8,7 +8,10 @@ import { Misuse } from "./values/refusal.ts";
 export interface ScheduleOptions {
   /** The delay, in milliseconds. */
   readonly in?: number | undefined;
-  /** The time, as a date or in milliseconds since 1970. A time in the past means now. */
+  /**
+   * The time, as a date or in milliseconds since 1970. A time in the past means now, and an interval keeps its phase.
+   * In a timer that is catching up, a time after that timer's own keeps its place in the backlog.
+   */
   readonly at?: Date | number | undefined;
   /** Repeats the call at this interval, in milliseconds. Without `in` and `at`, the first call is one interval away. */
   readonly every?: number | undefined;
@@ -53,8 +56,9 @@ export function idOf(object: object): string {
 }
 
 /**
- * Within a method or a constructor: schedules a call, as a part of the running transaction. The call never runs early,
- * and takes effect exactly once. If it throws it is retried with backoff, and then kept among the `failedTimers()`.
+ * Within a method or `migrate`, or a constructor that creates its object: schedules a call, as a part of the running
+ * transaction. The call never runs early, and takes effect exactly once. If it throws it is retried with backoff, and
+ * then kept among the `failedTimers()`.
  * @param object `this`, or a result of `objectOf`.
  * @param given the method's arguments. They are copied, and may take up to 1 MiB.
  * @returns the timer's key.
@@ -72,7 +76,7 @@ export function schedule<Target, Name extends MethodName<Target>>(
 }
 
 /**
- * Within a method: cancels the object's timer with this key, if it has one.
+ * Wherever `schedule` works: cancels the object's timer with this key, if it has one.
  * @param object `this`, or a result of `objectOf`.
  * @throws TypeError outside a method, or in a read; RaftError `ERR_INVALID_OPTION` or `ERR_LIMIT_EXCEEDED` for an
  * invalid key.

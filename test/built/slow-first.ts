@@ -69,6 +69,8 @@ export const SLOW: readonly string[] = [
   "test/hosts/outage.test.ts",
   "test/hosts/move.test.ts",
   "test/object/deploy.test.ts",
+  "test/booking-deploy.test.ts",
+  "test/object/hot-reload.test.ts",
   "test/kv/client.test.ts",
   "test/actors/crash-loop.test.ts",
   "test/hosts/crash.test.ts",
