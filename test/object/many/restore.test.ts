@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
+import { startEtcd } from "../../../src/etcd/index.ts";
 import { type Objects, open, replicate, restore } from "../../../src/index.ts";
 import { type Gap, numberOf, positionOf, withGap } from "../../../src/object/store/positions.ts";
 import { temporaryFolder } from "../../actors/fixtures/cluster.ts";
@@ -106,6 +107,23 @@ test("the object of replicate refuses an abandoned position", async () => {
   await Promise.all([1, 2].map((amount) => account.object.add(amount)));
   await expect(account.events({ after: 1 }).next()).rejects.toMatchObject(UNKNOWN);
   expect((await account.events({ after: 0 }).next()).value).toMatchObject({ event: { amount: 1 } });
+});
+
+test("an equal event at the same position has another id after a restore of etcd", async () => {
+  const file = inFolder("backup");
+  const emitIn = async (directory: string, backsUp: boolean) => {
+    await using server = await startEtcd({ peers: 1, directory });
+    const options = { etcd: { hosts: server.hosts, prefix: "app/" } };
+    if (backsUp) {
+      await (await open({ Account }, options)).stop();
+      await server.supervisor.backup(file);
+    }
+    await using app = await open({ Account }, options);
+    return await emitOne(app);
+  };
+  const lost = await emitIn(inFolder("etcd"), true);
+  const again = await emitIn(await restored(file), false);
+  expect(again).toEqual({ ...lost, eventId: expect.not.stringContaining(lost.eventId) });
 });
 
 test("positions stay safe and ascending through many restores, whatever the clock says", () => {
