@@ -13,7 +13,7 @@ import { parseArgs, promisify } from "node:util";
  * Packs the package, installs it beside Next.js, and checks that a production build serves a page and an API route from
  * one module that calls `open`. It needs a registry, so it is not part of the test suite. Exits with code 1 on failure.
  *
- *     npx tsx test/package/next.ts [--webpack] [--tarball <file>]
+ *     npx tsx test/package/next.ts [--tarball <file>]
  */
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const PACKAGES = ["next@16.5.3", "react@19.3.1", "react-dom@19.3.1"];
@@ -67,7 +67,7 @@ const FILES = {
   `,
 };
 
-const { values: args } = parseArgs({ options: { webpack: { type: "boolean" }, tarball: { type: "string" } } });
+const { values: args } = parseArgs({ options: { tarball: { type: "string" } } });
 const run = promisify(execFile);
 const project = await mkdtemp(join(tmpdir(), "flotilla-next-"));
 const next = join(project, "node_modules/next/dist/bin/next");
@@ -84,7 +84,7 @@ try {
   await run("npm", ["install", "--no-audit", "--no-fund", args.tarball ?? (await pack()), ...PACKAGES], {
     cwd: project,
   });
-  await run(process.execPath, [next, "build", ...(args.webpack ? ["--webpack"] : [])], using("build-data"));
+  await run(process.execPath, [next, "build"], using("build-data"));
   await checkServer();
 } finally {
   await rm(project, { recursive: true, force: true });
