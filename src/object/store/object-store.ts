@@ -77,9 +77,13 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
     return new ObjectImport();
   }
 
-  /** An imported state and one of format 2 are valid as they are. Any other one belongs to another state machine. */
-  migrate(_from: number, state: StateReader): void {
-    if (state.get(FORMAT) === undefined) throw new Error("it is not that of a replicated object");
+  /**
+   * A state of format 2 is valid as it is, also an empty one from before the first command. So is an imported one. Any
+   * other belongs to another state machine.
+   */
+  migrate(from: number, state: StateReader): void {
+    if (from < OBJECT_VERSIONS && state.get(FORMAT) === undefined)
+      throw new Error("it is not that of a replicated object");
   }
 
   apply(command: Command, { index, time }: ApplyContext, state: StateWriter): boolean | Consumer | null {
