@@ -163,6 +163,21 @@ describe.each(SIZES)("a %s object", (_, padding) => {
     }
   });
 
+  test.each([false, true])(
+    "keeps a module variable as it has stored it, if another changes that: throws %s",
+    async (throws) => {
+      const empty: string[] = [];
+      const { run, read } = await openSteps(new MemoryCluster(), classOf(padding));
+      await run("a", (self) => void Object.assign(self, { items: empty }));
+      await run("b", (self) => {
+        Object.assign(self, { items: empty }).items.push("b");
+        if (throws) throw new Error("as planned");
+      }).catch(() => {});
+      const items = await Promise.all(["a", "b"].map((id) => read(id, (self) => self.items)));
+      expect(items).toEqual([[], throws ? undefined : ["b"]]);
+    },
+  );
+
   test("is not changed through a module variable that another object has stored too", async () => {
     const settings = { tags: [] };
     const { run, read } = await openSteps(new MemoryCluster(), classOf(padding));

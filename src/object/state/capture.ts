@@ -89,7 +89,7 @@ export class Capture extends Encoder {
   }
 
   #enqueue(row: Row): void {
-    this.#drafts.push({ row, text: "", refs: NO_REFS, owner: this.#graph, pass: this.#pass });
+    this.#drafts.push({ row, text: "", refs: NO_REFS, owner: this.#graph.stamps, pass: this.#pass });
   }
 
   #reach(node: Node): void {

@@ -40,7 +40,7 @@ export function detach(thrown: unknown, graph: Graph, classes: Classes): { throw
 }
 
 /** The objects in the rows that the running call has touched. It cannot have obtained any others of the state. */
-function touchedObjects(graph: Graph): ReadonlySet<object> {
+export function touchedObjects(graph: Graph): ReadonlySet<object> {
   const { instance } = graph.root;
   const found = new Set<object>(objectsIn(instance));
   for (const row of graph.touched) {

@@ -22,7 +22,7 @@ export class Graph implements Tracker {
   readonly root: Root;
   readonly fields = new Map<number, Field>();
   readonly nodes = new Map<number, Node>();
-  readonly stamps = new Stamps(this);
+  readonly stamps = new Stamps();
   readonly #byValue = new Map<object, Node>();
   /**
    * Invariant: if it contains a row, it contains all nodes that the row refers to, since the call can reach those too.

@@ -3,7 +3,7 @@ import { type Lines, lineOf, REMOVED } from "../store/protocol.ts";
 import type { Classes } from "../values/classes.ts";
 import { Misuse, Refusal } from "../values/refusal.ts";
 import { Capture } from "./capture.ts";
-import { detach } from "./detach.ts";
+import { detach, touchedObjects } from "./detach.ts";
 import { Field, type Root } from "./fields.ts";
 import { Graph, KEY_LENGTH, lengthOf } from "./graph.ts";
 import { Pages } from "./pages.ts";
@@ -88,6 +88,7 @@ export class ObjectState {
    * @throws what `work` throws; TypeError with the path of a value that cannot be stored; RaftError `ERR_LIMIT_EXCEEDED`.
    */
   transact<Result>(work: () => Result, isReadOnly: boolean): Result {
+    if (this.#graph.stamps.hasLent) this.#restore(() => this.#rebuild());
     const graph = this.#graph;
     invariant(
       !graph.isOpen && this.isSound,
@@ -224,6 +225,7 @@ export class ObjectState {
     const { touched, accessed, root } = graph;
     graph.isOpen = false;
     this.#inspectTables();
+    graph.stamps.notifyLenders(touchedObjects(graph));
     const isTableLocked = accessed.some(({ value }) => !Object.isExtensible(value));
     if (this.#isExposed || isTableLocked || (this.#isSmall && (touched.length > 0 || !root.isIntact))) {
       this.#restore(() => this.#rebuild());

@@ -4,9 +4,9 @@ import type { Encoding } from "./rows.ts";
 // The stamp is a private field, so no other code can observe it. A WeakMap would do the same, but V8's gets very slow
 // beyond two million keys.
 
-/** An encoding, with the state and the pass of capture.ts that produced it. */
+/** An encoding, with the stamps of the state and the pass of capture.ts that produced it. */
 export interface Stamp extends Encoding {
-  readonly owner: object;
+  readonly owner: Stamps;
   readonly pass: number;
 }
 
@@ -28,6 +28,10 @@ class Stamped extends Existing {
     this.#stamp = stamp;
   }
 
+  static stampOf(target: object): Stamp | undefined {
+    return #stamp in target ? target.#stamp : aside.get(target);
+  }
+
   /** Stamps an object. @returns the stamp that it had. */
   static restamp(target: object, stamp: Stamp): Stamp | undefined {
     if (#stamp in target) {
@@ -47,15 +51,15 @@ class Stamped extends Existing {
 
 /** The stamps that one state sets. */
 export class Stamps {
-  readonly #owner: object;
+  /**
+   * Whether a call to another object has held one of this state's mutable objects, and so may have changed it. The
+   * state must then be rebuilt before it is used again.
+   */
+  hasLent = false;
   /** Any number of states may hold an immutable object, so each keeps its own stamp for it. */
   #immutable: WeakMap<object, Stamp> | undefined;
   /** The mutable objects that another state has stamped before, with those stamps. */
   #borrowed: [value: object, stamp: Stamp][] | undefined;
-
-  constructor(owner: object) {
-    this.#owner = owner;
-  }
 
   /** Stamps an object. @returns the stamp that this state had given it. */
   set(value: object, stamp: Stamp, isImmutable: boolean): Stamp | undefined {
@@ -66,10 +70,18 @@ export class Stamps {
       return before;
     }
     const before = Stamped.restamp(value, stamp);
-    if (before === undefined || before.owner === this.#owner) return before;
+    if (before === undefined || before.owner === this) return before;
     this.#borrowed ??= [];
     this.#borrowed.push([value, before]);
     return undefined;
+  }
+
+  /** Tells the other states that have stamped any of these objects that this one has held them. */
+  notifyLenders(values: Iterable<object>): void {
+    for (const value of values) {
+      const owner = Stamped.stampOf(value)?.owner;
+      if (owner !== undefined && owner !== this) owner.hasLent = true;
+    }
   }
 
   /**
