@@ -71,6 +71,8 @@ export const SLOW: readonly string[] = [
   "test/object/deploy.test.ts",
   "test/booking-deploy.test.ts",
   "test/object/hot-reload.test.ts",
+  "test/object/many/restore.test.ts",
+  "test/object/many/round-trip.test.ts",
   "test/kv/client.test.ts",
   "test/actors/crash-loop.test.ts",
   "test/hosts/crash.test.ts",

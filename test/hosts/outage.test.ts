@@ -105,7 +105,7 @@ it("an object continues after a restore, and so do its readers unless their even
   await Promise.all([crashOf(bell.host), server.restore()]);
   for (const sound of ["new", "newer"]) await bell.with(PATIENT).ring(sound);
   expect(await bell.with(LOCAL).get()).toBe(3);
-  expect((await early.next()).value).toEqual({ event: "new", position: 2 });
+  expect((await early.next()).value).toEqual({ event: "new", position: 2, eventId: expect.any(String) });
   expect(await raftError(late.next())).toMatchObject({ code: "ERR_UNKNOWN_POSITION" });
 });
 
@@ -116,8 +116,10 @@ it("while etcd is away, calls name the cause and their own timeout, and readers 
   await using bell = await replicate(Bell, { etcd: { ...server.etcd, prefix: "bell/" } });
   const kv = new KvClient(host);
   await kv.put("key", 1, PATIENT);
+  // The first event is preceded by a command of its own, whose failure would leave the call certainly not applied.
+  await bell.with(PATIENT).ring("first");
   await server.stop();
-  const heard = bell.events({ after: 0 }).next();
+  const heard = bell.events({ after: 1 }).next();
   const watched = kv.watch({ after: kv.lastSeen, key: "back" }).next();
   for (const one of [host, bell.host]) {
     const query = () => raftError(one.query({ op: "size" }, { timeoutMs: 100 }));
@@ -151,6 +153,6 @@ it("while etcd is away, calls name the cause and their own timeout, and readers 
   await kv.put("back", 1, PATIENT);
   await bell.with(PATIENT).ring("back");
   expect((await watched).value).toMatchObject({ key: "back" });
-  expect((await heard).value).toMatchObject({ position: 1 });
+  expect((await heard).value).toMatchObject({ position: 2 });
   expect(logger.info).toHaveBeenCalledWith("requests to etcd succeed again", {});
 });

@@ -45,7 +45,7 @@ export type EventSource = Pick<Session, "read"> & Partial<Pick<Session, "restart
 
 /** The options of `events`. */
 export interface ObjectEventsOptions {
-  /** The position of the last event already seen, or 0 for all retained events. Default: only new events. */
+  /** The position of the last event already seen, or 0 for all, if none was dropped yet. Default: only new events. */
   readonly after?: number | undefined;
   /** Ends the iteration, without an error. */
   readonly signal?: AbortSignal | undefined;
