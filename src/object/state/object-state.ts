@@ -1,6 +1,7 @@
 import { InvariantError, invariant, RaftError } from "../../base/errors.ts";
 import { type Lines, lineOf, REMOVED } from "../store/protocol.ts";
 import type { Classes } from "../values/classes.ts";
+import { isObject } from "../values/format.ts";
 import { Misuse, Refusal } from "../values/refusal.ts";
 import { Capture } from "./capture.ts";
 import { detach, touchedObjects } from "./detach.ts";
@@ -8,7 +9,7 @@ import { Field, type Root } from "./fields.ts";
 import { Graph, KEY_LENGTH, lengthOf } from "./graph.ts";
 import { Pages } from "./pages.ts";
 import { Patch, removalOf } from "./patch.ts";
-import { type Encoding, NEXT_KEY, Node, type Row, type RowSource } from "./rows.ts";
+import { type Encoding, FIELD_PREFIX, NEXT_KEY, Node, type Row, type RowSource } from "./rows.ts";
 import { Entry, Table } from "./table.ts";
 
 export const READ_ONLY = "a method that is listed in `reads` must not change the state";
@@ -23,6 +24,9 @@ interface Change {
 const NO_CHANGES: readonly Change[] = [];
 const NO_ROWS: readonly Row[] = [];
 
+/** The text of an object, of a tagged value or of a removal. */
+const NOT_PRIMITIVE = /^[[{!]/;
+
 /** An object of up to this many characters is small. */
 const SMALL_LENGTH = 4_096;
 
@@ -34,6 +38,7 @@ const SMALL_LENGTH = 4_096;
  *
  * The texts of the rows are the truth. To undo a change, a small object is rebuilt from them, so that none of its values
  * survives. A large one is patched row by row, and rebuilt only if that is impossible, as for a value that was frozen.
+ * Fields with primitive values are always patched, since nothing can refer to them.
  *
  * Lists are emptied, not replaced. A new list would live until the next call to this object, which among many objects
  * is long enough for the garbage collector to copy it twice.
@@ -225,11 +230,11 @@ export class ObjectState {
     const { touched, accessed, root } = graph;
     graph.isOpen = false;
     this.#inspectTables();
-    graph.stamps.notifyLenders(touchedObjects(graph));
+    const holdsObjects = !root.isIntact || touched.some((row) => !(row instanceof Field) || isObject(row.value));
+    if (holdsObjects) graph.stamps.notifyLenders(touchedObjects(graph));
     const isTableLocked = accessed.some(({ value }) => !Object.isExtensible(value));
-    if (this.#isExposed || isTableLocked || (this.#isSmall && (touched.length > 0 || !root.isIntact))) {
-      this.#restore(() => this.#rebuild());
-    } else this.#restore(() => new Patch(graph, this.#classes, true).undo(touched) || this.#rebuild());
+    if (this.#isExposed || isTableLocked || (this.#isSmall && holdsObjects)) this.#restore(() => this.#rebuild());
+    else this.#restore(() => new Patch(graph, this.#classes, true).undo(touched) || this.#rebuild());
     this.#isExposed = false;
     this.#untouch();
   }
@@ -240,7 +245,7 @@ export class ObjectState {
     const rows: RowSource = (visit) => {
       for (const change of changes) visit(change.key, change[side]);
     };
-    if (this.#isSmall) this.#restore(() => this.#rebuild(rows));
+    if (this.#isSmall && !changes.every(isPrimitiveField)) this.#restore(() => this.#rebuild(rows));
     else this.#restore(() => new Patch(this.#graph, this.#classes, side === "before").apply(rows) || this.#rebuild());
   }
 
@@ -395,6 +400,11 @@ export class ObjectState {
     }
     graph.touched.length = 0;
   }
+}
+
+/** Whether a change replaces one primitive value of a field by another. */
+function isPrimitiveField({ key, before, after }: Change): boolean {
+  return key.startsWith(FIELD_PREFIX) && !NOT_PRIMITIVE.test(before) && !NOT_PRIMITIVE.test(after);
 }
 
 /** @param before and `after` must not both be undefined. */
