@@ -1,0 +1,17 @@
+import { lchownSync, lstatSync, statSync } from "node:fs";
+import { dirname } from "node:path";
+
+/**
+ * Gives a new file, folder or socket to the owner of the folder that holds it. Otherwise a script of root would leave
+ * files that the app cannot write. It does nothing for other users, who may not give files away.
+ */
+export function inheritOwner(path: string): void {
+  if (process.geteuid?.() !== 0) return;
+  const { uid, gid } = statSync(dirname(path));
+  if (uid === 0 || lstatSync(path).uid === uid) return;
+  try {
+    lchownSync(path, uid, gid);
+  } catch {
+    // Some file systems have no owners, and root in a container may lack the capability.
+  }
+}
