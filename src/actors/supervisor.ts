@@ -1,4 +1,3 @@
-import { join } from "node:path";
 import type { Writable } from "node:stream";
 import { MessageChannel, type MessagePort, receiveMessageOnPort, type Worker } from "node:worker_threads";
 import { RaftError } from "../base/errors.ts";
@@ -55,12 +54,11 @@ import {
   fromErrorData,
   type Notification,
   type SharedWords,
-  type SupervisorData,
   scrubReportOf,
 } from "./shared/protocol.ts";
 import type { ScrubReport } from "./shared/scrubbing.ts";
 import { createStatusTable, StatusTable } from "./shared/status-table.ts";
-import type { CallLimits, SupervisorApi } from "./supervision/supervisor-thread.ts";
+import type { CallLimits, SupervisorApi, SupervisorThreadData } from "./supervision/supervisor-thread.ts";
 import { appFlags } from "./threads/app-flags.ts";
 import { spawnThread } from "./threads/thread.ts";
 import { FaultTable } from "./transport/faults.ts";
@@ -154,9 +152,7 @@ export class Supervisor implements Engine {
 
   /** @internal The path of a peer's folder. @throws RaftError `ERR_DIRECTORY_ABSENT` */
   static async folderOf(supervisor: Supervisor, id: PeerId): Promise<string> {
-    const stored = await supervisor.#directory.stored?.();
-    if (stored === undefined) return join(supervisor.directory, id);
-    const peer = storedPeersOf(stored).find((one) => one.id === id);
+    const peer = storedPeersOf(await supervisor.#directory.stored()).find((one) => one.id === id);
     if (peer === undefined || peer.absence !== undefined) throw peer?.absence ?? removed(id);
     return peer.path;
   }
@@ -230,14 +226,13 @@ export class Supervisor implements Engine {
     });
     const control = new MessageChannel();
     const notifications = new MessageChannel();
-    const data: SupervisorData = {
+    const handover = directory.handOver();
+    const data: SupervisorThreadData = {
       peers: directory.peers,
       initial: directory.initial,
       retired: directory.retired,
       hasChanged: directory.hasChanged,
-      directory: directory.path,
-      place: directory.place,
-      lock: directory.handOver(),
+      handover,
       cluster: directory.cluster,
       former: directory.former,
       settings: settingsOf(options),
@@ -249,7 +244,7 @@ export class Supervisor implements Engine {
     this.#worker = spawnThread("supervision/supervisor-thread", {
       name: "flotilla supervisor",
       workerData: data,
-      transferList: [control.port2, notifications.port2, ...(directory.place.disks ? [directory.place.disks] : [])],
+      transferList: [control.port2, notifications.port2, ...("disks" in handover ? [handover.disks] : [])],
     });
     this.#endExitGuard = guardExit(new Int32Array(shared.gates));
     this.#control = new Control(control.port1, this.#worker);

@@ -6,10 +6,10 @@ import { promisify } from "node:util";
 import { expect, inject, it } from "vitest";
 import { openDirectory } from "../../src/actors/directory/directory.ts";
 import { doomedName, keptName } from "../../src/actors/directory/peer-folders.ts";
-import { recordLeaving, recordPeer } from "../../src/actors/directory/peer-records.ts";
 import { Supervisor } from "../../src/actors/supervisor.ts";
 import { expectEverywhere } from "./fixtures/appends.ts";
 import { allFollow, raftError, startCluster, temporaryFolder } from "./fixtures/cluster.ts";
+import { placesIn } from "./fixtures/places.ts";
 
 const foldersOf = (directory: string) =>
   readdirSync(directory)
@@ -20,7 +20,7 @@ const foldersOf = (directory: string) =>
 async function undoRetirement(directory: string, aside: string, peers: readonly string[]): Promise<void> {
   cpSync(aside, directory, { recursive: true });
   const opened = await openDirectory({ directory, peers, durability: "disk" });
-  await recordLeaving(opened.place, peers.at(-1) ?? "");
+  await placesIn(opened).recordLeaving(peers.at(-1) ?? "");
   await opened.release();
 }
 
@@ -55,7 +55,7 @@ it("retires recorded peers that the log never got, and needs none of them to sta
   await (await startCluster({ peers: 1, directory })).stop();
   const opened = await openDirectory({ directory, peers: ["p1"], durability: "disk" });
   for (const id of ["p2", "p3"]) {
-    const { path } = await recordPeer(opened.place, id);
+    const { path } = await placesIn(opened).record(id);
     // Its store cannot be created.
     mkdirSync(join(path, "data.mdb"));
   }

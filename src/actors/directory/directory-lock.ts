@@ -1,6 +1,5 @@
 import { randomUUID } from "node:crypto";
 import { rmSync } from "node:fs";
-import { isShortage } from "../../storage/files/shortage.ts";
 import { heldHere, readHolder } from "../../storage/lock/holder.ts";
 import { type LivenessSocket, openLivenessSocket } from "../../storage/lock/liveness-socket.ts";
 import type { HeldLock } from "../shared/held-lock.ts";
@@ -12,7 +11,7 @@ export interface DirectoryLock {
   /** Whether the former holder may merely be suspended, and resume later. */
   readonly isFormerSilent: boolean;
   /**
-   * Returns the lock for a `LockKeeper` in another thread, which must start at once. Until then this thread renews the
+   * Returns the lock for `adoptLock` in another thread, which must start at once. Until then this thread renews the
    * lock, and must not be blocked for more than a few seconds. It must also stay alive afterwards, since the lock ends
    * with it.
    */
@@ -22,7 +21,7 @@ export interface DirectoryLock {
    * @returns whether the lock is still held. If not, this process must no longer write to the directory.
    */
   takeBack(): Promise<boolean>;
-  /** Whether the directory at the locked path has this lock. It has not if it was unmounted, emptied or taken. */
+  /** Whether the directory at the locked path has this lock. It has not if it was unmounted, emptied, replaced or taken. */
   isInPlace(): boolean;
   /** Releases the directory. Call it when nothing in this process writes to it any more. */
   release(): Promise<void>;
@@ -40,11 +39,7 @@ export interface DirectoryLock {
  */
 export async function lockDirectory(
   directory: string,
-  {
-    isTemporary,
-    onConfirmed = () => {},
-    onLost = () => {},
-  }: { readonly isTemporary?: boolean } & Partial<KeeperOptions> = {},
+  { isTemporary, ...options }: { readonly isTemporary?: boolean } & Partial<KeeperOptions> = {},
 ): Promise<DirectoryLock> {
   const owner = randomUUID();
   let socket: LivenessSocket | undefined;
@@ -68,10 +63,20 @@ export async function lockDirectory(
     leave();
     throw error;
   }
-  const keeper = new LockKeeper(lock, { onConfirmed, onLost });
-  await keeper.start();
+  const held = adoptLock(lock, options, leave);
+  await held.takeBack();
+  return { ...held, isFormerSilent };
+}
+
+/**
+ * The lock that `handOver` has returned, for another thread. It is renewed from `takeBack` on.
+ * @param leave called when the lock has been released.
+ */
+export function adoptLock(lock: HeldLock, options: Partial<KeeperOptions>, leave = (): void => {}): DirectoryLock {
+  const { directory, names } = lock;
+  const keeper = new LockKeeper(lock, { onConfirmed() {}, onLost() {}, ...options });
   return {
-    isFormerSilent,
+    isFormerSilent: false,
     handOver() {
       void keeper.stop();
       return lock;
@@ -80,18 +85,11 @@ export async function lockDirectory(
       await keeper.start();
       return !keeper.isLost;
     },
-    isInPlace() {
-      try {
-        return !keeper.isLost && readHolder(lockFile(directory))?.owner === owner;
-      } catch (error) {
-        // Without a free file descriptor nothing can be read, which says nothing about the disk.
-        return isShortage(error);
-      }
-    },
+    isInPlace: () => keeper.isInPlace(),
     async release() {
       await keeper.stop();
       try {
-        if (readHolder(lockFile(directory))?.owner === owner) rmSync(lockFile(directory), { force: true });
+        if (readHolder(lockFile(directory))?.owner === names.owner) rmSync(lockFile(directory), { force: true });
       } finally {
         leave();
       }

@@ -3,6 +3,7 @@ import { mkdtemp, rm, rmdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { inspect } from "node:util";
+import type { MessagePort } from "node:worker_threads";
 import { RaftError } from "../../base/errors.ts";
 import type { FormerCluster } from "../../machine/command-clock.ts";
 import { isFull } from "../../storage/files/free-space.ts";
@@ -11,7 +12,7 @@ import { flushDataFile } from "../../storage/lmdb/flush.ts";
 import { hasDataFile, renewLockFile } from "../../storage/lmdb/lmdb-file.ts";
 import { readBootId } from "../../storage/lock/holder.ts";
 import type { Durability } from "../../storage/store.ts";
-import type { HeldLock, Place } from "../shared/held-lock.ts";
+import type { HeldLock } from "../shared/held-lock.ts";
 import { readBootMarker, writeBootMarker } from "./boot-marker.ts";
 import { type DirectoryLock, lockDirectory } from "./directory-lock.ts";
 import { keepSynced, makeDirectorySynced, syncNames } from "./durable-files.ts";
@@ -28,6 +29,7 @@ import {
   readIdentity,
   writeIdentity,
 } from "./identity.ts";
+import { NOTE_NAMES } from "./notes.ts";
 import { doomedName, keptName, setAsideRetired } from "./peer-folders.ts";
 import { discardUnfinished, isRestoreUnfinished } from "./unfinished-restore.ts";
 
@@ -52,6 +54,9 @@ export interface StoredCluster {
   readonly present: Readonly<Record<string, string>>;
 }
 
+/** An open cluster's `directory`, or the port of the thread of its `directories`, on the way to another thread. */
+export type Handover = { readonly lock: HeldLock; readonly identity: Identity } | { readonly disks: MessagePort };
+
 /** The folder of a cluster, which this process has locked. */
 export interface ClusterDirectory {
   /** The absolute path. */
@@ -73,12 +78,10 @@ export interface ClusterDirectory {
   readonly retired: readonly string[];
   /** Whether a change of the members has ever begun, even if `peers` are the first ones. */
   readonly hasChanged: boolean;
-  /** For the functions of peer-records.ts. */
-  readonly place: Place;
-  /** With `directories`: those that are present now. */
-  readonly stored?: () => Promise<StoredCluster>;
-  /** Returns the lock for another thread; see `DirectoryLock`. Undefined with `directories`, which have their own. */
-  handOver(): HeldLock | undefined;
+  /** What is recorded now, and which directories are present. */
+  stored(): Promise<StoredCluster>;
+  /** Returns what `placesOf` needs in another thread, which must start at once; see `DirectoryLock.handOver`. */
+  handOver(): Handover;
   /**
    * Releases the directory. Call this once nothing writes to the stores any more. With durability "process" it first
    * flushes the stores to disk.
@@ -155,11 +158,15 @@ async function lockAndOpen(path: string, temporary: boolean, options: DirectoryO
       initial: initialOf(identity),
       retired: identity.retired ?? [],
       hasChanged: hasChanged(identity),
-      place: { directory: path },
-      handOver: () => lock.handOver(),
+      async stored() {
+        const now = readCluster(path);
+        return { identity: now, present: { [now.cluster]: path } };
+      },
+      handOver: () => ({ lock: lock.handOver(), identity }),
       release({ remove } = { remove: temporary }) {
         released ??= explainErrors(`cannot release ${path}`, async () => {
-          if (!(await lock.takeBack())) await lock.release();
+          // The path may now be a mount point, or lead to other data. A temporary folder is nobody else's.
+          if (!(await lock.takeBack()) || !(temporary || lock.isInPlace())) await lock.release();
           else if (remove) await removeAll(path, lock, peers);
           else await closeDirectory(path, lock);
         });
@@ -194,7 +201,8 @@ export async function removeAll(path: string, lock: DirectoryLock, peers: readon
     discardUnfinished(path);
     for (const name of [...peers, ...recordedFolders(path)])
       await rm(join(path, name), { recursive: true, force: true });
-    for (const name of [IDENTITY_FILE, `.${IDENTITY_FILE}.new`]) await rm(join(path, name), { force: true });
+    for (const name of [...NOTE_NAMES, IDENTITY_FILE].flatMap((file) => [file, `.${file}.new`]))
+      await rm(join(path, name), { force: true });
     if (existsSync(path)) writeBootMarker(path, undefined);
   } finally {
     await lock.release();
@@ -214,24 +222,6 @@ function recordedFolders(path: string): string[] {
     return [...Object.keys(peers), ...retired].flatMap((id) => [id, keptName(id), doomedName(id)]);
   } catch {
     return [];
-  }
-}
-
-/**
- * Durably records that a peer's store exists. Call this after the store is on disk and before the peer sends anything.
- * Only one thread of the process that has the directory open may call it.
- * @throws RaftError `ERR_UNKNOWN_PEER`, `ERR_STORAGE_LOST`, `ERR_STORAGE_CORRUPT`, `ERR_STORAGE_FULL` or
- * `ERR_STORAGE_FAILED`.
- */
-export function markInitialized(directory: string, peer: string): void {
-  try {
-    const identity = readIdentity(directory);
-    const known = peerOf(directory, identity, peer);
-    // The store has flushed its files, but not their directory entries.
-    syncNames(join(directory, peer));
-    writeIdentity(directory, { ...identity, peers: { ...identity.peers, [peer]: { ...known, born: true } } });
-  } catch (cause) {
-    throw failed(`cannot record that the store of ${peer} exists`, cause);
   }
 }
 

@@ -1,6 +1,8 @@
 import { randomUUID } from "node:crypto";
-import { closeSync, fdatasyncSync, fstatSync, openSync, writeSync } from "node:fs";
+import { closeSync, fdatasyncSync, fstatSync, openSync, statSync, writeSync } from "node:fs";
 import { RaftError } from "../../base/errors.ts";
+import { isShortage } from "../../storage/files/shortage.ts";
+import { codeOf } from "../../storage/files/sync.ts";
 import { BEAT_FROM_END, beatNow, type Holder, isLocal, readHolder } from "../../storage/lock/holder.ts";
 import { clearInterval, setInterval } from "../../timers.ts";
 import { FRESH_MS } from "../shared/fence.ts";
@@ -15,6 +17,10 @@ export interface KeeperOptions {
   readonly onConfirmed: (at: Moment) => void;
   /** Called when another thread has taken the directory. */
   readonly onLost: (error: RaftError) => void;
+  /** Called at each check that does not find the lock at its path. `cause` is given if the disk failed to tell. */
+  readonly onMissing?: (cause?: unknown) => void;
+  /** Whether the path is known to lead to the same directory, although the lock is missing. It is then written again. */
+  readonly mayRestore?: () => boolean;
 }
 
 /**
@@ -38,7 +44,9 @@ export class LockKeeper {
    * The open lock file, and the offset of the heartbeat in it. It stays open because an app may run out of file
    * descriptors.
    */
-  #file: { readonly descriptor: number; readonly beatAt: number } | undefined;
+  #file:
+    | { readonly descriptor: number; readonly beatAt: number; readonly inode: bigint; readonly device: bigint }
+    | undefined;
   #confirmedAt: Moment;
   /** Set while the keeper is reacquiring the lock to confirm that it was not taken. */
   #reacquiring: Promise<void> | undefined;
@@ -54,6 +62,15 @@ export class LockKeeper {
   /** Whether another thread has taken the directory. */
   get isLost(): boolean {
     return this.#isLost;
+  }
+
+  /** Whether the lock is at its path. It is not if the directory was unmounted, emptied, replaced or taken. */
+  isInPlace(): boolean {
+    try {
+      return !this.#isLost && this.#findLock();
+    } catch {
+      return false;
+    }
   }
 
   /** Starts renewing the lock, and resolves after the first check. The timer does not keep this thread alive. */
@@ -80,13 +97,39 @@ export class LockKeeper {
     // the head.
     const isContended = this.#hasContenders();
     const head = this.#readHead();
-    if (head !== undefined && head.owner !== this.#lock.names.owner) this.#markLost(inUse(this.#lock.directory, head));
-    else if (!isContended) this.#confirm(at);
-    else if (this.#beat() && msSince(this.#confirmedAt) < FRESH_MS) this.#confirm(at);
-    else {
+    if (head !== undefined && head.owner !== this.#lock.names.owner) {
+      this.#markLost(inUse(this.#lock.directory, head));
+      return;
+    }
+    let isInPlace: boolean;
+    try {
+      isInPlace = this.#findLock();
+    } catch (cause) {
+      this.#options.onMissing?.(cause);
+      return;
+    }
+    const isFresh = () => msSince(this.#confirmedAt) < FRESH_MS;
+    if (isInPlace && (!isContended || (this.#beat() && isFresh()))) this.#confirm(at);
+    // After a stall, a missing lock may be that of another holder, which has come and gone.
+    else if (isInPlace || ((head !== undefined || isFresh()) && this.#options.mayRestore?.())) {
       this.#reacquiring = this.#reacquire().finally(() => {
         this.#reacquiring = undefined;
       });
+    } else this.#options.onMissing?.();
+  }
+
+  /** Whether the path leads to the open lock file, and not to a copy of it. @throws if the disk fails to tell. */
+  #findLock(): boolean {
+    const path = lockFile(this.#lock.directory);
+    try {
+      if (this.#file === undefined) return readHolder(path)?.owner === this.#lock.names.owner;
+      const { dev, ino } = statSync(path, { bigint: true });
+      return dev === this.#file.device && ino === this.#file.inode;
+    } catch (error) {
+      if (["ENOENT", "ENOTDIR"].includes(codeOf(error) ?? "")) return false;
+      // Without a free file descriptor nothing can be read, which says nothing about the disk.
+      if (isShortage(error)) return true;
+      throw error;
     }
   }
 
@@ -98,7 +141,7 @@ export class LockKeeper {
     }
   }
 
-  /** Also undefined if the lock is unreadable. The heartbeat then fails too, and `#reacquire` finds out why. */
+  /** Also undefined if the lock is unreadable. */
   #readHead(): Holder | undefined {
     try {
       return readHolder(lockFile(this.#lock.directory));
@@ -124,7 +167,8 @@ export class LockKeeper {
     this.#close();
     try {
       const descriptor = openSync(lockFile(this.#lock.directory), "r+");
-      this.#file = { descriptor, beatAt: fstatSync(descriptor).size - BEAT_FROM_END };
+      const { size, dev, ino } = fstatSync(descriptor, { bigint: true });
+      this.#file = { descriptor, beatAt: Number(size) - BEAT_FROM_END, device: dev, inode: ino };
     } catch {
       // Without the file the next heartbeat fails, and `#reacquire` writes and opens a new lock.
     }

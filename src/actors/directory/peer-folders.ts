@@ -1,8 +1,28 @@
-import { existsSync, readdirSync, rmdirSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, rmdirSync, rmSync, statfsSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { RaftError } from "../../base/errors.ts";
 import { renameSynced } from "./durable-files.ts";
+
+/** The room that a peer has, and needs. */
+export interface Space {
+  /** The bytes that are free on the file system of its directory, without those that are reserved for root. */
+  readonly freeBytes: number;
+  /** The size of the files in its folder. 0 if there is none. */
+  readonly storeBytes: number;
+}
+
+/** Measures the folder of a peer, which may be running. */
+export function spaceOf(directory: string, id: string): Space {
+  const { bavail, bsize } = statfsSync(directory);
+  return { freeBytes: bavail * bsize, storeBytes: bytesOf(join(directory, id)) };
+}
+
+function bytesOf(path: string): number {
+  const stats = statSync(path, { throwIfNoEntry: false });
+  if (!stats?.isDirectory()) return stats?.size ?? 0;
+  return readdirSync(path).reduce((sum, name) => sum + bytesOf(join(path, name)), 0);
+}
 
 /** The name under which the folder of a removed peer is kept. No peer can have it. */
 export function keptName(peer: string): string {

@@ -9,7 +9,6 @@ import type { StoreIdentity } from "../../storage/store.ts";
 import type { LinkMemory } from "../transport/link-memory.ts";
 import type { Roster } from "../transport/roster.ts";
 import type { Glimpse } from "./glimpse.ts";
-import type { HeldLock, Place } from "./held-lock.ts";
 import type { DigestReport, DigestRequest, ScrubFinding, ScrubReport } from "./scrubbing.ts";
 import type { Settings } from "./settings.ts";
 
@@ -299,7 +298,7 @@ export type PeerControl =
 
 // ---- between the app's thread and the supervisor's
 
-/** The `workerData` of the supervisor's thread. */
+/** The `workerData` of the supervisor's thread, apart from its directories. */
 export interface SupervisorData {
   readonly peers: readonly {
     readonly id: PeerId;
@@ -317,11 +316,6 @@ export interface SupervisorData {
   readonly shared: SharedWords;
   /** See `AppFlags`. */
   readonly preloads: readonly string[];
-  /** The path of the cluster's folder. */
-  readonly directory: string;
-  readonly place: Place;
-  /** The directory's lock, which the supervisor's thread renews from now on. Undefined with `directories`. */
-  readonly lock: HeldLock | undefined;
   /** The port for calls from the app's thread. */
   readonly control: MessagePort;
   /** The port for {@link Notification}s. */

@@ -3,7 +3,7 @@ import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { takeGate } from "../../storage/gate.ts";
 import { performance, setTimeout } from "../../timers.ts";
-import type { Claim } from "../directory/disks/disks.ts";
+import type { Claim } from "../directory/places.ts";
 import { createChannelMemory } from "../shared/channel-ends.ts";
 import { GATE_TIMEOUT_MS, nextGate, retireGate } from "../shared/gates.ts";
 import { type CurrentCall, describeCall, type MachineCalls } from "../shared/machine-calls.ts";
@@ -52,9 +52,9 @@ export interface PeerLifecycleOptions {
    * Resolves once the store is safe to open. Called before the first thread starts, and again if it failed. Undefined
    * if there is nothing to verify.
    */
-  readonly verify: ((signal: AbortSignal, claimedPath?: string) => Promise<void>) | undefined;
-  /** With the option `directories`. A claim overrides the folder in `data`, and these replace `markInitialized`. */
-  readonly claims?: DirectoryClaims | undefined;
+  readonly verify: ((signal: AbortSignal, path: string) => Promise<void>) | undefined;
+  /** A claim overrides the folder in `data`. */
+  readonly claims: DirectoryClaims;
   /** The `workerData` for a new thread, without the fields that differ from thread to thread. */
   readonly data: () => Omit<PeerData, "gate" | "coldStart" | "leftOut" | "rpc" | "channel" | "channelMemory">;
   readonly preloads: Preloads;
@@ -66,8 +66,6 @@ export interface PeerLifecycleOptions {
   /** See `SupervisorOptions.stuckMs`. */
   readonly stuckMs: number;
   readonly network: Network;
-  /** Records on disk that the store exists. Called when the store is open, before the peer sends anything. */
-  readonly markInitialized: () => void;
   /** Called with the app's end of a new thread's client channel. */
   readonly channel: (port: MessagePort, memory: SharedArrayBuffer) => void;
   readonly onConfiguration: (report: ConfigurationReport) => void;
@@ -108,8 +106,8 @@ export class PeerLifecycle {
   constructor(options: PeerLifecycleOptions) {
     this.#options = options;
     const { verify, claims } = options;
-    this.#verification = new VerifyOnce(verify && ((signal) => verify(signal, this.#claim?.path)));
-    claims?.onEnd((error) => void this.#evict(error));
+    this.#verification = new VerifyOnce(verify && ((signal) => verify(signal, this.path)));
+    claims.onEnd((error) => void this.#evict(error));
     const { id, restart, emit, statusTable } = options;
     this.#restarter = new Restarter({
       id,
@@ -303,13 +301,10 @@ export class PeerLifecycle {
 
   /** Starts the thread, after verifying the store if this is the first start since its directory was locked. */
   async #launch(): Promise<void> {
-    if (this.#verification.isDone && this.#options.claims === undefined) this.#spawn();
-    else {
-      this.#launching ??= this.#verifyAndSpawn().finally(() => {
-        this.#launching = undefined;
-      });
-      await this.#launching;
-    }
+    this.#launching ??= this.#verifyAndSpawn().finally(() => {
+      this.#launching = undefined;
+    });
+    await this.#launching;
   }
 
   async #verifyAndSpawn(): Promise<void> {
@@ -326,7 +321,6 @@ export class PeerLifecycle {
 
   async #claimAndVerify(): Promise<void> {
     const { claims } = this.#options;
-    if (claims === undefined) return this.#verification.verify();
     const stops = this.#stops;
     const hold = this.#claim?.hold;
     this.#claim = await claims.claim();
@@ -357,10 +351,6 @@ export class PeerLifecycle {
   /** Gives up on a peer, unless its store only seemed lost or damaged because its directory has become absent. */
   #giveUpUnlessAbsent(error: RaftError): void {
     const { claims } = this.#options;
-    if (claims === undefined) {
-      this.#giveUp(error);
-      return;
-    }
     const stops = this.#stops;
     const isCurrent = () => this.#stops === stops && this.#thread === undefined && this.#launching === undefined;
     const hold = this.#claim?.hold;
@@ -411,8 +401,7 @@ export class PeerLifecycle {
     }
     this.#thread = thread;
     this.#step({ kind: "spawn" });
-    const { claims } = this.#options;
-    if (claims !== undefined) void thread.exited.then(watchGate(gates, gate, claims.probe));
+    void thread.exited.then(watchGate(gates, gate, this.#options.claims.probe));
   }
 
   /** Replaces an exited thread with one that runs the app's preloads. Pending starts now wait for the new thread. */
@@ -490,7 +479,7 @@ export class PeerLifecycle {
 
   /** Records that the store exists, and then lets the thread send. */
   #join(thread: PeerThread): void {
-    const { id, network, markInitialized, claims, preloads } = this.#options;
+    const { id, network, claims, preloads } = this.#options;
     const speak = () => {
       if (this.#thread !== thread || !this.#hasSeat) return;
       network.up(id, thread.incarnation);
@@ -503,17 +492,7 @@ export class PeerLifecycle {
         error instanceof RaftError ? error : new RaftError("ERR_STORAGE_FAILED", String(error), { cause: error });
       this.#kill(thread).catch(() => {});
     };
-    if (claims !== undefined) {
-      claims.markInitialized().then(speak, fail);
-      return;
-    }
-    try {
-      markInitialized();
-    } catch (error) {
-      fail(error);
-      return;
-    }
-    speak();
+    claims.markInitialized().then(speak, fail);
   }
 
   async #kill(thread: PeerThread): Promise<void> {
@@ -643,7 +622,7 @@ export class PeerLifecycle {
 function withClaim<Data extends Pick<PeerData, "identity">>(data: Data, claim: Claim | undefined): Data {
   if (claim === undefined) return data;
   const { path, born, store, fence } = claim;
-  return { ...data, path, born, identity: { ...data.identity, store }, ownFence: fence };
+  return { ...data, path, born, identity: { ...data.identity, store }, ...(fence && { ownFence: fence }) };
 }
 
 function wedged(id: PeerId): RaftError {

@@ -2,13 +2,21 @@ import { dirname } from "node:path";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import type { PeerId } from "../../raft/message.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
-import { markInitialized, type PeerDirectory } from "../directory/directory.ts";
-import { recordLeaving, recordPeer, retirePeer } from "../directory/peer-records.ts";
+import type { Handover, PeerDirectory } from "../directory/directory.ts";
+import type { Places } from "../directory/places.ts";
+import { placesOf } from "../directory/places-of.ts";
 import { removeAbandoned } from "../directory/temporary-folders.ts";
 import { type ControlApi, serve } from "../shared/control.ts";
+import { Fence } from "../shared/fence.ts";
 import { closeGates, guardExit } from "../shared/gates.ts";
 import { MachineCalls } from "../shared/machine-calls.ts";
-import type { EventData, Notification, RelayMessage, SupervisorData } from "../shared/protocol.ts";
+import {
+  type EventData,
+  errorData,
+  type Notification,
+  type RelayMessage,
+  type SupervisorData,
+} from "../shared/protocol.ts";
 import { StatusTable } from "../shared/status-table.ts";
 import { withTimeout } from "../shared/with-timeout.ts";
 import { Preloads } from "../threads/preloads.ts";
@@ -20,7 +28,6 @@ import { firstRoster, type Seat } from "../transport/roster.ts";
 import { TYPE_CODES } from "../transport/wire.ts";
 import { claimsOf } from "./directory-claims.ts";
 import { FirstStart } from "./first-start.ts";
-import { keepLock } from "./keep-lock.ts";
 import { unknownPeer } from "./leadership.ts";
 import { Membership, type NewPeer } from "./membership.ts";
 import type { Limits } from "./operation.ts";
@@ -39,11 +46,17 @@ const CLEANUP_AFTER_MS = 1_000;
 /** How long `stop` waits for that cleanup. */
 const CLEANUP_TIMEOUT_MS = 1_000;
 
+/** The `workerData` of the thread. */
+export interface SupervisorThreadData extends SupervisorData {
+  readonly handover: Handover;
+}
+
 /** The peers and the network between them. */
 class Supervision {
   readonly scrubber: Scrubber;
   readonly membership: Membership;
   readonly #data: SupervisorData;
+  readonly #places: Places;
   /** The directory of each peer, by the path that it had when the peer was created or the cluster started. */
   readonly #directories = new Map<PeerId, string>();
   readonly #peers = new Map<PeerId, PeerLifecycle>();
@@ -66,8 +79,10 @@ class Supervision {
   #cleanupTimer: NodeJS.Timeout | undefined;
   #cleanup: Promise<void> | undefined;
 
-  constructor(data: SupervisorData) {
+  constructor(data: SupervisorThreadData) {
     this.#data = data;
+    const places = placesOf(data.handover, data.settings.durability);
+    this.#places = places;
     this.scrubber = new Scrubber({
       settings: data.settings.scrub,
       peers: () => this.#peers,
@@ -107,14 +122,16 @@ class Supervision {
     this.#preloads = new Preloads(data.preloads);
     this.#verification = verify === false ? undefined : new Verification({ verify, durability, emit });
     for (const [at, peer] of data.peers.entries()) this.#manage(peer, roster[at] as Seat, true);
+    const disks = { space: (id: PeerId) => places.space(id), isPresent: (id: PeerId) => places.isPresent(id) };
     this.membership = new Membership({
+      ...disks,
       peers: this.#peers,
       statusTable: this.#statusTable,
       settings,
       initial,
       retired: data.retired,
       create: (id, directory, beside) => this.#create(id, directory, beside),
-      onLeaving: (id) => recordLeaving(data.place, id),
+      onLeaving: (id) => places.recordLeaving(id),
       retire: (id, keepFolder) => this.#retire(id, keepFolder),
       directoryOf: (id) => this.#directories.get(id),
       progressOf: (id) => this.#progressOf(id),
@@ -123,12 +140,13 @@ class Supervision {
     });
     this.#slowDisks = new SlowDisks(this.membership);
     this.#repairer = settings.repair
-      ? new Repairer({ peers: this.#peers, membership: this.membership, emit })
+      ? new Repairer({ ...disks, peers: this.#peers, membership: this.membership, emit })
       : undefined;
-    keepLock(data, (error) => {
+    void places.guard(shared.fence).then((error) => {
+      new Fence(shared.fence).close();
       this.#isLost = true;
       void this.membership.stop();
-      this.#publish({ kind: "lost", error });
+      this.#publish({ kind: "lost", error: errorData(error, "ERR_STOPPED") });
     });
   }
 
@@ -137,14 +155,13 @@ class Supervision {
     const data = this.#data;
     const { cluster, former, settings, shared } = data;
     const verification = this.#verification;
-    let isInitialized = born;
     const peer = new PeerLifecycle({
       id,
       position,
       startsCold,
       restart: settings.restart,
-      verify: verification && ((signal, at = path) => verification.verify(id, at, signal, !born)),
-      claims: claimsOf(data.place, id),
+      verify: verification && ((signal, at) => verification.verify(id, at, signal, !born)),
+      claims: claimsOf(this.#places, id),
       data: () => ({
         id,
         roster: this.#seating.roster,
@@ -152,7 +169,7 @@ class Supervision {
         identity: { cluster, peer: id, store },
         configuration: { voters: data.initial },
         former,
-        born: isInitialized,
+        born,
         settings,
         shared: { ...shared, links: this.#seating.links },
       }),
@@ -164,10 +181,6 @@ class Supervision {
       calls: new MachineCalls(shared.calls, position),
       stuckMs: settings.stuckMs,
       network: this.#network,
-      markInitialized: () => {
-        if (!isInitialized) markInitialized(data.directory, id);
-        isInitialized = true;
-      },
       channel: (port, memory) =>
         data.notifications.postMessage({ kind: "channel", peer: id, port, memory } satisfies Notification, [port]),
       onConfiguration: (report) => {
@@ -186,7 +199,7 @@ class Supervision {
   /** See `MembershipOptions.create`. */
   async #create(id: PeerId, directory: string | undefined, beside: PeerId | undefined): Promise<void> {
     const seat = this.#seating.add(id);
-    const folder = await recordPeer(this.#data.place, id, directory, beside).catch((error: unknown) => {
+    const folder = await this.#places.record(id, directory, beside).catch((error: unknown) => {
       this.#seating.remove(id, true);
       throw error;
     });
@@ -208,7 +221,7 @@ class Supervision {
       this.#seating.remove(id, !peer.hasThread);
       this.#spreadRoster();
     }
-    return retirePeer(this.#data.place, id, { keepFolder });
+    return this.#places.retire(id, keepFolder);
   }
 
   /** Tells every thread, and every table of this one, of a new roster. */
@@ -406,7 +419,7 @@ function api(supervision: Supervision) {
 }
 export type SupervisorApi = ReturnType<typeof api>;
 
-const data = workerData as SupervisorData;
+const data = workerData as SupervisorThreadData;
 const supervision = new Supervision(data);
 serve(api(supervision), data.control);
 parentPort?.once("message", (feed: MessagePort) => supervision.feedRelay(feed));

@@ -4,8 +4,7 @@ import { expect, test } from "vitest";
 import { restoreInto } from "../../../src/actors/backup/make-cluster.ts";
 import { rebuildPeers } from "../../../src/actors/backup/rebuild.ts";
 import { backup, restore } from "../../../src/actors/backups.ts";
-import { markInitialized, openDirectory } from "../../../src/actors/directory/directory.ts";
-import { recordLeaving, recordPeer, retirePeer } from "../../../src/actors/directory/peer-records.ts";
+import { openDirectory } from "../../../src/actors/directory/directory.ts";
 import { inText } from "../../../src/cli/inspect/report.ts";
 import { EMPTY_SAVE } from "../../../src/raft/effects.ts";
 import {
@@ -23,6 +22,7 @@ import { openJournaled } from "../../../src/storage/journal/journaled.ts";
 import { LmdbStore } from "../../../src/storage/lmdb.ts";
 import { metaWrite } from "../../../src/storage/tables/layout.ts";
 import { applied, raftError, startCluster, temporaryFolder } from "../fixtures/cluster.ts";
+import { placesIn } from "../fixtures/places.ts";
 
 const ABC = ["a", "b", "c"];
 const LEARNER: Configuration = { voters: ABC, learners: ["d"] };
@@ -33,7 +33,7 @@ async function clusterWith(first: string[], logs: Record<string, Configuration[]
   const directory = temporaryFolder();
   const opened = await openDirectory({ directory, peers: first, durability: "disk" });
   for (const [peer, changes] of Object.entries(logs)) {
-    const { path, store: id } = await recordPeer(opened.place, peer);
+    const { path, store: id } = await placesIn(opened).record(peer);
     const identity = { cluster: opened.cluster, peer, store: id };
     const options = { path, identity, configuration: { voters: first }, born: false, gate: noGate };
     const store = await LmdbStore.open({ ...options, durability: "disk" });
@@ -46,9 +46,9 @@ async function clusterWith(first: string[], logs: Record<string, Configuration[]
     });
     store.save({ ...EMPTY_SAVE, hardState: { currentTerm: 1, votedFor: undefined }, batches });
     await store.close();
-    markInitialized(directory, peer);
+    await placesIn(opened).markInitialized(peer);
   }
-  if (leaving !== undefined) await recordLeaving(opened.place, leaving);
+  if (leaving !== undefined) await placesIn(opened).recordLeaving(leaving);
   await opened.release();
   return directory;
 }
@@ -92,7 +92,7 @@ test("a survivor that has missed a removal does not make the lost stores a minor
   const without = [{ voters: ABC, removed: ["d"] }];
   const directory = await clusterWith(four, { a: without, b: without, c: [], d: [] });
   const opened = await openDirectory({ directory, peers: four, durability: "disk" });
-  await retirePeer(opened.place, "d", { keepFolder: false });
+  await placesIn(opened).retire("d", false);
   await opened.release();
   expect((await raftError(rebuildPeers(directory, ["a", "b"]))).message).toContain("cannot be rebuilt");
 });

@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, statSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -8,10 +8,10 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import {
   type ClusterDirectory,
   type DirectoryOptions,
-  markInitialized,
   openDirectory,
 } from "../../../src/actors/directory/directory.ts";
 import { watchHandles } from "../../storage/fixtures/failing-flush.ts";
+import { placesIn } from "../fixtures/places.ts";
 
 const hasBoots = existsSync("/proc/sys/kernel/random/boot_id");
 const PEERS = ["a", "b", "c"];
@@ -84,8 +84,8 @@ describe("openDirectory", () => {
 
   test("reads cluster.json again, including which stores were initialized", async () => {
     const first = await open();
-    markInitialized(first.path, "b");
-    markInitialized(first.path, "b");
+    await placesIn(first).markInitialized("b");
+    await placesIn(first).markInitialized("b");
     await first.release();
     const second = await open({ peers: ["c", "b", "a"] });
     expect(second.cluster).toBe(first.cluster);
@@ -209,36 +209,36 @@ describe("openDirectory", () => {
 describe("markInitialized", () => {
   test("has marked that peer alone on disk when it returns", async () => {
     const directory = await open();
-    markInitialized(directory.path, "c");
+    await placesIn(directory).markInitialized("c");
     expect(await identityOf(directory)).toMatchObject({
       peers: { a: { born: false }, b: { born: false }, c: { born: true } },
     });
   });
 
-  test("writes the file again if the peer is marked already, as the flush before may have failed", async () => {
+  test("writes the file again after an attempt that has failed", async () => {
     const directory = await open();
-    markInitialized(directory.path, "c");
-    const file = join(directory.path, "cluster.json");
-    const { ino } = statSync(file);
-    markInitialized(directory.path, "c");
-    expect(statSync(file).ino).not.toBe(ino);
+    const obstacle = join(directory.path, ".cluster.json.new");
+    await mkdir(join(obstacle, "taken"), { recursive: true });
+    await expect(placesIn(directory).markInitialized("c")).rejects.toMatchObject({ code: "ERR_STORAGE_FAILED" });
+    await rm(obstacle, { recursive: true });
+    await placesIn(directory).markInitialized("c");
+    expect(await identityOf(directory)).toMatchObject({ peers: { c: { born: true } } });
   });
 
   test("refuses names that are no peers of the cluster", async () => {
     const directory = await open();
     for (const name of ["d", "toString"]) {
-      expect(() => markInitialized(directory.path, name)).toThrow(
+      await expect(placesIn(directory).markInitialized(name)).rejects.toThrow(
         expect.objectContaining({ code: "ERR_UNKNOWN_PEER" }),
       );
     }
   });
 
-  test("reports a missing cluster.json or store folder", async () => {
+  test("writes a missing cluster.json again", async () => {
     const directory = await open();
-    await rm(join(directory.path, "a"), { recursive: true });
-    expect(() => markInitialized(directory.path, "a")).toThrow(expect.objectContaining({ code: "ERR_STORAGE_FAILED" }));
     await rm(join(directory.path, "cluster.json"));
-    expect(() => markInitialized(directory.path, "b")).toThrow(expect.objectContaining({ code: "ERR_STORAGE_LOST" }));
+    await placesIn(directory).markInitialized("b");
+    expect(await identityOf(directory)).toMatchObject({ cluster: directory.cluster, peers: { b: { born: true } } });
   });
 });
 
@@ -256,7 +256,7 @@ describe.runIf(hasBoots)('with durability "process"', () => {
 
   test("a marker holds the id of the boot while the directory is open, but not after a clean stop", async () => {
     const directory = await open(process_);
-    markInitialized(directory.path, "a");
+    await placesIn(directory).markInitialized("a");
     expect(await readFile(markerOf(directory), "utf8")).toBe(await thisBoot());
     await directory.release();
     expect(existsSync(markerOf(directory))).toBe(false);

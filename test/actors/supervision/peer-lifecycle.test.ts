@@ -45,11 +45,15 @@ vi.mock("../../../src/actors/supervision/peer-thread.ts", () => ({
 function lifecycle(emit: (event: EventData) => void, restart: PeerLifecycleOptions["restart"] = false): PeerLifecycle {
   const words = () => new Int32Array(new SharedArrayBuffer(4));
   return new PeerLifecycle({
-    ...{ id: "p1", position: 0, restart, verify: undefined, stuckMs: 0, markInitialized() {}, channel() {}, emit },
+    ...{ id: "p1", position: 0, restart, verify: undefined, stuckMs: 0, channel() {}, emit },
     ...{ gates: new Int32Array(createGates()), pauses: words(), wakeups: words() },
     statusTable: new StatusTable(createStatusTable(firstRoster(["p1"])), firstRoster(["p1"])),
     ...{ startsCold: true, onConfiguration() {} },
     calls: new MachineCalls(createMachineCalls(1), 0),
+    claims: {
+      claim: async () => ({ id: "p1", path: "p1", store: "store", born: true, hold: "hold" }),
+      ...{ markInitialized: async () => {}, probe() {}, onEnd() {} },
+    },
     network: {} as Network,
     preloads: new Preloads([]),
     data: () => ({}) as ReturnType<PeerLifecycleOptions["data"]>,

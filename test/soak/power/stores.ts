@@ -1,9 +1,10 @@
-import { markInitialized, openDirectory, type PeerDirectory } from "../../../src/actors/directory/directory.ts";
+import { type ClusterDirectory, openDirectory, type PeerDirectory } from "../../../src/actors/directory/directory.ts";
 import { Replica } from "../../../src/actors/peer/replica.ts";
 import { KeyValueMap } from "../../../src/kv/map/key-value.ts";
 import { EntryReader } from "../../../src/raft/entry.ts";
 import { majority } from "../../../src/raft/quorum.ts";
 import { LmdbStore, noGate } from "../../../src/storage/index.ts";
+import { placesIn } from "../../actors/fixtures/places.ts";
 import { auditKey, type History } from "../load.ts";
 
 const NO_CALLS = { enter: () => {}, leave: () => {} };
@@ -30,7 +31,7 @@ export async function expectStores(
   const opened = await openDirectory({ directory, peers, durability: "disk" });
   const all: Left[] = [];
   try {
-    for (const peer of opened.peers) all.push(await replay(directory, opened.cluster, peers, peer));
+    for (const peer of opened.peers) all.push(await replay(opened, opened.cluster, peers, peer));
   } finally {
     await opened.release({ remove: false });
   }
@@ -44,7 +45,7 @@ export async function expectStores(
 }
 
 async function replay(
-  directory: string,
+  directory: ClusterDirectory,
   cluster: string,
   voters: readonly string[],
   { id, path, store, born }: PeerDirectory,
@@ -53,7 +54,7 @@ async function replay(
   const options = { path, identity, configuration: { voters }, born, durability: "disk", gate: noGate } as const;
   const opened = await LmdbStore.open(options);
   try {
-    markInitialized(directory, id);
+    await placesIn(directory).markInitialized(id);
     const { lastIndex, terms } = opened.state;
     const map = new KeyValueMap();
     const replica = new Replica(id, map, NO_CALLS);

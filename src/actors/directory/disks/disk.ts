@@ -10,7 +10,8 @@ import { fromErrorData } from "../../shared/protocol.ts";
 import { spawnThread } from "../../threads/thread.ts";
 import { absent } from "../copies.ts";
 import { IDENTITY_FILE, type Identity } from "../identity.ts";
-import type { KeeperApi, KeeperData, KeeperEvent, Wanted } from "./keeper-thread.ts";
+import type { KeeperEvent, Wanted } from "../keeper.ts";
+import type { KeeperApi, KeeperData } from "./keeper-thread.ts";
 
 /** After this many calls of `tick` without a sign of life, a directory counts as absent. A busy disk can take seconds. */
 const HUNG_TICKS = 10;
@@ -64,9 +65,10 @@ export class Disk {
       this.hasExited = true;
       this.#fail(absent(path, "its thread has ended", cause));
     });
-    worker.on("message", (event: KeeperEvent) => {
-      if ("lost" in event) this.#fail(fromErrorData(event.lost));
-      else this.#confirm(event.confirmedAt);
+    port1.on("message", ({ event }: { readonly event?: KeeperEvent }) => {
+      if (event === undefined) return;
+      if ("confirmedAt" in event) this.#confirm(event.confirmedAt);
+      else this.#fail(fromErrorData("lost" in event ? event.lost : event.unreadable));
     });
   }
 

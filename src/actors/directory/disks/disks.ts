@@ -8,6 +8,7 @@ import { clearInterval, setInterval } from "../../../timers.ts";
 import { Fence } from "../../shared/fence.ts";
 import { msSince } from "../../shared/moment.ts";
 import { overlap } from "../../shared/nested-paths.ts";
+import { withTimeout } from "../../shared/with-timeout.ts";
 import {
   absent,
   copyFor,
@@ -20,23 +21,21 @@ import {
 } from "../copies.ts";
 import type { PeerDirectory, StoredCluster } from "../directory.ts";
 import { findPeer, type Identity, peerOf, withLeaving, withoutPeer, withPeer } from "../identity.ts";
+import type { NoteName } from "../notes.ts";
+import type { Space } from "../peer-folders.ts";
+import type { Claim, Places } from "../places.ts";
 import { Disk, type Hold } from "./disk.ts";
 import { openDisks } from "./open-disks.ts";
 
 const TICK_MS = 1_000;
-
-/** The right to run a peer, until the hold on its directory ends. */
-export interface Claim extends PeerDirectory {
-  /** The id and the fence of the hold. */
-  readonly hold: string;
-  readonly fence: SharedArrayBuffer;
-}
+/** How long a note waits for a disk, which may hang. */
+const NOTE_MS = 2_000;
 
 /**
  * The `directories` of a running cluster. It holds those that are present, keeps their copies of `cluster.json` up to
  * date (see copies.ts), and takes the others back when they return. It does no I/O itself.
  */
-export class Disks {
+export class Disks implements Places {
   readonly #durability: Durability;
   readonly #disks = new Map<string, Disk>();
   readonly #timer = setInterval(() => this.#tick(), TICK_MS);
@@ -84,7 +83,7 @@ export class Disks {
     );
   }
 
-  /** See `markInitialized`. It waits only for the peer's own directory. */
+  /** It waits only for the peer's own directory. */
   async markInitialized(id: string): Promise<void> {
     const identity = this.#identity;
     this.#known = { ...identity, peers: { ...identity.peers, [id]: { ...this.#record(id), born: true } } };
@@ -92,8 +91,7 @@ export class Disks {
     await this.#writeHome(id);
   }
 
-  /** See `recordPeer`. */
-  async record(id: string, path: string | undefined, beside: string | undefined): Promise<PeerDirectory> {
+  async record(id: string, path?: string, beside?: string): Promise<PeerDirectory> {
     if (findPeer(this.#identity, id) === undefined) {
       const record = { store: randomUUID(), born: false };
       // The id is checked before a directory is initialized for it.
@@ -121,13 +119,12 @@ export class Disks {
     });
   }
 
-  /** See `recordLeaving`. */
   async recordLeaving(id: string): Promise<void> {
     this.#known = withLeaving(this.#identity, id);
     await this.#writeAll();
   }
 
-  /** See `retirePeer`. A folder in an absent directory is set aside when that returns. */
+  /** A folder in an absent directory is set aside when that returns. */
   async retire(id: string, keepFolder: boolean): Promise<string | undefined> {
     if (this.#identity.retired?.includes(id)) {
       const kept = await Promise.all(this.#held().map(([disk]) => disk.call("findKept", id).catch(() => undefined)));
@@ -150,6 +147,32 @@ export class Disks {
   async probe(id: string): Promise<void> {
     const [disk] = this.#homeOf(id);
     if (disk.isIdle) await disk.call("probe");
+  }
+
+  async isPresent(id: string): Promise<boolean> {
+    const record = findPeer(this.#identity, id);
+    return record !== undefined && this.#findHeld(homeOf(this.#identity, record)) !== undefined;
+  }
+
+  async space(id: string): Promise<Space> {
+    return this.#homeOf(id)[0].call("space", id);
+  }
+
+  async readNotes(name: NoteName): Promise<string[]> {
+    const texts: string[] = [];
+    await this.#askAll(async (disk) => texts.push(...(await disk.call("readNote", name))));
+    return [...texts];
+  }
+
+  writeNotes(name: NoteName, text: string): Promise<void> {
+    return this.#askAll((disk) => disk.call("writeNote", name, text));
+  }
+
+  async #askAll(ask: (disk: Disk) => Promise<unknown>): Promise<void> {
+    await withTimeout(
+      Promise.allSettled(this.#held().map(([disk]) => ask(disk))).then(() => {}),
+      NOTE_MS,
+    );
   }
 
   /** Releases all directories. @returns whether all threads have ended; those of hung disks have not. */

@@ -55,9 +55,8 @@ export function openDirectories(
       initial: initialOf(identity),
       retired: identity.retired ?? [],
       hasChanged: hasChanged(identity),
-      place: { directory: path, disks: supervisors.port1 },
       stored: () => control.call("stored"),
-      handOver: () => undefined,
+      handOver: () => ({ disks: supervisors.port1 }),
       release() {
         released ??= close();
         return released;

@@ -2,9 +2,9 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, w
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { type ClusterDirectory, markInitialized, openDirectory } from "../../../src/actors/directory/directory.ts";
+import { type ClusterDirectory, openDirectory } from "../../../src/actors/directory/directory.ts";
 import { readIdentity, withoutPeer, writeIdentity } from "../../../src/actors/directory/identity.ts";
-import { recordPeer, retirePeer } from "../../../src/actors/directory/peer-records.ts";
+import { placesIn } from "../fixtures/places.ts";
 
 let path: string;
 let opened: ClusterDirectory;
@@ -25,17 +25,17 @@ async function reopen(peers = ["a", "b"]): Promise<string[]> {
 
 test("the first change moves cluster.json to format 2, and recording again changes nothing", async () => {
   expect(readIdentity(path).format).toBe(1);
-  const peer = await recordPeer(opened.place, "c");
+  const peer = await placesIn(opened).record("c");
   expect(peer).toEqual({ id: "c", path: join(path, "c"), store: expect.any(String), born: false });
   expect(existsSync(peer.path)).toBe(true);
-  markInitialized(path, "c");
-  expect(await recordPeer(opened.place, "c")).toEqual({ ...peer, born: true });
+  await placesIn(opened).markInitialized("c");
+  expect(await placesIn(opened).record("c")).toEqual({ ...peer, born: true });
   expect(readIdentity(path)).toMatchObject({ format: 2, initial: ["a", "b"] });
 });
 
 test("after a change, peers may name the first members, the present ones or the default", async () => {
-  await recordPeer(opened.place, "c");
-  await retirePeer(opened.place, "a", { keepFolder: false });
+  await placesIn(opened).record("c");
+  await placesIn(opened).retire("a", false);
   expect(await reopen(["b", "a"])).toEqual(["b", "c"]);
   expect(await reopen(["c", "b"])).toEqual(["b", "c"]);
   expect(await reopen(["p1", "p2", "p3"])).toEqual(["b", "c"]);
@@ -47,16 +47,16 @@ test("after a change, peers may name the first members, the present ones or the 
 });
 
 test("refuses invalid ids, used ids in any case, and folders that hold something else", async () => {
-  await retirePeer(opened.place, "a", { keepFolder: false });
+  await placesIn(opened).retire("a", false);
   mkdirSync(join(path, "notes/old"), { recursive: true });
   const before = readIdentity(path);
   for (const id of ["../x", ".x", "", "LOCK", "__proto__"]) {
-    await expect(recordPeer(opened.place, id)).rejects.toMatchObject({ code: "ERR_INVALID_OPTION" });
+    await expect(placesIn(opened).record(id)).rejects.toMatchObject({ code: "ERR_INVALID_OPTION" });
   }
   for (const id of ["a", "A", "B", "notes"]) {
-    await expect(recordPeer(opened.place, id)).rejects.toMatchObject({ code: "ERR_MEMBERSHIP" });
+    await expect(placesIn(opened).record(id)).rejects.toMatchObject({ code: "ERR_MEMBERSHIP" });
   }
-  await expect(retirePeer(opened.place, "notes", { keepFolder: false })).rejects.toMatchObject({
+  await expect(placesIn(opened).retire("notes", false)).rejects.toMatchObject({
     code: "ERR_UNKNOWN_PEER",
   });
   expect(readIdentity(path)).toEqual(before);
@@ -67,8 +67,8 @@ test("keeps a folder on request, also if a crash interrupted the first attempt",
   const kept = join(path, "a@removed");
   renameSync(join(path, "a"), kept);
   await reopen();
-  expect(await retirePeer(opened.place, "a", { keepFolder: true })).toBe(kept);
-  expect(await retirePeer(opened.place, "a", { keepFolder: true })).toBe(kept);
+  expect(await placesIn(opened).retire("a", true)).toBe(kept);
+  expect(await placesIn(opened).retire("a", true)).toBe(kept);
   expect(readFileSync(join(kept, "data"), "utf8")).toBe("evidence");
 });
 
@@ -76,7 +76,7 @@ test("a peer keeps its folder for as long as it is recorded", async () => {
   writeFileSync(join(path, "a/data"), "");
   // This makes writing cluster.json fail.
   mkdirSync(join(path, ".cluster.json.new/taken"), { recursive: true });
-  await expect(retirePeer(opened.place, "a", { keepFolder: false })).rejects.toThrow("cannot retire");
+  await expect(placesIn(opened).retire("a", false)).rejects.toThrow("cannot retire");
   expect(existsSync(join(path, "a/data"))).toBe(true);
 });
 
@@ -88,9 +88,9 @@ test("the folder that a crash has left of a retired peer is set aside by the nex
 });
 
 test("removing the directory removes added peers and kept folders", async () => {
-  await recordPeer(opened.place, "c");
+  await placesIn(opened).record("c");
   writeFileSync(join(path, "a/data"), "");
-  await retirePeer(opened.place, "a", { keepFolder: true });
+  await placesIn(opened).retire("a", true);
   await opened.release({ remove: true });
   expect(existsSync(path)).toBe(false);
 });

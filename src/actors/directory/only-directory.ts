@@ -1,0 +1,133 @@
+import { randomUUID } from "node:crypto";
+import { join, resolve } from "node:path";
+import { inspect } from "node:util";
+import { RaftError } from "../../base/errors.ts";
+import type { Durability } from "../../storage/store.ts";
+import { Fence } from "../shared/fence.ts";
+import type { HeldLock } from "../shared/held-lock.ts";
+import { fromErrorData } from "../shared/protocol.ts";
+import { explainErrors, type PeerDirectory } from "./directory.ts";
+import { findPeer, type Identity, peerOf, withLeaving, withoutPeer, withPeer } from "./identity.ts";
+import { Keeper, type KeeperEvent } from "./keeper.ts";
+import type { NoteName } from "./notes.ts";
+import { refuseTakenFolder, type Space } from "./peer-folders.ts";
+import type { Claim, Places } from "./places.ts";
+
+/**
+ * The {@link Places} of a cluster with the option `directory`. Without that directory no peer can run. So its keeper
+ * needs no thread, there is a single hold, and the cluster ends with it.
+ */
+export class OnlyDirectory implements Places {
+  readonly #path: string;
+  readonly #hold: string;
+  readonly #keeper: Keeper;
+  readonly #renew: () => Promise<void>;
+  #onEvent = (_event: KeeperEvent): void => {};
+
+  constructor(lock: HeldLock, identity: Identity, durability: Durability) {
+    this.#path = lock.directory;
+    this.#hold = lock.names.owner;
+    this.#keeper = new Keeper(lock.directory, durability, (event) => this.#onEvent(event));
+    this.#renew = this.#keeper.adopt(lock, identity);
+  }
+
+  guard(words: SharedArrayBuffer): Promise<RaftError> {
+    const fence = new Fence(words);
+    return new Promise((resolve) => {
+      this.#onEvent = (event) => {
+        if ("confirmedAt" in event) fence.open(event.confirmedAt);
+        // While the directory merely cannot be read, the fence closes by itself, and the peers wait.
+        else if ("lost" in event) {
+          this.#onEvent = () => {};
+          fence.close();
+          const error = fromErrorData(event.lost);
+          resolve(error.code === "ERR_DIRECTORY_ABSENT" ? gone(this.#path) : error);
+        }
+      };
+      void this.#renew();
+    });
+  }
+
+  async claim(id: string): Promise<Claim> {
+    this.#keeper.checkIntact();
+    return { ...this.#peer(id), hold: this.#hold };
+  }
+
+  holdEnd(): Promise<RaftError> {
+    return new Promise(() => {});
+  }
+
+  async probe(): Promise<void> {}
+
+  markInitialized(id: string): Promise<void> {
+    return this.#change(`cannot record that the store of ${id} exists`, (identity) => {
+      const record = { ...peerOf(this.#path, identity, id), born: true };
+      return { ...identity, peers: { ...identity.peers, [id]: record } };
+    });
+  }
+
+  async record(id: string, directory?: string): Promise<PeerDirectory> {
+    if (directory !== undefined && resolve(directory) !== this.#path) {
+      throw new RaftError(
+        "ERR_INVALID_OPTION",
+        `directory: expected ${this.#path}, got ${inspect(directory)}; start the cluster with the option directories`,
+      );
+    }
+    await this.#change(`cannot record the peer ${id}`, (identity) => {
+      if (findPeer(identity, id) !== undefined) return identity;
+      const next = withPeer(identity, id, { store: randomUUID(), born: false });
+      refuseTakenFolder(join(this.#path, id));
+      return next;
+    });
+    return this.#peer(id);
+  }
+
+  recordLeaving(id: string): Promise<void> {
+    return this.#change(`cannot record that ${id} is leaving`, (identity) => withLeaving(identity, id));
+  }
+
+  async retire(id: string, keepFolder: boolean): Promise<string | undefined> {
+    const what = `cannot retire the peer ${id}`;
+    // The record goes first: after a crash, a recorded peer without a folder would be reported as having lost its store.
+    await this.#change(what, (identity) => {
+      if (identity.retired?.includes(id)) return identity;
+      peerOf(this.#path, identity, id);
+      return withoutPeer(identity, id);
+    });
+    return explainErrors(what, () => this.#keeper.clearFolder(id, keepFolder));
+  }
+
+  async isPresent(): Promise<boolean> {
+    return this.#keeper.isIntact();
+  }
+
+  space(id: string): Promise<Space> {
+    return explainErrors(`cannot measure the folder of ${id}`, async () => this.#keeper.space(id));
+  }
+
+  async readNotes(name: NoteName): Promise<string[]> {
+    return this.#keeper.readNote(name);
+  }
+
+  async writeNotes(name: NoteName, text: string): Promise<void> {
+    this.#keeper.writeNote(name, text);
+  }
+
+  #peer(id: string): PeerDirectory {
+    const { store, born } = peerOf(this.#path, this.#keeper.written, id);
+    return { id, path: join(this.#path, id), store, born };
+  }
+
+  /** The keeper of an adopted lock writes synchronously, so changes cannot interleave. */
+  #change(what: string, change: (identity: Identity) => Identity): Promise<void> {
+    return explainErrors(what, async () => void (await this.#keeper.write(change(this.#keeper.written))));
+  }
+}
+
+function gone(path: string): RaftError {
+  return new RaftError(
+    "ERR_DIRECTORY_ABSENT",
+    `the directory ${path} was deleted, moved, unmounted or replaced while the cluster ran. Bring it back, or restore ` +
+      "a backup, and start the cluster again",
+  );
+}
