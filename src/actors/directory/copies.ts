@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { inspect } from "node:util";
 import { RaftError } from "../../base/errors.ts";
 import { findPeer, type Identity, newIdentity, type PeerRecord } from "./identity.ts";
+import { mergeIntents } from "./intents.ts";
 
 /*
  * Each of a cluster's `directories` has its own copy of `cluster.json`, and a copy misses the changes that are made
@@ -75,7 +76,7 @@ export function mergeCopy(known: Identity | undefined, copy: Identity, path: str
     initial: base.initial ?? copy.initial,
     peers: Object.fromEntries(peers),
     retired,
-    leaving: union(base.leaving, copy.leaving)?.filter((peer) => !retired?.includes(peer)),
+    ...mergeIntents([base, copy], retired),
     directories: { ...paths, ...known?.directories, [id]: path },
     self: undefined,
     isUnfinished: undefined,

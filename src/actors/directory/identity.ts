@@ -7,6 +7,7 @@ import { RaftError } from "../../base/errors.ts";
 import { codeOf } from "../../storage/files/sync.ts";
 import { checkPeerName, DEFAULT_PEERS, MAX_PEERS } from "../shared/peer-names.ts";
 import { replaceSynced } from "./durable-files.ts";
+import { intentFields, mergeIntents, withIntent } from "./intents.ts";
 
 /*
  * The log owns the configuration. `cluster.json` lists a superset of the members, with their stores: a peer is recorded
@@ -36,8 +37,7 @@ const identitySchema = v.pipe(
     initial: v.optional(v.array(v.string())),
     /** Format 2: the ids of former peers, which are never used again. */
     retired: v.optional(v.array(v.string())),
-    /** Format 2: the peers whose removal may be in a log. */
-    leaving: v.optional(v.array(v.string())),
+    ...intentFields,
     /** With several directories (see copies.ts): the last known path of each, by its id. */
     directories: v.optional(v.record(v.string(), v.string())),
     /** With several directories: the id of the one that holds this copy. */
@@ -69,9 +69,10 @@ export function initialOf({ initial, peers }: Identity): string[] {
 
 /** Whether a change of the members has ever begun. */
 export function hasChanged(identity: Identity): boolean {
-  const { peers, retired = [], leaving = [] } = identity;
+  const { peers, retired = [], leaving = [], stayed = {} } = identity;
   const names = (ids: readonly string[]) => [...ids].sort().join();
-  return retired.length + leaving.length > 0 || names(Object.keys(peers)) !== names(initialOf(identity));
+  const removals = retired.length + leaving.length + Object.keys(stayed).length;
+  return removals > 0 || names(Object.keys(peers)) !== names(initialOf(identity));
 }
 
 /** The record of a peer. Undefined if there is none. */
@@ -113,15 +114,19 @@ export function withPeer(identity: Identity, id: string, record: PeerRecord): Id
 export function withoutPeer(identity: Identity, id: string): Identity {
   const peers = Object.fromEntries(Object.entries(identity.peers).filter(([other]) => other !== id));
   const retired = [...new Set([...(identity.retired ?? []), id])];
-  const leaving = identity.leaving?.filter((other) => other !== id);
-  return { ...identity, format: FORMAT, initial: initialOf(identity), peers, retired, leaving };
+  return {
+    ...identity,
+    format: FORMAT,
+    initial: initialOf(identity),
+    peers,
+    retired,
+    ...mergeIntents([identity], retired),
+  };
 }
 
 /** The identity before the removal of a peer is proposed. */
 export function withLeaving(identity: Identity, id: string): Identity {
-  if (findPeer(identity, id) === undefined) return identity;
-  const leaving = [...new Set([...(identity.leaving ?? []), id])];
-  return { ...identity, format: FORMAT, initial: initialOf(identity), leaving };
+  return withIntent(identity, { type: "leave", peer: id });
 }
 
 /**

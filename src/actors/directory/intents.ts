@@ -1,0 +1,107 @@
+import * as v from "valibot";
+
+// What `cluster.json` records about changes of the members beyond their results, so that one that was interrupted can be
+// judged and finished. Like everything else in that file, it can be merged from its copies in any order.
+
+const successionSchema = v.object({
+  /** The peer that is replaced. */
+  peer: v.string(),
+  successor: v.string(),
+  /** Whether the peer was a voter, so that the successor becomes one. */
+  isVoter: v.boolean(),
+});
+/** A replacement that has begun. It is remembered for as long as the successor is recorded. */
+export type Succession = v.InferOutput<typeof successionSchema>;
+
+/** The fields of `cluster.json` that this file maintains. All belong to format 2. */
+export const intentFields = {
+  /** The peers whose removal may be in a log. */
+  leaving: v.optional(v.array(v.string())),
+  /** How often the removal of a peer was called off. A copy with a lower count says nothing about its `leaving`. */
+  stayed: v.optional(v.record(v.string(), v.number())),
+  successions: v.optional(v.array(successionSchema)),
+  /** The retired peers whose folders are deleted, rather than kept, wherever they are still found. */
+  discarded: v.optional(v.array(v.string())),
+};
+type Intents = v.InferOutput<v.ObjectSchema<typeof intentFields, undefined>>;
+
+/** What this file needs of an `Identity`. */
+interface Recorded extends Intents {
+  readonly format: number;
+  readonly peers: Readonly<Record<string, unknown>>;
+  readonly initial?: string[] | undefined;
+}
+
+/** The peer that a new one replaces. */
+export type Predecessor = Omit<Succession, "successor">;
+
+/** A step of a change that must be durable before the change goes on. */
+export type Intent =
+  /** The removal of the peer is about to be proposed. */
+  | { readonly type: "leave"; readonly peer: string }
+  /** A leader has confirmed that these peers are members, and that no other configuration can be committed. */
+  | { readonly type: "stay"; readonly peers: readonly string[] }
+  | ({ readonly type: "succeed" } & Succession);
+
+/** The identity after an intent. It is the same object if nothing has changed. */
+export function withIntent<Identity extends Recorded>(identity: Identity, intent: Intent): Identity {
+  const { peers, leaving = [], successions = [] } = identity;
+  const changed = (intents: Intents): Identity => ({
+    ...identity,
+    format: Math.max(identity.format, 2),
+    initial: identity.initial ?? Object.keys(peers),
+    ...intents,
+  });
+  switch (intent.type) {
+    case "leave":
+      return Object.hasOwn(peers, intent.peer) ? changed({ leaving: distinct([...leaving, intent.peer]) }) : identity;
+    case "stay": {
+      const staying = leaving.filter((id) => intent.peers.includes(id));
+      if (staying.length === 0) return identity;
+      const counts = Object.fromEntries(staying.map((id) => [id, staysOf(identity, id) + 1]));
+      return changed({
+        leaving: leaving.filter((id) => !staying.includes(id)),
+        stayed: { ...identity.stayed, ...counts },
+      });
+    }
+    case "succeed": {
+      const { peer, successor, isVoter } = intent;
+      return changed({ successions: distinct([...successions, { peer, successor, isVoter }]) });
+    }
+  }
+}
+
+/**
+ * Notes that the folder of a peer that is about to be retired is to be deleted. A folder in an absent directory is kept
+ * all the same, unless it is that of a successor that never took over.
+ */
+export function withDiscarded<Identity extends Recorded>(identity: Identity, id: string, isPresent: boolean): Identity {
+  const { peers, successions = [], discarded = [] } = identity;
+  const hasFailed = successions.some(({ peer, successor }) => successor === id && Object.hasOwn(peers, peer));
+  return isPresent || hasFailed ? { ...identity, discarded: distinct([...discarded, id]) } : identity;
+}
+
+/** What the copies know together, without what no longer matters because of the `retired` peers. */
+export function mergeIntents(copies: readonly Intents[], retired: readonly string[] = []): Intents {
+  const isRecorded = (id: string) => !retired.includes(id);
+  const stays = (id: string) => Math.max(...copies.map((copy) => staysOf(copy, id)));
+  const all = <Item>(itemsOf: (copy: Intents) => Item[] | undefined) => {
+    const lists = copies.map(itemsOf);
+    return lists.some((list) => list !== undefined) ? distinct(lists.flatMap((list) => list ?? [])) : undefined;
+  };
+  const stayers = all(({ stayed }) => stayed && Object.keys(stayed))?.filter(isRecorded);
+  return {
+    leaving: all((copy) => copy.leaving?.filter((id) => isRecorded(id) && staysOf(copy, id) === stays(id))),
+    stayed: stayers && Object.fromEntries(stayers.map((id) => [id, stays(id)])),
+    successions: all(({ successions }) => successions?.filter(({ successor }) => isRecorded(successor))),
+    discarded: all(({ discarded }) => discarded),
+  };
+}
+
+function staysOf({ stayed = {} }: Intents, id: string): number {
+  return Object.hasOwn(stayed, id) ? (stayed[id] as number) : 0;
+}
+
+function distinct<Item>(items: readonly Item[]): Item[] {
+  return [...new Map(items.map((item) => [JSON.stringify(item), item])).values()];
+}

@@ -1,0 +1,37 @@
+import { expect, test } from "vitest";
+import { mergeCopy } from "../../../src/actors/directory/copies.ts";
+import { hasChanged, type Identity, newIdentity, withoutPeer } from "../../../src/actors/directory/identity.ts";
+import { withDiscarded, withIntent } from "../../../src/actors/directory/intents.ts";
+
+const first = newIdentity(["a", "b", "constructor"]);
+const merged = (one: Identity, other: Identity) => [mergeCopy(one, other, "/x"), mergeCopy(other, one, "/x")];
+
+test.each(["a", "constructor"])("of two copies, the later one says whether %s is leaving", (peer) => {
+  const history = [first];
+  for (const type of ["leave", "stay", "leave", "stay", "leave"] as const) {
+    history.push(withIntent(history.at(-1) as Identity, { type, peer, peers: [peer, "b"] }));
+  }
+  history.forEach((later, at) => {
+    expect(hasChanged(later)).toBe(at > 0);
+    for (const earlier of history.slice(0, at + 1)) {
+      for (const { leaving = [] } of merged(earlier, later)) expect(leaving).toEqual(at % 2 === 1 ? [peer] : []);
+    }
+  });
+});
+
+test("a succession is remembered until the successor is retired", () => {
+  const succession = { peer: "a", successor: "b", isVoter: true };
+  const begun = withIntent(first, { type: "succeed", ...succession });
+  for (const copy of [first, begun, withoutPeer(first, "a")]) {
+    for (const { successions } of merged(begun, copy)) expect(successions).toEqual([succession]);
+  }
+  for (const { successions } of merged(begun, withoutPeer(begun, "b"))) expect(successions).toEqual([]);
+});
+
+test("of the folders in an absent directory, only that of a failed successor is discarded", () => {
+  const begun = withIntent(first, { type: "succeed", peer: "a", successor: "b", isVoter: true });
+  expect(withDiscarded(begun, "a", true).discarded).toEqual(["a"]);
+  expect(withDiscarded(begun, "a", false).discarded).toBeUndefined();
+  expect(withDiscarded(begun, "b", false).discarded).toEqual(["b"]);
+  expect(withDiscarded(withoutPeer(begun, "a"), "b", false).discarded).toBeUndefined();
+});
