@@ -200,7 +200,7 @@ describe("a backup", () => {
 
   it("is refused for a directory with durability `process` after a reboot", async () => {
     const folder = temporaryFolder();
-    const identity = JSON.parse(readFileSync(join(stopped, "cluster.json"), "utf8"));
+    const identity = findIdentity(stopped);
     writeFileSync(join(folder, "cluster.json"), JSON.stringify({ ...identity, bootId: "of another boot" }));
     expect((await raftError(backup(folder, join(folder, "backup")))).code).toBe("ERR_STORAGE_LOST");
   });

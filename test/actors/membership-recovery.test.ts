@@ -1,10 +1,11 @@
 import { execFile } from "node:child_process";
-import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, rmSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, inject, it } from "vitest";
 import { openDirectory } from "../../src/actors/directory/directory.ts";
+import { SPARE_FILE } from "../../src/actors/directory/identity.ts";
 import { doomedName, keptName } from "../../src/actors/directory/peer-folders.ts";
 import { Supervisor } from "../../src/actors/supervisor.ts";
 import { expectEverywhere } from "./fixtures/appends.ts";
@@ -19,6 +20,7 @@ const foldersOf = (directory: string) =>
 /** Puts back a `cluster.json` and other files from before a removal, as a crash before the retirement leaves them. */
 async function undoRetirement(directory: string, aside: string, peers: readonly string[]): Promise<void> {
   cpSync(aside, directory, { recursive: true });
+  for (const peer of peers) rmSync(join(directory, peer, SPARE_FILE), { force: true });
   const opened = await openDirectory({ directory, peers, durability: "disk" });
   await placesIn(opened).recordLeaving(peers.at(-1) ?? "");
   await opened.release();

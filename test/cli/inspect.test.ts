@@ -1,7 +1,8 @@
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, renameSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { readIdentity, SPARE_FILE, writeIdentity } from "../../src/actors/directory/identity.ts";
 import { Supervisor } from "../../src/actors/supervisor.ts";
 import { inspect } from "../../src/cli/inspect.ts";
 import { UsageError } from "../../src/cli/usage.ts";
@@ -138,13 +139,13 @@ describe("flotilla inspect", () => {
     const { code, printed } = await runJson(swapped);
     expect(code).toBe(1);
     expect(printed.stores[0]?.problems.join()).toContain('it belongs to peer "p2", expected "p1"');
-    expect(printed.stores[2]?.problems).toEqual(["there is no data file (data.mdb)"]);
+    expect(printed.stores[2]?.problems).toEqual(["there is no data file"]);
 
     const unborn = copied((copy) => {
       rmSync(join(copy, "p3"), { recursive: true });
-      const identity = JSON.parse(readFileSync(join(copy, "cluster.json"), "utf8"));
-      identity.peers.p3.born = false;
-      writeFileSync(join(copy, "cluster.json"), JSON.stringify(identity));
+      const identity = readIdentity(copy);
+      Object.assign(identity.peers.p3 ?? {}, { born: false });
+      writeIdentity(copy, identity);
     });
     const never = await runJson(unborn);
     expect(never.code).toBe(0);
@@ -152,11 +153,19 @@ describe("flotilla inspect", () => {
   });
 
   test("finds the stores also if cluster.json is missing or broken, and reports that", async () => {
-    const lost = await runJson(copied((copy) => rmSync(join(copy, "cluster.json"))));
+    const spared = await runJson(copied((copy) => rmSync(join(copy, "cluster.json"))));
+    expect(spared.code).toBe(1);
+    expect(spared.printed.problems).toEqual([expect.stringContaining("is missing; the next start restores it")]);
+    const withoutSpares = (damage: (file: string) => void) =>
+      copied((copy) => {
+        for (const peer of ["p1", "p2", "p3"]) rmSync(join(copy, peer, SPARE_FILE));
+        damage(join(copy, "cluster.json"));
+      });
+    const lost = await runJson(withoutSpares((file) => rmSync(file)));
     expect(lost.code).toBe(1);
     expect(lost.printed.problems).toEqual(["there are stores, but no cluster.json"]);
     expect(lost.printed.stores.map(({ sound }) => sound)).toEqual([true, true, true]);
-    const garbage = await runJson(copied((copy) => writeFileSync(join(copy, "cluster.json"), "{")));
+    const garbage = await runJson(withoutSpares((file) => writeFileSync(file, "{")));
     expect(garbage.code).toBe(1);
     expect(garbage.printed.problems.join()).toContain("cluster.json cannot be parsed");
     expect(garbage.printed.stores).toHaveLength(3);

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import type { StoredCluster } from "../../actors/directory/directory.ts";
-import { findIdentity, readIdentity } from "../../actors/directory/identity.ts";
+import { describeSpareUse, findIdentity, readIdentity } from "../../actors/directory/identity.ts";
 import { findCluster, storedPeersOf } from "../../actors/directory/stored-cluster.ts";
 import { isStore } from "../../storage/inspection/inspect-store.ts";
 import type { StoreReport } from "../../storage/inspection/store-report.ts";
@@ -49,6 +49,7 @@ export function findStores(given: string, others: readonly string[] = []): Found
   try {
     if (others.length > 0 || findIdentity(directory) !== undefined)
       found = findCluster([directory, ...others], readIdentity);
+    problems.push(...Object.values(found?.present ?? {}).flatMap((path) => describeSpareUse(path) ?? []));
   } catch (error) {
     problems.push(error instanceof Error ? error.message : String(error));
   }

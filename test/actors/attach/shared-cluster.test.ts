@@ -1,5 +1,4 @@
 import { chmodSync, mkdirSync, readdirSync, rmSync } from "node:fs";
-import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { newSocketName } from "../../../src/actors/attach/files.ts";
 import { encodeFrame } from "../../../src/actors/attach/frames.ts";
@@ -135,7 +134,7 @@ test("a takeover that fails settles the calls, and ends the events with its erro
 test("a takeover does not create a new cluster in place of a removed one", async () => {
   const directory = await newDirectory();
   const [owner, attached] = [await share(directory, ONE), await share(directory, ONE)];
-  rmSync(join(directory, "cluster.json"));
+  rmSync(directory, { recursive: true });
   await owner.stop();
   const failure = { code: "ERR_STOPPED", cause: { message: expect.stringContaining("no longer holds the cluster") } };
   await expect(new KvClient(attached).get("a")).rejects.toMatchObject(failure);

@@ -38,7 +38,12 @@ async function open(options: Partial<DirectoryOptions> = {}): Promise<ClusterDir
 }
 
 async function identityOf(directory: ClusterDirectory): Promise<{ bootId?: string }> {
-  return JSON.parse(await readFile(join(directory.path, "cluster.json"), "utf8"));
+  const {
+    checksum: _,
+    revision: __,
+    ...identity
+  } = JSON.parse(await readFile(join(directory.path, "cluster.json"), "utf8"));
+  return identity;
 }
 
 /** Opens the directory, releases it, and lets `change` modify the files in it. */

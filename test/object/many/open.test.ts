@@ -81,7 +81,7 @@ test("the calls of a process that cannot take over say why", async () => {
   await using owner = await open(classes, options);
   await using guest = await open<typeof classes>(MODULE, options);
   const events = guest.cluster.events();
-  rmSync(join(options.directory, "cluster.json"));
+  rmSync(options.directory, { recursive: true });
   await owner.stop();
   for await (const _ of events);
   // The objects stop a few promises after the cluster.
