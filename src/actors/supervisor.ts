@@ -251,11 +251,19 @@ export class Supervisor implements Engine {
     this.#notifications = notifications.port1;
     this.#notifications.on("message", (message: Notification) => this.#onNotification(message));
     // If the thread dies, settle all pending calls and release the directory. An `exit` follows every `error`.
-    this.#worker.on("error", () => {});
+    let cause: unknown;
+    this.#worker.on("error", (error) => {
+      cause = error;
+    });
     this.#worker.once("exit", () => {
-      this.#stopped ??= this.#close(
-        new RaftError("ERR_STOPPED", "the supervisor's thread has died", { outcome: "unknown" }),
-      );
+      if (this.#stopped !== undefined) return;
+      const reason = cause instanceof Error ? `: ${cause.message}` : "";
+      const error = new RaftError("ERR_STOPPED", `the supervisor's thread has died${reason}`, {
+        outcome: "unknown",
+        cause,
+      });
+      if (options.logger !== undefined) logEnd(options.logger, error);
+      this.#stopped = this.#close(error);
       // `stop()` reports a failure to close. Without this handler it would also be an unhandled rejection.
       this.#stopped.catch(() => {});
     });

@@ -13,6 +13,7 @@ export const SLOW: readonly string[] = [
   "test/actors/supervision/verification.test.ts",
   "test/cli/bench/benches.test.ts",
   "test/actors/backup.test.ts",
+  "test/actors/older-copies.test.ts",
   "test/actors/scrub.test.ts",
   "test/actors/membership.test.ts",
   "test/actors/transfer.test.ts",

@@ -15,7 +15,7 @@ import type { Durability } from "../../storage/store.ts";
 import type { HeldLock } from "../shared/held-lock.ts";
 import { readBootMarker, writeBootMarker } from "./boot-marker.ts";
 import { type DirectoryLock, lockDirectory } from "./directory-lock.ts";
-import { keepSynced, makeDirectorySynced, syncNames } from "./durable-files.ts";
+import { makeDirectorySynced, syncNames } from "./durable-files.ts";
 import { refuseEtcdDirectory } from "./etcd-directory.ts";
 import {
   findIdentity,
@@ -29,7 +29,6 @@ import {
   readIdentity,
   writeIdentity,
 } from "./identity.ts";
-import { NOTE_NAMES } from "./notes.ts";
 import { doomedName, keptName, setAsideRetired } from "./peer-folders.ts";
 import { discardUnfinished, isRestoreUnfinished } from "./unfinished-restore.ts";
 
@@ -201,8 +200,7 @@ export async function removeAll(path: string, lock: DirectoryLock, peers: readon
     discardUnfinished(path);
     for (const name of [...peers, ...recordedFolders(path)])
       await rm(join(path, name), { recursive: true, force: true });
-    for (const name of [...NOTE_NAMES, IDENTITY_FILE].flatMap((file) => [file, `.${file}.new`]))
-      await rm(join(path, name), { force: true });
+    for (const name of [IDENTITY_FILE, `.${IDENTITY_FILE}.new`]) await rm(join(path, name), { force: true });
     if (existsSync(path)) writeBootMarker(path, undefined);
   } finally {
     await lock.release();
@@ -252,8 +250,7 @@ async function openIdentity(path: string, { peers: given, durability }: Director
   else refuseOtherBoot(path, found);
   await prepareStores(path, found, peers, durability);
   const identity = { ...(found ?? newIdentity(peers)), bootId: undefined };
-  if (found === undefined || found.bootId !== undefined) writeIdentity(path, identity);
-  else keepSynced(join(path, IDENTITY_FILE));
+  writeIdentity(path, identity);
   for (const peer of peers) makeDirectorySynced(join(path, peer));
   return identity;
 }

@@ -1,13 +1,4 @@
-import {
-  closeSync,
-  existsSync,
-  fdatasyncSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  statSync,
-  writeSync,
-} from "node:fs";
+import { closeSync, existsSync, fdatasyncSync, openSync, readdirSync, statSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { invariant, type RaftError } from "../../base/errors.ts";
 import { renewLockFile } from "../../storage/lmdb/lmdb-file.ts";
@@ -18,13 +9,13 @@ import { type ErrorData, errorData } from "../shared/protocol.ts";
 import { absent, directoryIdOf, peersIn } from "./copies.ts";
 import { closeDirectory, prepareStores, refuseOtherBoot } from "./directory.ts";
 import { adoptLock, type DirectoryLock, lockDirectory } from "./directory-lock.ts";
-import { keepSynced, makeDirectorySynced, replaceSynced, syncNames } from "./durable-files.ts";
+import { makeDirectorySynced, syncNames } from "./durable-files.ts";
 import { findIdentity, IDENTITY_FILE, type Identity, textOf, writeIdentity } from "./identity.ts";
 import { lockFile } from "./lock-chain.ts";
 import type { KeeperOptions } from "./lock-keeper.ts";
-import type { NoteName } from "./notes.ts";
 import { clearFolder, type Space, setAsideRetired, spaceOf } from "./peer-folders.ts";
 import { countsAsEmpty } from "./unfinished-restore.ts";
+import { readWatermarks, type Watermarks, writeWatermarks } from "./watermark-file.ts";
 
 /** What a keeper reports, about once a second while it has the lock. */
 export type KeeperEvent =
@@ -139,10 +130,8 @@ export class Keeper {
     for (const id of peers) {
       if (copy.peers[id]?.born && !before?.peers[id]?.born && existsSync(join(path, id))) syncNames(join(path, id));
     }
-    // An unchanged file is not rewritten, since file watchers would restart the app.
-    if (before !== undefined && textOf(before) === textOf(copy)) keepSynced(join(path, IDENTITY_FILE));
     // A copy in the mount point would make that pass for the directory.
-    else writeIdentity(path, copy, () => this.checkIntact());
+    writeIdentity(path, copy, () => this.checkIntact());
     if (this.#hasReturned) setAsideRetired(path, copy.retired);
     this.#hasReturned = false;
     this.#written = copy;
@@ -164,9 +153,7 @@ export class Keeper {
     const stamp = stampOf(join(this.#path, IDENTITY_FILE));
     if (this.#written === undefined || this.#hasReturned || (stamp !== undefined && stamp === this.#stamp)) return;
     try {
-      const found = this.#findSound();
-      if (found !== undefined && textOf(found) === textOf(this.#written)) this.#stamp = stamp;
-      else this.#update(this.#written);
+      this.#update(this.#written);
     } catch {
       // The stores are not affected, and the next check tries again.
     }
@@ -178,23 +165,20 @@ export class Keeper {
     return spaceOf(this.#path, id);
   }
 
-  /** The text of a note, or nothing if it cannot be read. */
-  readNote(name: NoteName): string[] {
-    try {
-      return this.isIntact() ? [readFileSync(join(this.#path, name), "utf8")] : [];
-    } catch {
-      return [];
-    }
+  /** The watermarks that this directory's stores know. */
+  readWatermarks(): Watermarks {
+    return readWatermarks(this.#folders());
   }
 
-  /** Replaces a note, if that is possible. */
-  writeNote(name: NoteName, text: string): void {
-    try {
-      this.checkIntact();
-      replaceSynced(join(this.#path, name), text, () => this.checkIntact());
-    } catch {
-      // The cluster does without its notes.
-    }
+  writeWatermarks(watermarks: Watermarks): void {
+    writeWatermarks(this.#folders(), watermarks);
+  }
+
+  /** The folders of this directory's peers. None without the lock. */
+  #folders(): string[] {
+    const copy = this.#written;
+    if (copy === undefined || !this.isIntact()) return [];
+    return peersIn(copy, directoryIdOf(copy)).map((id) => join(this.#path, id));
   }
 
   /** Waits for the disk: rewrites the first byte of the lock, which is JSON, and flushes it. */

@@ -9,9 +9,9 @@ import { fromErrorData } from "../shared/protocol.ts";
 import { explainErrors, type PeerDirectory } from "./directory.ts";
 import { findPeer, type Identity, peerOf, withLeaving, withoutPeer, withPeer } from "./identity.ts";
 import { Keeper, type KeeperEvent } from "./keeper.ts";
-import type { NoteName } from "./notes.ts";
 import { refuseTakenFolder, type Space } from "./peer-folders.ts";
 import type { Claim, Places } from "./places.ts";
+import type { Watermarks } from "./watermark-file.ts";
 
 /**
  * The {@link Places} of a cluster with the option `directory`. Without that directory no peer can run. So its keeper
@@ -105,12 +105,12 @@ export class OnlyDirectory implements Places {
     return explainErrors(`cannot measure the folder of ${id}`, async () => this.#keeper.space(id));
   }
 
-  async readNotes(name: NoteName): Promise<string[]> {
-    return this.#keeper.readNote(name);
+  async readWatermarks(): Promise<Watermarks> {
+    return this.#keeper.readWatermarks();
   }
 
-  async writeNotes(name: NoteName, text: string): Promise<void> {
-    this.#keeper.writeNote(name, text);
+  async writeWatermarks(watermarks: Watermarks): Promise<void> {
+    this.#keeper.writeWatermarks(watermarks);
   }
 
   #peer(id: string): PeerDirectory {

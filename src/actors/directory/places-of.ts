@@ -28,7 +28,7 @@ function remoteDisks(port: MessagePort): Places {
     retire: (id, keepFolder) => disks.call("retire", id, keepFolder),
     isPresent: (id) => disks.call("isPresent", id).catch(() => false),
     space: (id) => disks.call("space", id),
-    readNotes: (name) => disks.call("readNotes", name).catch(() => []),
-    writeNotes: (name, text) => disks.call("writeNotes", name, text).catch(() => {}),
+    readWatermarks: () => disks.call("readWatermarks").catch(() => ({})),
+    writeWatermarks: (watermarks) => disks.call("writeWatermarks", watermarks).catch(() => {}),
   };
 }

@@ -1,7 +1,7 @@
 import type { RaftError } from "../../base/errors.ts";
 import type { PeerDirectory } from "./directory.ts";
-import type { NoteName } from "./notes.ts";
 import type { Space } from "./peer-folders.ts";
+import type { Watermarks } from "./watermark-file.ts";
 
 /** The right to run a peer, until the hold on its directory ends. */
 export interface Claim extends PeerDirectory {
@@ -57,8 +57,8 @@ export interface Places {
   isPresent(id: string): Promise<boolean>;
   /** The free space beside a peer's folder, and the size of that folder. */
   space(id: string): Promise<Space>;
-  /** The texts of a note in all present directories. Those that lack it, fail or hang are left out. It never rejects. */
-  readNotes(name: NoteName): Promise<string[]>;
-  /** Replaces a note atomically in all present directories, as far as possible. It never rejects. */
-  writeNotes(name: NoteName, text: string): Promise<void>;
+  /** What the present directories know; see watermark-file.ts. Those that fail or hang are left out. It never rejects. */
+  readWatermarks(): Promise<Watermarks>;
+  /** Records watermarks in all present directories, as far as possible. They are not flushed. It never rejects. */
+  writeWatermarks(watermarks: Watermarks): Promise<void>;
 }

@@ -5,6 +5,7 @@ import { isDurable } from "../../machine/load.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import { type Effects, EMPTY_SAVE, type Save } from "../../raft/effects.ts";
 import { BATCH_HEADER_BYTES, type Batch, ENTRY_HEADER_BYTES } from "../../raft/entry.ts";
+import { compareLogs, type LogEnd } from "../../raft/log-end.ts";
 import type { MembershipChange, Refusal } from "../../raft/membership.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { RaftOptions } from "../../raft/options.ts";
@@ -88,6 +89,8 @@ export interface DriverOptions {
   readonly snapshotEvery: number;
   /** The size of a snapshot's chunks in bytes. Default: see Snapshotter. */
   readonly chunkBytes?: number;
+  /** The peer campaigns only while its log has reached this end; see first-election.ts. Default: always. */
+  readonly floor?: () => LogEnd | undefined;
   /** Creates the Raft instance. Default: a plain one, which reports its steps if `trace` is true. */
   readonly createRaft?: RaftFactory | undefined;
   /** Called when a new snapshot is durable, taken by this peer or installed from the leader. */
@@ -229,7 +232,7 @@ export class Driver {
   /** When `iterate` must be called next, even if no message arrives. */
   get wakeAt(): number {
     return Math.min(
-      this.#raft.wakeAt,
+      this.#isBelowFloor ? Number.POSITIVE_INFINITY : this.#raft.wakeAt,
       this.#snapshots.wakeAt,
       this.digests.wakeAt,
       this.#chunkRequests.wakeAt,
@@ -343,7 +346,8 @@ export class Driver {
   iterate(): void {
     const { store, clock } = this.#options;
     const began = clock.now();
-    this.#driven.advance(began);
+    // The only timer of a follower is its election timer.
+    if (!this.#isBelowFloor) this.#driven.advance(began);
     this.#announceLeader();
     if (this.#held.length > 0 && !this.#isHandingOver) this.#releaseHeld();
     this.#snapshots.continue(this.#now);
@@ -434,6 +438,11 @@ export class Driver {
     const now = this.#now();
     this.#flushes.changed(now);
     if (this.#flushes.isDue(bytes, now)) this.#save(EMPTY_SAVE);
+  }
+
+  get #isBelowFloor(): boolean {
+    const floor = this.#raft.role === "follower" ? this.#options.floor?.() : undefined;
+    return floor !== undefined && compareLogs(this.#raft.log, floor) < 0;
   }
 
   get #isHandingOver(): boolean {

@@ -6,9 +6,11 @@ import { hashSeed, seededRandom } from "../../base/random.ts";
 import { watchProgress } from "../../machine/command-clock.ts";
 import { mayNeedPreloads } from "../../machine/load.ts";
 import type { Configuration } from "../../raft/entry.ts";
+import type { LogEnd } from "../../raft/log-end.ts";
 import { DEFAULT_LIMITS } from "../../raft/options.ts";
 import { heldGate } from "../../storage/gate.ts";
 import { LmdbStore } from "../../storage/lmdb.ts";
+import type { StoredState } from "../../storage/store.ts";
 import { setImmediate, wallNow } from "../../timers.ts";
 import { RecordFile, recordPath } from "../recording/record-file.ts";
 import { RecordedRaft } from "../recording/recorded-raft.ts";
@@ -21,6 +23,7 @@ import { freezeIfAsked, isFrozen } from "../shared/pause.ts";
 import { type ChannelRequest, errorData, type PeerControl, type PeerData, type PeerEvent } from "../shared/protocol.ts";
 import type { DigestRequest } from "../shared/scrubbing.ts";
 import { StatusTable } from "../shared/status-table.ts";
+import { WatermarkCell } from "../shared/watermark-cell.ts";
 import { endWhenFailed } from "../threads/end-when-failed.ts";
 import { deliverySources, Inbox, IncomingRings, messagesOf } from "../transport/inbox.ts";
 import { ThreadLinks } from "../transport/outbox.ts";
@@ -32,6 +35,7 @@ import { freeBuffer } from "./free-buffer.ts";
 import { steer } from "./steering.ts";
 import { timedStore } from "./timed-store.ts";
 import { timingOf } from "./timing.ts";
+import { watermarkedStore } from "./watermarked-store.ts";
 
 // A peer's thread: opens the store, loads the state machine, and then runs the driver in a loop.
 
@@ -55,7 +59,7 @@ const RELAY = 2;
 async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   const report = (message: PeerEvent) => supervisor.postMessage(message);
   const control = listen(supervisor);
-  const { id, path, identity, configuration, born, settings, shared } = data;
+  const { id, path, identity, configuration, born, watermark, settings, shared } = data;
   const { durability, snapshotEvery, maxPendingBytes, cacheBytes, seed, trace } = settings;
   const gate = heldGate(new Int32Array(shared.gates), data.gate);
   const fence = new Fence(data.ownFence ?? shared.fence);
@@ -68,8 +72,9 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   else if (!born && !existsSync(path)) throw new RaftError("ERR_DIRECTORY_ABSENT", `${path} has disappeared`);
   // The supervisor flushes the files when all peers have stopped.
   const flushesAtClose = false;
-  const opening = LmdbStore.open({ path, identity, configuration, born, durability, flushesAtClose, gate });
-  const fenced = fencedStore(await opening.finally(() => gate.release()), pass);
+  const opening = LmdbStore.open({ path, identity, configuration, born, durability, flushesAtClose, gate, watermark });
+  const opened = await opening.finally(() => gate.release());
+  const fenced = watermarkedStore(fencedStore(opened, pass), new WatermarkCell(data.watermarkCell));
   // Peers that share a directory share a disk, so there is nothing to compare.
   const hasOwnDisk = data.ownFence !== undefined;
   const store = hasOwnDisk ? timedStore(fenced, monotonicNow, (writeMs) => report({ kind: "disk", writeMs })) : fenced;
@@ -89,7 +94,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   );
   calls.leave();
   const record = await beginRecord(data, store.state.incarnation).catch(closeAndThrow);
-  report({ kind: "opened", incarnation: store.state.incarnation });
+  report({ kind: "opened", incarnation: store.state.incarnation, end: endOfVoter(id, store.state) });
   await control.started;
 
   const { roster, links: memory } = control.lastRoster ?? { roster: data.roster, links: shared.links };
@@ -120,6 +125,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     // The threads of a process share a clock. Without a reachable majority the lease is not used, so that queries feel
     // the injected faults.
     trustsLease: () => links.reachesMajority(driver.raft.configuration.voters, (other) => !isFrozen(pauses, other)),
+    floor: () => control.floor,
     release: freeBuffer,
     reply: (client, replies) => {
       pass();
@@ -259,6 +265,12 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   run();
 }
 
+/** The end of a peer's log. Undefined unless that log makes it a voter. */
+function endOfVoter(id: string, { configuration, configurations, terms, lastIndex }: StoredState): LogEnd | undefined {
+  const { voters } = configurations?.at(-1)?.configuration ?? configuration;
+  return voters.includes(id) ? { lastTerm: terms.at(-1)?.term ?? 0, lastIndex } : undefined;
+}
+
 function bytesOf(message: ChannelRequest): number {
   return "packed" in message ? message.packed.byteLength : 0;
 }
@@ -277,6 +289,7 @@ function listen(supervisor: MessagePort) {
     started: new Promise<void>((resolve) => {
       onStart = resolve;
     }),
+    floor: undefined as LogEnd | undefined,
     onSnapshot: () => {},
     onDigest: (_request: DigestRequest) => {},
     lastRoster: undefined as (PeerControl & { kind: "roster" }) | undefined,
@@ -288,6 +301,9 @@ function listen(supervisor: MessagePort) {
       switch (message.kind) {
         case "speak":
           onStart();
+          break;
+        case "floor":
+          control.floor = message.floor;
           break;
         case "snapshot":
           control.onSnapshot();

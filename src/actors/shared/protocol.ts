@@ -2,10 +2,12 @@ import type { MessagePort } from "node:worker_threads";
 import { type Outcome, RaftError, type RaftErrorCode } from "../../base/errors.ts";
 import type { FormerCluster } from "../../machine/command-clock.ts";
 import type { Configuration } from "../../raft/entry.ts";
+import type { LogEnd } from "../../raft/log-end.ts";
 import type { MembershipChange, Refusal } from "../../raft/membership.ts";
 import type { AppendEntries, InstallSnapshot, Message, PeerId } from "../../raft/message.ts";
 import type { Role } from "../../raft/state.ts";
 import type { StoreIdentity } from "../../storage/store.ts";
+import type { Watermark } from "../../storage/watermark.ts";
 import type { LinkMemory } from "../transport/link-memory.ts";
 import type { Roster } from "../transport/roster.ts";
 import type { Glimpse } from "./glimpse.ts";
@@ -202,6 +204,10 @@ export interface PeerData {
   readonly born: boolean;
   /** With the option `directories`: the fence of its directory, which replaces the shared one. */
   readonly ownFence?: SharedArrayBuffer;
+  /** What the store must have reached, if anything is known of it. */
+  readonly watermark: Watermark | undefined;
+  /** The memory of this thread's `WatermarkCell`. */
+  readonly watermarkCell: SharedArrayBuffer;
   /** See `RaftOptions.coldStart`. */
   readonly coldStart: boolean;
   readonly settings: Settings;
@@ -242,8 +248,11 @@ export interface SharedWords {
 
 /** A message from a peer's thread to the supervisor's. */
 export type PeerEvent =
-  /** The store is open. The peer sends nothing to other peers until it receives the control message `speak`. */
-  | { readonly kind: "opened"; readonly incarnation: number }
+  /**
+   * The store is open. The peer sends nothing to other peers until it receives the control message `speak`. `end` is
+   * that of its log, if the log makes it a voter.
+   */
+  | { readonly kind: "opened"; readonly incarnation: number; readonly end: LogEnd | undefined }
   | { readonly kind: "up" }
   /** The state machine could not be loaded, and may need the app's preloads. `failed` has the error. */
   | { readonly kind: "needs-preloads" }
@@ -263,11 +272,9 @@ export type PeerEvent =
   | { readonly kind: "stopped" };
 
 /** What a peer's log says about the members, and how up to date that log is. */
-export interface ConfigurationReport {
+export interface ConfigurationReport extends LogEnd {
   readonly latest: Configuration;
   readonly committed: Configuration;
-  readonly lastTerm: number;
-  readonly lastIndex: number;
 }
 
 /** A request to the leader. */
@@ -285,6 +292,8 @@ export type SteeringAnswer = Refusal | undefined;
 /** A message from the supervisor's thread to a peer's. */
 export type PeerControl =
   | { readonly kind: "speak" }
+  /** The peer campaigns only while its log has reached `floor`; see first-election.ts. Sent before `speak`, and later. */
+  | { readonly kind: "floor"; readonly floor: LogEnd | undefined }
   /** Answered by `snapshot`, `snapshot-kept` or `snapshot-failed`. */
   | { readonly kind: "snapshot" }
   | { readonly kind: "digest"; readonly request: DigestRequest }

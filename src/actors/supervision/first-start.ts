@@ -1,4 +1,5 @@
 import type { RaftError } from "../../base/errors.ts";
+import { compareLogs } from "../../raft/log-end.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { isQuorum } from "../../raft/quorum.ts";
 import { type ConfigurationReport, type ErrorData, type EventData, fromErrorData } from "../shared/protocol.ts";
@@ -117,9 +118,7 @@ export class FirstStart {
    */
   #latestVoters(): readonly PeerId[] | undefined {
     if (this.#peers.some((peer) => !this.#reports.has(peer) && !this.#failed.has(peer))) return undefined;
-    const reports = [...this.#reports].sort(
-      ([, one], [, other]) => other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex,
-    );
+    const reports = [...this.#reports].sort(([, one], [, other]) => compareLogs(other, one));
     const eligible = reports.find(([peer, { latest, committed }]) =>
       [...latest.voters, ...committed.voters].includes(peer),
     );

@@ -1,5 +1,6 @@
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { RaftError } from "../../base/errors.ts";
+import type { LogEnd } from "../../raft/log-end.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { takeGate } from "../../storage/gate.ts";
 import { performance, setTimeout } from "../../timers.ts";
@@ -29,7 +30,9 @@ import type { Network } from "../transport/network.ts";
 import { wake } from "../transport/wakeup.ts";
 import { arrived, type Delivery } from "../transport/wire.ts";
 import type { DirectoryClaims } from "./directory-claims.ts";
+import type { FirstElection } from "./first-election.ts";
 import { HiddenShortage } from "./hidden-shortage.ts";
+import type { KnownWatermarks } from "./known-watermarks.ts";
 import { INITIAL, isFatal, type LifecycleInput, type LifecycleState, transition } from "./lifecycle-state.ts";
 import { type PeerThread, type PeerThreadOptions, type SnapshotOutcome, startPeerThread } from "./peer-thread.ts";
 import { Restarter } from "./restarter.ts";
@@ -55,8 +58,10 @@ export interface PeerLifecycleOptions {
   readonly verify: ((signal: AbortSignal, path: string) => Promise<void>) | undefined;
   /** A claim overrides the folder in `data`. */
   readonly claims: DirectoryClaims;
+  readonly watermarks: Pick<KnownWatermarks, "load" | "of" | "raise">;
+  readonly firstElection: Pick<FirstElection, "opened" | "ready" | "floor">;
   /** The `workerData` for a new thread, without the fields that differ from thread to thread. */
-  readonly data: () => Omit<PeerData, "gate" | "coldStart" | "leftOut" | "rpc" | "channel" | "channelMemory">;
+  readonly data: () => Omit<PeerThreadOptions["data"], "gate" | "coldStart" | "leftOut" | "watermark">;
   readonly preloads: Preloads;
   readonly gates: Int32Array;
   readonly pauses: Int32Array;
@@ -155,6 +160,11 @@ export class PeerLifecycle {
   /** Tells the peer's thread of a new roster. A later thread starts with it. */
   setRoster(message: PeerControl & { kind: "roster" }): void {
     if (this.#thread !== undefined) this.#send(this.#thread, message);
+  }
+
+  /** Tells the peer's thread which log it needs to campaign; see first-election.ts. */
+  setFloor(floor: LogEnd | undefined): void {
+    if (this.#thread !== undefined) this.#send(this.#thread, { kind: "floor", floor });
   }
 
   /** Opens the channel of the relay to a thread that has come up. @returns the relay's end; undefined without one. */
@@ -325,7 +335,10 @@ export class PeerLifecycle {
     const hold = this.#claim?.hold;
     this.#claim = await claims.claim();
     // Anything may have happened to the store while its directory was absent.
-    if (this.#claim.hold !== hold) this.#verification.forget();
+    if (this.#claim.hold !== hold) {
+      this.#verification.forget();
+      await this.#options.watermarks.load();
+    }
     if (this.#verification.isDone || this.#stops !== stops) return;
     // The directory may disappear while the store is read. Its error then replaces that of the verification.
     await this.#verification.verify().finally(async () => {
@@ -369,11 +382,13 @@ export class PeerLifecycle {
       throw error;
     }
     thaw(pauses, position);
+    const claimed = withClaim(data(), this.#claim);
     const options: PeerThreadOptions = {
       // The directory lock rules out surviving threads of an earlier supervisor, so every start is a cold start until a
       // thread of this peer has been allowed to send.
       data: {
-        ...withClaim(data(), this.#claim),
+        ...claimed,
+        watermark: this.#options.watermarks.of(claimed.identity.store),
         gate,
         coldStart: this.#options.startsCold && !this.#hasJoined,
         leftOut: preloads.leftOut,
@@ -428,6 +443,9 @@ export class PeerLifecycle {
       case "opened":
         this.#step({ kind: "progress", phase: "opened" });
         thread.incarnation = event.incarnation;
+        // The log may still be truncated.
+        this.#options.watermarks.raise(thread.store, { ...thread.cell.watermark, lastIndex: 0 });
+        this.#options.firstElection.opened(id, event.end);
         this.#join(thread);
         break;
       case "up":
@@ -477,14 +495,15 @@ export class PeerLifecycle {
     }
   }
 
-  /** Records that the store exists, and then lets the thread send. */
+  /** Records that the store exists, and lets the thread send once the first election may begin. */
   #join(thread: PeerThread): void {
-    const { id, network, claims, preloads } = this.#options;
+    const { id, network, claims, preloads, firstElection } = this.#options;
     const speak = () => {
       if (this.#thread !== thread || !this.#hasSeat) return;
       network.up(id, thread.incarnation);
       this.#hasJoined = true;
       preloads.haveWorked();
+      this.setFloor(firstElection.floor);
       this.#send(thread, { kind: "speak" });
     };
     const fail = (error: unknown) => {
@@ -492,7 +511,7 @@ export class PeerLifecycle {
         error instanceof RaftError ? error : new RaftError("ERR_STORAGE_FAILED", String(error), { cause: error });
       this.#kill(thread).catch(() => {});
     };
-    claims.markInitialized().then(speak, fail);
+    Promise.all([claims.markInitialized(), firstElection.ready]).then(speak, fail);
   }
 
   async #kill(thread: PeerThread): Promise<void> {
@@ -561,6 +580,8 @@ export class PeerLifecycle {
   #release(thread: PeerThread): void {
     const { id, gates, pauses, position, calls, network } = this.#options;
     this.#thread = undefined;
+    const { watermark } = thread.cell;
+    if (watermark.incarnation > 0) this.#options.watermarks.raise(thread.store, watermark);
     for (const answer of this.#onSteered.splice(0)) answer("not-leader");
     calls.leave();
     retireGate(gates, thread.gate);

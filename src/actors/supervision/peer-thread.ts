@@ -2,6 +2,7 @@ import { MessageChannel, type MessagePort, type Worker } from "node:worker_threa
 import type { RaftError } from "../../base/errors.ts";
 import { createChannelMemory } from "../shared/channel-ends.ts";
 import type { PeerData, PeerEvent } from "../shared/protocol.ts";
+import { WatermarkCell } from "../shared/watermark-cell.ts";
 import { spawnThread } from "../threads/thread.ts";
 import type { Packet } from "../transport/wire.ts";
 
@@ -11,6 +12,9 @@ export type SnapshotOutcome = { readonly index: number } | { readonly error: Raf
 export interface PeerThread {
   readonly worker: Worker;
   readonly gate: number;
+  /** The id of its store, and how far the thread has taken that. */
+  readonly store: string;
+  readonly cell: WatermarkCell;
   /** The port that carries messages from other peers. */
   readonly rpc: MessagePort;
   /** Resolves when the peer is up. Rejects if its thread exits first. */
@@ -30,7 +34,7 @@ export interface PeerThread {
 }
 
 export interface PeerThreadOptions {
-  readonly data: Omit<PeerData, "rpc" | "channel" | "channelMemory">;
+  readonly data: Omit<PeerData, "rpc" | "channel" | "channelMemory" | "watermarkCell">;
   /** Node flags for the thread. */
   readonly flags: readonly string[];
   /** Called with the app's end of the thread's client channel. */
@@ -50,11 +54,18 @@ export function startPeerThread(options: PeerThreadOptions): PeerThread {
   const rpc = new MessageChannel();
   const channel = new MessageChannel();
   const channelMemory = createChannelMemory();
+  const cell = new WatermarkCell();
   const worker = spawnThread(
     "peer/peer",
     {
       name: `flotilla ${data.id}`,
-      workerData: { ...data, rpc: rpc.port2, channel: channel.port2, channelMemory } satisfies PeerData,
+      workerData: {
+        ...data,
+        rpc: rpc.port2,
+        channel: channel.port2,
+        channelMemory,
+        watermarkCell: cell.buffer,
+      } satisfies PeerData,
       transferList: [rpc.port2, channel.port2],
     },
     flags,
@@ -69,6 +80,8 @@ export function startPeerThread(options: PeerThreadOptions): PeerThread {
   const thread: PeerThread = {
     worker,
     gate: data.gate,
+    store: data.identity.store,
+    cell,
     rpc: rpc.port1,
     up: up.promise,
     exited: exited.promise,

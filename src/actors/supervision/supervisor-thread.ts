@@ -27,7 +27,9 @@ import { type Counters, Network } from "../transport/network.ts";
 import { firstRoster, type Seat } from "../transport/roster.ts";
 import { TYPE_CODES } from "../transport/wire.ts";
 import { claimsOf } from "./directory-claims.ts";
+import { FirstElection } from "./first-election.ts";
 import { FirstStart } from "./first-start.ts";
+import { KnownWatermarks } from "./known-watermarks.ts";
 import { unknownPeer } from "./leadership.ts";
 import { Membership, type NewPeer } from "./membership.ts";
 import type { Limits } from "./operation.ts";
@@ -64,6 +66,8 @@ class Supervision {
   readonly #network: Network;
   readonly #gates: Int32Array;
   readonly #firstStart: FirstStart;
+  readonly #firstElection: FirstElection;
+  readonly #watermarks: KnownWatermarks;
   readonly #repairer: Repairer | undefined;
   readonly #slowDisks: SlowDisks;
   readonly #seating: Seating;
@@ -97,6 +101,10 @@ class Supervision {
     this.#firstStart = new FirstStart(ids, settings.restart, confirm);
     // If `start` was not called yet, a failure must not be an unhandled rejection.
     this.#firstStart.settled.catch(() => {});
+    this.#firstElection = new FirstElection(ids, (floor) => {
+      for (const peer of this.#peers.values()) peer.setFloor(floor);
+    });
+    this.#watermarks = new KnownWatermarks(places);
     this.#seating = new Seating(roster, shared.links);
     this.#links = new LinkTable(shared.links, roster);
     this.#faults = new FaultTable(ids);
@@ -162,6 +170,8 @@ class Supervision {
       restart: settings.restart,
       verify: verification && ((signal, at) => verification.verify(id, at, signal, !born)),
       claims: claimsOf(this.#places, id),
+      watermarks: this.#watermarks,
+      firstElection: this.#firstElection,
       data: () => ({
         id,
         roster: this.#seating.roster,
@@ -348,6 +358,7 @@ class Supervision {
       changes,
     ]);
     this.#network.close();
+    await this.#watermarks.written;
     for (const stop of stops) if (stop.status === "rejected") throw stop.reason;
   }
 
@@ -360,6 +371,7 @@ class Supervision {
   #emit(event: EventData): void {
     if (event.type === "up") this.#openRelayChannel(event.peer);
     this.#publish({ kind: "event", event });
+    this.#firstElection.take(event);
     this.#firstStart.take(event);
     this.#repairer?.take(event);
     // A change that failed for want of a quorum can be undone now.

@@ -1,6 +1,5 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { inheritOwner } from "./owner.ts";
 
 /** The error codes for a full disk and an exhausted quota. */
 const FULL = new Set<unknown>(["ENOSPC", "EDQUOT"]);
@@ -31,7 +30,6 @@ export function checkFreeSpace(path: string): void {
 export function writeZeros(file: string, byteLength: number): void {
   try {
     writeFileSync(file, new Uint8Array(byteLength));
-    inheritOwner(file);
   } catch (error) {
     try {
       rmSync(file, { force: true });

@@ -2,6 +2,7 @@ import { RaftError } from "../../base/errors.ts";
 import { type Batch, batchPosition, bootstrapBatch, type Configuration } from "../../raft/entry.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import type { StoredState, StoreIdentity, StoreOptions } from "../store.ts";
+import { refuseOlderCopy, type Watermark } from "../watermark.ts";
 import { corrupt } from "./codec.ts";
 import { readConfigurations } from "./configuration-records.ts";
 import { batchWrite, type LogPointer, metaWrite, readMeta, readTermRun, termWrite } from "./layout.ts";
@@ -24,7 +25,7 @@ export interface OpenedRecords {
  * intact, and increments the incarnation. The rest of the log and the snapshot's chunks are not read.
  * @throws RaftError `ERR_STORAGE_LOST`, `ERR_STORAGE_CORRUPT`, or `ERR_INVALID_OPTION` if the store has other voters.
  */
-export function openRecords(records: Records, options: StoreOptions): OpenedRecords {
+export function openRecords(records: Records, options: StoreOptions, watermark?: Watermark): OpenedRecords {
   const used = records.get("meta", "format") !== undefined;
   if (!used) create(records, options);
   checkFormat(readMeta(records, "format"));
@@ -40,6 +41,9 @@ export function openRecords(records: Records, options: StoreOptions): OpenedReco
   if ((machine?.applied.index ?? 0) > log.lastIndex) {
     throw corrupt(`the machine's state includes entry ${machine?.applied.index}, which is not in ${describeLog(log)}`);
   }
+  const found = { incarnation: incarnation - 1, currentTerm, lastIndex: log.lastIndex };
+  // Before the incarnation is saved, so that failed starts do not bring an older copy up to its watermark.
+  refuseOlderCopy(options.identity.peer, found, watermark);
   if (used) records.commit([metaWrite("incarnation", incarnation)]);
   const { firstIndex, lastIndex, terms, firstPosition, endPosition } = log;
   const state: StoredState = {
@@ -60,10 +64,9 @@ export function openRecords(records: Records, options: StoreOptions): OpenedReco
   return { state, bounds: { log, snapshots: openSnapshots(records, pointer), machine } };
 }
 
-/** The error for a peer whose store is missing although it had one. @param sign what shows it. */
-export function storeLost(identity: StoreIdentity, sign = "its tables are empty"): RaftError {
-  const text = `the store of ${describe(identity)} is gone; the peer must not vote again: ${sign}`;
-  return new RaftError("ERR_STORAGE_LOST", text);
+/** The error for a peer whose store is missing although it had one. */
+export function storeLost(identity: StoreIdentity): RaftError {
+  return new RaftError("ERR_STORAGE_LOST", `the store of ${describe(identity)} is gone; the peer must not vote again`);
 }
 
 function create(records: Records, { identity, configuration, born }: StoreOptions): void {

@@ -44,7 +44,18 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
     ...{ seed: 1, trace: false, record: undefined, snapshotEvery: 0, stuckMs: 0 },
   };
   const data: PeerData = {
-    ...{ id: "a", roster: firstRoster(["a"]), path, born: false, coldStart: true, settings, shared, leftOut: [] },
+    ...{
+      id: "a",
+      roster: firstRoster(["a"]),
+      path,
+      born: false,
+      watermark: undefined,
+      watermarkCell: new SharedArrayBuffer(24),
+      coldStart: true,
+      settings,
+      shared,
+      leftOut: [],
+    },
     ...{ identity: { cluster: "c", peer: "a", store: "s" }, former: [], configuration: { voters: ["a"] } },
     ...{ gate: nextGate(new Int32Array(shared.gates)) ?? 0, rpc: rpc.port2, channel: channel.port2 },
     channelMemory: createChannelMemory(),

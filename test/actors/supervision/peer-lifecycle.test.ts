@@ -4,6 +4,8 @@ import { createGates } from "../../../src/actors/shared/gates.ts";
 import { createMachineCalls, MachineCalls } from "../../../src/actors/shared/machine-calls.ts";
 import type { EventData } from "../../../src/actors/shared/protocol.ts";
 import { createStatusTable, StatusTable } from "../../../src/actors/shared/status-table.ts";
+import { WatermarkCell } from "../../../src/actors/shared/watermark-cell.ts";
+import { FirstElection } from "../../../src/actors/supervision/first-election.ts";
 import { PeerLifecycle, type PeerLifecycleOptions } from "../../../src/actors/supervision/peer-lifecycle.ts";
 import type { PeerThread } from "../../../src/actors/supervision/peer-thread.ts";
 import { Preloads } from "../../../src/actors/threads/preloads.ts";
@@ -37,7 +39,7 @@ vi.mock("../../../src/actors/supervision/peer-thread.ts", () => ({
     return {
       ...{ worker: { postMessage() {} } as unknown as Worker, gate: 0, rpc: port1, up: Promise.resolve() },
       ...{ exited: new Promise(() => {}), wedged, onWedged, settleUp() {}, incarnation: 1 },
-      ...{ error: undefined, onStopped() {}, onSnapshot: [] },
+      ...{ store: "s", cell: new WatermarkCell(), error: undefined, onStopped() {}, onSnapshot: [] },
     };
   },
 }));
@@ -55,6 +57,8 @@ function lifecycle(emit: (event: EventData) => void, restart: PeerLifecycleOptio
       ...{ markInitialized: async () => {}, probe() {}, onEnd() {} },
     },
     network: {} as Network,
+    watermarks: { load: async () => {}, of: () => undefined, raise() {} },
+    firstElection: new FirstElection(["p1"], () => {}),
     preloads: new Preloads([]),
     data: () => ({}) as ReturnType<PeerLifecycleOptions["data"]>,
   });

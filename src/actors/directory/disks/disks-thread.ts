@@ -2,7 +2,7 @@ import { type MessagePort, workerData } from "node:worker_threads";
 import type { Durability } from "../../../storage/store.ts";
 import { type ControlApi, serve } from "../../shared/control.ts";
 import { errorData } from "../../shared/protocol.ts";
-import type { NoteName } from "../notes.ts";
+import type { Watermarks } from "../watermark-file.ts";
 import { Disks } from "./disks.ts";
 
 // A cluster's `directories` are opened before the supervisor's thread starts and released after it has ended, and must
@@ -28,8 +28,8 @@ function api(disks: Disks) {
     retire: (id: string, keepFolder: boolean) => disks.retire(id, keepFolder),
     isPresent: (id: string) => disks.isPresent(id),
     space: (id: string) => disks.space(id),
-    readNotes: (name: NoteName) => disks.readNotes(name),
-    writeNotes: (name: NoteName, text: string) => disks.writeNotes(name, text),
+    readWatermarks: () => disks.readWatermarks(),
+    writeWatermarks: (watermarks: Watermarks) => disks.writeWatermarks(watermarks),
     close: async () => {
       // The supervisor's thread has ended, or was never started.
       data.ports[1]?.close();

@@ -21,15 +21,15 @@ import {
 } from "../copies.ts";
 import type { PeerDirectory, StoredCluster } from "../directory.ts";
 import { findPeer, type Identity, peerOf, withLeaving, withoutPeer, withPeer } from "../identity.ts";
-import type { NoteName } from "../notes.ts";
 import type { Space } from "../peer-folders.ts";
 import type { Claim, Places } from "../places.ts";
+import { mergeWatermarks, type Watermarks } from "../watermark-file.ts";
 import { Disk, type Hold } from "./disk.ts";
 import { openDisks } from "./open-disks.ts";
 
 const TICK_MS = 1_000;
-/** How long a note waits for a disk, which may hang. */
-const NOTE_MS = 2_000;
+/** How long the watermarks wait for a disk, which may hang. */
+const WATERMARKS_MS = 2_000;
 
 /**
  * The `directories` of a running cluster. It holds those that are present, keeps their copies of `cluster.json` up to
@@ -158,20 +158,20 @@ export class Disks implements Places {
     return this.#homeOf(id)[0].call("space", id);
   }
 
-  async readNotes(name: NoteName): Promise<string[]> {
-    const texts: string[] = [];
-    await this.#askAll(async (disk) => texts.push(...(await disk.call("readNote", name))));
-    return [...texts];
+  async readWatermarks(): Promise<Watermarks> {
+    const found: Watermarks[] = [];
+    await this.#askAll(async (disk) => found.push(await disk.call("readWatermarks")));
+    return mergeWatermarks(found);
   }
 
-  writeNotes(name: NoteName, text: string): Promise<void> {
-    return this.#askAll((disk) => disk.call("writeNote", name, text));
+  writeWatermarks(watermarks: Watermarks): Promise<void> {
+    return this.#askAll((disk) => disk.call("writeWatermarks", watermarks));
   }
 
   async #askAll(ask: (disk: Disk) => Promise<unknown>): Promise<void> {
     await withTimeout(
       Promise.allSettled(this.#held().map(([disk]) => ask(disk))).then(() => {}),
-      NOTE_MS,
+      WATERMARKS_MS,
     );
   }
 

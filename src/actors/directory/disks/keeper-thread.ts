@@ -5,8 +5,8 @@ import { type ControlApi, serve } from "../../shared/control.ts";
 import { explainErrors } from "../directory.ts";
 import type { Identity } from "../identity.ts";
 import { Keeper, type Wanted } from "../keeper.ts";
-import type { NoteName } from "../notes.ts";
 import { findKept, refuseTakenFolder } from "../peer-folders.ts";
+import type { Watermarks } from "../watermark-file.ts";
 
 // Each of a cluster's `directories` has a thread for its keeper. A disk that hangs therefore blocks only this thread and
 // its own peers.
@@ -35,8 +35,8 @@ function api({ path, durability, control }: KeeperData) {
     close: () => inTurn(() => keeper.close()),
     refuseTakenFolder: (id: string) => inTurn(async () => refuseTakenFolder(join(path, id))),
     space: (id: string) => inTurn(async () => keeper.space(id)),
-    readNote: (name: NoteName) => inTurn(async () => keeper.readNote(name)),
-    writeNote: (name: NoteName, text: string) => inTurn(async () => keeper.writeNote(name, text)),
+    readWatermarks: () => inTurn(async () => keeper.readWatermarks()),
+    writeWatermarks: (watermarks: Watermarks) => inTurn(async () => keeper.writeWatermarks(watermarks)),
     findKept: (id: string) => findKept(path, id),
     // Deleting a large store takes long, and need not delay the others.
     clearFolder: (id: string, keepFolder: boolean) =>

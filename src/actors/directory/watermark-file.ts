@@ -1,0 +1,45 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { isBehind, type Watermark } from "../../storage/watermark.ts";
+import { writeBesideStore } from "./beside-store.ts";
+import { checkedText, isIntact } from "./checked-json.ts";
+
+/*
+ * Each peer's folder has a file with the watermarks of all stores, so that the others can tell when one has gone back in
+ * time. A complete older copy of the cluster brings its own files, and opens. The files are evidence, not data: one that
+ * is missing, damaged or out of date only tells less.
+ */
+export const WATERMARK_FILE = "watermarks";
+
+/** Watermarks by the ids of their stores. */
+export type Watermarks = Readonly<Record<string, Watermark>>;
+
+/** The highest watermark of each store. */
+export function mergeWatermarks(all: readonly Watermarks[]): Watermarks {
+  const merged: Record<string, Watermark> = {};
+  for (const [store, watermark] of all.flatMap((one) => Object.entries(one))) {
+    const known = merged[store];
+    if (known === undefined || isBehind(known, watermark)) merged[store] = watermark;
+  }
+  return merged;
+}
+
+/** Merges the files in these folders of peers. */
+export function readWatermarks(folders: readonly string[]): Watermarks {
+  return mergeWatermarks(folders.map(readFile));
+}
+
+/** Replaces the files in those of these folders that hold a store. It ignores errors. */
+export function writeWatermarks(folders: readonly string[], stores: Watermarks): void {
+  const text = checkedText({ stores });
+  for (const folder of folders) writeBesideStore(folder, WATERMARK_FILE, text);
+}
+
+function readFile(folder: string): Watermarks {
+  try {
+    const content = JSON.parse(readFileSync(join(folder, WATERMARK_FILE), "utf8")) as { stores?: Watermarks };
+    return isIntact(content) ? (content.stores ?? {}) : {};
+  } catch {
+    return {};
+  }
+}

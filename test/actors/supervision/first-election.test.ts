@@ -1,0 +1,35 @@
+import { expect, test } from "vitest";
+import { FirstElection } from "../../../src/actors/supervision/first-election.ts";
+import type { LogEnd } from "../../../src/raft/log-end.ts";
+
+const end = (lastTerm: number, lastIndex: number) => ({ lastTerm, lastIndex });
+const isSettled = (promise: Promise<void>) =>
+  Promise.race([
+    promise.then(() => true),
+    Promise.resolve()
+      .then()
+      .then(() => false),
+  ]);
+
+test("waits for every store to open or fail, and takes the floor from the best log of a voter", async () => {
+  const election = new FirstElection(["a", "b", "c", "learner"], () => expect.unreachable());
+  election.opened("a", end(1, 90));
+  election.opened("b", end(2, 5));
+  election.opened("learner", undefined);
+  election.take({ type: "verify", peer: "c", fraction: 0.5 });
+  expect(await isSettled(election.ready)).toBe(false);
+  election.take({ type: "down", peer: "c" });
+  expect(await isSettled(election.ready)).toBe(true);
+  expect(election.floor).toEqual(end(2, 5));
+});
+
+test("the floor drops when its peer is in trouble, and never rises", () => {
+  const floors: (LogEnd | undefined)[] = [];
+  const election = new FirstElection(["a", "b"], (floor) => floors.push(floor));
+  election.opened("a", end(1, 3));
+  election.opened("b", end(1, 7));
+  election.take({ type: "reach", peer: "b", peers: [] });
+  election.opened("b", end(1, 9));
+  election.take({ type: "paused", peer: "a" });
+  expect(floors).toEqual([end(1, 3), undefined]);
+});
