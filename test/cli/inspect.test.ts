@@ -2,7 +2,7 @@ import { cpSync, mkdirSync, mkdtempSync, renameSync, rmSync, truncateSync, write
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { readIdentity, SPARE_FILE, writeIdentity } from "../../src/actors/directory/identity.ts";
+import { peerOf, readIdentity, SPARE_FILE, writeIdentity } from "../../src/actors/directory/identity.ts";
 import { Supervisor } from "../../src/actors/supervisor.ts";
 import { inspect } from "../../src/cli/inspect.ts";
 import { UsageError } from "../../src/cli/usage.ts";
@@ -144,7 +144,7 @@ describe("flotilla inspect", () => {
     const unborn = copied((copy) => {
       rmSync(join(copy, "p3"), { recursive: true });
       const identity = readIdentity(copy);
-      Object.assign(identity.peers.p3 ?? {}, { born: false });
+      Object.assign(peerOf(copy, identity, "p3"), { born: false });
       writeIdentity(copy, identity);
     });
     const never = await runJson(unborn);

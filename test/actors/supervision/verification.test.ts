@@ -1,7 +1,7 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { readIdentity, writeIdentity } from "../../../src/actors/directory/identity.ts";
+import { peerOf, readIdentity, writeIdentity } from "../../../src/actors/directory/identity.ts";
 import type { EventData } from "../../../src/actors/shared/protocol.ts";
 import { Verification } from "../../../src/actors/supervision/verification.ts";
 import { Supervisor } from "../../../src/actors/supervisor.ts";
@@ -56,7 +56,7 @@ describe("a cluster that starts on a used directory", () => {
   it("verifies the store of a peer that was stopped before it was recorded as initialized", async () => {
     const { directory } = await usedDirectory();
     const identity = readIdentity(directory);
-    Object.assign(identity.peers.p2 ?? {}, { born: false });
+    Object.assign(peerOf(directory, identity, "p2"), { born: false });
     writeIdentity(directory, identity);
     // No peer needs this record, so only a verification finds it.
     await withTables(join(directory, "p2"), ({ snapshot }) => snapshot.putSync(0, Buffer.from("bad")));
