@@ -7,6 +7,7 @@
  *     KILL_LOG           the file that gets a line for each operation, including the one that is prevented
  *     KILL_PARENT        the id of the process's parent. The processes that it starts itself are left alone
  *     KILL_AFTER_OUTPUT  if set, counting begins with the first write to stdout
+ *     KILL_NETWORK       if set, each write to a TCP socket counts too
  *
  * Flushes do not count: a kill leaves the same files before and after one. Writes through a memory map are not seen.
  */
@@ -33,6 +34,7 @@ static int log_file = -1;
 static unsigned kill_at;
 static atomic_uint operations;
 static atomic_int is_counting;
+static int counts_network;
 
 __attribute__((constructor)) static void begin(void) {
   const char *parent = getenv("KILL_PARENT");
@@ -41,6 +43,7 @@ __attribute__((constructor)) static void begin(void) {
   kill_at = atoi(getenv("KILL_AT"));
   log_file = syscall(SYS_openat, AT_FDCWD, getenv("KILL_LOG"), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666);
   is_counting = getenv("KILL_AFTER_OUTPUT") == NULL;
+  counts_network = getenv("KILL_NETWORK") != NULL;
 }
 
 static int is_below(const char *path) {
@@ -54,7 +57,6 @@ static int is_below(const char *path) {
 
 static void count(const char *operation, const char *path) {
   char line[2 * PATH_MAX + 32];
-  if (!is_below(path)) return;
   unsigned number = atomic_fetch_add(&operations, 1) + 1;
   /* Another thread is about to kill the process. */
   while (kill_at > 0 && number > kill_at) pause();
@@ -73,9 +75,15 @@ static void on_path(const char *operation, const char *path) {
   snprintf(folder, sizeof folder, "%.*s", slash ? (int)(slash - path) + 1 : 1, slash ? path : ".");
   if (realpath(folder, resolved) != NULL) {
     snprintf(resolved + strlen(resolved), PATH_MAX, "/%s", slash ? slash + 1 : path);
-    count(operation, resolved);
+    if (is_below(resolved)) count(operation, resolved);
   }
   errno = kept;
+}
+
+static int is_network(int file) {
+  int domain;
+  socklen_t bytes = sizeof domain;
+  return getsockopt(file, SOL_SOCKET, SO_DOMAIN, &domain, &bytes) == 0 && (domain == AF_INET || domain == AF_INET6);
 }
 
 static void on_file(const char *operation, int file) {
@@ -86,7 +94,8 @@ static void on_file(const char *operation, int file) {
   snprintf(link, sizeof link, "/proc/self/fd/%d", file);
   ssize_t bytes = readlink(link, path, sizeof path - 1);
   path[bytes > 0 ? bytes : 0] = 0;
-  count(operation, path);
+  if (is_below(path)) count(operation, path);
+  else if (counts_network && is_network(file)) count("send", "network");
   errno = kept;
 }
 

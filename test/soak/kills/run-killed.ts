@@ -12,6 +12,8 @@ export interface KillOptions {
   readonly at?: number | undefined;
   /** Whether counting begins only with the process's first write to stdout. Default false. */
   readonly afterOutput?: boolean;
+  /** Whether each write to a TCP socket counts too. Default false. */
+  readonly network?: boolean;
 }
 
 export interface KilledRun {
@@ -29,7 +31,10 @@ export interface KilledRun {
  * Runs Node.js with these arguments, and kills it with SIGKILL at one of its mutating file operations; see `killer.c`.
  * It needs Linux and a C compiler, which `canRecord` checks.
  */
-export async function runKilled(args: readonly string[], { roots, at, afterOutput }: KillOptions): Promise<KilledRun> {
+export async function runKilled(
+  args: readonly string[],
+  { roots, at, afterOutput, network }: KillOptions,
+): Promise<KilledRun> {
   const folder = workFolder();
   const log = join(folder, `${++runs}.log`);
   const env = {
@@ -42,6 +47,7 @@ export async function runKilled(args: readonly string[], { roots, at, afterOutpu
     KILL_LOG: log,
     KILL_PARENT: String(process.pid),
     ...(afterOutput && { KILL_AFTER_OUTPUT: "1" }),
+    ...(network && { KILL_NETWORK: "1" }),
   };
   const child = spawn(process.execPath, args, { env, stdio: ["ignore", "pipe", "pipe"] });
   const output = { stdout: "", stderr: "" };
