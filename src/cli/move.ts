@@ -2,6 +2,7 @@ import { readFile } from "node:fs/promises";
 import { type EtcdOptions, moveFromEtcd, moveToEtcd } from "../hosts/index.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { isDirectory, withoutUnmounted } from "./is-directory.ts";
+import { resumedInText } from "./restore.ts";
 import { parseWithArguments, UsageError } from "./usage.ts";
 
 const HELP = `flotilla move <directory>... --etcd <addresses> --prefix <prefix>: moves a stopped cluster to etcd
@@ -9,6 +10,7 @@ const HELP = `flotilla move <directory>... --etcd <addresses> --prefix <prefix>:
 The prefix must be empty. The directory stays as it is, so you can go back to it as long as nothing was written in etcd.
 With --back it creates a new cluster in an empty directory from the data in etcd. Stop all hosts first;
 after hosts were killed it waits about 10 seconds for their leases. It fails if etcd does not answer for 15 seconds.
+If a move was interrupted, run it again with the same arguments.
 
 Options:
   --etcd <addresses>  the members of the etcd cluster, comma-separated: http://etcd-1:2379,http://etcd-2:2379
@@ -61,9 +63,9 @@ export async function move(args: string[]): Promise<number> {
   try {
     const { signal } = interrupt;
     if (values.back) {
-      const { cluster, lastIndex } = await moveFromEtcd(etcd, directory, { signal });
+      const moved = await moveFromEtcd(etcd, directory, { signal });
       process.stdout.write(
-        `${directory} has cluster ${cluster} up to entry ${lastIndex}\n` +
+        `${directory} has cluster ${moved.cluster} up to entry ${moved.lastIndex}\n${resumedInText(moved)}` +
           "start it first with the code that the hosts ran, since it replays their log\n",
       );
     } else {

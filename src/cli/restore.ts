@@ -16,6 +16,7 @@ identity, so the old cluster may keep running. With "-" as the file the backup i
   zstd -dc data.backup.zst | flotilla restore - ./data
 
 Several directories get one peer each, as with the option "directories". They must exist.
+If a restore was interrupted, run it again with the same arguments.
 
 A snapshot of etcd is the file of "etcdctl snapshot save", or member/snap/db of an etcd that has stopped. Its keys, history,
 leases, users and roles are imported, and "flotilla etcd --data-dir <directory>" serves them.
@@ -54,7 +55,7 @@ export async function restore(args: string[]): Promise<number> {
       const isNumbered = typeof peers === "number" && isEtcdSnapshot(backup.header);
       return restoreInto(target, backup, isNumbered ? memberNames(peers) : names, interrupt.signal);
     });
-    process.stdout.write(report(restored, target));
+    process.stdout.write(report(restored, target) + resumedInText(restored));
     return 0;
   } catch (error) {
     if (!interrupt.signal.aborted) throw storageError(`${resolve(directory)} cannot be restored`, error);
@@ -77,6 +78,11 @@ function report({ cluster, lastIndex, peers, backup }: RestoreResult, directory:
     `cluster ${cluster} with the peers ${peers.join(", ")}, restored from a snapshot of etcd. To serve it:\n` +
     `  flotilla etcd --data-dir ${path}${peers.length === 1 ? "" : ` --peers ${peers.length}`}\n`
   );
+}
+
+/** A line that says so if the cluster was there already. */
+export function resumedInText({ isResumed }: RestoreResult): string {
+  return isResumed ? "an interrupted run had already created it; if it was started since, it keeps its changes\n" : "";
 }
 
 /** The member names that `flotilla etcd --peers <count>` uses. */

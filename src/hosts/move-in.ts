@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { formerOf } from "../actors/backup/make-cluster.ts";
+import { withAdvice } from "../actors/directory/advice.ts";
 import { RaftError } from "../base/errors.ts";
 import type { Fields } from "../etcd/proto/messages.ts";
 import { type Batch, EntryKind, packEntries, sliceBatch, stampBatch } from "../raft/entry.ts";
@@ -85,7 +86,8 @@ export class Mover {
         this.#guard = found?.mod_revision ?? header?.revision ?? 0;
         return;
       }
-      if (found === undefined || !decodeJson<Guard>(found.key, found.value).isFilling) throw occupied(other?.key ?? "");
+      const former = found && decodeJson<Guard>(found.key, found.value);
+      if (found === undefined || !isReplaceable(former, guard)) throw taken(other?.key ?? "", former, guard);
       await requests.call("Txn", {
         compare: [{ target: "MOD", result: "EQUAL", key: layout.guard, mod_revision: found.mod_revision }],
         success: [{ request_delete_range: layout.everything }],
@@ -152,6 +154,25 @@ export class Mover {
     if (checksum !== this.#checksum)
       throw new RaftError("ERR_STORAGE_FAILED", "the data read back from etcd differs from what was written");
   }
+}
+
+/**
+ * Whether a prefix holds nothing that the source lacks: an unfinished move, or an earlier move of the same cluster that
+ * no host has opened. A process that is killed after its last request leaves the latter.
+ */
+function isReplaceable(found: Guard | undefined, { past }: Pick<Guard, "past">): boolean {
+  if (found?.isFilling) return true;
+  const [before, now] = [found?.past?.at(-1), past?.at(-1)];
+  if (found?.code !== null || before === undefined || now === undefined) return false;
+  return before.cluster === now.cluster && before.lastIndex <= now.lastIndex;
+}
+
+function taken(key: string, found: Guard | undefined, { past }: Pick<Guard, "past">): RaftError {
+  const isMoved = found?.past?.at(-1)?.cluster === past?.at(-1)?.cluster;
+  const advice = isMoved
+    ? "This cluster was already moved there completely. Start hosts on that prefix, or choose another one for a second copy"
+    : "Choose another prefix";
+  return withAdvice(occupied(key), advice);
 }
 
 const FIRST = { firstIndex: 1, term: 1, time: 0 };

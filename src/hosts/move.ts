@@ -1,7 +1,8 @@
 import { PassThrough } from "node:stream";
+import { lockAsOwner } from "../actors/backup/lock-as-owner.ts";
 import { makeBackup } from "../actors/backup/make-backup.ts";
 import { makeCluster, type RestoreResult } from "../actors/backup/make-cluster.ts";
-import { type DirectoryLock, lockDirectory } from "../actors/directory/directory-lock.ts";
+import type { DirectoryLock } from "../actors/directory/directory-lock.ts";
 import { findCluster } from "../actors/directory/stored-cluster.ts";
 import { RaftError } from "../base/errors.ts";
 import { EtcdError } from "../etcd/errors.ts";
@@ -23,6 +24,7 @@ const CLOCK = { now: performance.now, wall: wallNow, delay };
 /**
  * Moves a stopped cluster, including its sessions, from its directory to an empty prefix in etcd, where `Host.start`
  * can continue it. The directory is left unchanged, so a `Supervisor` can still use it; the two copies are independent.
+ * A move can be repeated, and then replaces the earlier one, until a host has started on the prefix.
  * @throws RaftError `ERR_DIRECTORY_IN_USE`; `ERR_INVALID_OPTION` if the prefix has other keys; the errors of `backup`;
  * `ERR_STORAGE_FAILED` if etcd refuses a request, or does not return what was written; `ERR_TIMEOUT` if it does not
  * respond for 15 seconds.
@@ -36,14 +38,21 @@ export async function moveToEtcd(
   return at(etcd, signal, async (place) => {
     const locks: DirectoryLock[] = [];
     try {
-      for (const path of paths) locks.push(await lockDirectory(path));
+      for (const path of paths) locks.push(await lockAsOwner(path));
       const stream = new PassThrough();
+      const over = new AbortController();
       // A failure destroys the stream, so the reader reports it.
-      const written = makeBackup(directory, stream, { signal });
+      const written = makeBackup(directory, stream, { signal: AbortSignal.any([signal, over.signal]) });
       written.catch(() => {});
-      const moved = await new Mover(place).fill(await openBackup(stream));
-      await written;
-      return moved;
+      try {
+        const moved = await new Mover(place).fill(await openBackup(stream));
+        await written;
+        return moved;
+      } finally {
+        // Otherwise the process that reads the store would wait forever for the stream to drain.
+        over.abort();
+        await written.catch(() => {});
+      }
     } finally {
       for (const lock of locks) await lock.release();
     }

@@ -3,6 +3,7 @@ import { createReadStream, existsSync } from "node:fs";
 import { rmdir } from "node:fs/promises";
 import { join } from "node:path";
 import { addAbortSignal, Readable } from "node:stream";
+import { isDeepStrictEqual } from "node:util";
 import { RaftError } from "../../base/errors.ts";
 import type { FormerCluster } from "../../machine/command-clock.ts";
 import { restoredClusterId } from "../../machine/restores.ts";
@@ -12,14 +13,16 @@ import { copyStore } from "../../storage/backup/copy-store.ts";
 import { type OpenBackup, openBackup } from "../../storage/backup/read-backup.ts";
 import { restoreStore } from "../../storage/backup/restore-store.ts";
 import { storageError } from "../../storage/tables/codec.ts";
+import { adviseIfDenied } from "../directory/advice.ts";
 import { copyFor, homeOf, newSpreadIdentity, peersIn } from "../directory/copies.ts";
-import { type DirectoryLock, lockDirectory } from "../directory/directory-lock.ts";
+import type { DirectoryLock } from "../directory/directory-lock.ts";
 import { makeDirectorySynced } from "../directory/durable-files.ts";
 import { refuseEtcdDirectory } from "../directory/etcd-directory.ts";
-import { type Identity, newIdentity, writeIdentity } from "../directory/identity.ts";
+import { findIdentity, type Identity, initialOf, newIdentity, writeIdentity } from "../directory/identity.ts";
 import { type Directories, pathsOf } from "../directory/stored-cluster.ts";
-import { beginRestore, discardRestore, endRestore } from "../directory/unfinished-restore.ts";
+import { beginRestore, discardRestore, endRestore, findRestoreMarker } from "../directory/unfinished-restore.ts";
 import { numberedPeers } from "../shared/peer-names.ts";
+import { lockAsOwner } from "./lock-as-owner.ts";
 
 /** The cluster that `restore` has created. */
 export interface RestoreResult {
@@ -31,6 +34,11 @@ export interface RestoreResult {
   readonly lastIndex: number;
   /** The header of the backup. */
   readonly backup: BackupHeader;
+  /**
+   * True if an interrupted restore of this backup had already created the cluster, and was only finished. If the cluster
+   * has run in between, it keeps what it did.
+   */
+  readonly isResumed?: boolean;
 }
 
 type Purpose = "restore" | "move";
@@ -70,6 +78,19 @@ export async function restoreInto(
   signal: AbortSignal | undefined,
   purpose: Purpose = "restore",
 ): Promise<RestoreResult> {
+  const result = await lockAndFill(directories, backup, peers, signal, purpose);
+  // After the locks are released, so that a kill at any earlier step leaves a restore that can be repeated.
+  for (const path of pathsOf(directories)) endRestore(path);
+  return result;
+}
+
+async function lockAndFill(
+  directories: Directories,
+  backup: OpenBackup,
+  peers: readonly PeerId[] | undefined,
+  signal: AbortSignal | undefined,
+  purpose: Purpose,
+): Promise<RestoreResult> {
   const paths = pathsOf(directories);
   const cluster = purpose === "restore" ? restoredClusterId() : randomUUID();
   const { header } = backup;
@@ -87,7 +108,7 @@ export async function restoreInto(
   try {
     for (const [id, path] of Object.entries(identity.directories ?? {})) {
       if (!existsSync(path)) throw new RaftError("ERR_INVALID_OPTION", `${path} does not exist; mount or create it`);
-      targets.set(id, { path, lock: await lockDirectory(path) });
+      targets.set(id, { path, lock: await lockAsOwner(path) });
     }
     return await fill(targets, identity, names, backup, signal);
   } finally {
@@ -111,9 +132,13 @@ function streamOf(source: string | AsyncIterable<Uint8Array>): Readable {
 async function inDirectory<Result>(path: string, use: (lock: DirectoryLock) => Promise<Result>): Promise<Result> {
   refuseEtcdDirectory(path);
   const isNew = !existsSync(path);
-  makeDirectorySynced(path);
   try {
-    const lock = await lockDirectory(path);
+    makeDirectorySynced(path);
+  } catch (error) {
+    throw adviseIfDenied(error, `Have ${path} created with this user as its owner, or choose another directory`);
+  }
+  try {
+    const lock = await lockAsOwner(path);
     try {
       return await use(lock);
     } finally {
@@ -125,8 +150,8 @@ async function inDirectory<Result>(path: string, use: (lock: DirectoryLock) => P
   }
 }
 
-/** Creates the cluster in a locked, empty directory. If this fails or the process dies, no cluster exists. */
-export function fillDirectory(
+/** Creates the cluster in a locked, empty directory. If this fails, no cluster exists. */
+export async function fillDirectory(
   path: string,
   lock: DirectoryLock,
   peers: readonly PeerId[],
@@ -134,10 +159,15 @@ export function fillDirectory(
   signal: AbortSignal | undefined,
 ): Promise<RestoreResult> {
   const identity = newIdentity(peers);
-  return fill(new Map([[identity.cluster, { path, lock }]]), identity, peers, backup, signal);
+  const result = await fill(new Map([[identity.cluster, { path, lock }]]), identity, peers, backup, signal);
+  endRestore(path);
+  return result;
 }
 
-/** @param targets the directories, by their ids. */
+/**
+ * Creates the cluster, and leaves the markers for the caller to remove.
+ * @param targets the directories, by their ids.
+ */
 async function fill(
   targets: ReadonlyMap<string, Target>,
   blank: Identity,
@@ -146,14 +176,20 @@ async function fill(
   signal: AbortSignal | undefined,
 ): Promise<RestoreResult> {
   const { currentTerm, lastIndex } = backup.header;
+  const paths = Array.from(targets.values(), ({ path }) => path);
+  const resumed = finishCommitted(paths);
+  if (resumed !== undefined && isRestoreOf(resumed, backup.header, peers)) {
+    return { cluster: resumed.cluster, peers, lastIndex, backup: backup.header, isResumed: true };
+  }
+  refuseRepetition(paths, backup.header);
   const { cluster } = blank;
   const records = Object.entries(blank.peers).map(([peer, record]) => [peer, { ...record, born: true }] as const);
   const created = { ...blank, peers: Object.fromEntries(records), former: [...formerOf(backup.header)] };
-  const begun = new Map<string, Target>();
+  const begun: Target[] = [];
   try {
     for (const [id, target] of targets) {
-      beginRestore(target.path, peersIn(created, id));
-      begun.set(id, target);
+      beginRestore(target.path, { peers: peersIn(created, id), cluster, directory: id });
+      begun.push(target);
     }
     let firstStore: string | undefined;
     for (const [peer, record] of records) {
@@ -170,11 +206,56 @@ async function fill(
     for (const { path, lock } of targets.values()) await checkOurs(path, lock);
     for (const [id, { path }] of targets) writeIdentity(path, copyFor(created, id));
   } catch (error) {
-    for (const [id, { path, lock }] of begun) if (await lock.takeBack()) discardRestore(path, peersIn(created, id));
+    const ours: string[] = [];
+    for (const { path, lock } of begun) if (await lock.takeBack()) ours.push(path);
+    discardRestore(ours);
     throw error;
   }
-  for (const { path } of targets.values()) endRestore(path);
   return { cluster, peers, lastIndex, backup: backup.header };
+}
+
+/**
+ * Writes the missing copies of `cluster.json` if a restore into these locked directories was interrupted after its
+ * commit point; see unfinished-restore.ts.
+ * @returns the identity of its cluster. Undefined if there was no such restore.
+ */
+function finishCommitted(paths: readonly string[]): Identity | undefined {
+  const markers = paths.map(findRestoreMarker);
+  if (markers.every((marker) => marker === undefined)) return undefined;
+  const copies = paths.map((path) => findIdentity(path));
+  const identity = copies.find((copy) => copy !== undefined);
+  if (identity === undefined || paths.some((_, at) => (copies[at] ?? markers[at])?.cluster !== identity.cluster)) {
+    return undefined;
+  }
+  for (const [at, path] of paths.entries()) {
+    const directory = markers[at]?.directory;
+    if (copies[at] === undefined && directory !== undefined) writeIdentity(path, copyFor(identity, directory));
+  }
+  return identity;
+}
+
+function isRestoreOf(identity: Identity, header: BackupHeader, peers: readonly PeerId[]): boolean {
+  return (
+    isDeepStrictEqual(identity.former, formerOf(header)) &&
+    isDeepStrictEqual(initialOf(identity).toSorted(), peers.toSorted())
+  );
+}
+
+/** A process that is killed just before it exits leaves a complete restore, which its caller cannot know. */
+function refuseRepetition(paths: readonly string[], header: BackupHeader): void {
+  const isRestored = (path: string) => {
+    try {
+      return isDeepStrictEqual(findIdentity(path)?.former, formerOf(header));
+    } catch {
+      return false;
+    }
+  };
+  if (!paths.every(isRestored)) return;
+  throw new RaftError(
+    "ERR_INVALID_OPTION",
+    `${paths.join(", ")} is not empty: it contains cluster.json, of a cluster that was completely restored from the same ` +
+      "data. Start that cluster, or use an empty directory for another one",
+  );
 }
 
 /** The clusters whose entries are in a backup. */

@@ -3,55 +3,86 @@ import { join } from "node:path";
 import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { writeBootMarker } from "./boot-marker.ts";
-import { replaceSynced } from "./durable-files.ts";
+import { removeSynced, replaceSynced } from "./durable-files.ts";
 
 /*
- * `restore` creates a cluster's stores first and `cluster.json` last. In between, the marker file `.restoring` lists
- * the folders being created. If the process dies, `Supervisor.start` rejects the directory, and the next restore
- * removes the remains.
+ * `restore` marks each directory with the file `.restoring`, creates all stores, writes each `cluster.json`, and removes
+ * the markers last. The first `cluster.json` is the commit point. If the process dies before it, `Supervisor.start`
+ * rejects the directories, and the next restore removes the remains. If it dies after it, the cluster may run and
+ * acknowledge commands, so the next restore keeps the stores and only does the remaining steps.
  */
 const MARKER_FILE = ".restoring";
 const CLUSTER_FILE = "cluster.json";
 
-/** Whether a restore into the directory has begun and was not completed. */
+/** What a restore is creating in a directory. Earlier versions wrote only `peers`. */
+export interface RestoreMarker {
+  /** The peers whose folders are in this directory. */
+  readonly peers: readonly PeerId[];
+  /** The id of the new cluster. */
+  readonly cluster?: string;
+  /** The id of this directory. */
+  readonly directory?: string;
+}
+
+/** Whether a restore into the directory has begun, and has not written its `cluster.json`. */
 export function isRestoreUnfinished(directory: string): boolean {
   return existsSync(join(directory, MARKER_FILE)) && !existsSync(join(directory, CLUSTER_FILE));
 }
 
+/** @throws RaftError `ERR_STORAGE_LOST` if a restore into the directory is unfinished. Its stores may be incomplete. */
+export function refuseUnfinishedRestore(directory: string): void {
+  if (!isRestoreUnfinished(directory)) return;
+  throw new RaftError(
+    "ERR_STORAGE_LOST",
+    `a restore into ${directory} was interrupted; restore into it again, by repeating the same restore, move or import`,
+  );
+}
+
+/** The marker of a restore that has not ended. Undefined if there is none. */
+export function findRestoreMarker(directory: string): RestoreMarker | undefined {
+  const file = join(directory, MARKER_FILE);
+  return existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as RestoreMarker) : undefined;
+}
+
 /**
- * Durably records that a restore is creating the stores of these peers, after removing the remains of any earlier
- * restore. The caller must have locked the directory.
+ * Durably records that a restore is creating stores, after removing the remains of any earlier restore. The caller must
+ * have locked the directory.
  * @throws RaftError `ERR_INVALID_OPTION` if the directory contains anything else.
  */
-export function beginRestore(directory: string, peers: readonly PeerId[]): void {
-  discardUnfinished(directory);
-  const found = readdirSync(directory).find((name) => !countsAsEmpty(name));
-  if (found !== undefined) {
+export function beginRestore(directory: string, marker: RestoreMarker): void {
+  // The old marker stays until it is replaced, or a start in between would create an empty cluster.
+  const remains = isRestoreUnfinished(directory) ? findRestoreMarker(directory)?.peers : undefined;
+  const isRemnant = (name: string) => remains !== undefined && [MARKER_FILE, ...remains].includes(name);
+  const names = readdirSync(directory).filter((name) => !countsAsEmpty(name) && !isRemnant(name));
+  if (names.length > 0) {
     throw new RaftError(
       "ERR_INVALID_OPTION",
-      `${directory} is not empty: it contains ${found}; restore into a new directory`,
+      `${directory} is not empty: it contains ${names.includes(CLUSTER_FILE) ? CLUSTER_FILE : names[0]}; use an empty ` +
+        `directory, or first move these out of it: ${names.join(", ")}`,
     );
   }
+  for (const peer of remains ?? []) rmSync(join(directory, peer), { recursive: true, force: true });
   writeBootMarker(directory, undefined);
-  replaceSynced(join(directory, MARKER_FILE), JSON.stringify({ peers }));
+  replaceSynced(join(directory, MARKER_FILE), JSON.stringify(marker));
 }
 
 /** Removes the remains of an interrupted restore, if there are any. The caller must have locked the directory. */
 export function discardUnfinished(directory: string): void {
   if (!isRestoreUnfinished(directory)) return;
-  const { peers } = JSON.parse(readFileSync(join(directory, MARKER_FILE), "utf8")) as { peers: PeerId[] };
-  discardRestore(directory, peers);
-}
-
-/** Removes the marker. Call this once `cluster.json` is durable. */
-export function endRestore(directory: string): void {
-  rmSync(join(directory, MARKER_FILE));
-}
-
-/** Removes everything that the restore has created. */
-export function discardRestore(directory: string, peers: readonly PeerId[]): void {
-  for (const name of [CLUSTER_FILE, ...peers, MARKER_FILE])
+  for (const name of [...(findRestoreMarker(directory)?.peers ?? []), MARKER_FILE])
     rmSync(join(directory, name), { recursive: true, force: true });
+}
+
+/** Removes everything that a failed restore has created in these directories, which the caller has locked. */
+export function discardRestore(directories: readonly string[]): void {
+  // While any `cluster.json` exists, all stores must be complete.
+  for (const directory of directories) removeSynced(join(directory, CLUSTER_FILE));
+  for (const directory of directories) discardUnfinished(directory);
+}
+
+/** Removes the marker. Call this once `cluster.json` is durable in all directories. It needs no lock. */
+export function endRestore(directory: string): void {
+  removeSynced(join(directory, MARKER_FILE));
 }
 
 /**

@@ -1,0 +1,23 @@
+import { RaftError } from "../../base/errors.ts";
+import { codeOf } from "../../storage/files/sync.ts";
+import { shellWord } from "./etcd-directory.ts";
+
+/** The last resort for an error that says that a majority of the stores cannot be used. */
+export function salvageAdvice(directories: readonly string[] = []): string {
+  const paths = directories.map(shellWord).join(" ") || "<directory>";
+  return (
+    `If a majority of the stores is lost for good, restore a backup, or run \`flotilla backup --salvage ${paths} <file>\` ` +
+    "and restore that file into an empty directory. It may lack acknowledged commands"
+  );
+}
+
+/** The same error, with a further sentence. */
+export function withAdvice(error: RaftError, advice: string): RaftError {
+  return new RaftError(error.code, `${error.message}. ${advice}`, { cause: error.cause });
+}
+
+/** Adds advice to a file system error that denies write access. Other errors are returned as they are. */
+export function adviseIfDenied(error: unknown, advice: string): unknown {
+  if (!["EACCES", "EPERM", "EROFS"].includes(codeOf(error) ?? "")) return error;
+  return new RaftError("ERR_STORAGE_FAILED", `${(error as Error).message}. ${advice}`, { cause: error });
+}
