@@ -1,8 +1,10 @@
 /** `flotilla`: a cluster of Raft peers inside this process, each an actor on a dedicated thread. */
 
 export { SharedCluster } from "./actors/attach/shared-cluster.ts";
+export type { UnusableStore } from "./actors/backup/cluster-stores.ts";
 export type { BackupOptions, BackupResult } from "./actors/backup/make-backup.ts";
 export type { RestoreResult } from "./actors/backup/make-cluster.ts";
+export type { Salvage } from "./actors/backup/salvage.ts";
 export { backup, type RestoreOptions, restore } from "./actors/backups.ts";
 export type { Proposed, ProposeOptions, QueryOptions, WaitOptions } from "./actors/client/call-options.ts";
 export { Session } from "./actors/client/session.ts";

@@ -19,7 +19,7 @@ export interface RestoreOptions {
 /**
  * Writes a backup of a cluster, which may be stopped or running, in this process or another. The backup contains every
  * command that was acknowledged before the call. It may also contain later commands, and commands whose outcome is
- * unknown.
+ * unknown. Only with the option `salvage` can it contain less.
  * @param directory the cluster's folder, or any of its `directories`. The others are looked for where they were last.
  * @param target a file path or a stream. A stream is ended after the backup, and destroyed if the backup fails. Partial
  * output has no end marker, so `restore` rejects it.
@@ -27,7 +27,8 @@ export interface RestoreOptions {
  * - `ERR_INVALID_OPTION` if the file exists and `overwrite` is not set,
  * - `ERR_STORAGE_LOST` if there is no cluster in the directory, or its stores are lost,
  * - `ERR_DIRECTORY_IN_USE` if the cluster is running on another machine; take the backup there,
- * - `ERR_STORAGE_CORRUPT` if a majority of the voters' stores cannot be read, or no peer has ever run,
+ * - `ERR_STORAGE_CORRUPT` if a majority of the voters' stores cannot be read (with `salvage`: if none can), or no
+ *   peer has ever run,
  * - `ERR_STORAGE_FULL` or `ERR_STORAGE_FAILED` if the file cannot be written,
  * - `ERR_ABORTED` if the signal is aborted.
  */
@@ -46,6 +47,8 @@ export async function backup(
  * The new cluster has the state and the log of the old one, but its own id, stores and voters, and it starts in a term
  * in which no peer has voted. The old cluster may therefore keep running: neither accepts the other's peers, messages
  * or clients.
+ *
+ * If the process is killed, the same call can be repeated, and then finishes.
  * @param source the path of a backup, or its bytes.
  * @param directory a folder that is empty or does not exist. The remains of an interrupted restore are removed. Or an array, as
  * in the option `directories`: folders that exist and are empty, each of which gets one peer.

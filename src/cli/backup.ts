@@ -1,3 +1,4 @@
+import type { BackupResult } from "../actors/backup/make-backup.ts";
 import { backup as writeBackup } from "../actors/backups.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { isDirectory, withoutUnmounted } from "./is-directory.ts";
@@ -13,15 +14,18 @@ acknowledged before it began. With "-" as the file it goes to stdout, for exampl
 
 Options:
   --overwrite  replaces an existing file once the backup is complete
+  --salvage    a last resort: if no majority of the stores can be read, copies the best surviving store. Such a backup may
+               lack acknowledged commands. The output says what is known
   --help       this text
 
-Exit codes: 0 the backup is complete, 1 it failed and no backup was written, 2 wrong usage, 130 interrupted.
+Exit codes: 0 the backup was written, 1 it failed and no backup was written, 2 wrong usage, 130 interrupted.
 `;
 
 /** The subcommand `backup`. @returns the exit code. @throws UsageError; RaftError as the function `backup` does. */
 export async function backup(args: string[]): Promise<number> {
   const { values, positionals } = parseWithArguments(args, {
     overwrite: { type: "boolean", default: false },
+    salvage: { type: "boolean", default: false },
     help: { type: "boolean", default: false },
   });
   if (values.help) {
@@ -40,10 +44,11 @@ export async function backup(args: string[]): Promise<number> {
   try {
     const { signal } = interrupt;
     const target = file === "-" ? process.stdout : file;
-    const { cluster, peer, lastIndex, bytes } = await writeBackup(directories, target, { ...values, signal });
+    const result = await writeBackup(directories, target, { ...values, signal });
+    const { cluster, peer, lastIndex, bytes } = result;
     const text = `cluster ${cluster} up to entry ${lastIndex}, from the store of ${peer}, in ${bytes} bytes\n`;
     // Not to stdout: the backup may go there.
-    process.stderr.write(text);
+    process.stderr.write(text + salvageInText(result));
     return 0;
   } catch (error) {
     if (!interrupt.signal.aborted) throw error;
@@ -52,4 +57,29 @@ export async function backup(args: string[]): Promise<number> {
   } finally {
     interrupt.release();
   }
+}
+
+function salvageInText({ peer, lastIndex, salvage }: BackupResult): string {
+  if (salvage === undefined) return "";
+  const { hasMajority, unusable, committedIndex } = salvage;
+  const lines = unusable.map(
+    (store) => `${store.peer} is ${store.peer === peer ? "the last choice" : "unusable"}: ${store.problem}`,
+  );
+  if (hasMajority) {
+    lines.push("a majority of the stores was read, so this is an ordinary backup: it has every acknowledged command");
+  } else {
+    lines.push(
+      `SALVAGED without a majority: acknowledged commands that ${peer} did not have are missing, and their number is unknown`,
+      committedIndex === 0
+        ? "no entry is known to be committed"
+        : `entries up to ${committedIndex} are known to be committed`,
+    );
+    if (committedIndex < lastIndex) {
+      lines.push(
+        `entries ${committedIndex + 1}..${lastIndex} may include commands that were never committed; a restored cluster applies them all`,
+      );
+    }
+    lines.push("keep the old directories, and run flotilla restore with this backup and an empty directory");
+  }
+  return lines.map((line) => `${line}\n`).join("");
 }

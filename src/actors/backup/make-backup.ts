@@ -1,25 +1,26 @@
 import { randomBytes } from "node:crypto";
 import { realpathSync, rmSync, statSync } from "node:fs";
 import { open } from "node:fs/promises";
-import { resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { majority } from "../../raft/quorum.ts";
 import type { BackupOrigin } from "../../storage/backup/write-backup.ts";
 import { inspectStore } from "../../storage/inspection/inspect-store.ts";
 import type { StoreReport } from "../../storage/inspection/store-report.ts";
 import { findHolder, isElsewhere } from "../../storage/lock/holder.ts";
 import { storageError } from "../../storage/tables/codec.ts";
-import { delay, wallNow } from "../../timers.ts";
+import { wallNow } from "../../timers.ts";
 import { VERSION } from "../../version.ts";
+import { adviseIfDenied } from "../directory/advice.ts";
 import type { StoredCluster } from "../directory/directory.ts";
 import { type DirectoryLock, lockDirectory } from "../directory/directory-lock.ts";
 import { renameSynced } from "../directory/durable-files.ts";
-import type { Identity } from "../directory/identity.ts";
-import { type Directories, findCluster, pathsOf, type StoredPeer, storedPeersOf } from "../directory/stored-cluster.ts";
-import { mostUpToDate, readEnds, type StoredLog } from "./stored-logs.ts";
+import { type Directories, findCluster, pathsOf } from "../directory/stored-cluster.ts";
+import { ClusterStores, MAX_ATTEMPTS } from "./cluster-stores.ts";
+import { findRemains, type Salvage, salvageOf } from "./salvage.ts";
+import type { StoredLog } from "./stored-logs.ts";
 
 /** The options of `backup`. All are optional. */
 export interface BackupOptions {
@@ -28,6 +29,11 @@ export interface BackupOptions {
    * file is an error.
    */
   readonly overwrite?: boolean | undefined;
+  /**
+   * A last resort: if no majority of the stores can be read, the best surviving store is copied. Such a backup may lack
+   * acknowledged commands, and the result's `salvage` says what is known. Default false: no majority is an error.
+   */
+  readonly salvage?: boolean | undefined;
   /** Cancels the backup with `ERR_ABORTED`. No partial file is left behind. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -42,14 +48,9 @@ export interface BackupResult {
   readonly lastIndex: number;
   /** The size of the backup in bytes. */
   readonly bytes: number;
+  /** What the backup may lack. Present only with the option `salvage`. */
+  readonly salvage?: Salvage;
 }
-
-/**
- * How many times to try while too few stores are readable. Reading fails while a peer is opening its store or writing
- * to it very fast.
- */
-const MAX_ATTEMPTS = 5;
-const PAUSE_MS = 200;
 
 /**
  * Implements `backup`. It reads the stores directly, without involving the cluster.
@@ -66,7 +67,7 @@ const PAUSE_MS = 200;
 export async function makeBackup(
   directories: Directories,
   target: string | Writable,
-  { overwrite = false, signal }: BackupOptions,
+  { overwrite = false, salvage = false, signal }: BackupOptions,
   {
     machine,
     stored,
@@ -76,12 +77,16 @@ export async function makeBackup(
     const output = typeof target === "string" ? new FileOutput(target, overwrite) : new StreamOutput(target);
     const locks: DirectoryLock[] = [];
     try {
-      const find = stored ?? (async () => findCluster(directories));
+      const find = stored ?? (async () => (salvage ? findRemains : findCluster)(directories));
       for (const directory of Object.values((await find()).present)) {
-        const lock = await lockAgainstOtherMachine(directory);
+        const lock = await lockAgainstOtherMachine(directory).catch((error: RaftError) => {
+          // A failed disk is often read-only, and its lock may be damaged.
+          if (!salvage || error.code === "ERR_DIRECTORY_IN_USE") throw error;
+          return undefined;
+        });
         if (lock !== undefined) locks.push(lock);
       }
-      return await write(new ClusterStores(find, signal), output, machine, signal);
+      return await write(new ClusterStores(find, signal), output, machine, { salvage, signal });
     } catch (error) {
       output.discard(error);
       throw error;
@@ -107,91 +112,49 @@ async function write(
   stores: ClusterStores,
   output: Output,
   machine: string | undefined,
-  signal: AbortSignal | undefined,
+  { salvage = false, signal }: BackupOptions,
 ): Promise<BackupResult> {
   const time = new Date(wallNow()).toISOString();
-  for (let attempt = 1; ; attempt++) {
-    const { best, currentTerm, identity } = await stores.choose();
+  for (let attempt = 1; ; ) {
+    const choice = await stores.choose(salvage);
+    const { best, currentTerm, identity } = choice;
     const { cluster, former, began = identity.initial } = identity;
     const peers = best.configuration.voters;
     const origin = { flotilla: VERSION, time, cluster, former, peers, began, machine, currentTerm };
+    // A salvage must be able to go on to the next store, so it reads each one through before it outputs any of it.
+    const damage = salvage ? await findDamage(origin, best, signal) : undefined;
+    if (damage !== undefined) {
+      stores.exclude(best, damage);
+      continue;
+    }
     const { report, bytes } = await output.take(origin, best, signal);
     const [problem] = report.problems;
     if (problem === undefined) {
       await output.finish();
-      return { cluster, peer: best.id, lastIndex: report.log?.lastIndex ?? best.lastIndex, bytes };
+      const lastIndex = report.log?.lastIndex ?? best.lastIndex;
+      return { cluster, peer: best.id, lastIndex, bytes, ...(salvage && { salvage: salvageOf(choice, report) }) };
     }
     // If nothing was output, the problem may be transient: the store may have changed too fast. Otherwise the store is
     // damaged.
     if (bytes > 0) stores.exclude(best, problem);
-    if (attempt === MAX_ATTEMPTS || (bytes > 0 && !output.canRetry)) {
-      throw new RaftError("ERR_STORAGE_CORRUPT", `the store of ${best.id} cannot be read: ${problem}`);
+    if (attempt++ === MAX_ATTEMPTS || (bytes > 0 && !output.canRetry)) {
+      const advice = "`flotilla backup --salvage` tries the other stores, and says whether its backup is complete";
+      throw new RaftError("ERR_STORAGE_CORRUPT", `the store of ${best.id} cannot be read: ${problem}. ${advice}`);
     }
   }
 }
 
-/** The stores of a cluster that may be running. */
-class ClusterStores {
-  readonly #find: () => Promise<StoredCluster>;
-  readonly #signal: AbortSignal | undefined;
-  /** The damaged stores, with what is wrong with each. */
-  readonly #broken = new Map<PeerId, string>();
-
-  constructor(find: () => Promise<StoredCluster>, signal: AbortSignal | undefined) {
-    this.#find = find;
-    this.#signal = signal;
-  }
-
-  exclude({ id }: StoredLog, why: string): void {
-    this.#broken.set(id, `the store of ${id}: ${why}`);
-  }
-
-  /**
-   * Finds the store that has every acknowledged command.
-   * @returns also the latest term found in any of the stores.
-   */
-  async choose(): Promise<{ best: StoredLog; currentTerm: number; identity: Identity }> {
-    for (let attempt = 1; ; attempt++) {
-      // The members may have changed since the last attempt.
-      const cluster = await this.#find();
-      const { identity } = cluster;
-      const peers = storedPeersOf(cluster);
-      const problems = [...this.#broken.values()];
-      const logs = await this.#read(identity.cluster, peers, problems);
-      // A peer that has never run has acknowledged nothing, so its store is not needed.
-      const accountedFor = [...logs, ...peers.filter(({ born, absence }) => !born && absence === undefined)];
-      const best = mostUpToDate(logs);
-      const voters = best?.configuration.voters ?? peers.map(({ id }) => id);
-      if (
-        best !== undefined &&
-        accountedFor.filter(({ id }) => voters.includes(id)).length >= majority(voters.length)
-      ) {
-        return { best, currentTerm: Math.max(...logs.map(({ currentTerm }) => currentTerm)), identity };
-      }
-      if (best === undefined && problems.length === 0) {
-        throw new RaftError("ERR_STORAGE_CORRUPT", "none of its peers has ever run");
-      }
-      if (attempt === MAX_ATTEMPTS) {
-        const text = `${problems.length} of ${peers.length} stores cannot be read: ${problems.join("; ")}`;
-        throw new RaftError("ERR_STORAGE_CORRUPT", `${text}. A majority of ${voters.join(", ")} is needed`);
-      }
-      await delay(PAUSE_MS);
-    }
-  }
-
-  async #read(cluster: string, peers: readonly StoredPeer[], problems: string[]): Promise<StoredLog[]> {
-    const logs: StoredLog[] = [];
-    for (const peer of peers) {
-      try {
-        if (peer.absence !== undefined) throw peer.absence;
-        if (!peer.born || this.#broken.has(peer.id)) continue;
-        logs.push(await readEnds(cluster, peer, this.#signal));
-      } catch (error) {
-        if (this.#signal?.aborted) throw error;
-        problems.push((error as Error).message);
-      }
-    }
-    return logs;
+/** Reads a backup from a store, and discards it. @returns why that failed, if it did. */
+async function findDamage(
+  backup: BackupOrigin,
+  { path }: StoredLog,
+  signal: AbortSignal | undefined,
+): Promise<string | undefined> {
+  try {
+    return (await inspectStore(path, { depth: "ends", backup, signal })).problems[0];
+  } catch (error) {
+    if (signal?.aborted) throw error;
+    return (error as Error).message;
   }
 }
 
@@ -228,7 +191,9 @@ class FileOutput implements Output {
   }
 
   async take(backup: BackupOrigin, { path }: StoredLog, signal: AbortSignal | undefined): Promise<BackupAttempt> {
-    const handle = await open(this.#part, "w");
+    const handle = await open(this.#part, "w").catch((error: unknown) => {
+      throw adviseIfDenied(error, `This user cannot create files in ${dirname(this.#file)}; choose another folder`);
+    });
     try {
       const report = await inspectStore(path, { depth: "ends", backup, output: handle.fd, signal });
       await handle.sync();

@@ -18,6 +18,11 @@ export interface StoredLog {
   readonly lastIndex: number;
   /** The latest configuration in the store, committed or not. */
   readonly configuration: Configuration;
+  /**
+   * Why the store may lack entries or votes that it has acknowledged, although it is readable. It then counts for no
+   * majority, and only a salvage copies it.
+   */
+  readonly doubt?: string | undefined;
 }
 
 /**
