@@ -5,7 +5,7 @@ const HELP = `flotilla rebuild <directory> <peer>...: creates new stores for pee
 
 The cluster in the directory must be stopped. Fewer than a majority of its voters may be lost, and the others' stores must be
 sound. Each lost peer gets a copy of the most up-to-date log, and a term in which no peer has voted. What is left of its
-old folder is moved aside, not deleted.
+old folder is moved aside, not deleted. If a rebuild was interrupted, run it again with the same arguments.
 
 If the cluster has several directories, one is enough, unless they have moved since it last ran. Name further ones after the
 first, with a slash as in ./b, which tells them from peers. If a disk is lost, create an empty folder at the path of its

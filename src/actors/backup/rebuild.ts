@@ -7,13 +7,17 @@ import type { PeerId } from "../../raft/message.ts";
 import { majority } from "../../raft/quorum.ts";
 import { copyStore } from "../../storage/backup/copy-store.ts";
 import { renewLockFile } from "../../storage/lmdb/lmdb-file.ts";
-import { copyFor, peersIn } from "../directory/copies.ts";
+import { storageError } from "../../storage/tables/codec.ts";
+import { salvageAdvice, withAdvice } from "../directory/advice.ts";
+import { copyFor, homeOf, peersIn } from "../directory/copies.ts";
 import { explainErrors, prepareStores, type StoredCluster } from "../directory/directory.ts";
-import { type DirectoryLock, lockDirectory } from "../directory/directory-lock.ts";
-import { syncNames } from "../directory/durable-files.ts";
+import type { DirectoryLock } from "../directory/directory-lock.ts";
+import { renameSynced } from "../directory/durable-files.ts";
+import { shellWord } from "../directory/etcd-directory.ts";
 import { type Identity, type PeerRecord, peerOf, readIdentity, writeIdentity } from "../directory/identity.ts";
 import { type Directories, findCluster, pathsOf, type StoredPeer, storedPeersOf } from "../directory/stored-cluster.ts";
 import { countsAsEmpty } from "../directory/unfinished-restore.ts";
+import { lockAsOwner } from "./lock-as-owner.ts";
 import { mostUpToDate, readStoredLog, type StoredLog } from "./stored-logs.ts";
 
 /** A peer whose store was rebuilt. */
@@ -53,14 +57,14 @@ export async function rebuildPeers(directories: Directories, lost: readonly Peer
   return explainErrors(`cannot rebuild peers of ${pathsOf(directories).join(", ")}`, async () => {
     try {
       for (const [id, path] of Object.entries(found.present)) {
-        const lock = await lockDirectory(path);
+        const lock = await lockAsOwner(path);
         locks.push(lock);
         const copy = readIdentity(path);
         await prepareStores(path, copy, peersIn(copy, id), "disk");
         if (lock.isFormerSilent) for (const peer of peersIn(copy, id)) renewLockFile(join(path, peer));
       }
       const blank = blankDirectories(found, pathsOf(directories), lost);
-      for (const path of Object.values(blank)) locks.push(await lockDirectory(path));
+      for (const path of Object.values(blank)) locks.push(await lockAsOwner(path));
       // The cluster may have run until a moment ago.
       const { identity } = findCluster(Object.values(found.present));
       return await rebuildLocked({ ...found, identity }, blank, lost);
@@ -96,12 +100,22 @@ async function rebuildLocked(
   );
   const best = mostUpToDate(survivors);
   const voters = best?.configuration.voters ?? Object.keys(identity.peers);
-  checkLost(identity, voters, lost, failures.size > 0);
-  for (const [id, failure] of failures) if (voters.includes(id)) throw failure;
+  const salvage = salvageAdvice(Object.values(cluster.present));
+  const refusal = refusalOf(identity, voters, lost, failures.size > 0);
+  if (refusal !== undefined) throw withAdvice(refusal, `Name only peers whose stores are lost. ${salvage}`);
+  const failed = [...failures.keys()].filter((id) => voters.includes(id));
+  for (const id of failed) {
+    const all = [...lost, ...failed];
+    const isMinority = refusalOf(identity, voters, all, failures.size > failed.length) === undefined;
+    const advice = isMinority ? `If that store is lost too, name all of these peers: ${all.join(" ")}` : salvage;
+    throw withAdvice(failures.get(id) as RaftError, advice);
+  }
   if (best === undefined) throw new RaftError("ERR_STORAGE_CORRUPT", "no other peer of the cluster has ever run");
   const targets = peers.filter(({ id }) => lost.includes(id));
   const inBlank = Object.keys(blank).flatMap((id) => peersIn(identity, id));
-  for (const { id, absence } of targets) if (absence !== undefined && !inBlank.includes(id)) throw absence;
+  for (const { id, absence } of targets) {
+    if (absence !== undefined && !inBlank.includes(id)) throw absentTarget(cluster, id, lost);
+  }
   // Only the lost copy may have recorded that these peers had run. They must not start with empty stores.
   for (const id of inBlank) identity = withRecord(identity, id, { born: true });
   // The copy comes first, so that an interrupted rebuild can be repeated.
@@ -121,14 +135,17 @@ async function rebuildLocked(
 
 async function readSurvivors(cluster: string, peers: readonly StoredPeer[]) {
   const survivors: StoredLog[] = [];
-  const failures = new Map<PeerId, unknown>();
+  const failures = new Map<PeerId, RaftError>();
   for (const peer of peers) {
     try {
       if (peer.absence !== undefined) throw peer.absence;
       // A peer that has never run has cast no vote and holds no entry.
-      if (peer.born) survivors.push(await readStoredLog(cluster, peer));
+      if (!peer.born) continue;
+      const log = await readStoredLog(cluster, peer);
+      if (log.doubt !== undefined) throw new RaftError("ERR_STORAGE_LOST", log.doubt);
+      survivors.push(log);
     } catch (error) {
-      failures.set(peer.id, error);
+      failures.set(peer.id, storageError(`the store of ${peer.id} cannot be read`, error) as RaftError);
     }
   }
   return { survivors, failures };
@@ -143,13 +160,16 @@ function checkNames({ peers }: Identity, lost: readonly PeerId[]): void {
   if (lost.length === 0) throw tooMany(0, names.length);
 }
 
-/** @param hasFailures whether further stores are unreadable. */
-function checkLost(
+/**
+ * The error if too many peers are lost.
+ * @param hasFailures whether further stores are unreadable.
+ */
+function refusalOf(
   { peers, leaving = [] }: Identity,
   voters: readonly PeerId[],
   lost: readonly PeerId[],
   hasFailures: boolean,
-): void {
+): RaftError | undefined {
   // A voter that was retired is gone too: the survivors' logs are older than its removal.
   const count = voters.filter((id) => lost.includes(id) || !Object.hasOwn(peers, id)).length;
   // One voter more or less matters if exactly half are lost: with a promoted learner they are a majority, and so they are
@@ -159,7 +179,7 @@ function checkLost(
     lost.some((id) => !voters.includes(id)) ||
     hasFailures;
   const isMinority = mayHaveChanged ? count * 2 < voters.length : count < majority(voters.length);
-  if (!isMinority) throw tooMany(count, voters.length);
+  return isMinority ? undefined : tooMany(count, voters.length);
 }
 
 function tooMany(lost: number, voters: number): RaftError {
@@ -167,6 +187,18 @@ function tooMany(lost: number, voters: number): RaftError {
     "ERR_INVALID_OPTION",
     `${lost} of ${voters} peers cannot be rebuilt: only their stores may have had some of the acknowledged commands`,
   );
+}
+
+/** The error for a lost peer whose directory was neither found nor replaced. */
+function absentTarget({ identity, present }: StoredCluster, peer: PeerId, lost: readonly PeerId[]): RaftError {
+  const path = identity.directories?.[homeOf(identity, identity.peers[peer] as PeerRecord)];
+  const command = ["flotilla rebuild", ...[...Object.values(present), ...(path ? [path] : [])].map(shellWord), ...lost];
+  const advice =
+    path === undefined
+      ? "The cluster has moved, so name all of its directories. If that one is lost, start the cluster and call replacePeer"
+      : "If its disk is not mounted, mount it. If it is lost, put an empty folder that this user can write at that path " +
+        `(lost+found may stay), and run \`${command.join(" ")}\``;
+  return new RaftError("ERR_DIRECTORY_ABSENT", `the directory ${path ?? `of ${peer}`} is absent. ${advice}`);
 }
 
 function withStore(identity: Identity, { id, path }: StoredPeer, store: string): Identity {
@@ -191,11 +223,25 @@ async function rebuild(
   const currentTerm = Math.max(...survivors.map((survivor) => survivor.currentTerm)) + 1;
   const incarnation = Math.max(...survivors.map((survivor) => survivor.incarnation)) + 1;
   const identity = { cluster, peer: id, store };
-  await copyStore(best.path, temporary, { identity, hardState: { currentTerm, votedFor: undefined }, incarnation });
-  const aside = existsSync(path) && readdirSync(path).length > 0 ? `${path}.lost-${store}` : undefined;
+  try {
+    await copyStore(best.path, temporary, { identity, hardState: { currentTerm, votedFor: undefined }, incarnation });
+  } catch (error) {
+    // On a full disk, a partial copy would take the space that the other peers need.
+    await rm(temporary, { recursive: true, force: true });
+    throw error;
+  }
+  const aside = hasRemains(path) ? `${path}.lost-${store}` : undefined;
   if (aside === undefined) await rm(path, { recursive: true, force: true });
   else renameSync(path, aside);
-  renameSync(temporary, path);
-  syncNames(directory);
+  renameSynced(temporary, path);
   return { peer: id, from: best.id, lastIndex: best.lastIndex, currentTerm, aside };
+}
+
+/** Whether anything is left of a peer's folder. That includes a file in its place, and a folder that cannot be listed. */
+function hasRemains(path: string): boolean {
+  try {
+    return readdirSync(path).length > 0;
+  } catch {
+    return existsSync(path);
+  }
 }

@@ -1,5 +1,6 @@
 import { constants, existsSync } from "node:fs";
 import { copyFile, mkdir, open } from "node:fs/promises";
+import { inheritOwner } from "../files/owner.ts";
 import { canFlush, syncFile, syncNewFolder } from "../files/sync.ts";
 import { noGate } from "../gate.ts";
 import { journalFile } from "../journal/journal-file.ts";
@@ -40,7 +41,9 @@ export async function copyStore(
   { identity, hardState, incarnation }: Pick<Meta, "identity" | "hardState" | "incarnation">,
 ): Promise<void> {
   await mkdir(to);
+  inheritOwner(to);
   await copyFiles(from, to);
+  for (const file of filesOf(to)) inheritOwner(file(to));
   await flushCopies(to);
   prepareFolder(to);
   const records = await openJournaled({ path: to, durability: "disk", gate: noGate });
