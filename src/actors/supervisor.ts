@@ -231,6 +231,7 @@ export class Supervisor implements Engine {
       peers: directory.peers,
       initial: directory.initial,
       retired: directory.retired,
+      successions: directory.successions,
       hasChanged: directory.hasChanged,
       handover,
       cluster: directory.cluster,
@@ -423,6 +424,7 @@ export class Supervisor implements Engine {
 
   /**
    * Removes a voter or a learner for good, stops it and deletes its folder. A leader hands over first.
+   * It may be repeated: for a peer that was removed already, it only deletes the folder if that is left.
    * @throws RaftError `ERR_MEMBERSHIP` if it is the only voter, or no majority of the remaining voters is running;
    * `ERR_UNKNOWN_PEER`, `ERR_INVALID_OPTION`, `ERR_TIMEOUT`, `ERR_ABORTED` or `ERR_STOPPED`.
    */
@@ -433,7 +435,8 @@ export class Supervisor implements Engine {
 
   /**
    * Replaces a peer, which need not be running, and deletes its folder. Resolves with the successor: a new peer, the
-   * learner that `peer.id` names or, if `peer` is empty, a running learner if there is one.
+   * learner that `peer.id` names or, if `peer` is empty, a running learner if there is one. It may be repeated
+   * with the same arguments, also after a crash: it then finishes that replacement, and resolves with the same successor.
    * @throws RaftError as {@link Supervisor.addPeer} and {@link Supervisor.removePeer} do.
    */
   async replacePeer(id: PeerId, peer: NewPeerOptions = {}, options: ChangeOptions = {}): Promise<Peer> {

@@ -22,7 +22,7 @@ async function undoRetirement(directory: string, aside: string, peers: readonly 
   cpSync(aside, directory, { recursive: true });
   for (const peer of peers) rmSync(join(directory, peer, SPARE_FILE), { force: true });
   const opened = await openDirectory({ directory, peers, durability: "disk" });
-  await placesIn(opened).recordLeaving(peers.at(-1) ?? "");
+  await placesIn(opened).recordIntent({ type: "leave", peer: peers.at(-1) ?? "" });
   await opened.release();
 }
 

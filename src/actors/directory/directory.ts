@@ -29,6 +29,7 @@ import {
   readIdentity,
   writeIdentity,
 } from "./identity.ts";
+import type { Succession } from "./intents.ts";
 import { doomedName, keptName, setAsideRetired } from "./peer-folders.ts";
 import { discardUnfinished, isRestoreUnfinished } from "./unfinished-restore.ts";
 
@@ -75,6 +76,8 @@ export interface ClusterDirectory {
   readonly initial: readonly string[];
   /** The ids of former peers. */
   readonly retired: readonly string[];
+  /** The replacements that have begun, and whose successors are recorded. */
+  readonly successions: readonly Succession[];
   /** Whether a change of the members has ever begun, even if `peers` are the first ones. */
   readonly hasChanged: boolean;
   /** What is recorded now, and which directories are present. */
@@ -146,7 +149,7 @@ async function lockAndOpen(path: string, temporary: boolean, options: DirectoryO
     const identity = await openIdentity(path, options);
     const peers = peersToOpen(path, identity, options.peers);
     if (lock.isFormerSilent) for (const id of peers) renewLockFile(join(path, id));
-    setAsideRetired(path, identity.retired);
+    setAsideRetired(path, identity);
     let released: Promise<void> | undefined;
     return {
       path,
@@ -156,6 +159,7 @@ async function lockAndOpen(path: string, temporary: boolean, options: DirectoryO
       peers: peers.map((id) => ({ id, path: join(path, id), ...peerOf(path, identity, id) })),
       initial: initialOf(identity),
       retired: identity.retired ?? [],
+      successions: identity.successions ?? [],
       hasChanged: hasChanged(identity),
       async stored() {
         const now = readCluster(path);

@@ -9,7 +9,7 @@ import { checkPeerName, DEFAULT_PEERS, MAX_PEERS } from "../shared/peer-names.ts
 import { writeBesideStore } from "./beside-store.ts";
 import { checkedText, isIntact } from "./checked-json.ts";
 import { keepSynced, replaceSynced } from "./durable-files.ts";
-import { intentFields, mergeIntents, withIntent } from "./intents.ts";
+import { intentFields, mergeIntents } from "./intents.ts";
 
 /*
  * The log owns the configuration. `cluster.json` lists a superset of the members, with their stores: a peer is recorded
@@ -124,11 +124,6 @@ export function withoutPeer(identity: Identity, id: string): Identity {
     retired,
     ...mergeIntents([identity], retired),
   };
-}
-
-/** The identity before the removal of a peer is proposed. */
-export function withLeaving(identity: Identity, id: string): Identity {
-  return withIntent(identity, { type: "leave", peer: id });
 }
 
 /**

@@ -132,7 +132,7 @@ export class Keeper {
     }
     // A copy in the mount point would make that pass for the directory.
     writeIdentity(path, copy, () => this.checkIntact());
-    if (this.#hasReturned) setAsideRetired(path, copy.retired);
+    if (this.#hasReturned) setAsideRetired(path, copy);
     this.#hasReturned = false;
     this.#written = copy;
     this.#stamp = stampOf(join(path, IDENTITY_FILE));

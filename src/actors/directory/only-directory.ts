@@ -7,7 +7,8 @@ import { Fence } from "../shared/fence.ts";
 import type { HeldLock } from "../shared/held-lock.ts";
 import { fromErrorData } from "../shared/protocol.ts";
 import { explainErrors, type PeerDirectory } from "./directory.ts";
-import { findPeer, type Identity, peerOf, withLeaving, withoutPeer, withPeer } from "./identity.ts";
+import { findPeer, type Identity, peerOf, withoutPeer, withPeer } from "./identity.ts";
+import { type Intent, type Predecessor, withDiscarded, withIntent } from "./intents.ts";
 import { Keeper, type KeeperEvent } from "./keeper.ts";
 import { refuseTakenFolder, type Space } from "./peer-folders.ts";
 import type { Claim, Places } from "./places.ts";
@@ -66,7 +67,7 @@ export class OnlyDirectory implements Places {
     });
   }
 
-  async record(id: string, directory?: string): Promise<PeerDirectory> {
+  async record(id: string, directory?: string, replaces?: Predecessor): Promise<PeerDirectory> {
     if (directory !== undefined && resolve(directory) !== this.#path) {
       throw new RaftError(
         "ERR_INVALID_OPTION",
@@ -77,13 +78,17 @@ export class OnlyDirectory implements Places {
       if (findPeer(identity, id) !== undefined) return identity;
       const next = withPeer(identity, id, { store: randomUUID(), born: false });
       refuseTakenFolder(join(this.#path, id));
-      return next;
+      return replaces ? withIntent(next, { type: "succeed", ...replaces, successor: id }) : next;
     });
     return this.#peer(id);
   }
 
-  recordLeaving(id: string): Promise<void> {
-    return this.#change(`cannot record that ${id} is leaving`, (identity) => withLeaving(identity, id));
+  recordIntent(intent: Intent): Promise<void> {
+    return this.#change("cannot record a change of the members", (identity) => withIntent(identity, intent));
+  }
+
+  async deleteFolder(id: string): Promise<void> {
+    await explainErrors(`cannot delete the folder of ${id}`, () => this.#keeper.clearFolder(id, false));
   }
 
   async retire(id: string, keepFolder: boolean): Promise<string | undefined> {
@@ -92,7 +97,7 @@ export class OnlyDirectory implements Places {
     await this.#change(what, (identity) => {
       if (identity.retired?.includes(id)) return identity;
       peerOf(this.#path, identity, id);
-      return withoutPeer(identity, id);
+      return withoutPeer(keepFolder ? identity : withDiscarded(identity, id, true), id);
     });
     return explainErrors(what, () => this.#keeper.clearFolder(id, keepFolder));
   }

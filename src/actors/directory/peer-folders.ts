@@ -3,6 +3,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { RaftError } from "../../base/errors.ts";
 import { renameSynced } from "./durable-files.ts";
+import type { Identity } from "./identity.ts";
 
 /** The room that a peer has, and needs. */
 export interface Space {
@@ -10,12 +11,14 @@ export interface Space {
   readonly freeBytes: number;
   /** The size of the files in its folder. 0 if there is none. */
   readonly storeBytes: number;
+  /** The number of the file system. Peers with the same one compete for `freeBytes`. */
+  readonly device: number;
 }
 
 /** Measures the folder of a peer, which may be running. */
 export function spaceOf(directory: string, id: string): Space {
   const { bavail, bsize } = statfsSync(directory);
-  return { freeBytes: bavail * bsize, storeBytes: bytesOf(join(directory, id)) };
+  return { freeBytes: bavail * bsize, storeBytes: bytesOf(join(directory, id)), device: statSync(directory).dev };
 }
 
 function bytesOf(path: string): number {
@@ -55,12 +58,12 @@ export async function clearFolder(directory: string, id: string, keepFolder: boo
 
 /**
  * Sets aside the folders that retired peers still have after a crash, or because the directory was absent. They are
- * kept, since it is no longer known whether they were to be. A deletion that had begun is finished.
+ * kept, unless they were `discarded`. A deletion that had begun is finished.
  */
-export function setAsideRetired(directory: string, retired: readonly string[] = []): void {
+export function setAsideRetired(directory: string, { retired = [], discarded = [] }: Identity): void {
   for (const id of retired) {
     try {
-      setAside(join(directory, id), join(directory, keptName(id)));
+      setAside(join(directory, id), join(directory, discarded.includes(id) ? doomedName(id) : keptName(id)));
       rmSync(join(directory, doomedName(id)), { recursive: true, force: true });
     } catch {
       // Nothing uses the folder, so it must not keep the directory from being opened.

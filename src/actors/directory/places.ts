@@ -1,5 +1,6 @@
 import type { RaftError } from "../../base/errors.ts";
 import type { PeerDirectory } from "./directory.ts";
+import type { Intent, Predecessor } from "./intents.ts";
 import type { Space } from "./peer-folders.ts";
 import type { Watermarks } from "./watermark-file.ts";
 
@@ -36,16 +37,19 @@ export interface Places {
    * Records a new peer and creates its folder. Call this before the peer is added to the configuration. For a peer that
    * is recorded already, it returns that record.
    * @param directory where the peer's folder is created: one of the cluster's directories, or with the option
-   * `directories` also an empty one. Default: the directory of the peer `beside`, or else the one with the fewest peers.
+   * `directories` also an empty one. Default: the directory of the peer it `replaces`, or else the one with the fewest peers.
+   * @param replaces is recorded in the same write, as a `Succession`.
    * @throws RaftError `ERR_INVALID_OPTION` if the id or the directory is not valid; `ERR_MEMBERSHIP` if the id was used
    * before or its folder is taken.
    */
-  record(id: string, directory?: string, beside?: string): Promise<PeerDirectory>;
+  record(id: string, directory?: string, replaces?: Predecessor): Promise<PeerDirectory>;
   /**
-   * Records that a peer's removal is about to be proposed. Versions that assume fixed voters then refuse the directory,
+   * Records a step of a change. Once a peer is leaving, versions that assume fixed voters refuse the directory,
    * and `rebuild` knows that a smaller majority may have decided.
    */
-  recordLeaving(id: string): Promise<void>;
+  recordIntent(intent: Intent): Promise<void>;
+  /** Deletes the folder of a stopped learner that is still recorded. That needs no free space, unlike its removal. */
+  deleteFolder(id: string): Promise<void>;
   /**
    * Deletes or sets aside the folder of a peer, and records that its id is never used again. Call this once its removal
    * is committed, or if it was never added, and after its thread has ended.

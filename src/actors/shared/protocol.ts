@@ -8,6 +8,7 @@ import type { AppendEntries, InstallSnapshot, Message, PeerId } from "../../raft
 import type { Role } from "../../raft/state.ts";
 import type { StoreIdentity } from "../../storage/store.ts";
 import type { Watermark } from "../../storage/watermark.ts";
+import type { Succession } from "../directory/intents.ts";
 import type { LinkMemory } from "../transport/link-memory.ts";
 import type { Roster } from "../transport/roster.ts";
 import type { Glimpse } from "./glimpse.ts";
@@ -318,6 +319,7 @@ export interface SupervisorData {
   /** See `ClusterDirectory`. */
   readonly initial: readonly PeerId[];
   readonly retired: readonly PeerId[];
+  readonly successions: readonly Succession[];
   readonly hasChanged: boolean;
   readonly cluster: string;
   readonly former: readonly FormerCluster[];
@@ -420,7 +422,7 @@ export type ClusterEvent =
     }
   /** The state machine failed to produce a snapshot. The previous one is kept, and the log continues to grow. */
   | { readonly type: "snapshot-failed"; readonly peer: PeerId; readonly error: RaftError }
-  /** With the `repair` option: the replacement of this peer has begun, has succeeded, or has failed and will be retried. */
+  /** With the `repair` option: the replacement of this peer has begun, has succeeded, or has failed or cannot begin, and will be retried. */
   | {
       readonly type: "repair";
       readonly peer: PeerId;

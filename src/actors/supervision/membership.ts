@@ -3,6 +3,7 @@ import { membersOf } from "../../raft/configurations.ts";
 import type { Configuration } from "../../raft/entry.ts";
 import type { MembershipChange } from "../../raft/membership.ts";
 import type { PeerId } from "../../raft/message.ts";
+import type { Intent, Predecessor, Succession } from "../directory/intents.ts";
 import { MAX_PEERS } from "../shared/peer-names.ts";
 import type { ClusterConfiguration } from "../shared/protocol.ts";
 import { withTimeout } from "../shared/with-timeout.ts";
@@ -31,10 +32,14 @@ export interface MembershipOptions extends Omit<LeadershipOptions, "configuratio
   readonly initial: readonly PeerId[];
   /** The ids that `cluster.json` had retired at the start. */
   readonly retired: readonly PeerId[];
+  /** The successions that `cluster.json` had at the start. */
+  readonly successions: readonly Succession[];
   /** Records a peer in `cluster.json`, and puts it among `peers` without starting it. */
-  readonly create: (id: PeerId, directory: string | undefined, beside: PeerId | undefined) => Promise<void>;
-  /** See `recordLeaving`. */
-  readonly onLeaving: (id: PeerId) => Promise<void>;
+  readonly create: (id: PeerId, directory: string | undefined, replaces: Predecessor | undefined) => Promise<void>;
+  /** See `Places.recordIntent`. */
+  readonly record: (intent: Intent) => Promise<void>;
+  /** See `Places.deleteFolder`. */
+  readonly deleteFolder: (id: PeerId) => Promise<void>;
   /** Stops a peer, takes it from `peers` and retires it. May be repeated. @returns the path of the kept folder. */
   readonly retire: (id: PeerId, keepFolder: boolean) => Promise<string | undefined>;
   /** The directory that holds the folder of a peer. */
@@ -312,7 +317,9 @@ export class Membership {
       throw operation.refusal(`the id "${id}" is or was that of a peer, and is never used again. Choose another one`);
     }
     operation.check();
-    await this.#options.create(id, directory, replaces).catch((error: RaftError) => {
+    const predecessor =
+      replaces === undefined ? undefined : { peer: replaces, isVoter: this.#configuration.voters.includes(replaces) };
+    await this.#options.create(id, directory, predecessor).catch((error: RaftError) => {
       // Some copy of `cluster.json` may have the id.
       if (error.outcome === "unknown") this.#retired.add(id);
       throw error;
@@ -366,7 +373,7 @@ export class Membership {
     };
     check();
     this.#keepsFolder.set(id, keepFolder);
-    await operation.wait(this.#options.onLeaving(id));
+    await operation.wait(this.#options.record({ type: "leave", peer: id }));
     // The peer gets no more entries once its removal is appended, so it must have answered its calls by then.
     if (leadership.leader !== id && this.#configuration.voters.includes(id)) await operation.wait(leadership.drain(id));
     await this.#commit(operation, { type: "remove", peer: id }, isDone, async () => {

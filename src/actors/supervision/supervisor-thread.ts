@@ -3,6 +3,7 @@ import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import type { PeerId } from "../../raft/message.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import type { Handover, PeerDirectory } from "../directory/directory.ts";
+import type { Predecessor } from "../directory/intents.ts";
 import type { Places } from "../directory/places.ts";
 import { placesOf } from "../directory/places-of.ts";
 import { removeAbandoned } from "../directory/temporary-folders.ts";
@@ -138,8 +139,10 @@ class Supervision {
       settings,
       initial,
       retired: data.retired,
-      create: (id, directory, beside) => this.#create(id, directory, beside),
-      onLeaving: (id) => places.recordLeaving(id),
+      successions: data.successions,
+      create: (id, directory, replaces) => this.#create(id, directory, replaces),
+      record: (intent) => places.recordIntent(intent),
+      deleteFolder: (id) => places.deleteFolder(id),
       retire: (id, keepFolder) => this.#retire(id, keepFolder),
       directoryOf: (id) => this.#directories.get(id),
       progressOf: (id) => this.#progressOf(id),
@@ -207,9 +210,9 @@ class Supervision {
   }
 
   /** See `MembershipOptions.create`. */
-  async #create(id: PeerId, directory: string | undefined, beside: PeerId | undefined): Promise<void> {
+  async #create(id: PeerId, directory: string | undefined, replaces: Predecessor | undefined): Promise<void> {
     const seat = this.#seating.add(id);
-    const folder = await this.#places.record(id, directory, beside).catch((error: unknown) => {
+    const folder = await this.#places.record(id, directory, replaces).catch((error: unknown) => {
       this.#seating.remove(id, true);
       throw error;
     });

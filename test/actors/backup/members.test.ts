@@ -48,7 +48,7 @@ async function clusterWith(first: string[], logs: Record<string, Configuration[]
     await store.close();
     await placesIn(opened).markInitialized(peer);
   }
-  if (leaving !== undefined) await placesIn(opened).recordLeaving(leaving);
+  if (leaving !== undefined) await placesIn(opened).recordIntent({ type: "leave", peer: leaving });
   await opened.release();
   return directory;
 }

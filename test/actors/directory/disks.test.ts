@@ -43,7 +43,7 @@ test("a peer whose directory disappears while it is recorded is retired, and the
     if (name === "refuseTakenFolder") unmount(this.path);
     return result;
   });
-  await expect(disks.record("p4", undefined, "p1")).rejects.toMatchObject({
+  await expect(disks.record("p4", undefined, { peer: "p1", isVoter: true })).rejects.toMatchObject({
     code: "ERR_DIRECTORY_ABSENT",
     outcome: "unknown",
     message: expect.stringContaining("its id is used up"),
@@ -64,7 +64,7 @@ test("a shortage of file descriptors fails a change of the members, and ends no 
     return name === "write" ? Promise.reject(shortage) : Reflect.apply(call, this, [name, ...given]);
   });
   await expect(disks.record("p4", undefined, undefined)).rejects.toThrow("EMFILE");
-  await expect(disks.recordLeaving("p3")).rejects.toBe(shortage);
+  await expect(disks.recordIntent({ type: "leave", peer: "p3" })).rejects.toBe(shortage);
   spy.mockRestore();
   expect(await holds()).toEqual(before);
   expect(await disks.record("p5", undefined, undefined)).toMatchObject({ id: "p5" });
@@ -92,7 +92,7 @@ test.skipIf(process.platform === "win32")(
     // A write begins by reading the old copy, and a FIFO holds it up there.
     execFileSync("mkfifo", [`${file}.fifo`]);
     renameSync(`${file}.fifo`, file);
-    const recording = disks.record("p4", undefined, "p1").catch((error: unknown) => error);
+    const recording = disks.record("p4", undefined, { peer: "p1", isVoter: true }).catch((error: unknown) => error);
     const fifo = await open(file, "w");
     unmount(paths[0]);
     await fifo.writeFile(content);

@@ -22,7 +22,7 @@ test("a replacement that is aborted while the old peer's removal commits keeps t
   });
   const membership = new Membership({
     ...{ peers, statusTable: { status }, settings: { heartbeatMs: 1, electionMs: [10, 20] } },
-    ...{ initial: ["a", "b", "c"], retired: [], onLeaving: async () => {}, progressOf: () => 0 },
+    ...{ initial: ["a", "b", "c"], retired: [], successions: [], record: async () => {}, progressOf: () => 0 },
     ...{ onConfiguration() {}, emit() {} },
     create: async (id: string) => void peers.set(id, peer),
     retire: async (id: string) => void retired.push(id),

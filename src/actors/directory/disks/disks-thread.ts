@@ -2,6 +2,7 @@ import { type MessagePort, workerData } from "node:worker_threads";
 import type { Durability } from "../../../storage/store.ts";
 import { type ControlApi, serve } from "../../shared/control.ts";
 import { errorData } from "../../shared/protocol.ts";
+import type { Intent, Predecessor } from "../intents.ts";
 import type { Watermarks } from "../watermark-file.ts";
 import { Disks } from "./disks.ts";
 
@@ -23,8 +24,10 @@ function api(disks: Disks) {
     holdEnd: async (hold: string) => errorData(await disks.holdEnd(hold), "ERR_DIRECTORY_ABSENT"),
     probe: (id: string) => disks.probe(id),
     markInitialized: (id: string) => disks.markInitialized(id),
-    record: (id: string, path: string | undefined, beside: string | undefined) => disks.record(id, path, beside),
-    recordLeaving: (id: string) => disks.recordLeaving(id),
+    record: (id: string, path: string | undefined, replaces: Predecessor | undefined) =>
+      disks.record(id, path, replaces),
+    recordIntent: (intent: Intent) => disks.recordIntent(intent),
+    deleteFolder: (id: string) => disks.deleteFolder(id),
     retire: (id: string, keepFolder: boolean) => disks.retire(id, keepFolder),
     isPresent: (id: string) => disks.isPresent(id),
     space: (id: string) => disks.space(id),

@@ -20,7 +20,8 @@ import {
   peersIn,
 } from "../copies.ts";
 import type { PeerDirectory, StoredCluster } from "../directory.ts";
-import { findPeer, type Identity, peerOf, withLeaving, withoutPeer, withPeer } from "../identity.ts";
+import { findPeer, type Identity, peerOf, withoutPeer, withPeer } from "../identity.ts";
+import { type Intent, type Predecessor, withDiscarded, withIntent } from "../intents.ts";
 import type { Space } from "../peer-folders.ts";
 import type { Claim, Places } from "../places.ts";
 import { mergeWatermarks, type Watermarks } from "../watermark-file.ts";
@@ -91,16 +92,17 @@ export class Disks implements Places {
     await this.#writeHome(id);
   }
 
-  async record(id: string, path?: string, beside?: string): Promise<PeerDirectory> {
+  async record(id: string, path?: string, replaces?: Predecessor): Promise<PeerDirectory> {
     if (findPeer(this.#identity, id) === undefined) {
       const record = { store: randomUUID(), born: false };
       // The id is checked before a directory is initialized for it.
       withPeer(this.#identity, id, record);
       this.#refuseMinority(id);
-      const [disk, { directory }] = path === undefined ? this.#choose(beside) : await this.#initialize(path);
+      const [disk, { directory }] = path === undefined ? this.#choose(replaces?.peer) : await this.#initialize(path);
       await disk.call("refuseTakenFolder", id);
       const home = directory === this.#identity.cluster ? {} : { directory };
       this.#known = withPeer(this.#identity, id, { ...record, ...home });
+      if (replaces) this.#known = withIntent(this.#identity, { type: "succeed", ...replaces, successor: id });
     }
     const [disk] = await this.#writeAll()
       .then(() => this.#writeHome(id))
@@ -119,18 +121,25 @@ export class Disks implements Places {
     });
   }
 
-  async recordLeaving(id: string): Promise<void> {
-    this.#known = withLeaving(this.#identity, id);
-    await this.#writeAll();
+  async recordIntent(intent: Intent): Promise<void> {
+    const before = this.#identity;
+    this.#known = withIntent(before, intent);
+    if (this.#known !== before) await this.#writeAll();
+  }
+
+  async deleteFolder(id: string): Promise<void> {
+    await this.#lastDiskOf(homeOf(this.#identity, this.#record(id)))?.call("clearFolder", id, false);
   }
 
   /** A folder in an absent directory is set aside when that returns. */
   async retire(id: string, keepFolder: boolean): Promise<string | undefined> {
     if (this.#identity.retired?.includes(id)) {
-      const kept = await Promise.all(this.#held().map(([disk]) => disk.call("findKept", id).catch(() => undefined)));
-      return keepFolder ? kept.find((path) => path !== undefined) : undefined;
+      const finish = (disk: Disk) => (keepFolder ? disk.call("findKept", id) : disk.call("clearFolder", id, false));
+      const kept = await Promise.all(this.#held().map(([disk]) => finish(disk).catch(() => undefined)));
+      return kept.find((path) => path !== undefined);
     }
     const home = homeOf(this.#identity, this.#record(id));
+    if (!keepFolder) this.#known = withDiscarded(this.#identity, id, this.#findHeld(home) !== undefined);
     this.#known = withoutPeer(this.#identity, id);
     await this.#writeAll();
     // A full disk has no hold, but deleting the folder is what frees it.

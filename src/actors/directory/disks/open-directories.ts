@@ -54,6 +54,7 @@ export function openDirectories(
       peers: storedPeersOf(stored).map(({ absence: _, ...peer }) => peer),
       initial: initialOf(identity),
       retired: identity.retired ?? [],
+      successions: identity.successions ?? [],
       hasChanged: hasChanged(identity),
       stored: () => control.call("stored"),
       handOver: () => ({ disks: supervisors.port1 }),
