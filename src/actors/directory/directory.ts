@@ -31,7 +31,7 @@ import {
 } from "./identity.ts";
 import type { Succession } from "./intents.ts";
 import { doomedName, keptName, setAsideRetired } from "./peer-folders.ts";
-import { discardUnfinished, isRestoreUnfinished } from "./unfinished-restore.ts";
+import { discardUnfinished, refuseUnfinishedRestore } from "./unfinished-restore.ts";
 
 /** A peer's folder, as it was when the cluster's directory was opened. */
 export interface PeerDirectory {
@@ -212,8 +212,8 @@ export async function removeAll(path: string, lock: DirectoryLock, peers: readon
   try {
     await rmdir(path);
   } catch (error) {
-    // The directory contains other files, or another process has opened it since.
-    if (!["ENOTEMPTY", "EEXIST", "ENOENT"].includes(codeOf(error) ?? "")) throw error;
+    // The directory contains other files, another process has opened it since, or it is the root of a volume.
+    if (!["ENOTEMPTY", "EEXIST", "ENOENT", "EBUSY", "EACCES", "EROFS"].includes(codeOf(error) ?? "")) throw error;
   }
 }
 
@@ -295,9 +295,7 @@ export function refuseOtherBoot(path: string, identity: Identity): void {
  * belong to another cluster.
  */
 function refuseOrphanedStores(path: string, peers: readonly string[]): void {
-  if (isRestoreUnfinished(path)) {
-    throw new RaftError("ERR_STORAGE_LOST", `a restore into ${path} was interrupted; restore into it again`);
-  }
+  refuseUnfinishedRestore(path);
   for (const peer of peers) {
     const folder = join(path, peer);
     const [file] = existsSync(folder) ? readdirSync(folder) : [];

@@ -75,7 +75,7 @@ export function makeDirectorySynced(directory: string): void {
 /** Flushes the directory entries of everything below a directory, without opening any file. */
 export function syncNames(directory: string): void {
   for (const entry of readdirSync(directory, { withFileTypes: true })) {
-    if (entry.isDirectory()) syncNames(join(directory, entry.name));
+    if (entry.isDirectory() && entry.name !== "lost+found") syncNames(join(directory, entry.name));
   }
   syncFolder(directory);
 }

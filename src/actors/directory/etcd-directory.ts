@@ -1,4 +1,4 @@
-import { existsSync, readdirSync } from "node:fs";
+import { accessSync, constants, existsSync, readdirSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { RaftError } from "../../base/errors.ts";
 
@@ -12,7 +12,7 @@ export function refuseEtcdDirectory(directory: string): void {
   const parent = ["snap", "wal"].includes(basename(path)) ? [dirname(path)] : [];
   const member = [join(path, "member"), path, ...parent].find(isMemberFolder);
   if (member === undefined) return;
-  const target = shellWord(`${basename(member) === "member" ? dirname(member) : member}.flotilla`);
+  const target = shellWord(freePathNear(basename(member) === "member" ? dirname(member) : member));
   const database = join(member, "snap", "db");
   const offline = `, or, after etcd has stopped cleanly, \`flotilla restore ${shellWord(database)} ${target}\``;
   throw new RaftError(
@@ -21,6 +21,16 @@ export function refuseEtcdDirectory(directory: string): void {
       `run \`etcdctl snapshot save snapshot.db\` while etcd is running and then \`flotilla restore snapshot.db ${target}\`` +
       `${existsSync(database) ? offline : ""}. Then use the directory ${target}`,
   );
+}
+
+/** A path beside the folder, or inside it if this user cannot write beside it, as at the root of a volume. */
+function freePathNear(folder: string): string {
+  try {
+    accessSync(dirname(folder), constants.W_OK);
+    return `${folder}.flotilla`;
+  } catch {
+    return join(folder, "flotilla");
+  }
 }
 
 /** Whether a folder has etcd's database or its write-ahead log. `--wal-dir` puts the two into different places. */

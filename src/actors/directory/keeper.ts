@@ -14,7 +14,7 @@ import { findIdentity, IDENTITY_FILE, type Identity, textOf, writeIdentity } fro
 import { lockFile } from "./lock-chain.ts";
 import type { KeeperOptions } from "./lock-keeper.ts";
 import { clearFolder, type Space, setAsideRetired, spaceOf } from "./peer-folders.ts";
-import { countsAsEmpty } from "./unfinished-restore.ts";
+import { countsAsEmpty, refuseUnfinishedRestore } from "./unfinished-restore.ts";
 import { readWatermarks, type Watermarks, writeWatermarks } from "./watermark-file.ts";
 
 /** What a keeper reports, about once a second while it has the lock. */
@@ -220,6 +220,7 @@ export class Keeper {
   #read(cluster: string | undefined): Identity | undefined {
     const path = this.#path;
     if (!existsSync(path)) throw absent(path, "it does not exist, and flotilla does not create it");
+    refuseUnfinishedRestore(path);
     const copy = findIdentity(path);
     if (copy === undefined) {
       const other = readdirSync(path).find((name) => !countsAsEmpty(name));

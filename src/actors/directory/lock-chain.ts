@@ -210,7 +210,9 @@ function isLastTheSame(directory: string, { last, readLast, lastBeat }: Chain): 
  */
 function beatOf(directory: string, { beat }: Holder): string {
   if (beat !== undefined) return beat;
-  const folders = readdirSync(directory, { withFileTypes: true }).filter((entry) => entry.isDirectory());
+  const folders = readdirSync(directory, { withFileTypes: true }).filter(
+    (entry) => entry.isDirectory() && entry.name !== "lost+found",
+  );
   const files = folders.flatMap(({ name }) => readdirSync(join(directory, name)).map((file) => join(name, file)));
   return files.map((file) => statSync(join(directory, file), { throwIfNoEntry: false })?.mtimeMs).join();
 }
