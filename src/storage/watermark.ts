@@ -1,5 +1,3 @@
-import { RaftError } from "../base/errors.ts";
-
 /**
  * How far a store is known to have got. A store that is behind its watermark has gone back in time, as after a disk was
  * restored from a snapshot: it has forgotten votes or entries that it acknowledged, and must not vote again.
@@ -20,15 +18,18 @@ export function isBehind(one: Watermark, other: Watermark): boolean {
   );
 }
 
-/** @throws RaftError `ERR_STORAGE_LOST` if the store of a peer is behind its watermark. */
-export function refuseOlderCopy(peer: string, found: Watermark, watermark: Watermark | undefined): void {
-  if (watermark === undefined || !isBehind(found, watermark)) return;
+/** Says that the store of a peer is behind its watermark. Undefined if it is not. */
+export function describeOlderCopy(
+  peer: string,
+  found: Watermark,
+  watermark: Watermark | undefined,
+): string | undefined {
+  if (watermark === undefined || !isBehind(found, watermark)) return undefined;
   const describe = ({ incarnation, currentTerm, lastIndex }: Watermark) =>
     `incarnation ${incarnation} in term ${currentTerm}${lastIndex > 0 ? ` with entry ${lastIndex}` : ""}`;
-  throw new RaftError(
-    "ERR_STORAGE_LOST",
+  return (
     `the store of ${peer} has gone back in time: it had reached ${describe(watermark)}, and is now at ` +
-      `${describe(found)}. It is an older copy, or its end is damaged. Replace the peer, or rebuild its store. To ` +
-      'return the whole cluster to an older copy, put back all its stores, and delete the file "watermarks" in each',
+    `${describe(found)}. It is an older copy, or its end is damaged. Replace the peer, or rebuild its store. To ` +
+    'return the whole cluster to an older copy, put back all its stores, and delete the file "watermarks" in each'
   );
 }

@@ -7,7 +7,7 @@ import { salvageAdvice } from "../directory/advice.ts";
 import type { StoredCluster } from "../directory/directory.ts";
 import type { Identity } from "../directory/identity.ts";
 import { type StoredPeer, storedPeersOf } from "../directory/stored-cluster.ts";
-import { mostUpToDate, readEnds, type StoredLog } from "./stored-logs.ts";
+import { mostUpToDate, readEnds, type StoredLog, withWatermarks } from "./stored-logs.ts";
 
 /**
  * How many times to try while too few stores are readable. Reading fails while a peer is opening its store or writing
@@ -101,7 +101,7 @@ export class ClusterStores {
   async #read({ identity, doubts }: FoundCluster, peers: readonly StoredPeer[]) {
     const logs: StoredLog[] = [];
     const unusable: UnusableStore[] = [];
-    for (const peer of peers) {
+    for (const peer of await withWatermarks(peers)) {
       let problem = peer.absence?.message ?? this.#broken.get(peer.id);
       try {
         if (problem === undefined && peer.born) {

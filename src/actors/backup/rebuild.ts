@@ -18,7 +18,7 @@ import { type Identity, type PeerRecord, peerOf, readIdentity, writeIdentity } f
 import { type Directories, findCluster, pathsOf, type StoredPeer, storedPeersOf } from "../directory/stored-cluster.ts";
 import { countsAsEmpty } from "../directory/unfinished-restore.ts";
 import { lockAsOwner } from "./lock-as-owner.ts";
-import { mostUpToDate, readStoredLog, type StoredLog } from "./stored-logs.ts";
+import { mostUpToDate, readStoredLog, type StoredLog, withWatermarks } from "./stored-logs.ts";
 
 /** A peer whose store was rebuilt. */
 export interface Rebuilt {
@@ -136,7 +136,7 @@ async function rebuildLocked(
 async function readSurvivors(cluster: string, peers: readonly StoredPeer[]) {
   const survivors: StoredLog[] = [];
   const failures = new Map<PeerId, RaftError>();
-  for (const peer of peers) {
+  for (const peer of await withWatermarks(peers)) {
     try {
       if (peer.absence !== undefined) throw peer.absence;
       // A peer that has never run has cast no vote and holds no entry.

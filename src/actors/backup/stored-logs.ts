@@ -1,8 +1,11 @@
 import { RaftError } from "../../base/errors.ts";
 import type { Configuration } from "../../raft/entry.ts";
+import { compareLogs } from "../../raft/log-end.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { inspectStore, type StoreInspection } from "../../storage/inspection/inspect-store.ts";
-import type { PeerDirectory } from "../directory/directory.ts";
+import { describeOlderCopy, type Watermark } from "../../storage/watermark.ts";
+import type { StoredPeer } from "../directory/stored-cluster.ts";
+import { loadWatermarks } from "../directory/watermark-file.ts";
 import { withStallLimit } from "../shared/stall-limit.ts";
 
 /** How long {@link readEnds} waits for a disk. The work does not grow with the store. */
@@ -25,6 +28,15 @@ export interface StoredLog {
   readonly doubt?: string | undefined;
 }
 
+/** A peer, and what its store must have reached. */
+type MarkedPeer = StoredPeer & { readonly watermark: Watermark | undefined };
+
+/** Adds the watermarks that these peers know. Call it before their stores are read, which may be in use. */
+export async function withWatermarks(peers: readonly StoredPeer[]): Promise<MarkedPeer[]> {
+  const watermarks = await loadWatermarks(peers.flatMap(({ path, absence }) => (absence === undefined ? path : [])));
+  return peers.map((peer) => ({ ...peer, watermark: watermarks[peer.store] }));
+}
+
 /**
  * Reads the store of a peer, which may be running.
  * @param options `depth` says how much of the store must be intact. Default: all of it.
@@ -33,7 +45,7 @@ export interface StoredLog {
  */
 export async function readStoredLog(
   cluster: string,
-  { id, path, store }: Pick<PeerDirectory, "id" | "path" | "store">,
+  { id, path, store, watermark }: MarkedPeer,
   options: Pick<StoreInspection, "depth" | "signal"> = {},
 ): Promise<StoredLog> {
   const { problems, hardState, incarnation, identity, log, configuration } = await inspectStore(path, options);
@@ -49,18 +61,15 @@ export async function readStoredLog(
     throw unsound("it cannot be read");
   }
   const { currentTerm } = hardState;
-  return { id, path, currentTerm, incarnation, lastTerm: last.term, lastIndex: log.lastIndex, configuration };
+  const reached = { incarnation, currentTerm, lastIndex: log.lastIndex };
+  return { id, path, ...reached, lastTerm: last.term, configuration, doubt: describeOlderCopy(id, reached, watermark) };
 }
 
 /**
  * Like {@link readStoredLog} with the depth `ends`, for a caller that can do without a store whose disk hangs.
  * @throws RaftError also `ERR_STORAGE_FAILED`, if it does.
  */
-export function readEnds(
-  cluster: string,
-  peer: Pick<PeerDirectory, "id" | "path" | "store">,
-  signal: AbortSignal | undefined,
-): Promise<StoredLog> {
+export function readEnds(cluster: string, peer: MarkedPeer, signal: AbortSignal | undefined): Promise<StoredLog> {
   return withStallLimit(`reading the store of ${peer.id} at ${peer.path}`, ENDS_MS, signal, (watch) =>
     readStoredLog(cluster, peer, { depth: "ends", signal: watch.signal }),
   );
@@ -68,5 +77,5 @@ export function readEnds(
 
 /** The most up-to-date of these logs (§5.4.1). Undefined if there are none. */
 export function mostUpToDate(logs: readonly StoredLog[]): StoredLog | undefined {
-  return [...logs].sort((one, other) => other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex)[0];
+  return [...logs].sort((one, other) => compareLogs(other, one))[0];
 }

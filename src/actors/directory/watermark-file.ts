@@ -1,6 +1,8 @@
 import { readFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { isBehind, type Watermark } from "../../storage/watermark.ts";
+import { withTimeout } from "../shared/with-timeout.ts";
 import { writeBesideStore } from "./beside-store.ts";
 import { checkedText, isIntact } from "./checked-json.ts";
 
@@ -10,6 +12,9 @@ import { checkedText, isIntact } from "./checked-json.ts";
  * is missing, damaged or out of date only tells less.
  */
 export const WATERMARK_FILE = "watermarks";
+
+/** How long reading and writing the files wait for a disk, which may hang. */
+export const WATERMARKS_MS = 2_000;
 
 /** Watermarks by the ids of their stores. */
 export type Watermarks = Readonly<Record<string, Watermark>>;
@@ -26,7 +31,21 @@ export function mergeWatermarks(all: readonly Watermarks[]): Watermarks {
 
 /** Merges the files in these folders of peers. */
 export function readWatermarks(folders: readonly string[]): Watermarks {
-  return mergeWatermarks(folders.map(readFile));
+  return mergeWatermarks(folders.map((folder) => parse(() => readFileSync(join(folder, WATERMARK_FILE), "utf8"))));
+}
+
+/** Like {@link readWatermarks}, for a thread that must not wait for a hung disk. */
+export async function loadWatermarks(folders: readonly string[]): Promise<Watermarks> {
+  const found: Watermarks[] = [];
+  const load = async (folder: string) => {
+    const text = await readFile(join(folder, WATERMARK_FILE), "utf8");
+    found.push(parse(() => text));
+  };
+  await withTimeout(
+    Promise.allSettled(folders.map(load)).then(() => {}),
+    WATERMARKS_MS,
+  );
+  return mergeWatermarks(found);
 }
 
 /** Replaces the files in those of these folders that hold a store. It ignores errors. */
@@ -35,9 +54,9 @@ export function writeWatermarks(folders: readonly string[], stores: Watermarks):
   for (const folder of folders) writeBesideStore(folder, WATERMARK_FILE, text);
 }
 
-function readFile(folder: string): Watermarks {
+function parse(read: () => string): Watermarks {
   try {
-    const content = JSON.parse(readFileSync(join(folder, WATERMARK_FILE), "utf8")) as { stores?: Watermarks };
+    const content = JSON.parse(read()) as { stores?: Watermarks };
     return isIntact(content) ? (content.stores ?? {}) : {};
   } catch {
     return {};

@@ -2,6 +2,7 @@ import type { RaftError } from "../../base/errors.ts";
 import { compareLogs } from "../../raft/log-end.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { isQuorum } from "../../raft/quorum.ts";
+import { salvageAdvice } from "../directory/advice.ts";
 import { type ConfigurationReport, type ErrorData, type EventData, fromErrorData } from "../shared/protocol.ts";
 import type { RestartSettings } from "../shared/settings.ts";
 
@@ -104,7 +105,7 @@ export class FirstStart {
       "ERR_STORAGE_LOST",
       `the voters are ${voters.join(", ")}, but most of them have no store here`,
     );
-    this.#reject(fromErrorData(reason ?? lost));
+    this.#reject(fromErrorData(withLastResort(reason ?? lost)));
   }
 
   #succeed(): void {
@@ -138,6 +139,12 @@ export class FirstStart {
     this.#up.delete(peer);
     this.#failed.set(peer, reason);
   }
+}
+
+/** Names the salvage if lost or damaged stores may be why there is no majority. */
+function withLastResort(error: ErrorData): ErrorData {
+  const mayBeLost = ["ERR_STORAGE_LOST", "ERR_STORAGE_CORRUPT", "ERR_DIRECTORY_ABSENT"].includes(error.code);
+  return mayBeLost ? { ...error, message: `${error.message.replace(/\.$/, "")}. ${salvageAdvice()}` } : error;
 }
 
 function failure(code: ErrorData["code"], message: string): ErrorData {

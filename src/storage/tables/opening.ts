@@ -2,7 +2,7 @@ import { RaftError } from "../../base/errors.ts";
 import { type Batch, batchPosition, bootstrapBatch, type Configuration } from "../../raft/entry.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import type { StoredState, StoreIdentity, StoreOptions } from "../store.ts";
-import { refuseOlderCopy, type Watermark } from "../watermark.ts";
+import { describeOlderCopy, type Watermark } from "../watermark.ts";
 import { corrupt } from "./codec.ts";
 import { readConfigurations } from "./configuration-records.ts";
 import { batchWrite, type LogPointer, metaWrite, readMeta, readTermRun, termWrite } from "./layout.ts";
@@ -43,7 +43,8 @@ export function openRecords(records: Records, options: StoreOptions, watermark?:
   }
   const found = { incarnation: incarnation - 1, currentTerm, lastIndex: log.lastIndex };
   // Before the incarnation is saved, so that failed starts do not bring an older copy up to its watermark.
-  refuseOlderCopy(options.identity.peer, found, watermark);
+  const older = describeOlderCopy(options.identity.peer, found, watermark);
+  if (older !== undefined) throw new RaftError("ERR_STORAGE_LOST", older);
   if (used) records.commit([metaWrite("incarnation", incarnation)]);
   const { firstIndex, lastIndex, terms, firstPosition, endPosition } = log;
   const state: StoredState = {

@@ -24,13 +24,11 @@ import { findPeer, type Identity, peerOf, withoutPeer, withPeer } from "../ident
 import { type Intent, type Predecessor, withDiscarded, withIntent } from "../intents.ts";
 import type { Space } from "../peer-folders.ts";
 import type { Claim, Places } from "../places.ts";
-import { mergeWatermarks, type Watermarks } from "../watermark-file.ts";
+import { mergeWatermarks, WATERMARKS_MS, type Watermarks } from "../watermark-file.ts";
 import { Disk, type Hold } from "./disk.ts";
 import { openDisks } from "./open-disks.ts";
 
 const TICK_MS = 1_000;
-/** How long the watermarks wait for a disk, which may hang. */
-const WATERMARKS_MS = 2_000;
 
 /**
  * The `directories` of a running cluster. It holds those that are present, keeps their copies of `cluster.json` up to
