@@ -1,8 +1,9 @@
-import { mkdtemp, readdir, rm } from "node:fs/promises";
+import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { Supervisor } from "../../src/actors/supervisor.ts";
+import { hideDoors } from "../fixtures/hide-doors.ts";
 import { host, whyNoSurroundings } from "../fixtures/surroundings.ts";
 import { startApp } from "../soak/apps/start.ts";
 import { audit } from "../soak/load.ts";
@@ -17,7 +18,7 @@ test.skipIf(noHosts)(
     const start = (name: string) => startApp({ directory, name, clients: 4, dist: false }, host(name));
     const paused = start("web-1");
     await paused.busy;
-    await removeDoors(directory);
+    hideDoors(directory);
     paused.signal("SIGSTOP");
     const next = start("web-2");
     await next.busy;
@@ -36,7 +37,7 @@ test.skipIf(noHosts)(
     onTestFinished(() => rm(directory, { recursive: true, force: true }));
     const app = startApp({ directory, name: "before", clients: 16, dist: false }, host("web-1"));
     await app.busy;
-    await removeDoors(directory);
+    hideDoors(directory);
     app.signal("SIGSTOP");
     const supervisor = await Supervisor.start({ directory });
     try {
@@ -54,8 +55,3 @@ test.skipIf(noHosts)(
     await audit(next, app.histories()).finally(() => next.stop());
   },
 );
-
-/** Removes the sockets by which processes on the same machine see that an owner lives. Other hosts cannot connect to them. */
-async function removeDoors(directory: string): Promise<void> {
-  for (const name of await readdir(directory)) if (name.startsWith(".lock-door-")) await rm(join(directory, name));
-}

@@ -1,8 +1,9 @@
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { mkdtempSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { seededRandom } from "../../src/base/random.ts";
+import { hideDoors } from "../fixtures/hide-doors.ts";
 import { CONTAINER, host, type Surroundings } from "../fixtures/surroundings.ts";
 import { type App, startApp } from "./apps/start.ts";
 import { audit, type History, sleep } from "./load.ts";
@@ -52,7 +53,7 @@ async function sharedDirectory(
         );
         histories.push(...apps.map((app) => () => app.histories()));
         const owner = await Promise.any(apps.map((app) => app.busy.then(() => app)));
-        if (areHosts) removeDoors(directory);
+        if (areHosts) hideDoors(directory);
         for (const app of apps) if (app !== owner) await expectRefusal(app, round);
         await sleep(random() * LONGEST_MS);
         if (asleep !== undefined) await wake(asleep, round);
@@ -78,13 +79,6 @@ async function sharedDirectory(
     }
   }
   return acknowledged;
-}
-
-/** Removes the sockets, which do not work between hosts. */
-function removeDoors(directory: string): void {
-  for (const name of readdirSync(directory)) {
-    if (name.startsWith(".lock-door-")) rmSync(join(directory, name), { force: true });
-  }
 }
 
 async function expectRefusal(app: App, round: number): Promise<void> {

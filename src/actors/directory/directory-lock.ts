@@ -1,8 +1,9 @@
 import { randomUUID } from "node:crypto";
 import { rmSync } from "node:fs";
 import { heldHere, readHolder } from "../../storage/lock/holder.ts";
-import { type LivenessSocket, openLivenessSocket } from "../../storage/lock/liveness-socket.ts";
+import { isRemoved, type LivenessSocket, openLivenessSocket } from "../../storage/lock/liveness-socket.ts";
 import type { HeldLock } from "../shared/held-lock.ts";
+import type { Moment } from "../shared/moment.ts";
 import { becomeHolder, lockFile, socketName } from "./lock-chain.ts";
 import { type KeeperOptions, LockKeeper } from "./lock-keeper.ts";
 
@@ -74,7 +75,15 @@ export async function lockDirectory(
  */
 export function adoptLock(lock: HeldLock, options: Partial<KeeperOptions>, leave = (): void => {}): DirectoryLock {
   const { directory, names } = lock;
-  const keeper = new LockKeeper(lock, { onConfirmed() {}, onLost() {}, ...options });
+  /** The liveness socket, if this thread has had to create it again. */
+  let socket: LivenessSocket | undefined;
+  const onConfirmed = (at: Moment) => {
+    options.onConfirmed?.(at);
+    if (names.door === undefined || !isRemoved(directory, names.door)) return;
+    socket?.close();
+    socket = openLivenessSocket(directory, names.door);
+  };
+  const keeper = new LockKeeper(lock, { onLost() {}, ...options, onConfirmed });
   return {
     isFormerSilent: false,
     handOver() {
@@ -91,6 +100,7 @@ export function adoptLock(lock: HeldLock, options: Partial<KeeperOptions>, leave
       try {
         if (readHolder(lockFile(directory))?.owner === names.owner) rmSync(lockFile(directory), { force: true });
       } finally {
+        socket?.close();
         leave();
       }
     },

@@ -17,6 +17,7 @@ import { readBootMarker, writeBootMarker } from "./boot-marker.ts";
 import { type DirectoryLock, lockDirectory } from "./directory-lock.ts";
 import { makeDirectorySynced, syncNames } from "./durable-files.ts";
 import { refuseEtcdDirectory } from "./etcd-directory.ts";
+import { refuseForeignFiles } from "./foreign-files.ts";
 import {
   findIdentity,
   hasChanged,
@@ -252,6 +253,7 @@ async function openIdentity(path: string, { peers: given, durability }: Director
   const peers = found === undefined ? given : peersToOpen(path, found, given);
   if (found === undefined) refuseOrphanedStores(path, peers);
   else refuseOtherBoot(path, found);
+  refuseForeignFiles(path, peers);
   await prepareStores(path, found, peers, durability);
   const identity = { ...(found ?? newIdentity(peers)), bootId: undefined };
   writeIdentity(path, identity);

@@ -1,5 +1,6 @@
 import { closeSync, mkdirSync, openSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import { inheritOwner } from "../../storage/files/owner.ts";
 import { syncFile, syncFolder, syncOpen } from "../../storage/files/sync.ts";
 
 /**
@@ -9,6 +10,7 @@ import { syncFile, syncFolder, syncOpen } from "../../storage/files/sync.ts";
 export function createSynced(file: string, text: string): void {
   const descriptor = openSync(file, "wx");
   try {
+    inheritOwner(file);
     writeFileSync(descriptor, text);
     syncOpen(descriptor);
   } finally {
@@ -67,9 +69,10 @@ export function renameSynced(temporary: string, file: string): void {
 export function makeDirectorySynced(directory: string): void {
   const first = mkdirSync(directory, { recursive: true });
   if (first === undefined) return;
-  const last = dirname(first);
-  for (let at = directory; at !== last; at = dirname(at)) syncFolder(at);
-  syncFolder(last);
+  const created: string[] = [];
+  for (let at = directory; at !== dirname(first); at = dirname(at)) created.push(at);
+  for (const at of created.toReversed()) inheritOwner(at);
+  for (const at of [...created, dirname(first)]) syncFolder(at);
 }
 
 /** Flushes the directory entries of everything below a directory, without opening any file. */

@@ -10,6 +10,7 @@ import { absent, directoryIdOf, peersIn } from "./copies.ts";
 import { closeDirectory, prepareStores, refuseOtherBoot } from "./directory.ts";
 import { adoptLock, type DirectoryLock, lockDirectory } from "./directory-lock.ts";
 import { makeDirectorySynced, syncNames } from "./durable-files.ts";
+import { refuseForeignFiles } from "./foreign-files.ts";
 import { findIdentity, IDENTITY_FILE, type Identity, textOf, writeIdentity } from "./identity.ts";
 import { lockFile } from "./lock-chain.ts";
 import type { KeeperOptions } from "./lock-keeper.ts";
@@ -95,6 +96,7 @@ export class Keeper {
     if (this.#read(cluster) === undefined && !orEmpty) return undefined;
     this.#lock ??= await lockDirectory(this.#path, this.#lockOptions);
     const copy = this.#read(cluster);
+    if (copy !== undefined) refuseForeignFiles(this.#path, peersIn(copy, directoryIdOf(copy)));
     // The disk was unmounted meanwhile, and the lock may be in its mount point.
     if (copy === undefined && !orEmpty) await this.drop();
     return copy;
@@ -221,9 +223,11 @@ export class Keeper {
     const path = this.#path;
     if (!existsSync(path)) throw absent(path, "it does not exist, and flotilla does not create it");
     refuseUnfinishedRestore(path);
+    // The names come first, since another process may be creating a cluster here.
+    const names = readdirSync(path);
     const copy = findIdentity(path);
     if (copy === undefined) {
-      const other = readdirSync(path).find((name) => !countsAsEmpty(name));
+      const other = names.find((name) => !countsAsEmpty(name));
       if (other !== undefined) throw absent(path, `it contains ${other}, but no ${IDENTITY_FILE}`);
     } else if (cluster !== undefined && copy.cluster !== cluster) throw absent(path, "it belongs to another cluster");
     else refuseOtherBoot(path, copy);

@@ -1,6 +1,7 @@
 import { constants, copyFileSync, linkSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { RaftError } from "../../base/errors.ts";
+import { inheritOwner } from "../../storage/files/owner.ts";
 import { codeOf } from "../../storage/files/sync.ts";
 import {
   describeHolder,
@@ -211,6 +212,7 @@ function isLastTheSame(directory: string, { last, readLast, lastBeat }: Chain): 
 function beatOf(directory: string, { beat }: Holder): string {
   if (beat !== undefined) return beat;
   const folders = readdirSync(directory, { withFileTypes: true }).filter(
+    // At the root of a volume, only root may read that folder.
     (entry) => entry.isDirectory() && entry.name !== "lost+found",
   );
   const files = folders.flatMap(({ name }) => readdirSync(join(directory, name)).map((file) => join(name, file)));
@@ -229,6 +231,7 @@ function becomeHead(directory: string, ownFile: string, chain: Chain, isSilent: 
   const successor = successorOf(directory, last?.token ?? NOBODY);
   if (!tryLink(join(directory, ownFile), successor)) {
     copyFileSync(join(directory, ownFile), successor, constants.COPYFILE_EXCL);
+    inheritOwner(successor);
   }
   try {
     // From now on the last holder can see its successor. If it gave a sign of life before, it is still the holder.

@@ -1,6 +1,7 @@
-import { chmodSync, closeSync, openSync, renameSync, rmSync } from "node:fs";
+import { chmodSync, closeSync, lstatSync, openSync, renameSync, rmSync } from "node:fs";
 import type { Socket } from "node:net";
 import { join } from "node:path";
+import { inheritOwner } from "../files/owner.ts";
 
 /*
  * A liveness socket is a Unix domain socket in a folder. A thread listens on it for as long as it lives, so that any
@@ -30,7 +31,7 @@ const net = () => process.getBuiltinModule("node:net");
 /**
  * Opens a liveness socket in a folder. It stays open until it is closed or this thread exits, and does not keep the
  * thread alive.
- * @param name the socket's file name, which must never have been used in this folder before.
+ * @param name the socket's file name, which no other holder may have used in this folder.
  * @param onConnection receives each connection, which anybody may make. Default: it is closed.
  * @returns undefined if the file system does not support sockets or the path is too long.
  */
@@ -64,6 +65,7 @@ export function openLivenessSocket(
     if (!isWindows) {
       // Connecting requires permission to write, and the next process that wants the folder may belong to another user.
       chmodSync(join(folder, bound), 0o666);
+      inheritOwner(join(folder, bound));
       renameSync(join(folder, bound), file);
     }
   } catch {
@@ -77,6 +79,15 @@ export function openLivenessSocket(
       server.close();
     },
   };
+}
+
+/** Whether the file of a socket has been removed, as cleaners of temporary files do. */
+export function isRemoved(folder: string, name: string): boolean {
+  try {
+    return !isWindows && lstatSync(join(folder, name), { throwIfNoEntry: false }) === undefined;
+  } catch {
+    return false;
+  }
 }
 
 /** Probes whether the thread that opened a liveness socket is alive. */

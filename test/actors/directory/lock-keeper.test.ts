@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, type TestContext, test } from "vitest";
 import { lockDirectory } from "../../../src/actors/directory/directory-lock.ts";
+import { hideDoors } from "../../fixtures/hide-doors.ts";
 import { HERE, host, type Surroundings, whyNoSurroundings } from "../../fixtures/surroundings.ts";
 import { mountExfat } from "../fixtures/exfat.ts";
 import { Contender } from "../fixtures/start-contender.ts";
@@ -15,11 +16,6 @@ function folder({ onTestFinished }: TestContext): string {
   const path = mkdtempSync(join(tmpdir(), "flotilla-keeper-"));
   onTestFinished(() => rmSync(path, { recursive: true, force: true }));
   return path;
-}
-
-/** Removes the sockets' files, as another host could not connect to these sockets anyway. */
-function removeDoors(directory: string): void {
-  for (const name of readdirSync(directory)) if (name.startsWith(".lock-door-")) rmSync(join(directory, name));
 }
 
 async function expectTakeover(directory: string): Promise<void> {
@@ -39,7 +35,7 @@ describe.skipIf(noHosts).concurrent(`hosts that share a directory${noHosts ? ` (
     );
     if (owner === undefined || another === undefined) throw new Error("two were started");
     expect(await owner.tell("try")).toBe("won");
-    removeDoors(directory);
+    hideDoors(directory);
     return { directory, owner, other: another };
   }
 
