@@ -63,13 +63,14 @@ export interface SupervisorOptions {
    * Instead of `directory`: a directory for each peer, usually each on a disk of its own. The cluster starts and serves
    * with those of a majority. They are never created. A new cluster is created only if all exist and are empty, and
    * `peers` then defaults to their number. Later they may be given in any order and at other paths. The peer of one that
-   * is missing or empty stays down with `ERR_DIRECTORY_ABSENT` until it is back. Not available with `attach`.
+   * is missing or empty stays down with `ERR_DIRECTORY_ABSENT` until it is back.
    */
   readonly directories?: readonly string[] | undefined;
   /**
-   * Whether several processes or threads of this machine share `directory`. The first becomes its owner and runs the
-   * peers; the others attach to it, and one takes over when it ends. All must pass this option, and `Supervisor.start`
-   * then resolves with a `SharedCluster`. It requires `directory`, and is not available on Windows. Default false.
+   * Whether several processes or threads of this machine share `directory` or `directories`. The first becomes the
+   * owner and runs the peers; the others attach to it, and one takes over when it ends. All must pass this option, and
+   * `Supervisor.start` then resolves with a `SharedCluster`. It requires one of those two options, and is not available
+   * on Windows. Default false.
    */
   readonly attach?: boolean | undefined;
   /**
@@ -250,14 +251,7 @@ export function parseOptions(options: unknown = {}): ParsedOptions {
   if (output.directories !== undefined && output.directory !== undefined) {
     throw invalidOption("directory", "no value, since directories is given", output.directory);
   }
-  if (output.directories !== undefined && output.attach) {
-    throw invalidOption(
-      "attach",
-      "false with directories, since processes find each other in a single directory",
-      true,
-    );
-  }
-  if (output.attach && output.directory === undefined) {
+  if (output.attach && output.directory === undefined && output.directories === undefined) {
     throw invalidOption("directory", "a path, since attach is true", output.directory);
   }
   if (output.attach && process.platform === "win32") throw invalidOption("attach", "false on Windows", true);

@@ -17,7 +17,7 @@ import { ClientNetwork } from "./client/client-network.ts";
 import { Proposer } from "./client/proposer.ts";
 import type { Session } from "./client/session.ts";
 import type { SessionOptions } from "./client/session-options.ts";
-import { FullDisks } from "./client/troubles.ts";
+import { DiskTroubles } from "./client/troubles.ts";
 import { isProposeTraced, publishEvent, tracePropose } from "./diagnostics-channels.ts";
 import { type ClusterDirectory, type DirectoryOptions, openDirectory } from "./directory/directory.ts";
 import { openDirectories } from "./directory/disks/open-directories.ts";
@@ -100,7 +100,7 @@ export class Supervisor implements Engine {
   readonly #proposer: Proposer;
   readonly #calls: Calls;
   readonly #events: EventFeed;
-  readonly #fullDisks = new FullDisks();
+  readonly #diskTroubles = new DiskTroubles();
   readonly #endExitGuard: () => void;
   readonly #clientFaults: FaultTable;
   readonly #internals: Internals;
@@ -112,8 +112,8 @@ export class Supervisor implements Engine {
   #stopped: Promise<void> | undefined;
 
   /**
-   * Shares the cluster in `directory` with other processes: starts it, or attaches to the process that has. Resolves
-   * once the owner has started, however long that takes.
+   * Shares the cluster in `directory` or `directories` with other processes: starts it, or attaches to the process that
+   * has. Resolves once the owner has started, however long that takes.
    * @throws RaftError as without `attach`. `ERR_DIRECTORY_IN_USE` means that the owner was started without `attach` or
    * has another protocol version; `ERR_INVALID_OPTION` also that it runs another state machine.
    */
@@ -207,7 +207,7 @@ export class Supervisor implements Engine {
     this.#clientFaults = clientFaults;
     const clients = new ClientNetwork(clientFaults, seededRandom(hashSeed(options.seed, "clients")));
     this.#proposer = new Proposer(options.maxPendingBytes, clients, {
-      trouble: () => this.#fullDisks.trouble(this.#configuration.voters, this.#proposer.leader !== undefined),
+      trouble: () => this.#diskTroubles.trouble(this.#configuration.voters, this.#proposer.leader !== undefined),
       onLeader: (peer, term) => this.#publish({ type: "leader", peer, term }),
       onApplied: (peer, incarnation, entries) => {
         this.#report({ type: "applied", peer, incarnation, entries }, options.trace !== false);
@@ -538,6 +538,11 @@ export class Supervisor implements Engine {
     return this.stop();
   }
 
+  /** @internal The error with which it rejects its calls, once it has begun to stop. */
+  get stopReason(): RaftError | undefined {
+    return this.#proposer.stopReason;
+  }
+
   /** @internal Makes the supervisor's thread send a relay its own channels to the peers, and all notifications. */
   feedRelay(feed: MessagePort): void {
     this.#worker.postMessage(feed, [feed]);
@@ -628,7 +633,7 @@ export class Supervisor implements Engine {
   }
 
   #publish(event: ClusterEvent): void {
-    this.#fullDisks.note(event);
+    this.#diskTroubles.note(event);
     this.#events.push(event);
     publishEvent(this, event);
     if (this.#options.logger !== undefined) logEvent(this.#options.logger, event);

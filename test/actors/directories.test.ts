@@ -1,4 +1,3 @@
-import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -10,7 +9,7 @@ import { ownsDirectory, Supervisor } from "../../src/actors/supervisor.ts";
 import { findStores } from "../../src/cli/inspect/stores.ts";
 import { until } from "../soak/load.ts";
 import { allUp, applied, Recorder, raftError, startCluster, temporaryFolder } from "./fixtures/cluster.ts";
-import { emptyDirectories, get, put, type Three, unmount } from "./fixtures/directories.ts";
+import { emptyDirectories, get, hang, put, type Three, unmount } from "./fixtures/directories.ts";
 
 /** The directories of a stopped cluster in which "k" is "first". */
 async function usedDirectories(): Promise<Three> {
@@ -20,25 +19,6 @@ async function usedDirectories(): Promise<Three> {
   await put(cluster, "first");
   await cluster.stop();
   return directories;
-}
-
-/** Makes every read of a file block, by putting a pipe in its place. @returns a function that ends this. */
-function hang(file: string): () => void {
-  const [text, pipe] = [fs.readFileSync(file), `${file}.pipe`];
-  execFileSync("mkfifo", [pipe]);
-  fs.linkSync(pipe, `${pipe}2`);
-  fs.renameSync(`${pipe}2`, file);
-  const end = () => {
-    if (!fs.existsSync(pipe)) return;
-    fs.writeFileSync(`${file}.text`, text);
-    fs.renameSync(`${file}.text`, file);
-    const descriptor = fs.openSync(pipe, "r+");
-    fs.writeSync(descriptor, text);
-    fs.closeSync(descriptor);
-    fs.rmSync(pipe);
-  };
-  onTestFinished(end);
-  return end;
 }
 
 test("creates one peer in each directory, and opens them in any order and at other paths", async () => {
@@ -80,7 +60,6 @@ test("refuses options that contradict each other", async () => {
     { directories: [a, a] },
     { directories: [a, join(a, "x")] },
     { directories: [a, b], directory: c },
-    { directories: [a, b], attach: true },
     { directories: [a, b], peers: 3 },
   ]) {
     expect((await raftError(Supervisor.start(options))).code).toBe("ERR_INVALID_OPTION");

@@ -45,45 +45,48 @@ async function inDirectory() {
 
 const openAs = (label: string, options: flotilla.OpenOptions) => open({ Account: evaluate(label).Account }, options);
 
-test.each(["directory", "attach", "directories"])("with %s, an earlier handle forwards to the newest", async (kind) => {
-  const folder = await temporary();
-  await mkdir(join(folder, "data"));
-  await symlink(join(folder, "data"), join(folder, "link"));
-  const at = (name: string) =>
-    kind === "directories"
-      ? { directories: [join(folder, "data")] }
-      : { directory: join(folder, name), peers: 1, attach: kind === "attach" };
-  const first = await openAs("first", at("data"));
-  const stub = first.Account.get("a");
-  const [ofOne, ofAll] = [first.Account.events("a"), first.events()];
-  await stub.add(0);
-  for (const events of [ofOne, ofAll]) expect((await events.next()).value).toMatchObject({ event: 0 });
-  const waiting = [ofOne.next(), ofAll.next()];
+test.each(["directory", "attach", "directories", "directories and attach"])(
+  "with %s, an earlier handle forwards to the newest",
+  async (kind) => {
+    const folder = await temporary();
+    await mkdir(join(folder, "data"));
+    await symlink(join(folder, "data"), join(folder, "link"));
+    const at = (name: string) =>
+      kind.startsWith("directories")
+        ? { directories: [join(folder, "data")], attach: kind.endsWith("attach") }
+        : { directory: join(folder, name), peers: 1, attach: kind === "attach" };
+    const first = await openAs("first", at("data"));
+    const stub = first.Account.get("a");
+    const [ofOne, ofAll] = [first.Account.events("a"), first.events()];
+    await stub.add(0);
+    for (const events of [ofOne, ofAll]) expect((await events.next()).value).toMatchObject({ event: 0 });
+    const waiting = [ofOne.next(), ofAll.next()];
 
-  let isOpen = false;
-  const opening = openAs("second", at("link")).finally(() => (isOpen = true));
-  const calls: Promise<number>[] = [];
-  const lists: Promise<unknown>[] = [];
-  for (; !isOpen; await new Promise((resolve) => setTimeout(resolve, 5))) {
-    calls.push(stub.add(calls.length + 1));
-    lists.push(first.Account.list());
-  }
-  await using second = await opening;
-  expect(await Promise.all(calls)).toEqual(calls.map((_, number) => number + 2));
-  expect(await Promise.all(lists)).toEqual(lists.map(() => ({ ids: ["a"] })));
-  expect(await Promise.all(waiting)).toMatchObject([{ value: { event: 1 } }, { value: { event: 1 } }]);
-  for (let event = 2; event <= calls.length; event++) expect((await ofOne.next()).value).toMatchObject({ event });
-  expect(await stub.label()).toBe("second");
-  const engine = kind === "attach" ? "cluster" : "supervisor";
-  expect(Reflect.get(second, engine)).toBeDefined();
-  expect(Reflect.get(first, engine)).toBe(Reflect.get(second, engine));
+    let isOpen = false;
+    const opening = openAs("second", at("link")).finally(() => (isOpen = true));
+    const calls: Promise<number>[] = [];
+    const lists: Promise<unknown>[] = [];
+    for (; !isOpen; await new Promise((resolve) => setTimeout(resolve, 5))) {
+      calls.push(stub.add(calls.length + 1));
+      lists.push(first.Account.list());
+    }
+    await using second = await opening;
+    expect(await Promise.all(calls)).toEqual(calls.map((_, number) => number + 2));
+    expect(await Promise.all(lists)).toEqual(lists.map(() => ({ ids: ["a"] })));
+    expect(await Promise.all(waiting)).toMatchObject([{ value: { event: 1 } }, { value: { event: 1 } }]);
+    for (let event = 2; event <= calls.length; event++) expect((await ofOne.next()).value).toMatchObject({ event });
+    expect(await stub.label()).toBe("second");
+    const engine = kind.endsWith("attach") ? "cluster" : "supervisor";
+    expect(Reflect.get(second, engine)).toBeDefined();
+    expect(Reflect.get(first, engine)).toBe(Reflect.get(second, engine));
 
-  const ended = ofOne.next().catch((error) => error);
-  await second.stop();
-  expect(await ended).toMatchObject(STOPPED);
-  await expect(stub.label()).rejects.toMatchObject(STOPPED);
-  await first.stop();
-});
+    const ended = ofOne.next().catch((error) => error);
+    await second.stop();
+    expect(await ended).toMatchObject(STOPPED);
+    await expect(stub.label()).rejects.toMatchObject(STOPPED);
+    await first.stop();
+  },
+);
 
 test("stopping an earlier handle finishes its calls, and ends only what it has started", async () => {
   const options = await inDirectory();

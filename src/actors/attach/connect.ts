@@ -1,18 +1,20 @@
-import { existsSync, writeFileSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import type { Socket } from "node:net";
-import { join } from "node:path";
 import { RaftError } from "../../base/errors.ts";
 import { codeOf } from "../../storage/files/sync.ts";
 import { connectSocket } from "../../storage/lock/liveness-socket.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import { forgetAbort, whenAborted } from "../shared/abort.ts";
-import { proofFile, removeProof, socketNames } from "./files.ts";
+import { proofFile, removeProof } from "./files.ts";
 import { readFrames, writeFrame } from "./frames.ts";
 import { type Greeting, type OwnerMessage, PROTOCOL, type Welcome } from "./messages.ts";
+import { inTurn, type Survey, surveyAll } from "./survey.ts";
 
 /** A connection to the owner of a directory, which has admitted this process. */
 export interface Attachment {
   readonly socket: Socket;
+  /** The directory through which it was made. */
+  readonly directory: string;
   readonly welcome: Welcome;
   /** Resolves when the connection has closed. */
   readonly closed: Promise<void>;
@@ -30,19 +32,24 @@ export type Absence = "nobody" | "dead" | "unsure";
 
 /** Where to look for an owner, and which state machine it must run. */
 export interface Search {
-  readonly directory: string;
+  readonly directories: readonly string[];
   /** See `machineKind`. */
   readonly machine: string;
   readonly signal: AbortSignal;
 }
 
 /**
- * Connects to the sockets of all processes that own the directory or try to, and waits for one to become the owner.
+ * Connects to the sockets of all processes that own the directories or try to, and waits for one to become the owner.
+ * @param surveys of the directories that have just answered.
  * @param patienceMs how long to wait at most.
  * @throws RaftError `ERR_DIRECTORY_IN_USE` if the owner has another protocol, `ERR_INVALID_OPTION` if it has another
- * state machine; the error of the file system if this process may not write the directory.
+ * state machine; the error of the file system if this process may write none of the directories that have sockets.
  */
-export async function findOwner(search: Search, patienceMs: number): Promise<Attachment | Absence> {
+export async function findOwner(
+  search: Search,
+  surveys: readonly Survey[],
+  patienceMs: number,
+): Promise<Attachment | Absence> {
   const sockets: Socket[] = [];
   let found: Attachment | Absence | undefined;
   let giveUp = () => {};
@@ -52,16 +59,32 @@ export async function findOwner(search: Search, patienceMs: number): Promise<Att
   try {
     found = await new Promise<Attachment | Absence>((resolve, reject) => {
       giveUp = () => resolve("unsure");
-      const names = socketNames(search.directory);
-      for (const name of names) sockets.push(connectSocket(search.directory, name));
-      const closed = sockets.map((socket) => shakeHands(socket, search, resolve, reject));
-      void Promise.all(closed).then((wasAlive) => {
-        const isLeft = names.some((name) => existsSync(join(search.directory, name)));
-        resolve(wasAlive.includes(true) ? "unsure" : isLeft ? "dead" : "nobody");
-      });
+      const promising = surveys.filter((survey) => survey.sockets.length > 0);
+      const failed = new Set<string>();
+      const closed = promising.flatMap(({ directory, sockets: names }) =>
+        names.map((name) => {
+          const socket = connectSocket(directory, name);
+          sockets.push(socket);
+          return shakeHands(socket, directory, search.machine, resolve, (error) => {
+            // One disk may fail, or be full, while the others lead to the owner.
+            if (error instanceof RaftError || failed.add(directory).size === promising.length) reject(error);
+            socket.destroy();
+          });
+        }),
+      );
+      const judge = async (wasAlive: boolean[]): Promise<Absence> => {
+        if (wasAlive.includes(true)) return "unsure";
+        const names = promising.flatMap((survey) => survey.sockets);
+        const now = await surveyAll(promising.map(({ directory }) => directory));
+        return now.some((survey) => survey.sockets.some((name) => names.includes(name))) ? "dead" : "nobody";
+      };
+      Promise.all(closed)
+        .then((wasAlive) => found ?? judge(wasAlive))
+        .then(resolve, reject);
     });
     return found;
   } finally {
+    found ??= "unsure";
     clearTimeout(timer);
     forgetAbort(search.signal, onAbort);
     for (const socket of sockets) if (typeof found !== "object" || socket !== found.socket) socket.destroy();
@@ -71,7 +94,8 @@ export async function findOwner(search: Search, patienceMs: number): Promise<Att
 /** Resolves when the socket has closed, with whether its process gave a sign of life. */
 function shakeHands(
   socket: Socket,
-  { directory, machine }: Search,
+  directory: string,
+  machine: string,
   onAttached: (attachment: Attachment) => void,
   onRefused: (error: unknown) => void,
 ): Promise<boolean> {
@@ -89,28 +113,29 @@ function shakeHands(
     if (codeOf(error) === "EAGAIN") wasAlive = true;
     else if (!["ENOENT", "ECONNREFUSED", "ECONNRESET", "EPIPE"].includes(codeOf(error) ?? "")) onRefused(error);
   });
-  const onGreeting = (greeting: Greeting) => {
+  const onGreeting = async (greeting: Greeting) => {
     wasAlive = true;
-    try {
-      checkGreeting(greeting, directory, machine);
-      proof = proofFile(directory, greeting.challenge);
-      writeFileSync(proof, "", { flag: "wx" });
-      writeFrame(socket, { kind: "proof" });
-    } catch (error) {
-      onRefused(error);
-    }
+    checkGreeting(greeting, directory, machine);
+    const file = proofFile(directory, greeting.challenge);
+    proof = file;
+    await inTurn(directory, () => writeFile(file, "", { flag: "wx" }));
+    writeFrame(socket, { kind: "proof" });
   };
   readFrames<OwnerMessage>(
     socket,
     () => Number.POSITIVE_INFINITY,
     (message) => {
-      if (message.kind === "greeting") onGreeting(message);
-      else if (message.kind === "welcome") onAttached({ socket, welcome: message, closed, listen });
-      else deliver(message);
+      if (message.kind === "greeting") onGreeting(message).catch(onRefused);
+      else if (message.kind === "welcome") {
+        // The owner has removed it.
+        proof = undefined;
+        onAttached({ socket, directory, welcome: message, closed, listen });
+      } else deliver(message);
     },
   );
   return closed.then(() => {
-    if (proof !== undefined) removeProof(proof);
+    const file = proof;
+    if (file !== undefined) void inTurn(directory, () => removeProof(file));
     return wasAlive;
   });
 }

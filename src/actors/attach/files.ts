@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { readdirSync, rmSync } from "node:fs";
+import { unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { SOCKET_PREFIX } from "../directory/lock-chain.ts";
 
@@ -13,9 +13,9 @@ export function newSocketName(): string {
   return `${SOCKET_PREFIX}${randomBytes(4).toString("hex")}${SOCKET_SUFFIX}`;
 }
 
-/** The names of all such sockets in a directory. */
-export function socketNames(directory: string): string[] {
-  return readdirSync(directory).filter((name) => name.startsWith(SOCKET_PREFIX) && name.endsWith(SOCKET_SUFFIX));
+/** Whether a file is such a socket. */
+export function isSocketName(name: string): boolean {
+  return name.startsWith(SOCKET_PREFIX) && name.endsWith(SOCKET_SUFFIX);
 }
 
 /** The path of the file by whose creation a process proves that it may write the directory. */
@@ -24,10 +24,7 @@ export function proofFile(directory: string, challenge: string): string {
 }
 
 /** Removes a proof, if it exists. */
-export function removeProof(file: string): void {
-  try {
-    rmSync(file, { force: true });
-  } catch {
-    // The file is empty and harmless, and both sides try to remove it.
-  }
+export async function removeProof(file: string): Promise<void> {
+  // The file is empty and harmless, and both sides try to remove it.
+  await unlink(file).catch(() => {});
 }

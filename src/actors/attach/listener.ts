@@ -1,15 +1,15 @@
 import { randomUUID } from "node:crypto";
-import { existsSync } from "node:fs";
+import { access } from "node:fs/promises";
 import type { Socket } from "node:net";
-import { RaftError } from "../../base/errors.ts";
-import { type LivenessSocket, openLivenessSocket } from "../../storage/lock/liveness-socket.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import { MAX_COMMAND_BYTES } from "../options-schema.ts";
-import type { ChannelRequest, EventData } from "../shared/protocol.ts";
+import type { ChannelRequest } from "../shared/protocol.ts";
 import type { Exchange, Guest } from "./exchange.ts";
-import { newSocketName, proofFile, removeProof } from "./files.ts";
+import { proofFile, removeProof } from "./files.ts";
 import { readFrames, writeFrame } from "./frames.ts";
-import { type GuestMessage, type OwnerMessage, PROTOCOL, type Welcome } from "./messages.ts";
+import { type Announcement, type GuestMessage, type OwnerMessage, PROTOCOL, type Welcome } from "./messages.ts";
+import { Sockets } from "./sockets.ts";
+import { inTurn } from "./survey.ts";
 import { isValidRequest } from "./valid-request.ts";
 
 /** The longest frame before and after a process is admitted. */
@@ -30,69 +30,78 @@ export interface Service {
 }
 
 /**
- * The socket of a process that owns a directory or tries to. It is open from before the lock is taken until after it is
- * released, so an owner without such a socket was started without `attach`. Connections wait in silence until `serve`.
+ * Admits processes to one that owns a cluster's directories or tries to. Its sockets are open from before the locks are
+ * taken until after they are released, so an owner that stays without one was started without `attach`. Connections
+ * wait in silence until `serve`.
  */
 export class Listener {
-  readonly #directory: string;
-  readonly #socket: LivenessSocket;
-  readonly #strangers = new Set<Socket>();
+  readonly #directories: readonly string[];
+  readonly #sockets = new Sockets((socket, directory) => this.#accept(socket, directory));
+  /** The connections that are not admitted yet, and the directories through which they came. */
+  readonly #strangers = new Map<Socket, string>();
   readonly #guests = new Set<Connection>();
   #service: Service | undefined;
+  #isClosed = false;
 
-  /** @throws RaftError `ERR_STORAGE_FAILED` if no socket can be created in the directory. */
-  constructor(directory: string) {
-    const open = () => openLivenessSocket(directory, newSocketName(), (accepted) => this.#accept(accepted));
-    // A new holder of the lock removes a socket that it finds between `bind` and `listen`.
-    const socket = open() ?? open() ?? open();
-    if (socket === undefined) {
-      const advice = "the directory must be writable, on a file system that supports Unix domain sockets";
-      throw new RaftError("ERR_STORAGE_FAILED", `attach: cannot create a socket in ${directory}; ${advice}`);
-    }
-    this.#directory = directory;
-    this.#socket = socket;
+  constructor(directories: readonly string[]) {
+    this.#directories = directories;
+  }
+
+  /** Begins to listen in some of the directories. @throws RaftError as `Sockets.open` does. */
+  open(present: readonly string[]): Promise<void> {
+    return this.#sockets.open(present);
   }
 
   /** This process has become the owner. */
   serve(service: Service): void {
+    if (this.#isClosed) return;
     this.#service = service;
-    for (const socket of this.#strangers) this.#greet(socket, service);
+    this.#sockets.keepIn(this.#directories);
+    for (const [socket, directory] of this.#strangers) this.#greet(socket, directory, service);
   }
 
-  /** Sends an event to all attached processes. */
-  publish(event: EventData): void {
-    for (const guest of this.#guests) guest.receive({ kind: "event", event });
+  /** Sends a message to all attached processes. */
+  publish(message: Announcement): void {
+    for (const guest of this.#guests) guest.receive(message);
   }
 
-  /** Removes the socket, and closes all connections. */
-  close(): void {
-    this.#socket.close();
-    for (const socket of this.#strangers) socket.destroy();
+  /** Closes all connections, and removes the sockets; see `Sockets.close`. */
+  close(): Promise<void> {
+    this.#isClosed = true;
+    for (const socket of this.#strangers.keys()) socket.destroy();
     for (const { socket } of this.#guests) socket.destroy();
+    return this.#sockets.close();
   }
 
-  #accept(socket: Socket): void {
+  #accept(socket: Socket, directory: string): void {
     // `close` follows every error.
     socket.on("error", () => {});
     socket.on("close", () => this.#strangers.delete(socket));
-    this.#strangers.add(socket);
-    if (this.#strangers.size > MAX_STRANGERS) this.#strangers.values().next().value?.destroy();
-    if (this.#service !== undefined) this.#greet(socket, this.#service);
+    this.#strangers.set(socket, directory);
+    if (this.#strangers.size > MAX_STRANGERS) this.#strangers.keys().next().value?.destroy();
+    if (this.#isClosed) socket.destroy();
+    else if (this.#service !== undefined) this.#greet(socket, directory, this.#service);
   }
 
   /**
    * Admits a process once it has created a file in the directory. The socket's mode could not express who may do that:
    * it ignores access control lists and read-only mounts, and only root could give it to the directory's owner.
    */
-  #greet(socket: Socket, service: Service): void {
+  #greet(socket: Socket, directory: string, service: Service): void {
     const challenge = randomUUID();
-    const proof = proofFile(this.#directory, challenge);
+    const proof = proofFile(directory, challenge);
     let guest: Connection | undefined;
+    let hasClaimed = false;
+    const check = async () => {
+      await access(proof);
+      await removeProof(proof);
+      if (!socket.destroyed) guest = this.#admit(socket, service);
+    };
     const maxBytes = () => (guest === undefined ? MAX_FRAME_BYTES.stranger : MAX_FRAME_BYTES.guest);
     readFrames<GuestMessage>(socket, maxBytes, (message) => {
-      if (guest === undefined && message.kind === "proof" && existsSync(proof)) {
-        removeProof(proof);
-        guest = this.#admit(socket, service);
+      if (!hasClaimed && message.kind === "proof") {
+        hasClaimed = true;
+        inTurn(directory, check).catch(() => socket.destroy());
       } else if (guest !== undefined && message.kind === "request" && isValidRequest(message.request)) {
         guest.forward(message.channel, message.request);
       } else socket.destroy();

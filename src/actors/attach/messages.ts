@@ -1,5 +1,5 @@
 import type { PeerId } from "../../raft/message.ts";
-import type { ChannelReply, ChannelRequest, EventData } from "../shared/protocol.ts";
+import type { ChannelReply, ChannelRequest, ErrorData, EventData } from "../shared/protocol.ts";
 
 /*
  * The messages between the owner of a directory and an attached process:
@@ -40,7 +40,13 @@ export interface Greeting {
   readonly challenge: string;
 }
 
-export type OwnerMessage = Greeting | Welcome | ChannelMessage | { readonly kind: "event"; readonly event: EventData };
+/** A message to all attached processes. */
+export type Announcement =
+  | { readonly kind: "event"; readonly event: EventData }
+  /** The owner's cluster ends; see `Places.guard`. Earlier versions ignore it. */
+  | { readonly kind: "lost"; readonly error: ErrorData };
+
+export type OwnerMessage = Greeting | Welcome | ChannelMessage | Announcement;
 
 export type GuestMessage =
   | { readonly kind: "proof" }

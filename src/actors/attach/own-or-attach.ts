@@ -1,18 +1,18 @@
 import { RaftError } from "../../base/errors.ts";
-import { findHolder } from "../../storage/lock/holder.ts";
 import { delay, performance } from "../../timers.ts";
 import { type Attachment, findOwner, type Search } from "./connect.ts";
 import { Relay, type RelayOptions } from "./relay.ts";
+import { type Survey, surveyAll } from "./survey.ts";
 
 /**
  * How long to wait for a silent socket before trying the lock, whose holder it may not belong to. The time doubles with
  * each round, so that a busy owner gets to answer.
  */
 const PATIENCE_MS = { first: 1_000, longest: 16_000 } as const;
-/** How long a holder may appear alive after its socket has begun to refuse connections. */
-const DYING_MS = 3_000;
-/** The pause between two rounds. */
-const PAUSE_MS = 10;
+/** How long a holder may be without a socket that answers: it may be dying, or about to replace a removed one. */
+const GRACE_MS = 3_000;
+/** The pause between two rounds. Up to the second time is added at random, so that contenders do not meet again. */
+const PAUSE_MS = { least: 10, spread: 100 } as const;
 /** What to do about an owner that has no socket, and about one whose socket refuses or closes connections. */
 const ADVICE = {
   nobody: "run both on the same machine and pass `attach: true` in both",
@@ -26,45 +26,57 @@ export interface Ownership<Supervisor> {
 }
 
 /**
- * Attaches to the owner of an existing directory, or becomes the owner. The directory's lock decides between several
- * processes that try. It waits as long as an owner is starting.
+ * Attaches to the owner of existing directories, or becomes the owner. Their locks decide between several processes
+ * that try. It waits as long as an owner is starting.
+ * @param check throws if no cluster may be started in what was found. Nothing has been written then.
  * @returns undefined if the signal was aborted.
  * @throws RaftError `ERR_DIRECTORY_IN_USE` if the owner accepts no other processes; the errors of `start` and of
  * {@link findOwner}.
  */
 export async function ownOrAttach<Supervisor>(
   search: Search & RelayOptions,
+  check: (surveys: readonly Survey[]) => void,
   start: () => Promise<Supervisor>,
 ): Promise<Ownership<Supervisor> | Attachment | undefined> {
-  const { directory, signal } = search;
-  const holderNow = () => {
-    const holder = findHolder(directory);
-    return holder?.owner ?? holder?.token;
-  };
+  const { directories, signal } = search;
   /** The holder that had no socket in the last rounds, and since when. */
-  let suspect: { readonly holder: string | undefined; readonly since: number } | undefined;
+  let suspect: { readonly holder: string; readonly since: number } | undefined;
   let patienceMs: number = PATIENCE_MS.first;
+  let surveys = await surveyAll(directories);
   while (!signal.aborted) {
-    const holder = holderNow();
-    const found = await findOwner(search, patienceMs);
+    const holder = holderIn(surveys);
+    const found = await findOwner(search, surveys, patienceMs);
     if (typeof found === "object") return found;
     if (signal.aborted) break;
-    const relay = await Relay.open(search);
+    check(surveys);
+    const relay = await Relay.open(search, usable(surveys, directories));
     try {
       return { supervisor: await start(), relay };
     } catch (error) {
       await relay.close();
       if (!(error instanceof RaftError) || error.code !== "ERR_DIRECTORY_IN_USE") throw error;
+      await delay(PAUSE_MS.least + Math.random() * PAUSE_MS.spread);
+      surveys = await surveyAll(directories);
       if (found === "unsure") patienceMs = Math.min(2 * patienceMs, PATIENCE_MS.longest);
-      else if (holder !== undefined && holder === holderNow()) {
+      else if (holder !== "" && holder === holderIn(surveys)) {
         if (suspect?.holder !== holder) suspect = { holder, since: performance.now() };
-        if (found === "nobody") throw notShared(error, ADVICE.nobody);
-        if (performance.now() - suspect.since > DYING_MS) throw notShared(error, ADVICE.dead);
+        if (performance.now() - suspect.since > GRACE_MS) throw notShared(error, ADVICE[found]);
       }
     }
-    await delay(PAUSE_MS);
   }
   return undefined;
+}
+
+/** Names the holder of the first lock, which decides. Empty if there is none. */
+function holderIn(surveys: readonly Survey[]): string {
+  const [holder] = surveys.flatMap((survey) => survey.holder ?? []);
+  return holder?.owner ?? holder?.token ?? "";
+}
+
+/** The directories that a start would use: those of a cluster, or all if it would create one. Others may be mount points. */
+function usable(surveys: readonly Survey[], directories: readonly string[]): readonly string[] {
+  const marked = surveys.filter(({ hasIdentity }) => hasIdentity).map(({ directory }) => directory);
+  return marked.length === 0 && surveys.length === directories.length ? directories : marked;
 }
 
 function notShared({ code, message }: RaftError, advice: string): RaftError {

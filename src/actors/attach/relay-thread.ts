@@ -15,7 +15,7 @@ import type { Welcome } from "./messages.ts";
 
 /** The `workerData` of the thread. */
 export interface RelayData {
-  readonly directory: string;
+  readonly directories: readonly string[];
   /** See `machineKind`. */
   readonly machine: string;
   readonly maxPendingBytes: number;
@@ -50,7 +50,7 @@ class Relaying {
         const { event } = notification;
         // An exited thread's calls are settled before the event is seen.
         if (event.type === "crash" || event.type === "down") this.#close(event.peer);
-        this.#listener.publish(event);
+        this.#listener.publish(notification);
         break;
       }
       case "members":
@@ -60,6 +60,7 @@ class Relaying {
         break;
       case "lost":
         // The app's thread stops the supervisor, and then this thread.
+        this.#listener.publish(notification);
         break;
       default:
         notification satisfies never;
@@ -97,18 +98,18 @@ class Relaying {
 }
 
 function api(data: RelayData) {
-  let listener: Listener | undefined;
+  const listener = new Listener(data.directories);
   let relaying: Relaying | undefined;
   const take = (message: RelayMessage) => {
-    if (message.kind === "begin") relaying = new Relaying(listener as Listener, data, message);
+    if (message.kind === "begin") relaying = new Relaying(listener, data, message);
     else relaying?.take(message);
   };
   return {
-    listen() {
-      listener = new Listener(data.directory);
+    async listen(present: readonly string[]) {
+      await listener.open(present);
       data.feed.on("message", take);
     },
-    close: () => listener?.close(),
+    close: () => listener.close(),
   } satisfies ControlApi;
 }
 export type RelayApi = ReturnType<typeof api>;

@@ -1,12 +1,16 @@
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
 import { Control } from "../shared/control.ts";
+import { withTimeout } from "../shared/with-timeout.ts";
 import { spawnThread } from "../threads/thread.ts";
 import type { RelayApi, RelayData } from "./relay-thread.ts";
 
-/** What a relay needs before its process is the owner. */
-export type RelayOptions = Pick<RelayData, "directory" | "machine" | "maxPendingBytes">;
+/** How long `close` waits for each of its steps, which a hung disk holds up. */
+const CLOSE_MS = 5_000;
 
-/** The socket of a process that owns a directory or tries to, and the thread that serves it; see relay-thread.ts. */
+/** What a relay needs before its process is the owner. */
+export type RelayOptions = Pick<RelayData, "directories" | "machine" | "maxPendingBytes">;
+
+/** The sockets of a process that owns a cluster or tries to, and the thread that serves them; see relay-thread.ts. */
 export class Relay {
   /** The port for `Supervisor.feedRelay`. Connections wait until it is fed. */
   readonly feed: MessagePort;
@@ -15,11 +19,14 @@ export class Relay {
   readonly #worker: Worker;
   readonly #control: Control<RelayApi>;
 
-  /** Resolves once the socket is open. @throws RaftError as `Listener` does; the error of a thread that cannot start. */
-  static async open(options: RelayOptions): Promise<Relay> {
+  /**
+   * Resolves once it listens in the directories that are `present`. The others follow when this process has locked them.
+   * @throws RaftError as `Listener.open` does; the error of a thread that cannot start.
+   */
+  static async open(options: RelayOptions, present: readonly string[]): Promise<Relay> {
     const relay = new Relay(options);
     try {
-      await relay.#control.call("listen");
+      await relay.#control.call("listen", present);
       return relay;
     } catch (error) {
       await relay.close();
@@ -27,24 +34,37 @@ export class Relay {
     }
   }
 
-  private constructor({ directory, machine, maxPendingBytes }: RelayOptions) {
+  private constructor({ directories, machine, maxPendingBytes }: RelayOptions) {
     const [control, feed] = [new MessageChannel(), new MessageChannel()];
     this.feed = feed.port1;
     this.#worker = spawnThread("attach/relay-thread", {
       name: "flotilla relay",
-      workerData: { directory, machine, maxPendingBytes, control: control.port2, feed: feed.port2 } satisfies RelayData,
+      workerData: {
+        directories,
+        machine,
+        maxPendingBytes,
+        control: control.port2,
+        feed: feed.port2,
+      } satisfies RelayData,
       transferList: [control.port2, feed.port2],
     });
     this.#control = new Control(control.port1, this.#worker);
     this.ended = new Promise((resolve) => this.#worker.once("exit", resolve));
   }
 
-  /** Removes the socket, closes all connections, and ends the thread. */
+  /** Removes the sockets, closes all connections, and ends the thread. */
   async close(): Promise<void> {
     // The thread may have died. The directory's next holder then removes the socket.
-    await this.#control.call("close").catch(() => {});
+    await withTimeout(
+      this.#control.call("close").catch(() => {}),
+      CLOSE_MS,
+    );
     this.#control.close();
     this.feed.close();
-    await this.#worker.terminate();
+    await withTimeout(
+      this.#worker.terminate().then(() => {}),
+      CLOSE_MS,
+    );
+    this.#worker.unref();
   }
 }

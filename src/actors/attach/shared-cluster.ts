@@ -10,18 +10,18 @@ import { ClientNetwork } from "../client/client-network.ts";
 import { Proposer } from "../client/proposer.ts";
 import type { Session } from "../client/session.ts";
 import type { SessionOptions } from "../client/session-options.ts";
-import { FullDisks } from "../client/troubles.ts";
+import { DiskTroubles } from "../client/troubles.ts";
 import { withoutStack } from "../client/without-stack.ts";
 import { explainErrors } from "../directory/directory.ts";
 import { makeDirectorySynced } from "../directory/durable-files.ts";
-import { findIdentity, peersToOpen, readIdentity } from "../directory/identity.ts";
+import { findIdentity, peersToOpen } from "../directory/identity.ts";
 import type { Engine } from "../engine.ts";
 import { type ClusterEvents, EventFeed, type EventsOptions } from "../event-feed.ts";
 import { logEnd } from "../logger.ts";
 import { appMetrics, type Metric } from "../metrics.ts";
 import { type ParsedOptions, parseOptions, type SupervisorOptions } from "../options.ts";
 import { forgetAbort, whenAborted } from "../shared/abort.ts";
-import { type ClusterEvent, eventOf } from "../shared/protocol.ts";
+import { type ClusterEvent, eventOf, fromErrorData } from "../shared/protocol.ts";
 // biome-ignore lint/suspicious/noImportCycles: only the type, so there is no cycle at run time.
 import type { Supervisor } from "../supervisor.ts";
 import { FaultTable } from "../transport/faults.ts";
@@ -31,6 +31,7 @@ import { writeFrame } from "./frames.ts";
 import { GuestPorts } from "./guest-ports.ts";
 import { machineKind, type Welcome } from "./messages.ts";
 import { type Ownership, ownOrAttach } from "./own-or-attach.ts";
+import type { Survey } from "./survey.ts";
 
 /** Starts the supervisor of a process that becomes the owner. It receives the options without `attach`. */
 type StartOwner = (options: SupervisorOptions) => Promise<Supervisor>;
@@ -39,11 +40,15 @@ type Role = Ownership<Supervisor> | Attachment;
 
 /** The reason for a timeout during a takeover. */
 const NO_OWNER = withoutStack(() => new RaftError("ERR_TIMEOUT", "the directory's next owner has not started yet"));
-/** The pause before another attempt to take over, while the process lacks descriptors, memory or threads. */
-const SHORTAGE_RETRY_MS = 250;
+/** The pause before another attempt to take over, without descriptors, memory or threads, and without enough disks. */
+const RETRY_MS = { shortage: 250, absence: 1_000 } as const;
+
+function isAbsence(error: unknown): error is RaftError {
+  return error instanceof RaftError && error.code === "ERR_DIRECTORY_ABSENT";
+}
 
 /**
- * Becomes the owner of `options.directory`, or attaches to its owner.
+ * Becomes the owner of `options.directory` or `options.directories`, or attaches to the owner.
  * @param startOwner called whenever this process tries to become the owner. It must reject with `ERR_DIRECTORY_IN_USE`
  * if another one is.
  * @throws RaftError as `Supervisor.start` does.
@@ -55,11 +60,19 @@ export async function startShared(
   checkHome();
   const parsed = parseOptions(options);
   const { attach: _attach, ...given } = options;
-  const { directory, record, machine } = parsed;
+  const { directory, directories, record, machine } = parsed;
   // Paths are resolved now, since the working directory may change before a takeover.
   const { module } = machine;
-  const resolved = { ...given, directory, record, machine: module === undefined ? undefined : { ...machine, module } };
-  return SharedCluster.start(parsed, () => startOwner(resolved));
+  const resolved = {
+    ...given,
+    directory,
+    directories,
+    record,
+    machine: module === undefined ? undefined : { ...machine, module },
+  };
+  // With `directories`, the default is whatever peers the cluster has.
+  const peers = directories !== undefined && options.peers === undefined ? undefined : parsed.peers;
+  return SharedCluster.start(parsed, peers, () => startOwner(resolved));
 }
 
 /**
@@ -71,9 +84,13 @@ export async function startShared(
  * reason. `events()` then reports each peer as `given-up` with that error, and ends.
  */
 export class SharedCluster implements Engine {
-  /** The absolute path of the cluster's folder. */
+  /** The absolute path of the cluster's folder. With `directories`: the first of them, which may be absent. */
   readonly directory: string;
   readonly #options: ParsedOptions;
+  /** Sorted, like the locks. */
+  readonly #directories: readonly string[];
+  /** The peers that this process would start with. Undefined: any. */
+  readonly #expectedPeers: readonly PeerId[] | undefined;
   readonly #machine: string;
   readonly #startOwner: () => Promise<Supervisor>;
   /** Outlives the owners, so its sessions resend their commands to the next one as they would to a new leader. */
@@ -81,7 +98,7 @@ export class SharedCluster implements Engine {
   readonly #calls: Calls;
   readonly #events: EventFeed;
   readonly #stopping = new AbortController();
-  #fullDisks = new FullDisks();
+  #diskTroubles = new DiskTroubles();
   #cluster = "";
   #peers: readonly { readonly id: PeerId }[] = [];
   #voters: readonly PeerId[] = [];
@@ -92,25 +109,37 @@ export class SharedCluster implements Engine {
   #ended: Promise<void> | undefined;
 
   /** @internal Use `Supervisor.start`. */
-  static async start(options: ParsedOptions, startOwner: () => Promise<Supervisor>): Promise<SharedCluster> {
-    const shared = new SharedCluster(options, startOwner);
-    const { directory } = shared;
-    await explainErrors(`cannot open the directory ${directory}`, async () => makeDirectorySynced(directory));
+  static async start(
+    options: ParsedOptions,
+    peers: readonly PeerId[] | undefined,
+    startOwner: () => Promise<Supervisor>,
+  ): Promise<SharedCluster> {
+    const shared = new SharedCluster(options, peers, startOwner);
+    const { directory } = options;
+    if (directory !== undefined)
+      await explainErrors(`cannot open the directory ${directory}`, async () => makeDirectorySynced(directory));
     shared.#ended = shared.#run(await shared.#join());
     // `stop()` reports a failure to close. Without this handler it would also be an unhandled rejection.
     shared.#ended.catch(() => {});
     return shared;
   }
 
-  private constructor(options: ParsedOptions, startOwner: () => Promise<Supervisor>) {
-    this.directory = options.directory as string;
+  private constructor(
+    options: ParsedOptions,
+    peers: readonly PeerId[] | undefined,
+    startOwner: () => Promise<Supervisor>,
+  ) {
+    const directories = options.directories ?? [options.directory as string];
+    this.directory = directories[0] as string;
+    this.#directories = directories.toSorted();
+    this.#expectedPeers = peers;
     this.#options = options;
     this.#machine = machineKind(options.machine.module);
     this.#startOwner = startOwner;
     this.#events = new EventFeed(options.peers);
     const network = new ClientNetwork(new FaultTable(options.peers), Math.random);
     this.#proposer = new Proposer(options.maxPendingBytes, network, {
-      trouble: () => this.#noOwner ?? this.#fullDisks.trouble(this.#voters, this.#proposer.leader !== undefined),
+      trouble: () => this.#noOwner ?? this.#diskTroubles.trouble(this.#voters, this.#proposer.leader !== undefined),
       onLeader: (peer, term) => this.#events.push({ type: "leader", peer, term }),
     });
     this.#calls = new Calls({
@@ -189,7 +218,7 @@ export class SharedCluster implements Engine {
       for (let role = first; role !== undefined; role = signal.aborted ? undefined : await this.#rejoin()) {
         const leave = "socket" in role ? () => role.socket.destroy() : () => role.supervisor.stop().catch(() => {});
         this.#noOwner = undefined;
-        this.#fullDisks = new FullDisks();
+        this.#diskTroubles = new DiskTroubles();
         const over = "socket" in role ? this.#follow(role) : this.#own(role);
         if (signal.aborted) leave();
         else whenAborted(signal, leave);
@@ -204,35 +233,37 @@ export class SharedCluster implements Engine {
   #join(): Promise<Role | undefined> {
     const { maxPendingBytes } = this.#options;
     const search = {
-      directory: this.directory,
+      directories: this.#directories,
       machine: this.#machine,
       maxPendingBytes,
       signal: this.#stopping.signal,
     };
-    const start = () => {
+    const check = (surveys: readonly Survey[]) => {
       // A start would create a new cluster in a directory that was emptied.
-      if (this.#cluster !== "") this.#checkCluster(findIdentity(this.directory)?.cluster);
-      return this.#startOwner();
+      if (this.#cluster !== "") this.#checkCluster(surveys.flatMap(({ clusters }) => clusters));
     };
-    return explainErrors(`cannot attach to ${this.directory}`, async () => {
-      const role = await ownOrAttach(search, start);
+    return explainErrors(`cannot attach to ${this.#directories.join(", ")}`, async () => {
+      const role = await ownOrAttach(search, check, this.#startOwner);
       if (role !== undefined && "socket" in role) this.#checkOwner(role);
       return role;
     });
   }
 
   /** Leaves an owner of another cluster, or one from which this process could not take over, and throws. */
-  #checkOwner({ socket, welcome }: Attachment): void {
+  #checkOwner({ socket, directory, welcome }: Attachment): void {
     try {
-      if (this.#cluster !== "") this.#checkCluster(welcome.cluster);
-      else peersToOpen(this.directory, readIdentity(this.directory), this.#options.peers);
+      if (this.#cluster !== "") this.#checkCluster([welcome.cluster]);
+      else if (this.#expectedPeers !== undefined) {
+        const identity = findIdentity(directory);
+        if (identity !== undefined) peersToOpen(directory, identity, this.#expectedPeers);
+      }
     } catch (error) {
       socket.destroy();
       throw error;
     }
   }
 
-  /** Like `#join`, after the owner has ended. It outlasts a shortage; any other failure ends this cluster. */
+  /** Like `#join`, after the owner has ended. It outlasts a shortage and absent disks; any other failure ends this cluster. */
   async #rejoin(): Promise<Role | undefined> {
     const { signal } = this.#stopping;
     this.#noOwner = NO_OWNER;
@@ -242,13 +273,18 @@ export class SharedCluster implements Engine {
       } catch (cause) {
         if (signal.aborted) break;
         // Without descriptors, a start also fails with errors that do not say so.
-        const shortage = isShortage(cause) ? (cause as Error) : descriptorShortage();
-        if (shortage === undefined) this.#fail(cause as Error);
-        else this.#noOwner = new RaftError("ERR_TIMEOUT", `this process cannot take over yet: ${shortage.message}`);
-        await delay(SHORTAGE_RETRY_MS, undefined, { signal }).catch(() => {});
+        const obstacle = isShortage(cause) || isAbsence(cause) ? (cause as Error) : descriptorShortage();
+        if (obstacle === undefined) this.#fail(cause as Error);
+        else this.#noOwner = new RaftError("ERR_TIMEOUT", `this process cannot take over yet: ${obstacle.message}`);
+        await delay(isAbsence(cause) ? RETRY_MS.absence : RETRY_MS.shortage, undefined, { signal }).catch(() => {});
       }
     }
     return undefined;
+  }
+
+  /** Nobody takes over a directory that is gone: a copy in its place would lack what was acknowledged last. */
+  #onLost(cause: unknown): void {
+    if (isAbsence(cause) && !this.#stopping.signal.aborted) this.#fail(cause);
   }
 
   #fail(cause: Error): void {
@@ -276,6 +312,7 @@ export class SharedCluster implements Engine {
       if (event.type !== "leader" && event.type !== "applied" && event.type !== "trace") this.#publish(event);
     }
     this.#supervisor = undefined;
+    this.#onLost(supervisor.stopReason?.cause);
     exchange.leave(guest);
     ports.close();
     try {
@@ -296,6 +333,7 @@ export class SharedCluster implements Engine {
     this.#adopt(welcome);
     listen((message) => {
       if (message.kind === "event") this.#publish(eventOf(message.event));
+      else if (message.kind === "lost") this.#onLost(fromErrorData(message.error));
       else if ("channel" in message) ports.receive(message);
     });
     await closed;
@@ -315,13 +353,18 @@ export class SharedCluster implements Engine {
 
   #publish(event: ClusterEvent): void {
     if (event.type === "membership") this.#setMembers(membersOf(event.configuration), event.configuration.voters);
-    this.#fullDisks.note(event);
+    this.#diskTroubles.note(event);
     this.#events.push(event);
   }
 
-  #checkCluster(found: string | undefined): void {
-    if (found === this.#cluster) return;
-    throw new RaftError("ERR_STORAGE_LOST", `${this.directory} no longer holds the cluster ${this.#cluster}`);
+  #checkCluster(found: readonly string[]): void {
+    if (found.includes(this.#cluster)) return;
+    const where = this.#directories.join(", ");
+    throw new RaftError(
+      "ERR_STORAGE_LOST",
+      `${where} no longer holds the cluster ${this.#cluster}: it was deleted, moved, unmounted or replaced. Bring it ` +
+        "back, or restore a backup, and start the cluster again",
+    );
   }
 
   #checkPeer(id: PeerId): void {

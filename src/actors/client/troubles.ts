@@ -5,27 +5,29 @@ import type { ClusterEvent } from "../shared/protocol.ts";
 /** Why calls get no answer at present. Undefined if no reason is known. */
 export type Trouble = RaftError | undefined;
 
-/** The peers whose disks are full, by their events. */
-export class FullDisks {
+/** The peers whose disks are full or absent, by their events. */
+export class DiskTroubles {
   readonly #errors = new Map<PeerId, RaftError>();
 
   note(event: ClusterEvent): void {
     if (event.type === "up" || event.type === "down") this.#errors.delete(event.peer);
     else if (event.type === "membership" && event.change === "removed") this.#errors.delete(event.peer);
+    else if (event.type === "directory-absent") this.#errors.set(event.peer, event.error);
     else if ((event.type === "disk-full" || event.type === "crash") && event.error?.code === "ERR_STORAGE_FULL") {
       this.#errors.set(event.peer, event.error);
     }
   }
 
-  /** The voters' full disks, if they may be why calls wait: there is no leader, or no majority has free space. */
+  /** The voters' disks, if they may be why calls wait: there is no leader, or no majority has a usable one. */
   trouble(voters: readonly PeerId[], hasLeader: boolean): Trouble {
-    const full = [...this.#errors].filter(([peer]) => voters.includes(peer));
-    const cause = full[0]?.[1];
-    if (cause === undefined || (hasLeader && 2 * full.length < voters.length)) return undefined;
-    const names = full
-      .map(([peer]) => peer)
+    const troubled = [...this.#errors].filter(([peer]) => voters.includes(peer));
+    const cause = troubled[0]?.[1];
+    if (cause === undefined || (hasLeader && 2 * troubled.length < voters.length)) return undefined;
+    const names = troubled
+      .flatMap(([peer, { code }]) => (code === cause.code ? [peer] : []))
       .sort()
       .join(", ");
-    return new RaftError("ERR_STORAGE_FULL", `the disk of ${names} is full: ${cause.message}`, { cause });
+    const state = cause.code === "ERR_STORAGE_FULL" ? "full" : "absent";
+    return new RaftError(cause.code, `the disk of ${names} is ${state}: ${cause.message}`, { cause });
   }
 }

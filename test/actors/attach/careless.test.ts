@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { type Attachment, findOwner } from "../../../src/actors/attach/connect.ts";
-import { socketNames } from "../../../src/actors/attach/files.ts";
 import { encodeFrame } from "../../../src/actors/attach/frames.ts";
 import { machineKind, type OwnerMessage } from "../../../src/actors/attach/messages.ts";
+import { survey } from "../../../src/actors/attach/survey.ts";
 import { packQueries } from "../../../src/actors/peer/queries.ts";
 import type { ChannelRequest } from "../../../src/actors/shared/protocol.ts";
 import { KvClient } from "../../../src/kv.ts";
@@ -17,8 +17,8 @@ async function setUp() {
   const owner = await share(directory, { peers: 1, maxPendingBytes: 1 << 20, restart: false });
   const kv = new KvClient(owner);
   await kv.put("large", "x".repeat(100_000));
-  const search = { directory, machine: machineKind(undefined), signal: new AbortController().signal };
-  const guest = (await findOwner(search, 100_000)) as Attachment;
+  const search = { directories: [directory], machine: machineKind(undefined), signal: new AbortController().signal };
+  const guest = (await findOwner(search, [await survey(directory)], 100_000)) as Attachment;
   onTestFinished(() => void guest.socket.destroy());
   return { directory, owner, kv, guest };
 }
@@ -33,7 +33,7 @@ function reads(firstId: number, count: number, minIndex = 0) {
 test("a connection that has not created its file is closed", async () => {
   const { directory } = await setUp();
   for (const frame of [encodeFrame({ kind: "proof" }), frameOf(reads(1, 1))]) {
-    const socket = connectSocket(directory, socketNames(directory)[0] as string).on("error", () => {});
+    const socket = connectSocket(directory, (await survey(directory)).sockets[0] as string).on("error", () => {});
     let received = "";
     socket.on("data", (chunk) => {
       received += chunk;

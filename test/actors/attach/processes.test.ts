@@ -5,12 +5,15 @@ import { expect, inject, onTestFinished, test, vi } from "vitest";
 import { Supervisor } from "../../../src/index.ts";
 import { KvClient } from "../../../src/kv.ts";
 import type { Report } from "../../fixtures/attached-app.ts";
+import { emptyDirectories } from "../fixtures/directories.ts";
 import { newDirectory, share } from "./shared.ts";
 
 type App = Awaited<ReturnType<typeof load>>;
 
-async function load(directory: string, name: string) {
-  const child = fork(new URL("test/fixtures/attached-app.js", inject("built")), [directory, name], { execArgv: [] });
+async function load([directory, ...others]: readonly [string, ...string[]], name: string) {
+  const child = fork(new URL("test/fixtures/attached-app.js", inject("built")), [directory, name, ...others], {
+    execArgv: [],
+  });
   const exited = once(child, "close");
   onTestFinished(async () => {
     child.kill("SIGKILL");
@@ -26,7 +29,7 @@ async function load(directory: string, name: string) {
 
 /** Starts processes at the same instant. */
 async function startAll(directory: string, count: number): Promise<App[]> {
-  const apps = await Promise.all(Array.from({ length: count }, (_, at) => load(directory, `app${at}`)));
+  const apps = await Promise.all(Array.from({ length: count }, (_, at) => load([directory], `app${at}`)));
   for (const { child } of apps) child.send("start");
   return apps;
 }
@@ -49,8 +52,11 @@ async function finish(apps: readonly App[]): Promise<void> {
 }
 
 /** Checks that each process's appends are there once and in order, including all that it has reported. */
-async function audit(directory: string, apps: readonly App[]): Promise<void> {
-  await using supervisor = await Supervisor.start({ directory, verify: false });
+async function audit(directory: string | string[], apps: readonly App[]): Promise<void> {
+  await using supervisor = await Supervisor.start({
+    ...(Array.isArray(directory) ? { directories: directory } : { directory }),
+    verify: false,
+  });
   const log = String((await new KvClient(supervisor).get("log"))?.value).split(" ");
   for (const { name, report, child } of apps) {
     const own = log.filter((entry) => entry.startsWith(`${name}:`));
@@ -75,6 +81,19 @@ test("processes that start at once get one owner, and their appends survive its 
   await finish(alive);
   expect(readdirSync(directory).sort()).toEqual(["cluster.json", "p1", "p2", "p3"]);
   await audit(directory, apps);
+});
+
+test("processes share directories, and their appends survive the death of an owner exactly once", async () => {
+  const [a, b, c] = emptyDirectories();
+  const apps = await Promise.all([load([a, b, c], "app0"), load([c, b, a], "app1"), load([b, c, a], "app2")]);
+  for (const { child } of apps) child.send("start");
+  const owner = await working(apps);
+  owner.child.kill("SIGKILL");
+  await owner.exited;
+  const others = apps.filter((app) => app !== owner);
+  await working(others);
+  await finish(others);
+  await audit([a, b, c], apps);
 });
 
 test("an attached process that is stopped by a signal holds up neither the others nor a takeover", async () => {

@@ -136,7 +136,7 @@ test("a takeover does not create a new cluster in place of a removed one", async
   const [owner, attached] = [await share(directory, ONE), await share(directory, ONE)];
   rmSync(directory, { recursive: true });
   await owner.stop();
-  const failure = { code: "ERR_STOPPED", cause: { message: expect.stringContaining("no longer holds the cluster") } };
+  const failure = { code: "ERR_STOPPED", cause: { message: expect.stringContaining("was deleted, moved") } };
   await expect(new KvClient(attached).get("a")).rejects.toMatchObject(failure);
 });
 

@@ -8,6 +8,8 @@ import type { Disk } from "./disk.ts";
 
 /** How long a start waits for the other directories once those of a majority have answered. They may join later. */
 const STRAGGLER_MS = 2_000;
+/** How long a start waits for its first lock before it tries the next directory too. */
+const FIRST_LOCK_MS = 500;
 
 /** What was found at each path that has answered: a copy of `cluster.json`, nothing at all, or an error. */
 type Findings = Map<string, Identity | undefined | RaftError>;
@@ -46,17 +48,33 @@ async function takeAll(disks: readonly Disk[], cluster: string | undefined, find
     onMajority = resolve;
   });
   let isLate = false;
-  const all = Promise.all(
-    disks.map(async (disk) => {
-      const found = await disk.take({ cluster }).catch((error: RaftError) => error);
-      if (!isLate) findings.set(disk.path, found);
-      if (coversMajority(findings)) onMajority();
-    }),
-  ).then(() => {});
+  const takes: Promise<void>[] = [];
+  const take = async (disk: Disk) => {
+    const found = await disk.take({ cluster }).catch((error: RaftError) => error);
+    if (!isLate) findings.set(disk.path, found);
+    if (coversMajority(findings)) onMajority();
+  };
+  // The first lock decides between processes that start at once. Otherwise each might get some, and all would fail.
+  for (const disk of inLockOrder(disks)) {
+    const taken = take(disk);
+    takes.push(taken);
+    if (copiesIn(findings).size === 0) await withTimeout(taken, FIRST_LOCK_MS);
+    refuseInUse(findings);
+  }
+  const all = Promise.all(takes).then(() => {});
   if (coversMajority(findings)) onMajority();
   await Promise.race([all, hasMajority]);
   await withTimeout(all, STRAGGLER_MS);
   isLate = true;
+  refuseInUse(findings);
+}
+
+/** The order in which all processes lock the directories, whatever the order of their option. */
+function inLockOrder(disks: readonly Disk[]): Disk[] {
+  return disks.toSorted((one, other) => (one.path < other.path ? -1 : 1));
+}
+
+function refuseInUse(findings: Findings): void {
   for (const found of findings.values()) {
     if (found instanceof RaftError && found.code === "ERR_DIRECTORY_IN_USE") throw found;
   }
@@ -83,7 +101,7 @@ async function create(disks: readonly Disk[], peers: readonly string[]): Promise
   const paths = disks.map(({ path }) => path);
   const identity = newSpreadIdentity(peers, paths);
   // One after the other, so that of two processes that start at once, one gets them all.
-  for (const disk of disks) {
+  for (const disk of inLockOrder(disks)) {
     const copy = await disk.take({ orEmpty: true });
     if (copy !== undefined && !copy.isUnfinished) {
       throw new RaftError("ERR_DIRECTORY_IN_USE", `another process has just created a cluster in ${disk.path}`);
