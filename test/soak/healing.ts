@@ -8,6 +8,7 @@ import { ChaosClients, type Perform } from "./chaos-clients.ts";
 import { Disks } from "./healing/disks.ts";
 import { Episodes } from "./healing/episodes.ts";
 import { RemoteApp } from "./healing/remote-app.ts";
+import { type App, SharedApps } from "./healing/shared-apps.ts";
 import { auditKey, type History, sleep } from "./load.ts";
 import { type Figures, runForMinutes, type TimedSoakOptions } from "./script.ts";
 
@@ -20,9 +21,10 @@ const FORBIDDEN = /^(scrub (diverged|disputed)|given-up (?!ERR_STORAGE_(LOST|COR
 /**
  * Changes, damages and kills a cluster with `directories` and `repair`, which runs in another process, while clients
  * record their calls. It must return to full health after each episode, the history must be linearizable, and nothing
- * acknowledged may be lost. After a failure the directories and the log stay in the temporary folder.
+ * acknowledged may be lost. With `attach`, three processes share it, and the owner is killed. After a failure the
+ * directories and the log stay in the temporary folder.
  */
-export async function healing({ minutes, seed, dist, durable }: TimedSoakOptions): Promise<Figures> {
+export async function healing({ minutes, seed, dist, durable, attach = false }: TimedSoakOptions): Promise<Figures> {
   const root = mkdtempSync(join(tmpdir(), "flotilla-healing-"));
   const log = openSync(join(root, "log"), "a");
   const counts = new Map<string, number>();
@@ -32,7 +34,12 @@ export async function healing({ minutes, seed, dist, durable }: TimedSoakOptions
     writeSync(log, `${new Date().toISOString()} * ${name} ${detail}\n`);
   };
   const disks = new Disks(root);
-  const app = new RemoteApp({ directories: disks.paths, seed, dist, durable }, log, count);
+  // Each process has the directories in another order.
+  const apps = disks.paths.slice(0, attach ? undefined : 1).map((_, at) => {
+    const directories = [...disks.paths.slice(at), ...disks.paths.slice(0, at)];
+    return new RemoteApp({ directories, seed, dist, durable, attach }, log, count);
+  });
+  const app: App = attach ? new SharedApps(apps) : (apps[0] as RemoteApp);
   const episodes = new Episodes(app, disks, seededRandom(hashSeed(seed, "episodes")), note);
   const connect = (name: string, isPlain: boolean) => remotely(app, name, isPlain);
   const clients = new ChaosClients(seededRandom(hashSeed(seed, "clients")), connect, MAX_PAUSE_MS);
@@ -63,7 +70,7 @@ export async function healing({ minutes, seed, dist, durable }: TimedSoakOptions
     }
     await app.stop();
   } catch (cause) {
-    await app.kill();
+    await Promise.all(apps.map((one) => one.kill()));
     throw new Error(`seed ${seed}: see ${root}`, { cause });
   }
   closeSync(log);
@@ -72,7 +79,7 @@ export async function healing({ minutes, seed, dist, durable }: TimedSoakOptions
   return { seed, minutes, ...Object.fromEntries([...counts].sort()), "appends acknowledged, and there": appends };
 }
 
-function remotely(app: RemoteApp, name: string, isPlain: boolean): Perform {
+function remotely(app: App, name: string, isPlain: boolean): Perform {
   return (...call) =>
     app.call("perform", name, isPlain, ...call).catch((error: unknown) => {
       // Some reads go to a given peer, which may be removed meanwhile.

@@ -27,6 +27,8 @@ export interface TimedSoakOptions extends CommonOptions {
   readonly durable: boolean;
   /** Whether hosts are etcd's user root and compact its history. Default false. */
   readonly compact?: boolean;
+  /** Whether several processes share the cluster, in the runs that offer it. Default false. */
+  readonly attach?: boolean;
 }
 
 /** What a run has measured, by name. */
@@ -69,11 +71,12 @@ export async function runForMinutes(
       minutes: { type: "string" },
       out: { type: "string" },
       durable: { type: "boolean", default: false },
+      attach: { type: "boolean", default: false },
       compact: { type: "boolean", default: false },
     },
   });
-  const { seed = 1, dist, out, durable, compact } = values;
-  await print(loop({ minutes: Number(values.minutes ?? minutes), seed: Number(seed), dist, out, durable, compact }));
+  const { seed = 1, minutes: given = minutes, dist, out, ...others } = values;
+  await print(loop({ minutes: Number(given), seed: Number(seed), dist, out, ...others }));
 }
 
 /** Like {@link runAsScript}, with the options `--megabytes` and `--dist`. */

@@ -12,6 +12,7 @@ export interface AppOptions {
   readonly seed: number;
   readonly dist: boolean;
   readonly durable: boolean;
+  readonly attach: boolean;
 }
 
 /** What the parent may ask. */
@@ -25,6 +26,7 @@ export interface Request {
 
 export type Message =
   | { readonly kind: "started" }
+  | { readonly kind: "owner" }
   | { readonly kind: "event"; readonly name: string }
   | { readonly kind: "result"; readonly id: number; readonly result: unknown }
   | ({ readonly kind: "error"; readonly id: number } & Pick<RaftError, "code" | "message" | "outcome">);
@@ -34,7 +36,7 @@ const SCRUB_EVERY_MS = 5_000;
 const SNAPSHOT_EVERY = 500;
 const CHANGE = { timeoutMs: 60_000 } as const;
 
-const { directories, seed, dist, durable }: AppOptions = JSON.parse(process.argv[2] ?? "{}");
+const { directories, seed, dist, durable, attach }: AppOptions = JSON.parse(process.argv[2] ?? "{}");
 const { Supervisor, durableKeyValueMap } = (await import(
   dist ? "../../../dist/index.js" : "../../../src/index.ts"
 )) as typeof import("../../../src/index.ts");
@@ -42,7 +44,7 @@ const { KvClient } = (await import(dist ? "../../../dist/kv.js" : "../../../src/
 
 const send = (message: Message) => void (process.connected && process.send?.(message));
 const log = (line: string) => console.error(new Date().toISOString(), line);
-const supervisor = await Supervisor.start({
+const options = {
   directories,
   repair: true,
   scrub: { everyMs: SCRUB_EVERY_MS },
@@ -50,38 +52,45 @@ const supervisor = await Supervisor.start({
   restart: { intensity: Number.POSITIVE_INFINITY },
   logger: { debug: () => {}, info: log, warn: log, error: log },
   ...(durable ? { machine: durableKeyValueMap } : {}),
-});
+};
+const cluster = await (attach ? Supervisor.start({ ...options, attach }) : Supervisor.start(options));
+const ownSupervisor = () => (cluster instanceof Supervisor ? cluster : cluster.supervisor);
+function owner() {
+  const supervisor = ownSupervisor();
+  if (supervisor === undefined) throw new Error("this process is not the owner");
+  return supervisor;
+}
 const random = seededRandom(seed);
 const sessions = new Map<string, Perform>();
 
 const methods = {
   perform(name: string, isPlain: boolean, ...call: Parameters<Perform>) {
-    if (isPlain) return plainly(supervisor, name, random)(...call);
-    const session = sessions.get(name) ?? inSession(new KvClient(supervisor, { name }));
+    if (isPlain) return plainly(cluster, name, random)(...call);
+    const session = sessions.get(name) ?? inSession(new KvClient(cluster, { name }));
     sessions.set(name, session);
     return session(...call);
   },
-  transfer: async () => void (await supervisor.transferLeadership(undefined, CHANGE)),
-  add: async (learner: boolean) => void (await supervisor.addPeer({ learner }, CHANGE)),
-  promote: (id: string) => supervisor.promotePeer(id, CHANGE),
-  remove: (id: string) => supervisor.removePeer(id, CHANGE),
-  replace: async (id: string) => void (await supervisor.replacePeer(id, {}, CHANGE)),
-  resize: (voters: number) => supervisor.resize(voters, CHANGE),
-  crash: (id: string) => supervisor.peer(id).crash(),
+  transfer: async () => void (await owner().transferLeadership(undefined, CHANGE)),
+  add: async (learner: boolean) => void (await owner().addPeer({ learner }, CHANGE)),
+  promote: (id: string) => owner().promotePeer(id, CHANGE),
+  remove: (id: string) => owner().removePeer(id, CHANGE),
+  replace: async (id: string) => void (await owner().replacePeer(id, {}, CHANGE)),
+  resize: (voters: number) => owner().resize(voters, CHANGE),
+  crash: (id: string) => owner().peer(id).crash(),
   async status() {
-    const { configuration, peers } = supervisor;
+    const { configuration, peers } = owner();
     const states = await Promise.all(peers.map(async (peer) => [peer.id, (await peer.status()).state] as const));
     return { ...configuration, states: Object.fromEntries(states), ...resources() };
   },
   /** The findings of a pass that are not `sound`. */
   async scrub() {
-    const { findings } = await supervisor.scrub();
+    const { findings } = await owner().scrub();
     return findings.filter(({ outcome }) => outcome !== "sound").map((it) => `${it.peer}: ${it.check} ${it.outcome}`);
   },
-  stop: () => supervisor.stop(),
+  stop: () => cluster.stop(),
 };
 
-process.on("disconnect", () => void supervisor.stop());
+process.on("disconnect", () => void cluster.stop());
 process.on("message", async ({ id, method, args }: Request) => {
   try {
     send({ kind: "result", id, result: await (methods[method] as (...args: unknown[]) => unknown)(...args) });
@@ -92,7 +101,15 @@ process.on("message", async ({ id, method, args }: Request) => {
 });
 send({ kind: "started" });
 
-for await (const event of supervisor.events()) {
+const takeover = setInterval(() => {
+  if (ownSupervisor() === undefined) return;
+  clearInterval(takeover);
+  send({ kind: "owner" });
+}, 10).unref();
+
+for await (const event of cluster.events()) {
+  // All processes see the owner's events. One that has left the cluster reports its peers as given up.
+  if (ownSupervisor() === undefined && event.type !== "given-up") continue;
   if (event.type === "repair") send({ kind: "event", name: `repair ${event.stage}` });
   else if (event.type === "scrub") send({ kind: "event", name: `scrub ${event.outcome}` });
   else if (event.type === "given-up") send({ kind: "event", name: `given-up ${event.error.code}` });

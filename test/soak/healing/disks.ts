@@ -1,5 +1,6 @@
 import * as fs from "node:fs";
 import { join } from "node:path";
+import { isSocketName } from "../../../src/actors/attach/files.ts";
 import { readIdentity } from "../../../src/actors/directory/identity.ts";
 import { codeOf } from "../../../src/storage/files/sync.ts";
 
@@ -52,11 +53,13 @@ export class Disks {
   /** The files, and the records in `cluster.json`, that are missing or should be gone. Kept folders do not count. */
   discrepancies(members: readonly string[]): string[] {
     const names = this.#entries().map(({ name }) => name);
-    const isExpected = (name: string) => members.includes(name) || OWN_FILES.test(name) || name.endsWith("@removed");
+    const isExpected = (name: string) =>
+      members.includes(name) || isSocketName(name) || OWN_FILES.test(name) || name.endsWith("@removed");
     const isRecorded = (path: string) => `${Object.keys(readIdentity(path).peers).sort()}` === `${members.toSorted()}`;
     return [
       ...names.filter((name) => !isExpected(name)).map((name) => `${name} is left over`),
       ...(names.filter((name) => OWN_FILES.test(name)).length > 3 * this.paths.length ? ["a lock is left over"] : []),
+      ...(names.filter(isSocketName).length > this.paths.length ? ["a socket is left over"] : []),
       ...members.filter((id) => !names.includes(id)).map((id) => `${id} has no folder`),
       ...this.paths.filter((path) => !isRecorded(path)).map((path) => `${path} records other peers`),
     ];

@@ -4,7 +4,7 @@ import type { Random } from "../../../src/base/random.ts";
 import { majority } from "../../../src/raft/quorum.ts";
 import { sleep, until } from "../load.ts";
 import type { Disks } from "./disks.ts";
-import type { RemoteApp } from "./remote-app.ts";
+import type { App } from "./shared-apps.ts";
 
 const VOTERS = { fewest: 3, most: 5 } as const;
 const NEEDLE = "a value whose bits are flipped";
@@ -20,12 +20,12 @@ type Action = readonly [name: string, run: () => unknown];
  * overlap at random, and the cluster must become healthy again.
  */
 export class Episodes {
-  readonly #app: RemoteApp;
+  readonly #app: App;
   readonly #disks: Disks;
   readonly #random: Random;
   readonly #note: (name: string, detail?: string) => void;
 
-  constructor(app: RemoteApp, disks: Disks, random: Random, note: (name: string, detail?: string) => void) {
+  constructor(app: App, disks: Disks, random: Random, note: (name: string, detail?: string) => void) {
     this.#app = app;
     this.#disks = disks;
     this.#random = random;

@@ -8,6 +8,8 @@ import type { AppOptions, Message, Methods, Request } from "./app.ts";
 export class RemoteApp {
   /** Set when a process has ended without being asked to. */
   failure: Error | undefined;
+  /** Whether the process runs the peers. */
+  isOwner = false;
   readonly #options: AppOptions;
   readonly #log: number;
   readonly #onEvent: (name: string) => void;
@@ -48,6 +50,7 @@ export class RemoteApp {
 
   /** Stops the cluster. @throws Error if something keeps the process from ending. */
   async stop(): Promise<void> {
+    this.isOwner = false;
     await this.call("stop");
     const child = this.#child;
     this.#abandon();
@@ -73,6 +76,7 @@ export class RemoteApp {
   #receive(from: ChildProcess, message: Message): void {
     if (from !== this.#child) return;
     if (message.kind === "started") this.#isUp = true;
+    else if (message.kind === "owner") this.isOwner = true;
     else if (message.kind === "event") this.#onEvent(message.name);
     else {
       const call = this.#calls.get(message.id);
@@ -85,6 +89,7 @@ export class RemoteApp {
   #abandon(): void {
     this.#child = undefined;
     this.#isUp = false;
+    this.isOwner = false;
     const error = new RaftError("ERR_UNKNOWN_OUTCOME", "the app has ended", { outcome: "unknown" });
     for (const { reject } of this.#calls.values()) reject(error);
     this.#calls.clear();
