@@ -8,7 +8,6 @@ import type { AppendEntries, InstallSnapshot, Message, PeerId } from "../../raft
 import type { Role } from "../../raft/state.ts";
 import type { StoreIdentity } from "../../storage/store.ts";
 import type { Watermark } from "../../storage/watermark.ts";
-import type { Succession } from "../directory/intents.ts";
 import type { LinkMemory } from "../transport/link-memory.ts";
 import type { Roster } from "../transport/roster.ts";
 import type { Glimpse } from "./glimpse.ts";
@@ -319,7 +318,6 @@ export interface SupervisorData {
   /** See `ClusterDirectory`. */
   readonly initial: readonly PeerId[];
   readonly retired: readonly PeerId[];
-  readonly successions: readonly Succession[];
   readonly hasChanged: boolean;
   readonly cluster: string;
   readonly former: readonly FormerCluster[];

@@ -3,7 +3,7 @@ import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import type { PeerId } from "../../raft/message.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import type { Handover, PeerDirectory } from "../directory/directory.ts";
-import type { Predecessor } from "../directory/intents.ts";
+import type { Predecessor, Succession } from "../directory/intents.ts";
 import type { Places } from "../directory/places.ts";
 import { placesOf } from "../directory/places-of.ts";
 import { removeAbandoned } from "../directory/temporary-folders.ts";
@@ -52,6 +52,8 @@ const CLEANUP_TIMEOUT_MS = 1_000;
 /** The `workerData` of the thread. */
 export interface SupervisorThreadData extends SupervisorData {
   readonly handover: Handover;
+  /** See `ClusterDirectory`. */
+  readonly successions: readonly Succession[];
 }
 
 /** The peers and the network between them. */
