@@ -74,6 +74,9 @@ describe.runIf(canSwitch)("at the root of a volume", () => {
     format(b);
     const [, suggested = ""] = /`flotilla (.*)`/.exec(fails("rebuild", a, "p2")) ?? [];
     works(APP, ...suggested.split(" "));
+    renameSync(a, `${a}2`);
+    expect(fails("rebuild", `${a}2`, "p2")).toContain("name all of them");
+    renameSync(`${a}2`, a);
     const cluster = await startCluster({ directories: [a, b, c] });
     await allUp(cluster);
     expect(await get(cluster)).toBe("kept");

@@ -3,7 +3,7 @@ import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { majority } from "../../raft/quorum.ts";
 import { delay } from "../../timers.ts";
-import { salvageAdvice } from "../directory/advice.ts";
+import { MOVED_ADVICE, salvageAdvice } from "../directory/advice.ts";
 import type { StoredCluster } from "../directory/directory.ts";
 import type { Identity } from "../directory/identity.ts";
 import { type StoredPeer, storedPeersOf } from "../directory/stored-cluster.ts";
@@ -86,11 +86,12 @@ export class ClusterStores {
       }
       if (isLast) {
         const problems = unusable.map(({ problem }) => problem).join("; ");
+        const moved = peers.some(({ absence }) => absence !== undefined) ? `${MOVED_ADVICE}. ` : "";
         const advice =
           best === undefined
             ? "No store is left to salvage. Make one readable, or restore a backup"
             : `A majority of ${voters.join(", ")} is needed. ${salvageAdvice(Object.values(cluster.present))}`;
-        const text = `${unusable.length} of ${peers.length} stores cannot be read: ${problems}. ${advice}`;
+        const text = `${unusable.length} of ${peers.length} stores cannot be read: ${problems}. ${moved}${advice}`;
         throw new RaftError("ERR_STORAGE_CORRUPT", text);
       }
       await delay(PAUSE_MS);

@@ -8,7 +8,7 @@ import { majority } from "../../raft/quorum.ts";
 import { copyStore } from "../../storage/backup/copy-store.ts";
 import { renewLockFile } from "../../storage/lmdb/lmdb-file.ts";
 import { storageError } from "../../storage/tables/codec.ts";
-import { salvageAdvice, withAdvice } from "../directory/advice.ts";
+import { MOVED_ADVICE, salvageAdvice, withAdvice } from "../directory/advice.ts";
 import { copyFor, homeOf, peersIn } from "../directory/copies.ts";
 import { explainErrors, prepareStores, type StoredCluster } from "../directory/directory.ts";
 import type { DirectoryLock } from "../directory/directory-lock.ts";
@@ -108,7 +108,8 @@ async function rebuildLocked(
     const all = [...lost, ...failed];
     const isMinority = refusalOf(identity, voters, all, failures.size > failed.length) === undefined;
     const advice = isMinority ? `If that store is lost too, name all of these peers: ${all.join(" ")}` : salvage;
-    throw withAdvice(failures.get(id) as RaftError, advice);
+    const failure = failures.get(id) as RaftError;
+    throw withAdvice(failure, failure.code === "ERR_DIRECTORY_ABSENT" ? `${MOVED_ADVICE}. ${advice}` : advice);
   }
   if (best === undefined) throw new RaftError("ERR_STORAGE_CORRUPT", "no other peer of the cluster has ever run");
   const targets = peers.filter(({ id }) => lost.includes(id));
@@ -195,7 +196,7 @@ function absentTarget({ identity, present }: StoredCluster, peer: PeerId, lost: 
   const command = ["flotilla rebuild", ...[...Object.values(present), ...(path ? [path] : [])].map(shellWord), ...lost];
   const advice =
     path === undefined
-      ? "The cluster has moved, so name all of its directories. If that one is lost, start the cluster and call replacePeer"
+      ? `${MOVED_ADVICE}. If that one is lost, start the cluster and call replacePeer`
       : "If its disk is not mounted, mount it. If it is lost, put an empty folder that this user can write at that path " +
         `(lost+found may stay), and run \`${command.join(" ")}\``;
   return new RaftError("ERR_DIRECTORY_ABSENT", `the directory ${path ?? `of ${peer}`} is absent. ${advice}`);

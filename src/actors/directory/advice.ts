@@ -2,6 +2,9 @@ import { RaftError } from "../../base/errors.ts";
 import { codeOf } from "../../storage/files/sync.ts";
 import { shellWord } from "./etcd-directory.ts";
 
+/** For a command that has not found a directory where it was last. */
+export const MOVED_ADVICE = "If directories have moved since the cluster last ran, name all of them";
+
 /** The last resort for an error that says that a majority of the stores cannot be used. */
 export function salvageAdvice(directories: readonly string[] = []): string {
   const paths = directories.map(shellWord).join(" ") || "<directory>";
