@@ -314,6 +314,15 @@ describe("a restore", () => {
     expect(recorder.all("given-up")).toEqual([]);
   });
 
+  it("keeps the stores of a committed restore whose cluster.json was lost later", async () => {
+    const directory = temporaryFolder();
+    const { cluster, peers } = await restore(saved, directory);
+    writeFileSync(join(directory, ".restoring"), JSON.stringify({ peers, cluster, directory: cluster }));
+    rmSync(join(directory, "cluster.json"));
+    expect((await raftError(restore(saved, directory, { peers: 1 }))).message).toContain("is not empty");
+    expect(await restore(saved, directory)).toMatchObject({ cluster, isResumed: true });
+  });
+
   it("ends when its signal is aborted, even if its source sends nothing", async () => {
     const folder = temporaryFolder();
     const directory = join(folder, "new");

@@ -4,6 +4,7 @@ import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { writeBootMarker } from "./boot-marker.ts";
 import { removeSynced, replaceSynced } from "./durable-files.ts";
+import { findIdentity, IDENTITY_FILE, SPARE_FILE } from "./identity.ts";
 
 /*
  * `restore` marks each directory with the file `.restoring`, creates all stores, writes each `cluster.json`, and removes
@@ -12,7 +13,6 @@ import { removeSynced, replaceSynced } from "./durable-files.ts";
  * acknowledge commands, so the next restore keeps the stores and only does the remaining steps.
  */
 const MARKER_FILE = ".restoring";
-const CLUSTER_FILE = "cluster.json";
 
 /** What a restore is creating in a directory. Earlier versions wrote only `peers`. */
 export interface RestoreMarker {
@@ -24,9 +24,10 @@ export interface RestoreMarker {
   readonly directory?: string;
 }
 
-/** Whether a restore into the directory has begun, and has not written its `cluster.json`. */
+/** Whether a restore into the directory has begun, and has not written its `cluster.json`. A spare shows that it has. */
 export function isRestoreUnfinished(directory: string): boolean {
-  return existsSync(join(directory, MARKER_FILE)) && !existsSync(join(directory, CLUSTER_FILE));
+  const has = (name: string) => existsSync(join(directory, name));
+  return has(MARKER_FILE) && !has(IDENTITY_FILE) && findIdentity(directory) === undefined;
 }
 
 /** @throws RaftError `ERR_STORAGE_LOST` if a restore into the directory is unfinished. Its stores may be incomplete. */
@@ -57,7 +58,7 @@ export function beginRestore(directory: string, marker: RestoreMarker): void {
   if (names.length > 0) {
     throw new RaftError(
       "ERR_INVALID_OPTION",
-      `${directory} is not empty: it contains ${names.includes(CLUSTER_FILE) ? CLUSTER_FILE : names[0]}; use an empty ` +
+      `${directory} is not empty: it contains ${names.includes(IDENTITY_FILE) ? IDENTITY_FILE : names[0]}; use an empty ` +
         `directory, or first move these out of it: ${names.join(", ")}`,
     );
   }
@@ -75,8 +76,11 @@ export function discardUnfinished(directory: string): void {
 
 /** Removes everything that a failed restore has created in these directories, which the caller has locked. */
 export function discardRestore(directories: readonly string[]): void {
-  // While any `cluster.json` exists, all stores must be complete.
-  for (const directory of directories) removeSynced(join(directory, CLUSTER_FILE));
+  // While any `cluster.json` or spare exists, all stores must be complete.
+  for (const directory of directories) {
+    const spares = (findRestoreMarker(directory)?.peers ?? []).map((peer) => join(directory, peer, SPARE_FILE));
+    for (const file of [...spares, join(directory, IDENTITY_FILE)]) if (existsSync(file)) removeSynced(file);
+  }
   for (const directory of directories) discardUnfinished(directory);
 }
 

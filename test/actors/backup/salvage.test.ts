@@ -58,8 +58,8 @@ describe("a salvage", () => {
     expect((await raftError(rebuildPeers(directory, ["p1", "p2"]))).message).toContain(advice);
   });
 
-  it("copies the only store, and says what may be missing", async () => {
-    const { directory, file } = clusterWithout("p1", "p2");
+  it("copies the only store, also without cluster.json, and says what may be missing", async () => {
+    const { directory, file } = clusterWithout("p1", "p2", "cluster.json");
     const text = await flotilla("backup", "--salvage", directory, file);
     expect(text).toMatch(/from the store of p3.*\np1 is unusable: .*\np2 is unusable: .*\nSALVAGED without a majority/);
     expect(text).toMatch(/entries up to \d+ are known to be committed/);
