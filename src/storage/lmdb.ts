@@ -1,14 +1,22 @@
+import { rmSync } from "node:fs";
 import { RaftError } from "../base/errors.ts";
+import type { Save } from "../raft/effects.ts";
+import { performance } from "../timers.ts";
+import { BookmarkWriter, bookmarkFile } from "./files/bookmark.ts";
 import { divergenceOf } from "./files/divergence.ts";
+import { HeldFiles, lostInUse } from "./files/held-files.ts";
 import { syncNewFolder } from "./files/sync.ts";
 import type { Gate } from "./gate.ts";
+import { checkPagesNow } from "./inspection/pages.ts";
+import { journalFile } from "./journal/journal-file.ts";
 import { openJournaled } from "./journal/journaled.ts";
+import { slotFile } from "./lmdb/commit-lock.ts";
 import { flushDataFile, isFlushInDoubt } from "./lmdb/flush.ts";
-import { hasDataFile, prepareFolder } from "./lmdb/lmdb-file.ts";
+import { dataFile, isBlank, lockFile, prepareFolder } from "./lmdb/lmdb-file.ts";
 import { removeUnfinished } from "./lmdb/unfinished.ts";
-import type { Durability, StoreOptions } from "./store.ts";
-import { storageError } from "./tables/codec.ts";
-import { openRecords, storeLost } from "./tables/opening.ts";
+import type { Durability, MachineChange, StoreOptions } from "./store.ts";
+import { corrupt, storageError } from "./tables/codec.ts";
+import { type OpenedRecords, openRecords, storeLost } from "./tables/opening.ts";
 import { RecordStore } from "./tables/record-store.ts";
 import type { Records } from "./tables/records.ts";
 import type { Watermark } from "./watermark.ts";
@@ -36,14 +44,31 @@ export interface LmdbStoreOptions extends StoreOptions {
   readonly watermark?: Watermark | undefined;
 }
 
+/** A save checks that the store's files are still in place if the last check is older than this. */
+const CHECK_EVERY_MS = 200;
+
+/** What an open store has on disk besides its records. */
+interface Folder {
+  readonly options: LmdbStoreOptions;
+  readonly held: HeldFiles;
+  readonly bookmark: BookmarkWriter;
+}
+
 /**
  * A peer's store on disk. Each store has its own LMDB environment and writes synchronously. With durability `disk`,
  * writes go to a journal first, and each save is on disk when it returns.
  */
 export class LmdbStore extends RecordStore {
-  /** The folder whose data file `close` must flush. Undefined if there is nothing to flush. */
-  #unflushed: string | undefined;
+  readonly #folder: Folder;
+  #checkedAt = performance.now();
+  /** Why the files are no longer this store's. All later saves throw it again. */
+  #loss: RaftError | undefined;
   #closed: Promise<void> | undefined;
+
+  private constructor(records: Records, opened: OpenedRecords, folder: Folder) {
+    super(records, opened);
+    this.#folder = folder;
+  }
 
   /**
    * Loads lmdb in this thread, and opens or creates the store. On failure, nothing is left open.
@@ -53,34 +78,82 @@ export class LmdbStore extends RecordStore {
    * `ERR_DIVERGED` if scrubbing has marked it.
    */
   static async open(options: LmdbStoreOptions): Promise<LmdbStore> {
-    const { path, durability, identity, born, flushesAtClose = true } = options;
+    const { path, durability, identity, born } = options;
     let records: Records | undefined;
+    let bookmark: BookmarkWriter | undefined;
     try {
-      if (born && !hasDataFile(path)) throw storeLost(identity);
+      if (born && isBlank(path)) throw storeLost(identity, `${dataFile(path)} is missing or empty`);
       const divergence = divergenceOf(path);
       if (divergence !== undefined) {
         throw new RaftError("ERR_DIVERGED", `the store at ${path} cannot be used: ${divergence}. Replace the peer`);
       }
       if (!born) removeUnfinished(path);
       prepareFolder(path);
+      if (isBlank(path)) rmSync(bookmarkFile(path), { force: true });
+      else {
+        const [problem] = checkPagesNow(path, "ends").problems;
+        if (problem !== undefined) throw corrupt(`the store at ${path} is broken: ${problem}`);
+      }
       if (durability === "disk" && isFlushInDoubt(path)) await flushDataFile(path);
-      records = await openJournaled(options);
+      const held = new HeldFiles();
+      bookmark = new BookmarkWriter(path);
+      records = await openJournaled({ ...options, bookmark }, held);
       const opened = openRecords(records, options, options.watermark);
       if (!born) syncNewFolder(path);
-      const store = new LmdbStore(records, opened);
-      if (durability === "process" && flushesAtClose) store.#unflushed = path;
-      return store;
+      for (const file of [dataFile, lockFile, slotFile, bookmarkFile]) held.opened(file(path));
+      if (durability === "disk") held.opened(journalFile(path));
+      return new LmdbStore(records, opened, { options, held, bookmark });
     } catch (error) {
       // The original error is more informative than one from closing.
       await records?.close().catch(() => {});
+      bookmark?.close();
       throw storageError(`the store at ${path} cannot be opened`, error);
     }
   }
 
+  /**
+   * @throws RaftError as every store does; also `ERR_STORAGE_LOST`, from 200 ms after one of the store's files was
+   * deleted or replaced.
+   */
+  override save(save: Save, change?: MachineChange): void {
+    if (performance.now() - this.#checkedAt >= CHECK_EVERY_MS) this.#checkFiles();
+    if (this.#loss !== undefined && this.#closed === undefined) throw this.#loss;
+    try {
+      super.save(save, change);
+    } catch (error) {
+      if (this.#closed !== undefined) throw error;
+      // The failure may only be a symptom.
+      this.#checkFiles();
+      throw this.#loss ?? error;
+    }
+  }
+
   override close(): Promise<void> {
-    this.#closed ??= super.close().then(async () => {
-      if (this.#unflushed !== undefined) await flushDataFile(this.#unflushed);
-    });
+    const { options, bookmark } = this.#folder;
+    const { path, durability, flushesAtClose = true } = options;
+    this.#closed ??= super
+      .close()
+      .finally(() => bookmark.close())
+      .then(async () => {
+        if (durability === "process" && flushesAtClose) {
+          // A store that has lost only another file is opened again.
+          if (this.#loss === undefined || !isBlank(path)) await flushDataFile(path);
+        }
+      });
     return this.#closed;
+  }
+
+  #checkFiles(): void {
+    const { options, held } = this.#folder;
+    const { path } = options;
+    this.#checkedAt = performance.now();
+    try {
+      held.check();
+      // A copy over the data file keeps its inode.
+      if (checkPagesNow(path, "metas").problems.length > 0) throw lostInUse(dataFile(path), "overwritten");
+    } catch (error) {
+      // A system error, such as a lack of descriptors, says nothing about the files.
+      if (error instanceof RaftError) this.#loss ??= error;
+    }
   }
 }

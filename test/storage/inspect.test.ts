@@ -231,7 +231,7 @@ describe("an inspection", () => {
     const path = copied((copy) => rmSync(join(copy, "lock.mdb")));
     const before = readFileSync(join(path, "data.mdb"));
     expect(await inspectStore(path)).toMatchObject(FOUND);
-    expect(readdirSync(path)).toEqual(["data.mdb", "turns"]);
+    expect(readdirSync(path)).toEqual(["bookmark", "data.mdb", "turns"]);
     expect(readFileSync(join(path, "data.mdb")).equals(before)).toBe(true);
   });
 
@@ -271,8 +271,8 @@ describe("what is wrong with a file", () => {
   });
 
   it.each<[string, (path: string) => void, string]>([
-    ["it is not there", (path) => rmSync(join(path, "data.mdb")), "there is no data file"],
-    ["it is empty", (path) => truncateSync(join(path, "data.mdb")), "the data file is empty"],
+    ["it is not there", (path) => rmSync(join(path, "data.mdb")), "there is no data file (data.mdb)"],
+    ["it is empty", (path) => truncateSync(join(path, "data.mdb")), "the data file is empty (data.mdb)"],
   ])("is a problem for an inspection, and means a lost store to its peer: %s", async (_what, change, why) => {
     expect((await inspectStore(copied(change))).problems).toEqual([why]);
     const report = await readStore({ path: copied(change), depth: "all", write: "disk" });

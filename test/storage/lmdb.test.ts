@@ -270,7 +270,7 @@ describe("a store on disk", () => {
   it("stays inside its folder if the folder's name contains a dot", async () => {
     await openStore({ path: join(folder.path, "peer.1") });
     expect(readdirSync(folder.path)).toEqual(["peer.1"]);
-    expect(readdirSync(join(folder.path, "peer.1")).sort()).toEqual(["data.mdb", "lock.mdb", "turns"]);
+    expect(readdirSync(join(folder.path, "peer.1")).sort()).toEqual(["bookmark", "data.mdb", "lock.mdb", "turns"]);
   });
 
   it("can be opened with another durability each time", async () => {

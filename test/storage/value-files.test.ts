@@ -206,20 +206,16 @@ describe("long values", () => {
 
   it.each([
     ["is gone", (file: string) => rmSync(file)],
-    ["was cut off", (file: string) => truncateSync(file, VALUE_FILE_BYTES / 2)],
-  ])("prevent the store from opening if their file %s and later values are in the next file", async (_what, change) => {
+    ["was cut off", (file: string) => truncateSync(file, statSync(file).size >> 2)],
+  ])("prevent the store from opening if their file %s, whichever it is", async (_what, change) => {
     const store = await open();
     appendLong(store, lastBatch(store, 1), 2 * MORE_THAN_A_FILE);
     expect(valueFiles()).toEqual(["values.1", "values.2", "values.3"]);
-    for (const file of ["values.1", "values.2"]) {
+    for (const file of valueFiles()) {
       const copy = left();
       change(join(copy, file));
       await expect(open(copy, { born: true })).rejects.toMatchObject({ code: "ERR_STORAGE_CORRUPT" });
     }
-    // The last file can be lost unnoticed, since no later file shows that it existed.
-    const copy = left();
-    rmSync(join(copy, "values.3"));
-    expect((await open(copy, { born: true })).state.lastIndex).toBeLessThan(store.read(2, 1e9).at(-1)?.lastIndex ?? 0);
   });
 
   it.each([
@@ -234,7 +230,7 @@ describe("long values", () => {
       },
       "checksum",
     ],
-  ])("cause an error when they are read after their file %s while the store was closed", async (_what, change, why) => {
+  ])("cause an error after their file %s while the store was closed", async (_what, change, why) => {
     const store = await open();
     appendSingles(store, appendLong(store, lastBatch(store, 1), 2), 1);
     await store.close();
@@ -242,6 +238,11 @@ describe("long values", () => {
     const { problems, records } = await inspectStore(path);
     expect(problems.join()).toContain(why);
     expect(records.bad).toBeGreaterThan(0);
+    expect(problems[0]).toContain("values.1");
+    if (why !== "checksum") {
+      await expect(open(path, { born: true })).rejects.toMatchObject({ code: "ERR_STORAGE_CORRUPT" });
+      return;
+    }
     const found = await open(path, { born: true });
     expect(() => found.read(3, 1)).toThrow(expect.objectContaining({ code: "ERR_STORAGE_CORRUPT" }));
     expect(found.read(4, 1)).toHaveLength(1);

@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { inheritOwner } from "./owner.ts";
 
 // A store whose state has diverged passes every checksum, so a file in its folder says that it must not be used.
 
@@ -13,8 +14,9 @@ function markerOf(path: string): string {
  * @param why for the operator who reads the file.
  * @throws file system errors.
  */
-export function markDiverged(path: string, why: string): Promise<void> {
-  return writeFile(markerOf(path), `${why}\n`, { flush: true });
+export async function markDiverged(path: string, why: string): Promise<void> {
+  await writeFile(markerOf(path), `${why}\n`, { flush: true });
+  inheritOwner(markerOf(path));
 }
 
 /** Why the store in the folder `path` must not be used, if it is marked as diverged. */

@@ -1,5 +1,6 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { inheritOwner } from "./owner.ts";
 
 /** The error codes for a full disk and an exhausted quota. */
 const FULL = new Set<unknown>(["ENOSPC", "EDQUOT"]);
@@ -30,6 +31,7 @@ export function checkFreeSpace(path: string): void {
 export function writeZeros(file: string, byteLength: number): void {
   try {
     writeFileSync(file, new Uint8Array(byteLength));
+    inheritOwner(file);
   } catch (error) {
     try {
       rmSync(file, { force: true });

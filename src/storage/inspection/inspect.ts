@@ -6,7 +6,7 @@ import { type LogPointer, type MachinePointer, type Meta, readMeta, type Snapsho
 import { termAt } from "../tables/log-records.ts";
 import { rangeOf, SIDES } from "../tables/machine-records.ts";
 import { FORMAT, openLog } from "../tables/opening.ts";
-import type { KeyedRecord, NumberedTable } from "../tables/records.ts";
+import type { KeyedRecord, NumberedTable, Table } from "../tables/records.ts";
 import { chunkAt } from "../tables/snapshot-records.ts";
 import type { RecordReader } from "./lmdb-reader.ts";
 import { EMPTY_REPORT, type EntryReport, type ReadingDepth, type StoreReport } from "./store-report.ts";
@@ -101,8 +101,10 @@ class Inspection {
     this.#report = { ...this.#report, ...change };
   }
 
-  #problem(error: unknown): void {
-    const text = error instanceof Error ? error.message : String(error);
+  /** @param file the name of the damaged file, if it is known. */
+  #problem(error: unknown, file?: string): void {
+    const message = error instanceof Error ? error.message : String(error);
+    const text = file === undefined || message.includes(file) ? message : `${file}: ${message}`;
     const { problems } = this.#report;
     if (problems.length < MAX_PROBLEMS && !problems.includes(text)) this.#set({ problems: [...problems, text] });
   }
@@ -113,18 +115,18 @@ class Inspection {
   }
 
   #meta<Key extends keyof Meta>(key: Key): Meta[Key] | undefined {
-    return this.#check(() => readMeta(this.#records, key));
+    return this.#check("meta", key, () => readMeta(this.#records, key));
   }
 
   /** Reads a record, and counts it as good or bad. */
-  #check<T>(read: () => T, isUsed = true): T | undefined {
+  #check<T>(table: Table, key: string | number, read: () => T, isUsed = true): T | undefined {
     try {
       const value = read();
       this.#count("good", isUsed);
       return value;
     } catch (error) {
       this.#count("bad", isUsed);
-      this.#problem(error);
+      this.#problem(error, this.#records.fileOf(table, key));
       return undefined;
     }
   }
@@ -176,7 +178,7 @@ class Inspection {
     const configurations: ConfigurationEntry[] = [];
     for (const key of this.#keys("log")) {
       const isUsed = key >= firstIndex + shift;
-      const batch = this.#check(() => this.#batch(key, isUsed ? key - shift : undefined), isUsed);
+      const batch = this.#check("log", key, () => this.#batch(key, isUsed ? key - shift : undefined), isUsed);
       if (isUsed && batch !== undefined) {
         // The store does not record the start position of a log that begins with entry 1.
         if (isFirst && firstIndex === 1) next = { ...next, position: batchPosition(batch) };
@@ -242,11 +244,16 @@ class Inspection {
   *#walkTerms({ firstIndex, shift }: LogPointer): Generator<number, void> {
     const inUse = (this.#report.log?.terms[0]?.firstIndex ?? firstIndex) + shift;
     for (const key of this.#keys("terms")) {
-      this.#check(() => {
-        const record = this.#records.get("terms", key);
-        if (record === undefined) throw unreadable("terms", key);
-        decodeRecord("terms", key, record);
-      }, key >= inUse);
+      this.#check(
+        "terms",
+        key,
+        () => {
+          const record = this.#records.get("terms", key);
+          if (record === undefined) throw unreadable("terms", key);
+          decodeRecord("terms", key, record);
+        },
+        key >= inUse,
+      );
       if (++this.#read % PAUSE_EVERY === 0) yield this.#read / this.#total;
     }
   }
@@ -257,13 +264,18 @@ class Inspection {
     let chunks = 0;
     for (const key of this.#keys("snapshot")) {
       const isUsed = key >= from && key < to;
-      const chunk = this.#check(() => {
-        if (pointer !== null && isUsed) return chunkAt(this.#records, pointer, key - from);
-        const record = this.#records.get("snapshot", key);
-        const data = record === undefined ? undefined : unsealChunk(key, record);
-        if (data === undefined) throw unreadable("snapshot", key);
-        return data;
-      }, isUsed);
+      const chunk = this.#check(
+        "snapshot",
+        key,
+        () => {
+          if (pointer !== null && isUsed) return chunkAt(this.#records, pointer, key - from);
+          const record = this.#records.get("snapshot", key);
+          const data = record === undefined ? undefined : unsealChunk(key, record);
+          if (data === undefined) throw unreadable("snapshot", key);
+          return data;
+        },
+        isUsed,
+      );
       if (isUsed) {
         chunks++;
         bytes += chunk?.byteLength ?? 0;
@@ -291,6 +303,8 @@ class Inspection {
         }
         for (const { key, value } of records) {
           this.#check(
+            "machine",
+            key,
             () => unsealMachineRecord(key, value) ?? fail(unreadable("machine", key)),
             side === pointer?.side,
           );

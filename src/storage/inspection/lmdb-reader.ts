@@ -1,12 +1,15 @@
-import { accessSync } from "node:fs";
+import { accessSync, existsSync } from "node:fs";
+import { basename } from "node:path";
 import type { Database, RootDatabase } from "lmdb";
 import { InvariantError, RaftError } from "../../base/errors.ts";
+import { readBookmark } from "../files/bookmark.ts";
+import { inheritOwner } from "../files/owner.ts";
 import { OverlaidRecords } from "../journal/overlaid.ts";
 import { type Place, Places } from "../journal/places.ts";
 import { journalPointer, readPending } from "../journal/recovery.ts";
-import { readPlace } from "../journal/value-files.ts";
+import { checkPlaces, readPlace, valueFile } from "../journal/value-files.ts";
 import { withoutCommits } from "../lmdb/commit-lock.ts";
-import { dataFile } from "../lmdb/lmdb-file.ts";
+import { dataFile, lockFile } from "../lmdb/lmdb-file.ts";
 import { brokenFile } from "../lmdb/lmdb-records.ts";
 import { MAX_TABLES, placesIn, readerOf, type Tables } from "../lmdb/lmdb-tables.ts";
 import { loadLmdb } from "../lmdb/load-lmdb.ts";
@@ -16,7 +19,9 @@ import type { ReadableRecords, Table } from "../tables/records.ts";
 export interface RecordReader extends ReadableRecords {
   /** The approximate number of records in the table. */
   count(table: Table): number;
-  /** Why the journal's records could not be read, if some were expected. */
+  /** The name of the file that has the value of this record, once it has left the journal. */
+  fileOf(table: Table, key: string | number): string;
+  /** Why the journal's records could not be read, if some were expected, or which value file is incomplete. */
   readonly journalProblem: string | undefined;
   close(): Promise<void>;
 }
@@ -46,6 +51,7 @@ export async function openForReading(path: string, isShared = true): Promise<Rec
   };
   const root = isShared ? await withoutCommits(path, openRoot) : openRoot();
   try {
+    if (existsSync(lockFile(path))) inheritOwner(lockFile(path));
     const tables = openTables(root);
     const { records, places, journalProblem, transaction } = readConsistently(root, tables, path);
     return {
@@ -59,7 +65,11 @@ export async function openForReading(path: string, isShared = true): Promise<Rec
       machineKeys: (range) => records.machineKeys(range),
       freeze: () => records.freeze(),
       count: (table) => (tables[table]?.getStats() as { entryCount?: number } | undefined)?.entryCount ?? 0,
-      journalProblem,
+      fileOf(table, key) {
+        const place = places.find(table, key);
+        return basename(place === undefined ? dataFile(path) : valueFile(path, place.file));
+      },
+      journalProblem: journalProblem ?? problemWith(path, places),
       async close() {
         transaction.done();
         await root.close();
@@ -77,12 +87,13 @@ const MAX_ATTEMPTS = 10;
 /** Takes a consistent view of the tables, overlaid with the journal's records. */
 function readConsistently(root: Root, tables: Partial<Tables>, path: string) {
   for (let attempt = 1; ; attempt++) {
+    const bookmark = readBookmark(path);
     const transaction = root.useReadTransaction();
     const base = { ...readerOf(tables, transaction), freeze: refuseToFreeze };
     const stored = () => (tables.places === undefined ? [] : placesIn(tables.places, transaction));
     let journalProblem: string | undefined;
     try {
-      const { writes, places } = readPending(path, journalPointer(base), stored(), true);
+      const { writes, places } = readPending(path, journalPointer(base), stored(), bookmark, true);
       const records = new OverlaidRecords(base);
       records.add(writes);
       return { records, places, journalProblem, transaction };
@@ -95,6 +106,16 @@ function readConsistently(root: Root, tables: Partial<Tables>, path: string) {
     if (attempt === MAX_ATTEMPTS) return { records: base, places: readablePlaces(stored), journalProblem, transaction };
     transaction.done();
     root.resetReadTxn();
+  }
+}
+
+function problemWith(path: string, places: Places): string | undefined {
+  try {
+    checkPlaces(path, places);
+    return undefined;
+  } catch (error) {
+    if (error instanceof RaftError) return error.message;
+    throw error;
   }
 }
 

@@ -1,4 +1,5 @@
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { readBookmark } from "../files/bookmark.ts";
 import { dataFile } from "../lmdb/lmdb-file.ts";
 import {
   type Meta,
@@ -16,8 +17,8 @@ import {
  * Validates the pages of an LMDB file. LMDB trusts its pages: a wrong number in one can make it read or write out of
  * bounds and crash the process. This code reads the pages as plain bytes, so a damaged page is harmless here. It
  * detects everything that could mislead LMDB: a page that does not match its position, a page that is used twice, a
- * page that is both in use and on the free list, and meta pages that are not consecutive. It does not check the content
- * of the records.
+ * page that is both in use and on the free list, and meta pages that are not consecutive. It also detects a file that
+ * is older than the store's bookmark. It does not check the content of the records.
  */
 
 /** No file can have this many pages. */
@@ -37,22 +38,35 @@ export interface PagesReport {
 /**
  * Validates the pages of the store in the folder `path`. If the store may be written to concurrently, the result is
  * valid only if `transaction` is the same before and after; see {@link PagesReport}.
- * @param depth with `metas`, only the two meta pages are checked.
+ * @param depth with `metas`, only the two meta pages are checked. With `ends`, the others are too if the file ends before
+ * its last page: it was truncated, unless the missing pages are free ones, which LMDB need not write.
  * @yields the fraction of the work done, from 0 to 1, giving the caller a chance to pause.
  */
-export function* checkPages(path: string, depth: "all" | "metas"): Generator<number, PagesReport> {
+export function* checkPages(path: string, depth: "all" | "ends" | "metas"): Generator<number, PagesReport> {
+  const bookmark = readBookmark(path);
   const descriptor = openSync(dataFile(path), "r");
   try {
     const problems: string[] = [];
     const meta = checkMetas(descriptor, problems);
-    if (meta === undefined || problems.length > 0 || depth === "metas") {
-      return { transaction: meta?.transaction ?? 0, problems };
+    if (meta !== undefined && problems.length === 0) {
+      const isShort = fstatSync(descriptor).size < (meta.lastPage + 1) * meta.pageSize;
+      if (meta.transaction < bookmark.transaction) {
+        problems.push(`the last transaction is ${meta.transaction}, but the store had reached ${bookmark.transaction}`);
+      } else if (depth === "all" || (depth === "ends" && isShort))
+        yield* new PageWalk(descriptor, meta, problems).run();
     }
-    const walk = new PageWalk(descriptor, meta, problems);
-    yield* walk.run();
-    return { transaction: meta.transaction, problems };
+    return { transaction: meta?.transaction ?? 0, problems: problems.map((problem) => `data.mdb: ${problem}`) };
   } finally {
     closeSync(descriptor);
+  }
+}
+
+/** Runs {@link checkPages} without a pause. */
+export function checkPagesNow(path: string, depth: "ends" | "metas"): PagesReport {
+  const walk = checkPages(path, depth);
+  for (;;) {
+    const step = walk.next();
+    if (step.done) return step.value;
   }
 }
 

@@ -1,17 +1,16 @@
-import { statSync } from "node:fs";
 import { RaftError } from "../../base/errors.ts";
 import { delay, nextTurn as pause, performance } from "../../timers.ts";
 import { type BackupOrigin, backupOf } from "../backup/write-backup.ts";
 import { divergenceOf } from "../files/divergence.ts";
 import { isFull } from "../files/free-space.ts";
 import { noGate } from "../gate.ts";
-import { dataFile, hasDataFile, prepareFolder } from "../lmdb/lmdb-file.ts";
+import { hasDataFile, isBlank, prepareFolder } from "../lmdb/lmdb-file.ts";
 import { brokenFile, openEnvironment } from "../lmdb/lmdb-records.ts";
 import { removeUnfinished } from "../lmdb/unfinished.ts";
 import type { Durability } from "../store.ts";
 import { inspectRecords } from "./inspect.ts";
 import { openForReading, type RecordReader } from "./lmdb-reader.ts";
-import { checkPages } from "./pages.ts";
+import { checkPages, checkPagesNow } from "./pages.ts";
 import type { ReadingEvent, ReadingTask } from "./read-store.ts";
 import { StdoutError, writeOut } from "./stdout.ts";
 import { EMPTY_REPORT, type EntryReport, type StoreReport } from "./store-report.ts";
@@ -60,12 +59,11 @@ class Reading {
 
   async #hasFile(): Promise<boolean> {
     const { path, write } = this.#task;
-    const isEmpty = hasDataFile(path) && statSync(dataFile(path)).size === 0;
-    if (hasDataFile(path) && !isEmpty) {
+    if (!isBlank(path)) {
       if (write !== undefined) prepareFolder(path);
       return true;
     }
-    const why = isEmpty ? "the data file is empty" : "there is no data file";
+    const why = hasDataFile(path) ? "the data file is empty (data.mdb)" : "there is no data file (data.mdb)";
     // For a peer, a missing store is lost and not damaged. `LmdbStore.open` reports that.
     if (write === undefined) this.#problem(why);
     else this.#remark(why);
@@ -83,11 +81,11 @@ class Reading {
   async #pages(): Promise<void> {
     const { path, depth, write } = this.#task;
     for (let attempt = 1; ; attempt++) {
-      const walk = checkPages(path, depth === "all" ? "all" : "metas");
+      const walk = checkPages(path, depth);
       let step = walk.next();
       for (; !step.done; step = walk.next()) await this.#pauseIfDue(step.value * PAGES_FRACTION);
       const { transaction, problems } = step.value;
-      const isUnchanged = write !== undefined || transactionOf(path) === transaction;
+      const isUnchanged = write !== undefined || checkPagesNow(path, "metas").transaction === transaction;
       if (isUnchanged || problems.length === 0) return this.#problem(...problems);
       if (attempt < MAX_ATTEMPTS) continue;
       this.#remark("its pages were not checked, since it was being written to continuously; its records were");
@@ -170,11 +168,6 @@ const ENTRIES_PER_EVENT = 1_000;
 
 function merged(problems: readonly string[], remarks: readonly string[], report: StoreReport): StoreReport {
   return { ...report, problems: [...problems, ...report.problems], remarks: [...remarks, ...report.remarks] };
-}
-
-function transactionOf(path: string): number | undefined {
-  const step = checkPages(path, "metas").next();
-  return step.done ? step.value.transaction : undefined;
 }
 
 function isCorrupt(error: unknown): error is RaftError {

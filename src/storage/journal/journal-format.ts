@@ -251,14 +251,16 @@ function writeBytes(textKey: Uint8Array | undefined, value: Uint8Array | undefin
  * clean, so reads return data that never reached the disk, and no later flush writes it. The last record is therefore
  * returned with its long values inlined, and the caller must rewrite them elsewhere.
  * @param values the content of the value files in the pointer's row. A missing file is empty.
+ * @param written the number of a record that is known to have been written, or 0. It may be the torn one.
  * @param upTo records after this one may follow a gap: a reader that races with the writer may see them while missing
  * earlier ones. By default every gap is an error.
- * @throws RaftError `ERR_STORAGE_CORRUPT` if a record is missing or damaged and a later one exists.
+ * @throws RaftError `ERR_STORAGE_CORRUPT` if a record is missing or damaged and a later one exists or was written.
  */
 export function readJournal(
   journal: Uint8Array,
   values: readonly Uint8Array[],
   { id: hex, taken, values: row }: Pick<JournalPointer, "id" | "taken" | "values">,
+  written = 0,
   upTo = Number.POSITIVE_INFINITY,
 ): RecordInFile[] {
   const id = Buffer.from(hex, "hex");
@@ -283,16 +285,24 @@ export function readJournal(
       return true;
     });
   while (advance());
+  const gapBefore = (later: number) => {
+    // The record's header shows which file it is in, if that is intact.
+    const begun = parts.filter((part) => numberAt(part.bytes, part.at, id) === last + 1);
+    const used = parts.slice(0, parts.findLastIndex(({ bytes }) => bytes.byteLength > 0) + 1);
+    const names = (begun.length > 0 ? begun : used).map(({ file }) => (file === 0 ? "journal" : `values.${file}`));
+    const missing = `record ${last + 1} before it is missing or damaged in ${names.join(" or ")}`;
+    return corrupt(`the journal has had a record ${later}, but ${missing}`);
+  };
   for (const part of parts) {
     for (; part.at < part.bytes.byteLength; part.at += BLOCK_BYTES) {
       const number = numberAt(part.bytes, part.at, id);
       // Most of these records are old ones, in a file that is being reused.
       if (number <= last || number > upTo) continue;
       const stray = decodeJournalRecord(part.bytes, part.at, id);
-      if (stray === undefined) continue;
-      throw corrupt(`the journal has a record ${stray.number}, but record ${last + 1} before it is missing or damaged`);
+      if (stray !== undefined) throw gapBefore(stray.number);
     }
   }
+  if (written > last + 1) throw gapBefore(written);
   return records.map((record, nth) => (nth === records.length - 1 ? withLongValues(record, lastBytes) : record));
 }
 

@@ -1,5 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { invariant } from "../../base/errors.ts";
+import { type BookmarkWriter, readBookmark } from "../files/bookmark.ts";
+import type { HeldFiles } from "../files/held-files.ts";
 import { checkFlushes } from "../files/sync.ts";
 import type { Gate } from "../gate.ts";
 import { type EnvironmentOptions, openEnvironment, type TableRecords } from "../lmdb/lmdb-records.ts";
@@ -27,7 +29,7 @@ import {
 import { OverlaidRecords } from "./overlaid.ts";
 import { type Places, type PlaceWrite, placedValue } from "./places.ts";
 import { journalPointer, readPending } from "./recovery.ts";
-import { ValueFiles } from "./value-files.ts";
+import { checkPlaces, ValueFiles } from "./value-files.ts";
 
 /**
  * A commit whose long values total at least this many bytes is written to a value file. Its long values are then
@@ -51,22 +53,25 @@ const MOVE_BYTES = 16 << 20;
  * Opens the tables of the store in the folder `path`, and recovers any further writes from the journal and the value
  * files. With durability `disk`, the returned records use a journal: an LMDB commit flushes twice, first its pages and
  * then the meta page that refers to them, whereas the journal flushes once.
+ * @param held is kept informed of the value files.
  * @throws RaftError `ERR_STORAGE_CORRUPT`; `ERR_STORAGE_LOST` if another version of flotilla left a journal that is
  * still needed; LMDB and file system errors.
  */
-export async function openJournaled(options: EnvironmentOptions): Promise<Records> {
-  const { path, durability, gate } = options;
+export async function openJournaled(options: EnvironmentOptions, held?: HeldFiles): Promise<Records> {
+  const { path, durability, gate, bookmark } = options;
   checkFlushes(durability);
   const base = await openEnvironment(options);
   try {
     const before = journalPointer(base);
-    const { writes, places } = readPending(path, before, base.places(), false);
+    const { writes, places } = readPending(path, before, base.places(), readBookmark(path), false);
+    checkPlaces(path, places);
     if (durability === "process") {
       if (before !== null) base.commit([...writes, metaWrite("journal", null)], places.takeChanges());
       moveLongValues(base, new ValueFiles(path, gate), places);
       return base;
     }
-    const files = { journal: gate.run(() => new JournalFile(path)), values: new ValueFiles(path, gate) };
+    const values = new ValueFiles(path, gate, held);
+    const files = { journal: gate.run(() => new JournalFile(path)), values, bookmark };
     try {
       const id = randomBytes(ID_BYTES);
       const row = files.values.choose(places.files, () => base.hasReaders());
@@ -112,6 +117,7 @@ function moveLongValues(base: TableRecords, files: ValueFiles, places: Places): 
 interface Files {
   readonly journal: JournalFile;
   readonly values: ValueFiles;
+  readonly bookmark: BookmarkWriter | undefined;
 }
 
 /**
@@ -251,6 +257,7 @@ class JournaledRecords implements Records {
     this.#overlaid.add(writes);
     this.#places.update(writes, long, from);
     this.#number = number;
+    this.#files.bookmark?.afterRecord(this.#id, number, from?.file);
   }
 
   /**

@@ -7,11 +7,14 @@ import {
   readFileSync,
   readSync,
   rmSync,
+  statSync,
   writeSync,
   writevSync,
 } from "node:fs";
 import { join } from "node:path";
 import { invariant } from "../../base/errors.ts";
+import type { HeldFiles } from "../files/held-files.ts";
+import { inheritOwner } from "../files/owner.ts";
 import { syncFolder } from "../files/sync.ts";
 import type { Gate } from "../gate.ts";
 import { corrupt } from "../tables/codec.ts";
@@ -56,7 +59,7 @@ export function valueFilesIn(path: string): number[] {
 
 /**
  * Reads a whole value file. Returns no bytes if the file is missing, since files are created when they are first
- * written to.
+ * written to. Whether it should exist is for the caller to decide; see recovery.ts.
  */
 export function valueFileBytes(path: string, number: number): Uint8Array {
   try {
@@ -65,6 +68,21 @@ export function valueFileBytes(path: string, number: number): Uint8Array {
     if (isMissing(error)) return new Uint8Array();
     throw error;
   }
+}
+
+/** @throws RaftError `ERR_STORAGE_CORRUPT` if the value file is missing, or shorter than `byteLength`. */
+export function checkValueFile(path: string, number: number, byteLength: number): void {
+  const file = valueFile(path, number);
+  const size = statSync(file, { throwIfNoEntry: false })?.size;
+  if (size === undefined) throw corrupt(`the value file ${file} is missing`);
+  if (size < byteLength) throw corrupt(`the value file ${file} is truncated to ${size} bytes`);
+}
+
+/** Checks, without reading them, that the files of all these values are long enough; see {@link checkValueFile}. */
+export function checkPlaces(path: string, places: Iterable<readonly [key: number, place: Place]>): void {
+  const ends = new Map<number, number>();
+  for (const [, { file, at, byteLength }] of places) ends.set(file, Math.max(ends.get(file) ?? 0, at + byteLength));
+  for (const [file, end] of ends) checkValueFile(path, file, end);
 }
 
 /** Reads a long value. @throws RaftError `ERR_STORAGE_CORRUPT` when the file is missing or too short. */
@@ -95,6 +113,7 @@ export function readPlace(path: string, { file, at, byteLength }: Place): Uint8A
 export class ValueFiles {
   readonly #path: string;
   readonly #gate: Gate;
+  readonly #held: HeldFiles | undefined;
   readonly #existing: Set<number>;
   /** The files of the row that are not full. The first one is written to. */
   #row: readonly number[] = [];
@@ -104,10 +123,13 @@ export class ValueFiles {
   /** The size of the open file. */
   #size = 0;
 
-  constructor(path: string, gate: Gate) {
+  /** @param held is kept informed of the files. */
+  constructor(path: string, gate: Gate, held?: HeldFiles) {
+    this.#held = held;
     this.#path = path;
     this.#gate = gate;
     this.#existing = new Set(gate.run(() => valueFilesIn(path)));
+    for (const number of this.#existing) held?.closed(valueFile(path, number));
   }
 
   /**
@@ -149,6 +171,7 @@ export class ValueFiles {
   findSpace(byteLength: number, hasReaders: () => boolean, used: () => ReadonlySet<number>): boolean {
     if (this.#at > 0 && this.#at + byteLength > VALUE_FILE_BYTES) {
       this.close();
+      this.#held?.closed(valueFile(this.#path, this.#row[0] ?? 0));
       this.#row = this.#row.slice(1);
       this.#at = 0;
       const isNew = !this.#existing.has(this.#row[0] ?? 0);
@@ -172,6 +195,7 @@ export class ValueFiles {
     this.#gate.run(() => {
       if (this.#descriptor === undefined) {
         this.#descriptor = this.#open(file);
+        this.#held?.opened(valueFile(this.#path, file));
         this.#size = fstatSync(this.#descriptor).size;
       }
       // The next record begins with a new block.
@@ -205,6 +229,7 @@ export class ValueFiles {
     for (const number of numbers) {
       this.#gate.run(() => rmSync(valueFile(this.#path, number), { force: true }));
       this.#existing.delete(number);
+      this.#held?.removed(valueFile(this.#path, number));
     }
   }
 
@@ -216,6 +241,7 @@ export class ValueFiles {
       if (!isMissing(error)) throw error;
     }
     const descriptor = openSync(file, "w+");
+    inheritOwner(file);
     this.#existing.add(number);
     syncFolder(this.#path);
     return descriptor;

@@ -77,7 +77,8 @@ export async function withoutCommits<T>(path: string, open: () => T): Promise<T>
       const until = wallNow() + LEASE_MS;
       writeSlot(descriptor, slot, until);
       const pid = readSlots(descriptor)[0] ?? 0;
-      if (pid === 0) return open();
+      // Anything but a pid is 0, or damage that the next commit overwrites.
+      if (!Number.isInteger(pid) || pid <= 0) return open();
       // A process that was killed during a commit leaves its pid in the slot. No new writer can have started a commit
       // since, as long as this lease has not expired.
       if (!(await mayBeCommitting(path, pid)) && wallNow() < until) {

@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { type FileHandle, open, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { inheritOwner } from "../files/owner.ts";
 import { dataFile } from "./lmdb-file.ts";
 
 /*
@@ -28,7 +29,10 @@ export function isFlushInDoubt(path: string): boolean {
  */
 export async function flushDataFile(path: string): Promise<void> {
   const isInDoubt = isFlushInDoubt(path);
-  if (!isInDoubt) await writeFile(markerFile(path), "");
+  if (!isInDoubt) {
+    await writeFile(markerFile(path), "");
+    inheritOwner(markerFile(path));
+  }
   const file = await open(dataFile(path), "r+");
   try {
     if (isInDoubt) await rewrite(file);

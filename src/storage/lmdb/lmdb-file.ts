@@ -1,6 +1,7 @@
 import { accessSync, closeSync, constants, mkdirSync, openSync, readSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { checkFreeSpace, writeZeros } from "../files/free-space.ts";
+import { inheritOwner } from "../files/owner.ts";
 import { corrupt } from "../tables/codec.ts";
 import { LMDB_MAGIC } from "./page-format.ts";
 
@@ -20,6 +21,11 @@ export function lockFile(path: string): string {
  */
 export function hasDataFile(path: string): boolean {
   return exists(dataFile(path));
+}
+
+/** Whether the folder `path` has no data file, or an empty one, which LMDB would take for a new database. */
+export function isBlank(path: string): boolean {
+  return (statSync(dataFile(path), { throwIfNoEntry: false })?.size ?? 0) === 0;
 }
 
 /**
@@ -44,7 +50,7 @@ function exists(file: string): boolean {
  * access is denied or the disk is full.
  */
 export function prepareFolder(path: string): void {
-  mkdirSync(path, { recursive: true });
+  if (mkdirSync(path, { recursive: true }) !== undefined) inheritOwner(path);
   accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK);
   checkFreeSpace(path);
   if (exists(lockFile(path))) accessSync(lockFile(path), constants.R_OK | constants.W_OK);

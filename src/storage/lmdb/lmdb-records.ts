@@ -1,6 +1,8 @@
 import type { RootDatabase } from "lmdb";
 import { RaftError } from "../../base/errors.ts";
+import type { BookmarkWriter } from "../files/bookmark.ts";
 import { diskFullError } from "../files/free-space.ts";
+import { inheritOwner } from "../files/owner.ts";
 import type { Gate } from "../gate.ts";
 import type { Place, PlaceWrite } from "../journal/places.ts";
 import { deferToScope } from "../read-scope.ts";
@@ -8,6 +10,7 @@ import type { Durability } from "../store.ts";
 import { corrupt } from "../tables/codec.ts";
 import type { FrozenTable, Records, RecordWrite } from "../tables/records.ts";
 import { CommitLock } from "./commit-lock.ts";
+import { dataFile } from "./lmdb-file.ts";
 import { encodePlace, MAX_TABLES, openTables, pageOf, placesIn, readerOf, type Tables } from "./lmdb-tables.ts";
 import { loadLmdb } from "./load-lmdb.ts";
 import { keyBytes } from "./machine-keys.ts";
@@ -20,7 +23,7 @@ const BROKEN_FILE = new Set<unknown>([-30797, -30796, -30794, -30793]);
  */
 export function brokenFile(error: unknown): RaftError | undefined {
   if (!(error instanceof Error && "code" in error && BROKEN_FILE.has(error.code))) return undefined;
-  return corrupt(`the database is damaged: ${error.message}`, error);
+  return corrupt(`the database is damaged in data.mdb: ${error.message}`, error);
 }
 
 /** Which LMDB environment to open, and how; see `LmdbStoreOptions`. */
@@ -28,6 +31,8 @@ export interface EnvironmentOptions {
   readonly path: string;
   readonly durability: Durability;
   readonly gate: Gate;
+  /** Is told of each commit. The caller closes it. */
+  readonly bookmark?: BookmarkWriter;
 }
 
 /** The tables in LMDB, without the journal. Values that are in value files are empty here. */
@@ -46,7 +51,7 @@ export interface TableRecords extends Records {
 /**
  * Opens the tables in LMDB, or creates them. They may lack writes that are still in the journal; see `openJournaled`.
  */
-export async function openEnvironment({ path, durability, gate }: EnvironmentOptions): Promise<TableRecords> {
+export async function openEnvironment({ path, durability, gate, bookmark }: EnvironmentOptions): Promise<TableRecords> {
   const { open, ABORT } = await loadLmdb();
   /** Makes a native call inside the gate. Errors that mean a damaged file become `ERR_STORAGE_CORRUPT`. */
   const native = <T>(call: () => T): T => {
@@ -69,10 +74,11 @@ export async function openEnvironment({ path, durability, gate }: EnvironmentOpt
     }),
   );
   try {
+    inheritOwner(dataFile(path));
     const commitLock = new CommitLock(path);
     try {
       const tables = native(() => commitLock.run(() => openTables(root)));
-      return lmdbRecords(root, tables, native, ABORT, path, commitLock);
+      return lmdbRecords(root, tables, native, ABORT, path, commitLock, bookmark);
     } catch (error) {
       commitLock.close();
       throw error;
@@ -90,6 +96,7 @@ function lmdbRecords(
   ABORT: unknown,
   path: string,
   commitLock: CommitLock,
+  bookmark: BookmarkWriter | undefined,
 ): TableRecords {
   /**
    * Makes a native call that reads, and then resets lmdb's read transaction. lmdb would otherwise do that from a timer,
@@ -142,8 +149,10 @@ function lmdbRecords(
         return (root.readerList().match(OPEN_READER)?.length ?? 0) > new Set(views.values()).size;
       }),
     commit(writes, places = []) {
+      let number = 0;
       const transaction = () =>
         root.transactionSync(() => {
+          number = root.getWriteTxnId();
           for (const write of writes) if (apply(write) !== true) return ABORT;
           for (const { key, place } of places) {
             if (place === undefined) tables.places.removeSync(key);
@@ -159,6 +168,8 @@ function lmdbRecords(
         throw error instanceof RaftError ? error : (diskFullError(path) ?? error);
       }
       if (result === ABORT) throw corrupt("the tables on disk have changed since the store was opened");
+      // A transaction that only removes keys may change nothing, and then LMDB does not count it.
+      if (writes.some(({ value }) => value !== undefined)) bookmark?.afterTransaction(number);
     },
     async close() {
       for (const frozen of views.keys()) frozen.release();

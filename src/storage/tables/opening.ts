@@ -65,9 +65,10 @@ export function openRecords(records: Records, options: StoreOptions, watermark?:
   return { state, bounds: { log, snapshots: openSnapshots(records, pointer), machine } };
 }
 
-/** The error for a peer whose store is missing although it had one. */
-export function storeLost(identity: StoreIdentity): RaftError {
-  return new RaftError("ERR_STORAGE_LOST", `the store of ${describe(identity)} is gone; the peer must not vote again`);
+/** The error for a peer whose store is missing although it had one. @param sign what shows it. */
+export function storeLost(identity: StoreIdentity, sign = "its tables are empty"): RaftError {
+  const text = `the store of ${describe(identity)} is gone; the peer must not vote again: ${sign}`;
+  return new RaftError("ERR_STORAGE_LOST", text);
 }
 
 function create(records: Records, { identity, configuration, born }: StoreOptions): void {
