@@ -9,3 +9,7 @@ export function underLoad(): readonly string[] {
 export function supervisorKiller(): URL {
   return new URL("test/soak/apps/supervisor-killer.js", inject("built"));
 }
+
+export function laggingApp(): readonly string[] {
+  return [fileURLToPath(new URL("test/soak/apps/lagging-app.js", inject("built")))];
+}

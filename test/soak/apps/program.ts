@@ -9,3 +9,8 @@ export function underLoad(): readonly string[] {
 export function supervisorKiller(): URL {
   return new URL("./supervisor-killer.ts", import.meta.url);
 }
+
+/** Node's arguments to run an app that leaves a cluster with a lagging peer. */
+export function laggingApp(): readonly string[] {
+  return ["--import", import.meta.resolve("tsx"), fileURLToPath(new URL("./lagging-app.ts", import.meta.url))];
+}

@@ -1,0 +1,19 @@
+import { loadFlotilla } from "../script.ts";
+import { type Layout, writeCluster } from "./lagging-cluster.ts";
+
+// Writes the cluster of lagging-cluster.ts, and then stops it or kills itself.
+
+/** The first argument, as JSON. */
+export interface LaggingOptions {
+  readonly layout: Layout;
+  readonly end: "stopped" | "killed";
+  readonly root: string;
+  readonly older: readonly [string, string];
+  readonly dist: boolean;
+}
+
+const { layout, end, root, older, dist } = JSON.parse(process.argv[2] ?? "") as LaggingOptions;
+const { Supervisor } = await loadFlotilla(dist);
+const supervisor = await writeCluster((options) => Supervisor.start(options), layout, root, older);
+if (end === "killed") process.kill(process.pid, "SIGKILL");
+await supervisor.stop();
