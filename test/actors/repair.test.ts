@@ -43,13 +43,18 @@ test("a leader whose folder is deleted is replaced while calls continue, and so 
   expect(metric?.values).toContainEqual({ labels: { stage: "done" }, value: 2 });
 });
 
-test("two folders that are deleted at once are repaired one after the other", async () => {
+test("nothing is acknowledged into two folders that are deleted at once", async () => {
   const supervisor = await startCluster({ repair: true });
   await allFollow(supervisor);
-  await put(supervisor, "kept");
+  const recorder = new Recorder(supervisor);
   for (const id of ["p2", "p3"]) rmSync(join(supervisor.directory, id), { recursive: true, maxRetries: 5 });
-  await vi.waitFor(() => expect(supervisor.configuration.voters.toSorted()).toEqual(["p1", "p2-r1", "p3-r1"]), 60_000);
-  expect(await get(supervisor)).toBe("kept");
+  const write = () => supervisor.propose({ op: "put", key: "k", value: 1 }, { timeoutMs: 500 });
+  await vi.waitFor(async () => {
+    await write().catch(() => {});
+    expect(recorder.all("given-up").map(({ error }) => error.code)).toEqual(["ERR_STORAGE_LOST", "ERR_STORAGE_LOST"]);
+  }, 60_000);
+  await expect(write()).rejects.toThrow();
+  expect(supervisor.configuration.voters).toEqual(["p1", "p2", "p3"]);
 });
 
 test("a store that was damaged while the app was down is replaced on its disk, and kept", async () => {
@@ -137,7 +142,7 @@ test("an interrupted repair is finished even if the damaged store opens again", 
   await vi.waitFor(() => expect(existsSync(join(directory, "p3@removed", "data.mdb"))).toBe(true), 60_000);
 });
 
-test("a leader whose folder is deleted hands over before it is restarted", async () => {
+test("an idle leader whose folder is deleted hands over", async () => {
   // With these timeouts, nothing else moves the leadership, and a handover has time.
   const supervisor = await startCluster({ repair: true, heartbeatMs: 500, electionMs: [5_000, 10_000] });
   const { id } = await allFollow(supervisor);
@@ -145,8 +150,8 @@ test("a leader whose folder is deleted hands over before it is restarted", async
   const recorder = new Recorder(supervisor);
   rmSync(join(supervisor.directory, id), { recursive: true, maxRetries: 5 });
   await recorder.wait("given-up");
-  const types = recorder.events.filter(({ peer }) => peer === id).map(({ type }) => type);
-  expect(types.slice(0, types.indexOf("crash"))).toContain("transfer");
+  // The leader ends when it saves its successor's term, which may be before the handover is reported.
+  expect(await recorder.wait("transfer")).toMatchObject({ peer: id });
 });
 
 test("a repair that waits for a removal of the same peer does not count as failed", async () => {

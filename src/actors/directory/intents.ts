@@ -9,6 +9,8 @@ const successionSchema = v.object({
   successor: v.string(),
   /** Whether the peer was a voter, so that the successor becomes one. */
   isVoter: v.boolean(),
+  /** How many voters there were. While there are no more, the successor does not stand in for a peer that remains. */
+  voters: v.optional(v.number()),
 });
 /** A replacement that has begun. It is remembered for as long as the successor is recorded. */
 export type Succession = v.InferOutput<typeof successionSchema>;
@@ -64,10 +66,8 @@ export function withIntent<Identity extends Recorded>(identity: Identity, intent
         stayed: { ...identity.stayed, ...counts },
       });
     }
-    case "succeed": {
-      const { peer, successor, isVoter } = intent;
-      return changed({ successions: distinct([...successions, { peer, successor, isVoter }]) });
-    }
+    case "succeed":
+      return changed({ successions: distinct([...successions, v.parse(successionSchema, intent)]) });
   }
 }
 

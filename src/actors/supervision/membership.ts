@@ -9,6 +9,7 @@ import type { ClusterConfiguration } from "../shared/protocol.ts";
 import { withTimeout } from "../shared/with-timeout.ts";
 import { describe, Leadership, type LeadershipOptions, unknownPeer } from "./leadership.ts";
 import { type Limits, Operation } from "./operation.ts";
+import { isReplacement } from "./replacement-names.ts";
 
 /** A step fails after this long without progress, or after `STALL_ELECTIONS` election timeouts if that is longer. */
 const STALL_MS = 30_000;
@@ -22,8 +23,16 @@ const OPEN_MS = 5_000;
 export interface NewPeer {
   /** Default: the next unused `p<n>`. */
   readonly id?: PeerId | undefined;
-  /** See `recordPeer`. */
+  /** See `Places.record`. */
   readonly directory?: string | undefined;
+}
+
+/** How a peer is replaced. */
+export interface Replacement extends NewPeer {
+  /** Whether the old peer's folder is set aside, and not deleted. Default false. */
+  readonly keepFolder?: boolean;
+  /** Called again and again while the successor catches up. If it throws, the successor is deleted at once. */
+  readonly watch?: ((successor: PeerId) => Promise<void>) | undefined;
 }
 
 /** What {@link Membership} needs from the supervisor's thread. */
@@ -59,7 +68,7 @@ export interface MembershipOptions extends Omit<LeadershipOptions, "configuratio
  * effect, so it does not matter which attempt, under which leader, has succeeded.
  *
  * The procedures throw RaftError `ERR_MEMBERSHIP` or `ERR_UNKNOWN_PEER` if they refuse, and the errors of
- * {@link Operation}, `recordPeer`, `retirePeer` and a peer's start.
+ * {@link Operation}, `Places` and a peer's start.
  */
 export class Membership {
   readonly leadership: Leadership;
@@ -77,6 +86,9 @@ export class Membership {
   readonly #provisional = new Map<PeerId, PeerId | undefined>();
   /** For the peers whose removal was requested, whether their folders are kept. */
   readonly #keepsFolder = new Map<PeerId, boolean>();
+  /** The peers that `cluster.json` may list as leaving. `#reconcile` calls off the removals that have not happened. */
+  readonly #leaving = new Set<PeerId>();
+  #successions: Succession[];
   readonly #operations = new Set<Operation>();
   /** Resolve when all queued changes, and all queued transfers, are over. */
   readonly #queues = { changes: Promise.resolve(), transfers: Promise.resolve() };
@@ -87,6 +99,7 @@ export class Membership {
     this.#configuration = { voters: options.initial, learners: [], removed: [] };
     this.#recorded = new Set(options.peers.keys());
     this.#retired = new Set(options.retired);
+    this.#successions = [...options.successions];
     this.leadership = new Leadership({ ...options, configuration: () => this.#configuration });
   }
 
@@ -123,6 +136,7 @@ export class Membership {
   recover(): Promise<void> {
     return this.#run("changes", "the start", {}, Number.POSITIVE_INFINITY, async (operation) => {
       await operation.until(async () => describe(await this.leadership.ask({ type: "settled" }), "a voter"));
+      for (const id of this.#recorded) this.#leaving.add(id);
       await this.#reconcile(operation).catch(() => operation.check());
     });
   }
@@ -135,7 +149,7 @@ export class Membership {
 
   /** Queues the retirement of the peers that are left over, if there are any. A failure is retried by the next call. */
   reconcileLater(): void {
-    if (!this.#hasStarted || this.#surplus().length === 0) return;
+    if (!this.#hasStarted || this.#surplus().length + this.#leaving.size === 0) return;
     this.#run("changes", "undoing a change", {}, this.#stallMs, (it) => this.#reconcile(it)).catch(() => {});
   }
 
@@ -148,8 +162,9 @@ export class Membership {
   /** Adds a learner and, unless `learner`, promotes it. @returns its id. */
   add(peer: NewPeer & { readonly learner?: boolean | undefined }, limits: Limits = {}): Promise<PeerId> {
     return this.#change(`adding ${peer.id ?? "a peer"}`, limits, async (operation) => {
-      const id = await this.#addLearner(operation, peer);
-      if (peer.learner !== true) await this.#promote(operation, id);
+      const { id = this.#nextId(), directory } = peer;
+      if (peer.learner === true) await this.#addLearner(operation, id, directory);
+      else await this.#addVoter(operation, id, directory);
       this.#provisional.delete(id);
       return id;
     });
@@ -160,41 +175,38 @@ export class Membership {
     return this.#change(`promoting ${id}`, limits, (operation) => this.#promote(operation, this.#member(id)));
   }
 
-  /** Removes a member for good. @returns the path of its folder, if that is kept. */
+  /** Removes a member for good, and deletes its folder. For a peer that was removed already, it only does the latter. */
   remove(id: PeerId, { keepFolder = false } = {}, limits: Limits = {}): Promise<string | undefined> {
-    return this.#change(`removing ${id}`, limits, (operation) => this.#remove(operation, this.#member(id), keepFolder));
+    return this.#change(`removing ${id}`, limits, (operation) =>
+      this.#isRemoved(id) ? this.#retire(id, keepFolder) : this.#remove(operation, this.#member(id), keepFolder),
+    );
   }
 
   /**
-   * Replaces a member with a new peer, or with a learner that matches `peer`, so that repeating an interrupted
-   * replacement finishes it.
+   * Replaces a member with a new peer, or with a learner that matches `peer`. If an earlier call has begun or finished
+   * that replacement, this one goes on from there.
    * @returns the id of the successor, and the path of the old peer's folder if that is kept.
    */
   replace(
     id: PeerId,
-    { keepFolder = false, ...peer }: NewPeer & { readonly keepFolder?: boolean },
+    { keepFolder = false, watch, ...peer }: Replacement,
     limits: Limits = {},
   ): Promise<{ readonly id: PeerId; readonly kept: string | undefined }> {
     return this.#change(`replacing ${id}`, limits, async (operation) => {
-      const { learners, removed } = this.#configuration;
-      const found = learners.includes(id) ? undefined : this.#findSuccessor(id, peer);
-      if (found !== undefined && removed.at(-1) === id) {
-        await this.#promote(operation, found);
-        return { id: found, kept: undefined };
-      }
-      this.#member(id);
-      const successor = found ?? (await this.#addLearner(operation, peer, id));
-      await this.#catchUp(operation, successor);
-      // A running voter stays until its successor votes, so that the cluster never tolerates fewer failures. A dead one
-      // goes first, or the larger majority would depend on the successor, which has only just started.
-      const isVoter = !learners.includes(id);
-      if (isVoter && this.leadership.isUp(id)) await this.#promote(operation, successor);
-      await this.#expel(operation, id, keepFolder);
-      this.#provisional.delete(successor);
+      const { successor, isVoter } = this.#isRemoved(id)
+        ? this.#pastSuccession(id, peer)
+        : await this.#takeOver(operation, this.#member(id), { ...peer, keepFolder, watch });
       if (isVoter) await this.#promote(operation, successor);
       // Last, since the old folder may be on a disk that has failed.
       return { id: successor, kept: await this.#retire(id, keepFolder) };
     });
+  }
+
+  /** The running member that an interrupted replacement of this peer has left. */
+  successorOf(id: PeerId): PeerId | undefined {
+    const successor = this.#successionOf(id)?.successor;
+    const isLeft = successor !== undefined && !this.#provisional.has(successor);
+    return isLeft && this.leadership.isAvailable(successor) ? successor : undefined;
   }
 
   /** Adds or removes voters until there are `count`. Running learners are promoted before new peers are added. */
@@ -206,8 +218,9 @@ export class Membership {
         throw operation.refusal(`a cluster has at most ${MAX_PEERS} peers. Start or remove ${idle.join(", ")}`);
       }
       while (this.#configuration.voters.length < count) {
-        const id = this.#spareLearner() ?? (await this.#addLearner(operation, {}));
-        await this.#promote(operation, id);
+        const spare = this.#spareLearner();
+        const id = spare ?? this.#nextId();
+        await (spare === undefined ? this.#addVoter(operation, id, undefined) : this.#promote(operation, id));
         this.#provisional.delete(id);
       }
       while (this.#configuration.voters.length > count) await this.#remove(operation, this.#leastNeeded(), false);
@@ -290,11 +303,20 @@ export class Membership {
 
   async #reconcile(operation: Operation): Promise<void> {
     for (const id of this.#surplus()) {
-      if (!this.#configuration.removed.includes(id)) await this.#settle(operation);
-      if (this.#configuration.removed.includes(this.#provisional.get(id) ?? "")) this.#provisional.delete(id);
-      if (!membersOf(this.#configuration).includes(id)) await this.#retire(id, await this.#mayBeDamaged(operation, id));
-      else if (this.#provisional.has(id)) await this.#remove(operation, id, false);
+      if (!this.#isRemoved(id)) await this.#settle(operation);
+      if (this.#isRemoved(this.#provisional.get(id) ?? "")) this.#provisional.delete(id);
+      const isMember = membersOf(this.#configuration).includes(id);
+      if (isMember && this.#provisional.has(id)) await this.#remove(operation, id, false);
+      else if (isMember) continue;
+      // The process has died before it added this successor. A repetition may name it, so its id must stay usable.
+      else if (this.#isAwaited(id) && !this.#provisional.has(id) && !this.#isRemoved(id))
+        await this.#admit(operation, id);
+      else await this.#retire(id, await this.#mayBeDamaged(operation, id));
     }
+    if (this.#leaving.size === 0) return;
+    await this.#settle(operation);
+    await operation.wait(this.#options.record({ type: "stay", peers: membersOf(this.#configuration) }));
+    this.#leaving.clear();
   }
 
   /** Whether to keep the folder of a peer that is left over. An earlier run may have removed it to repair the cluster. */
@@ -302,30 +324,102 @@ export class Membership {
     if (this.#provisional.has(id) || !this.#configuration.removed.includes(id)) return false;
     const requested = this.#keepsFolder.get(id);
     if (requested !== undefined) return requested;
+    // A successor that has failed holds nothing worth examining, and a peer that a repair has replaced does.
+    if (this.#isAwaited(id)) return false;
+    if (this.#successions.some(({ peer, successor }) => peer === id && isReplacement(successor))) return true;
     const started = this.#options.peers.get(id)?.start() ?? Promise.resolve();
     await operation.wait(withTimeout(started, OPEN_MS).catch(() => {}));
     return !this.leadership.isUp(id);
   }
 
-  /** Creates a provisional peer and adds it. It starts first, so that one that cannot start never enters the log. */
-  async #addLearner(
+  /** Brings a successor up to date, and takes the old peer out of the configuration. */
+  async #takeOver(
     operation: Operation,
-    { id = this.#nextId(), directory }: NewPeer,
-    replaces?: PeerId,
-  ): Promise<PeerId> {
+    old: PeerId,
+    { keepFolder = false, watch, ...wanted }: Replacement,
+  ): Promise<Succession> {
+    let earlier = this.#successionOf(old)?.successor;
+    if (earlier !== undefined && !(this.#matches(earlier, wanted) && this.leadership.isAvailable(earlier))) {
+      await this.#remove(operation, earlier, false);
+      earlier = undefined;
+    }
+    const { voters, learners } = this.#configuration;
+    const found = earlier ?? this.#findMember(old, wanted);
+    const successor = found ?? wanted.id ?? this.#nextId();
+    const isVoter = voters.includes(old);
+    const predecessor = { peer: old, isVoter, voters: voters.filter((id) => id !== successor).length };
+    const succession = { ...predecessor, successor };
+    // A learner that was added for this replacement goes if it fails. One of the app's own stays.
+    if (learners.includes(successor) && (earlier !== undefined || watch !== undefined))
+      this.#provisional.set(successor, old);
+    await this.#fill(operation, successor, watch, async () => {
+      if (found === undefined) await this.#addLearner(operation, successor, wanted.directory, predecessor);
+    });
+    if (found !== undefined && earlier === undefined) {
+      await operation.wait(this.#options.record({ type: "succeed", ...succession }));
+      this.#successions.push(succession);
+    }
+    // A running voter stays until its successor votes, so that the cluster never tolerates fewer failures. A dead one
+    // goes first, or the larger majority would depend on the successor, which has only just started.
+    if (isVoter && this.leadership.isUp(old)) await this.#promote(operation, successor);
+    await this.#expel(operation, old, keepFolder);
+    this.#provisional.delete(successor);
+    return succession;
+  }
+
+  /** Creates a provisional peer, and makes it a voter. */
+  async #addVoter(operation: Operation, id: PeerId, directory: string | undefined): Promise<void> {
+    await this.#fill(operation, id, undefined, () => this.#addLearner(operation, id, directory));
+    await this.#promote(operation, id);
+  }
+
+  /**
+   * Waits until a learner has caught up. A provisional one that fails may have filled a disk, and its removal needs
+   * space and a quorum, so its folder goes first. That is safe only here: the configuration is settled, and no
+   * promotion has been requested since.
+   * @param add makes it a member.
+   */
+  async #fill(operation: Operation, id: PeerId, watch: Replacement["watch"], add: () => Promise<void>): Promise<void> {
+    const attempt = async () => {
+      await watch?.(id);
+      this.#checkRunning(operation, id);
+      this.leadership.checkQuorum(operation);
+      return describe(await this.leadership.ask({ type: "caught-up", peer: id }), id);
+    };
+    try {
+      await add();
+      await operation.until(attempt, () => this.#options.progressOf(id));
+    } catch (error) {
+      const isVoter = this.#configuration.voters.includes(id);
+      const isDoomed = this.#provisional.has(id) && !isVoter && this.#stopped === undefined;
+      if (isDoomed && (watch !== undefined || !this.leadership.isAvailable(id))) await this.#discard(id);
+      throw error;
+    }
+  }
+
+  /** If this fails, the folder is deleted when the peer is retired. */
+  async #discard(id: PeerId): Promise<void> {
+    const discard = async () => {
+      await this.#options.peers.get(id)?.stop(false);
+      await this.#options.deleteFolder(id);
+    };
+    await withTimeout(discard(), UNDO_MS).catch(() => {});
+  }
+
+  /** Creates a provisional peer and adds it. It starts first, so that one that cannot start never enters the log. */
+  async #addLearner(operation: Operation, id: PeerId, directory?: string, replaces?: Predecessor): Promise<void> {
     if (this.usedIds().some((used) => used.toLowerCase() === id.toLowerCase())) {
       throw operation.refusal(`the id "${id}" is or was that of a peer, and is never used again. Choose another one`);
     }
     operation.check();
-    const predecessor =
-      replaces === undefined ? undefined : { peer: replaces, isVoter: this.#configuration.voters.includes(replaces) };
-    await this.#options.create(id, directory, predecessor).catch((error: RaftError) => {
+    await this.#options.create(id, directory, replaces).catch((error: RaftError) => {
       // Some copy of `cluster.json` may have the id.
       if (error.outcome === "unknown") this.#retired.add(id);
       throw error;
     });
     this.#recorded.add(id);
-    this.#provisional.set(id, replaces);
+    this.#provisional.set(id, replaces?.peer);
+    if (replaces !== undefined) this.#successions.push({ ...replaces, successor: id });
     operation.check();
     const peer = this.#options.peers.get(id);
     let failure: unknown;
@@ -336,17 +430,11 @@ export class Membership {
       if (failure !== undefined) throw failure;
       return this.leadership.isUp(id) ? undefined : `${id} to start`;
     });
-    await this.#commit(operation, { type: "add", peer: id }, () => membersOf(this.#configuration).includes(id));
-    return id;
+    await this.#admit(operation, id);
   }
 
-  #catchUp(operation: Operation, id: PeerId): Promise<void> {
-    const attempt = async () => {
-      this.#checkRunning(operation, id);
-      this.leadership.checkQuorum(operation);
-      return describe(await this.leadership.ask({ type: "caught-up", peer: id }), id);
-    };
-    return operation.until(attempt, () => this.#options.progressOf(id));
+  #admit(operation: Operation, id: PeerId): Promise<void> {
+    return this.#commit(operation, { type: "add", peer: id }, () => membersOf(this.#configuration).includes(id));
   }
 
   #promote(operation: Operation, id: PeerId): Promise<void> {
@@ -373,6 +461,7 @@ export class Membership {
     };
     check();
     this.#keepsFolder.set(id, keepFolder);
+    this.#leaving.add(id);
     await operation.wait(this.#options.record({ type: "leave", peer: id }));
     // The peer gets no more entries once its removal is appended, so it must have answered its calls by then.
     if (leadership.leader !== id && this.#configuration.voters.includes(id)) await operation.wait(leadership.drain(id));
@@ -399,14 +488,19 @@ export class Membership {
     return operation.until(attempt, () => (change.type === "promote" ? this.#options.progressOf(change.peer) : 0));
   }
 
+  /** For a peer that is retired already, this finishes what a crash has left of its folder. */
   async #retire(id: PeerId, keepFolder: boolean): Promise<string | undefined> {
     if (this.#stopped !== undefined) throw this.#stopped;
-    const kept = this.#recorded.has(id) ? await this.#options.retire(id, keepFolder) : undefined;
+    const isKnown = this.#recorded.has(id) || this.#retired.has(id);
+    const kept = isKnown ? await this.#options.retire(id, keepFolder) : undefined;
+    const isNews = !this.#retired.has(id);
     this.#recorded.delete(id);
     this.#retired.add(id);
     this.#provisional.delete(id);
     this.#keepsFolder.delete(id);
-    if (this.#hasStarted && this.#configuration.removed.includes(id)) this.#announce(id, "removed");
+    this.#leaving.delete(id);
+    this.#successions = this.#successions.filter(({ successor }) => successor !== id);
+    if (isNews && this.#hasStarted && this.#isRemoved(id)) this.#announce(id, "removed");
     return kept;
   }
 
@@ -433,12 +527,54 @@ export class Membership {
     return this.#configuration.learners.find((id) => this.leadership.isAvailable(id));
   }
 
-  /** The member that an earlier attempt to replace `old` may have added. */
-  #findSuccessor(old: PeerId, { id, directory }: NewPeer): PeerId | undefined {
-    if (id === undefined) return directory === undefined ? this.#spareLearner() : undefined;
+  #isRemoved(id: PeerId): boolean {
+    return this.#configuration.removed.includes(id);
+  }
+
+  /** The latest replacement of a peer whose successor is a member, and has not since been counted as a voter of its own. */
+  #successionOf(id: PeerId): Succession | undefined {
     const { voters, learners } = this.#configuration;
+    return this.#successions.findLast(({ peer, successor, voters: before = 0 }) => {
+      const standsIn = voters.includes(successor) && (this.#isRemoved(id) || voters.length > before);
+      return peer === id && (standsIn || learners.includes(successor));
+    });
+  }
+
+  #matches(successor: PeerId, { id = successor, directory }: NewPeer): boolean {
+    return id === successor && (directory === undefined || directory === this.#options.directoryOf(successor));
+  }
+
+  /** Who has taken over from a removed peer. @throws RaftError `ERR_UNKNOWN_PEER` unless that is the wanted one. */
+  #pastSuccession(old: PeerId, wanted: NewPeer): Succession {
+    const known = this.#successionOf(old);
+    if (known !== undefined && this.#matches(known.successor, wanted)) return known;
+    // Earlier versions have not recorded their successors.
+    const successor =
+      known === undefined && this.#configuration.removed.at(-1) === old && this.#findMember(old, wanted);
+    if (successor) return { peer: old, successor, isVoter: true };
+    const fate =
+      known === undefined
+        ? "removed already. To add a peer, call addPeer"
+        : `replaced already, by ${known.successor}. Replace that peer instead`;
+    throw new RaftError("ERR_UNKNOWN_PEER", `"${old}" was ${fate}`);
+  }
+
+  /** A member that can succeed `old`, although it was not added for that. */
+  #findMember(old: PeerId, { id, directory }: NewPeer): PeerId | undefined {
+    const { voters, learners } = this.#configuration;
+    if (learners.includes(old)) return undefined;
+    if (id === undefined) {
+      const isSpare = (learner: PeerId) => this.leadership.isAvailable(learner) && !this.#isAwaited(learner);
+      return directory === undefined ? learners.find(isSpare) : undefined;
+    }
     const isNewestVoter = id === voters.at(-1) && !this.#options.initial.includes(id);
     return id !== old && (learners.includes(id) || isNewestVoter) ? id : undefined;
+  }
+
+  /** Whether a peer is to replace one that is still a member. */
+  #isAwaited(id: PeerId): boolean {
+    const members = membersOf(this.#configuration);
+    return this.#successions.some(({ peer, successor }) => successor === id && members.includes(peer));
   }
 
   /**

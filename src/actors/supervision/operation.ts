@@ -100,7 +100,7 @@ export class Operation {
   }
 
   #late(how: string): RaftError {
-    const message = `${this.#name} ${how}: it was waiting for ${this.#awaited}`;
+    const message = `${this.#name} ${how}: it was waiting for ${this.#awaited}. The call may be repeated`;
     return new RaftError("ERR_TIMEOUT", message, { outcome: "unknown" });
   }
 }

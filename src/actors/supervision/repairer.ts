@@ -1,41 +1,67 @@
 import { access } from "node:fs/promises";
-import type { RaftError, RaftErrorCode } from "../../base/errors.ts";
+import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
 import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { codeOf } from "../../storage/files/sync.ts";
 import { dataFile } from "../../storage/lmdb/lmdb-file.ts";
 import { clearInterval, performance, setInterval } from "../../timers.ts";
+import type { Space } from "../directory/peer-folders.ts";
 import { type EventData, errorData } from "../shared/protocol.ts";
 import type { Membership } from "./membership.ts";
 import type { PeerLifecycle } from "./peer-lifecycle.ts";
+import { RepairRoom } from "./repair-room.ts";
 import { isReplacement, nextReplacement, rootOf } from "./replacement-names.ts";
 
 /** The failures that a new store cures. An absent directory is not one: its store may come back. */
 const REPAIRABLE: readonly RaftErrorCode[] = ["ERR_STORAGE_LOST", "ERR_STORAGE_CORRUPT", "ERR_DIVERGED"];
 const CHECK_MS = 1_000;
-/** The pause after a failed repair. It doubles with each further one. */
-const BACKOFF_MS = { first: 1_000, longest: 300_000 } as const;
+/**
+ * The pause after a failed repair doubles with each further one. An id stays in every later configuration, so attempts
+ * that use one up become rarer than the others.
+ */
+const BACKOFF_MS = { first: 1_000, longest: 300_000, longestAfterId: 6 * 3_600_000 } as const;
+/** How long the majority may be missing before that is reported. A restart takes less. */
+const QUIET_MS = 5_000;
 
 /** What a {@link Repairer} needs from the supervisor's thread. */
 export interface RepairerOptions {
   readonly peers: ReadonlyMap<PeerId, PeerLifecycle>;
   readonly membership: Membership;
+  /** See `Places.space`. */
+  readonly space: (id: PeerId) => Promise<Space>;
   readonly emit: (event: EventData) => void;
 }
 
+/** The attempts to repair one peer. */
+interface Job {
+  readonly peer: PeerId;
+  readonly room: RepairRoom;
+  isRunning: boolean;
+  failures: number;
+  notBefore: number;
+  /** When it last saw a healthy majority, or was created. */
+  majorityAt: number;
+  /** The code of the error that it waits for the end of. That is reported once. */
+  waitsFor: RaftErrorCode | undefined;
+}
+
 /**
- * Replaces the peers whose stores are lost, corrupt or diverged, one at a time. The replacement has a new id, so it
- * inherits no vote and no acknowledgement, and the leader fills it. The damaged folder is kept.
+ * Replaces the peers whose stores are lost, corrupt or diverged. The replacement has a new id, so it inherits no vote
+ * and no acknowledgement, and the leader fills it. The damaged folder is kept.
+ *
+ * Each peer has its own job. A job joins the queue of changes only once it can begin, so one that waits holds up nothing
+ * and uses no id.
  */
 export class Repairer {
   readonly #options: RepairerOptions;
   readonly #damaged = new Set<PeerId>();
   /** The peers whose files are being looked for. On a hung disk that never ends, and must not be repeated. */
   readonly #probing = new Set<PeerId>();
+  /** By the root of the peer's name, so that a peer and its replacements have one job. */
+  readonly #jobs = new Map<string, Job>();
   #timer: NodeJS.Timeout | undefined;
+  /** Whether a peer is being restarted or replaced. Free space that is measured meanwhile may be spoken for. */
   #isBusy = false;
-  #failures = 0;
-  #notBefore = 0;
 
   constructor(options: RepairerOptions) {
     this.#options = options;
@@ -45,9 +71,9 @@ export class Repairer {
   start(): void {
     this.#timer = setInterval(() => {
       for (const [id, peer] of this.#options.peers) void this.#probe(id, peer);
-      void this.#repair();
+      this.#repair();
     }, CHECK_MS);
-    void this.#repair();
+    this.#repair();
   }
 
   /** A repair in progress ends with `Membership.stop`. */
@@ -60,7 +86,7 @@ export class Repairer {
     if (event.type === "given-up" && REPAIRABLE.includes(event.error.code)) this.#damaged.add(event.peer);
     else if (event.type === "up") this.#damaged.delete(event.peer);
     else return;
-    void this.#repair();
+    this.#repair();
   }
 
   /**
@@ -85,67 +111,149 @@ export class Repairer {
     // A failure to start is reported as an event.
     await leadership.endIfSpare(id, restart).catch(() => {});
     this.#isBusy = false;
-    await this.#repair();
+    this.#repair();
   }
 
-  async #repair(): Promise<void> {
-    if (this.#isBusy || this.#timer === undefined || performance.now() < this.#notBefore) return;
-    const { emit } = this.#options;
-    const job = this.#nextJob();
-    if (job === undefined) return;
-    const { peer, replacement } = job;
+  #repair(): void {
+    if (this.#timer === undefined) return;
+    const due = this.#duePeers();
+    for (const [root, job] of this.#jobs) if (!job.isRunning && due.get(root) !== job.peer) this.#jobs.delete(root);
+    for (const [root, peer] of due) {
+      const job = this.#jobs.get(root) ?? this.#newJob(peer);
+      this.#jobs.set(root, job);
+      if (this.#isBusy || job.isRunning || performance.now() < job.notBefore) continue;
+      job.isRunning = true;
+      void this.#attempt(job).finally(() => {
+        job.isRunning = false;
+      });
+    }
+  }
+
+  #newJob(peer: PeerId): Job {
+    const { peers, membership, space } = this.#options;
+    const room = new RepairRoom(peer, {
+      space,
+      running: () => membersOf(membership.configuration).filter((id) => peers.get(id)?.isUp),
+      leader: () => membership.leadership.leader,
+      pathOf: (id) => peers.get(id)?.path,
+    });
+    return {
+      peer,
+      room,
+      isRunning: false,
+      failures: 0,
+      notBefore: 0,
+      majorityAt: performance.now(),
+      waitsFor: undefined,
+    };
+  }
+
+  async #attempt(job: Job): Promise<void> {
+    const { membership, emit } = this.#options;
+    const { peer } = job;
+    if (!(await this.#canBegin(job)) || this.#isBusy || this.#timer === undefined) return;
     this.#isBusy = true;
+    job.waitsFor = undefined;
+    const ids = new Set(membership.usedIds()).size;
     emit({ type: "repair", peer, stage: "started" });
     try {
-      const { id, kept } = await this.#replace(peer, replacement);
-      this.#failures = 0;
+      const { id, kept } = await this.#replace(job);
       emit({ type: "repair", peer, stage: "done", replacement: id, kept });
     } catch (error) {
-      this.#notBefore = performance.now() + Math.min(BACKOFF_MS.longest, BACKOFF_MS.first * 2 ** this.#failures++);
-      if (this.#timer !== undefined)
-        emit({ type: "repair", peer, stage: "failed", error: errorData(error, "ERR_MEMBERSHIP") });
+      const longest = new Set(membership.usedIds()).size > ids ? BACKOFF_MS.longestAfterId : BACKOFF_MS.longest;
+      job.notBefore = performance.now() + Math.min(longest, BACKOFF_MS.first * 2 ** job.failures++);
+      this.#report(peer, error);
     }
     this.#isBusy = false;
   }
 
+  /** Nothing is done without a healthy majority: the damaged stores may then hold the only copy of a committed entry. */
+  async #canBegin(job: Job): Promise<boolean> {
+    const { membership } = this.#options;
+    const { peer, room } = job;
+    try {
+      if (!membership.leadership.hasMajorityWithout(undefined)) {
+        if (performance.now() < job.majorityAt + QUIET_MS) return false;
+        throw noMajority(membership.configuration.voters);
+      }
+      job.majorityAt = performance.now();
+      if (membership.configuration.removed.includes(peer)) return true;
+      // A replacement that has failed before a crash may hold the space that the next one needs.
+      for (const id of this.#replacementsOf(peer)) {
+        if (!membership.leadership.isAvailable(id)) await membership.remove(id);
+      }
+      // One that is being filled already is not held back: it is either finished or deleted.
+      if (this.#successorOf(peer) === undefined) await room.check();
+      return true;
+    } catch (error) {
+      const { code } = error as RaftError;
+      if (job.waitsFor !== code) this.#report(peer, error);
+      job.waitsFor = code;
+      return false;
+    }
+  }
+
+  #report(peer: PeerId, error: unknown): void {
+    if (this.#timer === undefined) return;
+    this.#options.emit({ type: "repair", peer, stage: "failed", error: errorData(error, "ERR_MEMBERSHIP") });
+  }
+
   /** @returns no successor if an earlier change, which the repair had to wait for, has removed the peer. */
-  async #replace(peer: PeerId, id: PeerId | undefined): Promise<Partial<Awaited<ReturnType<Membership["replace"]>>>> {
+  async #replace({ peer, room }: Job): Promise<Partial<Awaited<ReturnType<Membership["replace"]>>>> {
     const { membership } = this.#options;
     const isRemoved = () => membership.configuration.removed.includes(peer);
-    if (id !== undefined && isRemoved()) {
-      await membership.promote(id);
-      return { id };
+    const found = this.#successorOf(peer);
+    if (found !== undefined && isRemoved()) {
+      await membership.promote(found);
+      return { id: found };
     }
-    return membership.replace(peer, { id, keepFolder: true }).catch((error: RaftError) => {
+    // A name of this kind says that the peer is to be a voter.
+    const isNamed = isReplacement(peer) || membership.configuration.voters.includes(peer);
+    const id = found ?? (isNamed ? nextReplacement(peer, membership.usedIds()) : undefined);
+    return membership.replace(peer, { id, keepFolder: true, watch: room.watch() }).catch((error: RaftError) => {
       if (error.code === "ERR_UNKNOWN_PEER" && isRemoved()) return {};
       throw error;
     });
   }
 
-  /** Nothing is done without a healthy majority: the damaged stores may then hold the only copy of a committed entry. */
-  #nextJob(): { readonly peer: PeerId; readonly replacement: PeerId | undefined } | undefined {
+  #successorOf(peer: PeerId): PeerId | undefined {
+    const { membership } = this.#options;
+    return (
+      this.#replacementsOf(peer).find((id) => membership.leadership.isAvailable(id)) ?? membership.successorOf(peer)
+    );
+  }
+
+  /** The learners that repairs have added in place of a peer. */
+  #replacementsOf(peer: PeerId): PeerId[] {
+    const { learners } = this.#options.membership.configuration;
+    return learners.filter((id) => id !== peer && isReplacement(id) && rootOf(id) === rootOf(peer));
+  }
+
+  /** The peers to replace, by the roots of their names. */
+  #duePeers(): Map<string, PeerId> {
     const { configuration, leadership } = this.#options.membership;
     const { voters, learners, removed } = configuration;
-    if (!leadership.hasMajorityWithout(undefined)) return undefined;
     const members = membersOf(configuration);
     for (const id of this.#damaged) if (!members.includes(id) && !this.#options.peers.has(id)) this.#damaged.delete(id);
-    const used = this.#options.membership.usedIds();
-    // Learners first: a damaged one may be the replacement that a voter is waiting for.
-    const peer = [...learners, ...voters].find((id) => this.#damaged.has(id));
-    const waiting = learners.filter((id) => isReplacement(id) && leadership.isAvailable(id));
-    if (peer !== undefined && learners.includes(peer)) {
-      return { peer, replacement: isReplacement(peer) ? nextReplacement(peer, used) : undefined };
-    }
-    if (peer !== undefined) {
-      return { peer, replacement: waiting.find((id) => rootOf(id) === rootOf(peer)) ?? nextReplacement(peer, used) };
-    }
+    const damaged = [...voters, ...learners].filter((id) => this.#damaged.has(id));
     // The process has died during a repair. The damaged voter may have been removed, or may run again, since a start
     // does not always verify its store.
-    for (const replacement of waiting) {
-      const isRelated = (id: PeerId) => rootOf(id) === rootOf(replacement);
-      const former = voters.find(isRelated) ?? removed.findLast(isRelated);
-      if (former !== undefined) return { peer: former, replacement };
+    const unfinished = learners.filter((id) => isReplacement(id) && leadership.isAvailable(id));
+    const due = new Map<string, PeerId>();
+    for (const id of [...damaged, ...unfinished]) {
+      const isRelated = (other: PeerId) => rootOf(other) === rootOf(id);
+      const voter = isReplacement(id) && learners.includes(id) ? voters.find(isRelated) : undefined;
+      const peer = voter ?? (damaged.includes(id) ? id : removed.findLast(isRelated));
+      if (peer !== undefined && !due.has(rootOf(id))) due.set(rootOf(id), peer);
     }
-    return undefined;
+    return due;
   }
+}
+
+function noMajority(voters: readonly PeerId[]): RaftError {
+  return new RaftError(
+    "ERR_MEMBERSHIP",
+    `the repair waits until a majority of the voters ${voters.join(", ")} is running. Start them, or bring their ` +
+      "directories back. If their stores are lost, stop the cluster, and use flotilla rebuild or flotilla restore",
+  );
 }
