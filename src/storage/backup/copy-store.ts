@@ -1,5 +1,6 @@
 import { constants, existsSync } from "node:fs";
 import { copyFile, mkdir, open } from "node:fs/promises";
+import { bookmarkFile } from "../files/bookmark.ts";
 import { inheritOwner } from "../files/owner.ts";
 import { canFlush, syncFile, syncNewFolder } from "../files/sync.ts";
 import { noGate } from "../gate.ts";
@@ -12,7 +13,7 @@ import { type Meta, metaWrite } from "../tables/layout.ts";
 /** The files of the store in the folder `path`. Each is a function that returns the path of that file in any folder. */
 export function filesOf(path: string): ((path: string) => string)[] {
   const values = valueFilesIn(path).map((number) => (folder: string) => valueFile(folder, number));
-  return [dataFile, journalFile, ...values].filter((file) => existsSync(file(path)));
+  return [bookmarkFile, dataFile, journalFile, ...values].filter((file) => existsSync(file(path)));
 }
 
 /** Copies the files of a store into an existing folder. The store must not be open. */
