@@ -9,7 +9,9 @@ import type { ClusterConfiguration } from "../shared/protocol.ts";
 import { withTimeout } from "../shared/with-timeout.ts";
 import { describe, Leadership, type LeadershipOptions, unknownPeer } from "./leadership.ts";
 import { type Limits, Operation } from "./operation.ts";
-import { isReplacement } from "./replacement-names.ts";
+import { type NewPeer, Successions, type SuccessionsOptions } from "./successions.ts";
+
+export type { NewPeer };
 
 /** A step fails after this long without progress, or after `STALL_ELECTIONS` election timeouts if that is longer. */
 const STALL_MS = 30_000;
@@ -18,14 +20,6 @@ const STALL_ELECTIONS = 20;
 const UNDO_MS = 3_000;
 /** How long a removed peer gets to show that its store opens, before its folder is kept as a damaged one. */
 const OPEN_MS = 5_000;
-
-/** The peer that a change creates. */
-export interface NewPeer {
-  /** Default: the next unused `p<n>`. */
-  readonly id?: PeerId | undefined;
-  /** See `Places.record`. */
-  readonly directory?: string | undefined;
-}
 
 /** How a peer is replaced. */
 export interface Replacement extends NewPeer {
@@ -36,13 +30,10 @@ export interface Replacement extends NewPeer {
 }
 
 /** What {@link Membership} needs from the supervisor's thread. */
-export interface MembershipOptions extends Omit<LeadershipOptions, "configuration"> {
-  /** The voters of the cluster's first configuration. */
-  readonly initial: readonly PeerId[];
+export interface MembershipOptions
+  extends Omit<LeadershipOptions & SuccessionsOptions, "configuration" | "isAvailable"> {
   /** The ids that `cluster.json` had retired at the start. */
   readonly retired: readonly PeerId[];
-  /** The successions that `cluster.json` had at the start. */
-  readonly successions: readonly Succession[];
   /** Records a peer in `cluster.json`, and puts it among `peers` without starting it. */
   readonly create: (id: PeerId, directory: string | undefined, replaces: Predecessor | undefined) => Promise<void>;
   /** See `Places.recordIntent`. */
@@ -51,8 +42,6 @@ export interface MembershipOptions extends Omit<LeadershipOptions, "configuratio
   readonly deleteFolder: (id: PeerId) => Promise<void>;
   /** Stops a peer, takes it from `peers` and retires it. May be repeated. @returns the path of the kept folder. */
   readonly retire: (id: PeerId, keepFolder: boolean) => Promise<string | undefined>;
-  /** The directory that holds the folder of a peer. */
-  readonly directoryOf: (id: PeerId) => string | undefined;
   /** A number that changes while a peer receives or restores data. */
   readonly progressOf: (id: PeerId) => number;
   /** Called when `configuration` has changed. */
@@ -88,7 +77,7 @@ export class Membership {
   readonly #keepsFolder = new Map<PeerId, boolean>();
   /** The peers that `cluster.json` may list as leaving. `#reconcile` calls off the removals that have not happened. */
   readonly #leaving = new Set<PeerId>();
-  #successions: Succession[];
+  readonly #successions: Successions;
   readonly #operations = new Set<Operation>();
   /** Resolve when all queued changes, and all queued transfers, are over. */
   readonly #queues = { changes: Promise.resolve(), transfers: Promise.resolve() };
@@ -99,8 +88,10 @@ export class Membership {
     this.#configuration = { voters: options.initial, learners: [], removed: [] };
     this.#recorded = new Set(options.peers.keys());
     this.#retired = new Set(options.retired);
-    this.#successions = [...options.successions];
-    this.leadership = new Leadership({ ...options, configuration: () => this.#configuration });
+    const configuration = () => this.#configuration;
+    this.leadership = new Leadership({ ...options, configuration });
+    const isAvailable = (id: PeerId) => this.leadership.isAvailable(id);
+    this.#successions = new Successions({ ...options, configuration, isAvailable });
   }
 
   /** The latest configuration that any peer knows to be committed. */
@@ -194,7 +185,7 @@ export class Membership {
   ): Promise<{ readonly id: PeerId; readonly kept: string | undefined }> {
     return this.#change(`replacing ${id}`, limits, async (operation) => {
       const { successor, isVoter } = this.#isRemoved(id)
-        ? this.#pastSuccession(id, peer)
+        ? this.#successions.past(id, peer)
         : await this.#takeOver(operation, this.#member(id), { ...peer, keepFolder, watch });
       if (isVoter) await this.#promote(operation, successor);
       // Last, since the old folder may be on a disk that has failed.
@@ -204,7 +195,7 @@ export class Membership {
 
   /** The running member that an interrupted replacement of this peer has left. */
   successorOf(id: PeerId): PeerId | undefined {
-    const successor = this.#successionOf(id)?.successor;
+    const successor = this.#successions.of(id)?.successor;
     const isLeft = successor !== undefined && !this.#provisional.has(successor);
     return isLeft && this.leadership.isAvailable(successor) ? successor : undefined;
   }
@@ -309,7 +300,7 @@ export class Membership {
       if (isMember && this.#provisional.has(id)) await this.#remove(operation, id, false);
       else if (isMember) continue;
       // The process has died before it added this successor. A repetition may name it, so its id must stay usable.
-      else if (this.#isAwaited(id) && !this.#provisional.has(id) && !this.#isRemoved(id))
+      else if (this.#successions.isAwaited(id) && !this.#provisional.has(id) && !this.#isRemoved(id))
         await this.#admit(operation, id);
       else await this.#retire(id, await this.#mayBeDamaged(operation, id));
     }
@@ -325,8 +316,8 @@ export class Membership {
     const requested = this.#keepsFolder.get(id);
     if (requested !== undefined) return requested;
     // A successor that has failed holds nothing worth examining, and a peer that a repair has replaced does.
-    if (this.#isAwaited(id)) return false;
-    if (this.#successions.some(({ peer, successor }) => peer === id && isReplacement(successor))) return true;
+    if (this.#successions.isAwaited(id)) return false;
+    if (this.#successions.wasRepaired(id)) return true;
     const started = this.#options.peers.get(id)?.start() ?? Promise.resolve();
     await operation.wait(withTimeout(started, OPEN_MS).catch(() => {}));
     return !this.leadership.isUp(id);
@@ -338,13 +329,16 @@ export class Membership {
     old: PeerId,
     { keepFolder = false, watch, ...wanted }: Replacement,
   ): Promise<Succession> {
-    let earlier = this.#successionOf(old)?.successor;
-    if (earlier !== undefined && !(this.#matches(earlier, wanted) && this.leadership.isAvailable(earlier))) {
+    let earlier = this.#successions.of(old)?.successor;
+    if (
+      earlier !== undefined &&
+      !(this.#successions.matches(earlier, wanted) && this.leadership.isAvailable(earlier))
+    ) {
       await this.#remove(operation, earlier, false);
       earlier = undefined;
     }
     const { voters, learners } = this.#configuration;
-    const found = earlier ?? this.#findMember(old, wanted);
+    const found = earlier ?? this.#successions.findMember(old, wanted);
     const successor = found ?? wanted.id ?? this.#nextId();
     const isVoter = voters.includes(old);
     const predecessor = { peer: old, isVoter, voters: voters.filter((id) => id !== successor).length };
@@ -357,7 +351,7 @@ export class Membership {
     });
     if (found !== undefined && earlier === undefined) {
       await operation.wait(this.#options.record({ type: "succeed", ...succession }));
-      this.#successions.push(succession);
+      this.#successions.add(succession);
     }
     // A running voter stays until its successor votes, so that the cluster never tolerates fewer failures. A dead one
     // goes first, or the larger majority would depend on the successor, which has only just started.
@@ -419,7 +413,7 @@ export class Membership {
     });
     this.#recorded.add(id);
     this.#provisional.set(id, replaces?.peer);
-    if (replaces !== undefined) this.#successions.push({ ...replaces, successor: id });
+    if (replaces !== undefined) this.#successions.add({ ...replaces, successor: id });
     operation.check();
     const peer = this.#options.peers.get(id);
     let failure: unknown;
@@ -499,7 +493,7 @@ export class Membership {
     this.#provisional.delete(id);
     this.#keepsFolder.delete(id);
     this.#leaving.delete(id);
-    this.#successions = this.#successions.filter(({ successor }) => successor !== id);
+    this.#successions.forget(id);
     if (isNews && this.#hasStarted && this.#isRemoved(id)) this.#announce(id, "removed");
     return kept;
   }
@@ -529,52 +523,6 @@ export class Membership {
 
   #isRemoved(id: PeerId): boolean {
     return this.#configuration.removed.includes(id);
-  }
-
-  /** The latest replacement of a peer whose successor is a member, and has not since been counted as a voter of its own. */
-  #successionOf(id: PeerId): Succession | undefined {
-    const { voters, learners } = this.#configuration;
-    return this.#successions.findLast(({ peer, successor, voters: before = 0 }) => {
-      const standsIn = voters.includes(successor) && (this.#isRemoved(id) || voters.length > before);
-      return peer === id && (standsIn || learners.includes(successor));
-    });
-  }
-
-  #matches(successor: PeerId, { id = successor, directory }: NewPeer): boolean {
-    return id === successor && (directory === undefined || directory === this.#options.directoryOf(successor));
-  }
-
-  /** Who has taken over from a removed peer. @throws RaftError `ERR_UNKNOWN_PEER` unless that is the wanted one. */
-  #pastSuccession(old: PeerId, wanted: NewPeer): Succession {
-    const known = this.#successionOf(old);
-    if (known !== undefined && this.#matches(known.successor, wanted)) return known;
-    // Earlier versions have not recorded their successors.
-    const successor =
-      known === undefined && this.#configuration.removed.at(-1) === old && this.#findMember(old, wanted);
-    if (successor) return { peer: old, successor, isVoter: true };
-    const fate =
-      known === undefined
-        ? "removed already. To add a peer, call addPeer"
-        : `replaced already, by ${known.successor}. Replace that peer instead`;
-    throw new RaftError("ERR_UNKNOWN_PEER", `"${old}" was ${fate}`);
-  }
-
-  /** A member that can succeed `old`, although it was not added for that. */
-  #findMember(old: PeerId, { id, directory }: NewPeer): PeerId | undefined {
-    const { voters, learners } = this.#configuration;
-    if (learners.includes(old)) return undefined;
-    if (id === undefined) {
-      const isSpare = (learner: PeerId) => this.leadership.isAvailable(learner) && !this.#isAwaited(learner);
-      return directory === undefined ? learners.find(isSpare) : undefined;
-    }
-    const isNewestVoter = id === voters.at(-1) && !this.#options.initial.includes(id);
-    return id !== old && (learners.includes(id) || isNewestVoter) ? id : undefined;
-  }
-
-  /** Whether a peer is to replace one that is still a member. */
-  #isAwaited(id: PeerId): boolean {
-    const members = membersOf(this.#configuration);
-    return this.#successions.some(({ peer, successor }) => successor === id && members.includes(peer));
   }
 
   /**
