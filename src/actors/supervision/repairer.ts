@@ -15,11 +15,15 @@ import { isReplacement, nextReplacement, rootOf } from "./replacement-names.ts";
 /** The failures that a new store cures. An absent directory is not one: its store may come back. */
 const REPAIRABLE: readonly RaftErrorCode[] = ["ERR_STORAGE_LOST", "ERR_STORAGE_CORRUPT", "ERR_DIVERGED"];
 const CHECK_MS = 1_000;
+const FIRST_PAUSE_MS = 1_000;
 /**
- * The pause after a failed repair doubles with each further one. An id stays in every later configuration, so attempts
- * that use one up become rarer than the others.
+ * How the pause after a failed repair grows with each further one. An id stays in every later configuration, so attempts
+ * that use one up soon become rare.
  */
-const BACKOFF_MS = { first: 1_000, longest: 300_000, longestAfterId: 6 * 3_600_000 } as const;
+const BACKOFF = {
+  plain: { factor: 2, longestMs: 300_000 },
+  afterId: { factor: 8, longestMs: 6 * 3_600_000 },
+} as const;
 /** How long the majority may be missing before that is reported. A restart takes less. */
 const QUIET_MS = 5_000;
 
@@ -37,7 +41,8 @@ interface Job {
   readonly peer: PeerId;
   readonly room: RepairRoom;
   isRunning: boolean;
-  failures: number;
+  /** The pause after the latest failure. 0 before the first. */
+  pauseMs: number;
   notBefore: number;
   /** When it last saw a healthy majority, or was created. */
   majorityAt: number;
@@ -60,7 +65,7 @@ export class Repairer {
   /** By the root of the peer's name, so that a peer and its replacements have one job. */
   readonly #jobs = new Map<string, Job>();
   #timer: NodeJS.Timeout | undefined;
-  /** Whether a peer is being restarted or replaced. Free space that is measured meanwhile may be spoken for. */
+  /** Whether a peer is being replaced. Free space that is measured meanwhile may be spoken for. */
   #isBusy = false;
 
   constructor(options: RepairerOptions) {
@@ -90,8 +95,8 @@ export class Repairer {
   }
 
   /**
-   * A peer keeps writing to files that were deleted. Its restart finds out whether the store or the disk has gone. That
-   * also ends its access to the data, so it waits until the others can do without it.
+   * A peer notices that its files were deleted when it saves, which an idle one never does. Its restart finds out whether
+   * the store or the disk has gone. That also ends its access to the data, so it waits until the others can do without it.
    */
   async #probe(id: PeerId, peer: PeerLifecycle): Promise<void> {
     if (!peer.isUp || this.#probing.has(id)) return;
@@ -100,18 +105,14 @@ export class Repairer {
       () => false,
       (error: unknown) => codeOf(error) === "ENOENT",
     );
-    this.#probing.delete(id);
     const { leadership } = this.#options.membership;
     const isDue = () => isGone && peer.isUp && this.#timer !== undefined && leadership.hasMajorityWithout(id);
-    if (this.#isBusy || !isDue()) return;
-    this.#isBusy = true;
     const restart = async () => {
       if (isDue()) await peer.crash().then(() => peer.start());
     };
     // A failure to start is reported as an event.
-    await leadership.endIfSpare(id, restart).catch(() => {});
-    this.#isBusy = false;
-    this.#repair();
+    if (isDue()) await leadership.endIfSpare(id, restart).catch(() => {});
+    this.#probing.delete(id);
   }
 
   #repair(): void {
@@ -141,7 +142,7 @@ export class Repairer {
       peer,
       room,
       isRunning: false,
-      failures: 0,
+      pauseMs: 0,
       notBefore: 0,
       majorityAt: performance.now(),
       waitsFor: undefined,
@@ -160,8 +161,9 @@ export class Repairer {
       const { id, kept } = await this.#replace(job);
       emit({ type: "repair", peer, stage: "done", replacement: id, kept });
     } catch (error) {
-      const longest = new Set(membership.usedIds()).size > ids ? BACKOFF_MS.longestAfterId : BACKOFF_MS.longest;
-      job.notBefore = performance.now() + Math.min(longest, BACKOFF_MS.first * 2 ** job.failures++);
+      const { factor, longestMs } = new Set(membership.usedIds()).size > ids ? BACKOFF.afterId : BACKOFF.plain;
+      job.pauseMs = Math.min(longestMs, job.pauseMs * factor || FIRST_PAUSE_MS);
+      job.notBefore = performance.now() + job.pauseMs;
       this.#report(peer, error);
     }
     this.#isBusy = false;
