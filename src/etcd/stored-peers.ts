@@ -1,4 +1,5 @@
-import { findIdentity, initialOf } from "../actors/directory/identity.ts";
+import { initialOf } from "../actors/directory/identity.ts";
+import { findIdentity } from "../actors/directory/identity-file.ts";
 
 /**
  * The names of the peers of the cluster in a directory. `startEtcd`, `flotilla etcd` and `flotilla restore` name new peers differently, and

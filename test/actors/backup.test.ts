@@ -18,7 +18,7 @@ import { buffer } from "node:stream/consumers";
 import { createGunzip, createGzip } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { backup, restore } from "../../src/actors/backups.ts";
-import { findIdentity } from "../../src/actors/directory/identity.ts";
+import { findIdentity } from "../../src/actors/directory/identity-file.ts";
 import type { Supervisor } from "../../src/actors/supervisor.ts";
 import { KvClient } from "../../src/kv/client.ts";
 import { durableKeyValueMap } from "../../src/kv/map/durable-key-value.ts";

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { rebuildPeers } from "../../src/actors/backup/rebuild.ts";
 import { backup, restore } from "../../src/actors/backups.ts";
 import { lockDirectory } from "../../src/actors/directory/directory-lock.ts";
-import { readIdentity, writeIdentity } from "../../src/actors/directory/identity.ts";
+import { readIdentity, writeIdentity } from "../../src/actors/directory/identity-file.ts";
 import { ownsDirectory, Supervisor } from "../../src/actors/supervisor.ts";
 import { findStores } from "../../src/cli/inspect/stores.ts";
 import { until } from "../soak/load.ts";

@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, inject, it } from "vitest";
 import { openDirectory } from "../../src/actors/directory/directory.ts";
-import { SPARE_FILE } from "../../src/actors/directory/identity.ts";
+import { SPARE_FILE } from "../../src/actors/directory/identity-file.ts";
 import { doomedName, keptName } from "../../src/actors/directory/peer-folders.ts";
 import { Supervisor } from "../../src/actors/supervisor.ts";
 import { expectEverywhere } from "./fixtures/appends.ts";

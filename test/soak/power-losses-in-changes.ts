@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import { IDENTITY_FILE } from "../../src/actors/directory/identity.ts";
+import { IDENTITY_FILE } from "../../src/actors/directory/identity-file.ts";
 import { type Random, seededRandom } from "../../src/base/random.ts";
 import { membersOf } from "../../src/raft/configurations.ts";
 import type { Told } from "./apps/told.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { RaftError } from "../../base/errors.ts";
 import { isShortage } from "../../storage/files/shortage.ts";
 import { type Holder, parseHolder } from "../../storage/lock/holder.ts";
-import { IDENTITY_FILE, SPARE_FILE } from "../directory/identity.ts";
+import { IDENTITY_FILE, SPARE_FILE } from "../directory/identity-file.ts";
 import { lockFile } from "../directory/lock-chain.ts";
 import { withTimeout } from "../shared/with-timeout.ts";
 import { isSocketName } from "./files.ts";

@@ -18,7 +18,8 @@ import { copyFor, homeOf, newSpreadIdentity, peersIn } from "../directory/copies
 import type { DirectoryLock } from "../directory/directory-lock.ts";
 import { makeDirectorySynced } from "../directory/durable-files.ts";
 import { refuseEtcdDirectory } from "../directory/etcd-directory.ts";
-import { findIdentity, type Identity, initialOf, newIdentity, writeIdentity } from "../directory/identity.ts";
+import { type Identity, initialOf, newIdentity } from "../directory/identity.ts";
+import { findIdentity, writeIdentity } from "../directory/identity-file.ts";
 import { type Directories, pathsOf } from "../directory/stored-cluster.ts";
 import { beginRestore, discardRestore, endRestore, findRestoreMarker } from "../directory/unfinished-restore.ts";
 import { numberedPeers } from "../shared/peer-names.ts";

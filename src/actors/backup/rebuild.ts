@@ -14,7 +14,8 @@ import { explainErrors, prepareStores, type StoredCluster } from "../directory/d
 import type { DirectoryLock } from "../directory/directory-lock.ts";
 import { renameSynced } from "../directory/durable-files.ts";
 import { shellWord } from "../directory/etcd-directory.ts";
-import { type Identity, type PeerRecord, peerOf, readIdentity, writeIdentity } from "../directory/identity.ts";
+import { type Identity, type PeerRecord, peerOf } from "../directory/identity.ts";
+import { readIdentity, writeIdentity } from "../directory/identity-file.ts";
 import { type Directories, findCluster, pathsOf, type StoredPeer, storedPeersOf } from "../directory/stored-cluster.ts";
 import { countsAsEmpty } from "../directory/unfinished-restore.ts";
 import { lockAsOwner } from "./lock-as-owner.ts";

@@ -1,6 +1,6 @@
 import type { StoreReport } from "../../storage/inspection/store-report.ts";
 import { readCluster } from "../directory/directory.ts";
-import { findIdentity } from "../directory/identity.ts";
+import { findIdentity } from "../directory/identity-file.ts";
 import { type Directories, findCluster } from "../directory/stored-cluster.ts";
 import type { Choice, FoundCluster, UnusableStore } from "./cluster-stores.ts";
 

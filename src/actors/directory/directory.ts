@@ -18,18 +18,8 @@ import { type DirectoryLock, lockDirectory } from "./directory-lock.ts";
 import { makeDirectorySynced, syncNames } from "./durable-files.ts";
 import { refuseEtcdDirectory } from "./etcd-directory.ts";
 import { refuseForeignFiles } from "./foreign-files.ts";
-import {
-  findIdentity,
-  hasChanged,
-  IDENTITY_FILE,
-  type Identity,
-  initialOf,
-  newIdentity,
-  peerOf,
-  peersToOpen,
-  readIdentity,
-  writeIdentity,
-} from "./identity.ts";
+import { hasChanged, type Identity, initialOf, newIdentity, peerOf, peersToOpen } from "./identity.ts";
+import { findIdentity, IDENTITY_FILE, readIdentity, writeIdentity } from "./identity-file.ts";
 import type { Succession } from "./intents.ts";
 import { doomedName, keptName, setAsideRetired } from "./peer-folders.ts";
 import { discardUnfinished, refuseUnfinishedRestore } from "./unfinished-restore.ts";

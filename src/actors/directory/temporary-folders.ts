@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { findHolder, silenceTimeoutOf } from "../../storage/lock/holder.ts";
 import { removeAll, TEMPORARY_PREFIX } from "./directory.ts";
 import { lockDirectory } from "./directory-lock.ts";
-import { findIdentity } from "./identity.ts";
+import { findIdentity } from "./identity-file.ts";
 
 const NAME = new RegExp(`^${TEMPORARY_PREFIX}[A-Za-z0-9]{6}$`);
 

@@ -4,7 +4,7 @@ import { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { writeBootMarker } from "./boot-marker.ts";
 import { removeSynced, replaceSynced } from "./durable-files.ts";
-import { findIdentity, IDENTITY_FILE, SPARE_FILE } from "./identity.ts";
+import { findIdentity, IDENTITY_FILE, SPARE_FILE } from "./identity-file.ts";
 
 /*
  * `restore` marks each directory with the file `.restoring`, creates all stores, writes each `cluster.json`, and removes

@@ -4,7 +4,7 @@ import type { RaftError } from "../../base/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { readStore } from "../../storage/inspection/read-store.ts";
 import { absent } from "../directory/copies.ts";
-import { IDENTITY_FILE } from "../directory/identity.ts";
+import { IDENTITY_FILE } from "../directory/identity-file.ts";
 import { withStallLimit } from "../shared/stall-limit.ts";
 import { damageOf } from "./verification.ts";
 

@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { StoredCluster } from "../../actors/directory/directory.ts";
-import { writeIdentity } from "../../actors/directory/identity.ts";
+import { writeIdentity } from "../../actors/directory/identity-file.ts";
 import type { SupervisorOptions } from "../../actors/options.ts";
 import type { ScrubFinding } from "../../actors/shared/scrubbing.ts";
 import { Supervisor } from "../../actors/supervisor.ts";

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import type { StoredCluster } from "../../actors/directory/directory.ts";
-import { describeSpareUse, findIdentity, readIdentity } from "../../actors/directory/identity.ts";
+import { describeSpareUse, findIdentity, readIdentity } from "../../actors/directory/identity-file.ts";
 import { findCluster, storedPeersOf } from "../../actors/directory/stored-cluster.ts";
 import { isStore } from "../../storage/inspection/inspect-store.ts";
 import type { StoreReport } from "../../storage/inspection/store-report.ts";

@@ -1,5 +1,5 @@
 import { fillDirectory } from "../../actors/backup/make-cluster.ts";
-import { findIdentity } from "../../actors/directory/identity.ts";
+import { findIdentity } from "../../actors/directory/identity-file.ts";
 import type { SupervisorOptions } from "../../actors/options.ts";
 import { Supervisor } from "../../actors/supervisor.ts";
 import { RaftError } from "../../base/errors.ts";

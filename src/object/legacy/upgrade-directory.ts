@@ -1,5 +1,5 @@
 import { rm } from "node:fs/promises";
-import { findIdentity, readIdentity } from "../../actors/directory/identity.ts";
+import { findIdentity, readIdentity } from "../../actors/directory/identity-file.ts";
 import type { SupervisorOptions } from "../../actors/options.ts";
 import { Supervisor } from "../../actors/supervisor.ts";
 import type { PeerId } from "../../raft/message.ts";

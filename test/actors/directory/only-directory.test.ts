@@ -3,7 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type ClusterDirectory, openDirectory } from "../../../src/actors/directory/directory.ts";
-import { readIdentity, withoutPeer, writeIdentity } from "../../../src/actors/directory/identity.ts";
+import { withoutPeer } from "../../../src/actors/directory/identity.ts";
+import { readIdentity, writeIdentity } from "../../../src/actors/directory/identity-file.ts";
 import { placesIn } from "../fixtures/places.ts";
 
 let path: string;

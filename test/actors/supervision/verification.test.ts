@@ -1,7 +1,8 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { peerOf, readIdentity, writeIdentity } from "../../../src/actors/directory/identity.ts";
+import { peerOf } from "../../../src/actors/directory/identity.ts";
+import { readIdentity, writeIdentity } from "../../../src/actors/directory/identity-file.ts";
 import type { EventData } from "../../../src/actors/shared/protocol.ts";
 import { Verification } from "../../../src/actors/supervision/verification.ts";
 import { Supervisor } from "../../../src/actors/supervisor.ts";

@@ -9,7 +9,8 @@ import type { Moment } from "../../shared/moment.ts";
 import { fromErrorData } from "../../shared/protocol.ts";
 import { spawnThread } from "../../threads/thread.ts";
 import { absent } from "../copies.ts";
-import { IDENTITY_FILE, type Identity } from "../identity.ts";
+import type { Identity } from "../identity.ts";
+import { IDENTITY_FILE } from "../identity-file.ts";
 import type { KeeperEvent, Wanted } from "../keeper.ts";
 import type { KeeperApi, KeeperData } from "./keeper-thread.ts";
 

@@ -1,15 +1,13 @@
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { type Identity, newIdentity, withPeer } from "../../../src/actors/directory/identity.ts";
 import {
   describeSpareUse,
   findIdentity,
-  type Identity,
-  newIdentity,
   SPARE_FILE,
-  withPeer,
   writeIdentity,
-} from "../../../src/actors/directory/identity.ts";
+} from "../../../src/actors/directory/identity-file.ts";
 import { temporaryFolder } from "../fixtures/cluster.ts";
 
 function written(identity: Identity = newIdentity(["a", "b"])) {
