@@ -16,7 +16,7 @@ import { dataFile, isBlank, lockFile, prepareFolder } from "./lmdb/lmdb-file.ts"
 import { removeUnfinished } from "./lmdb/unfinished.ts";
 import type { Durability, MachineChange, StoreOptions } from "./store.ts";
 import { corrupt, storageError } from "./tables/codec.ts";
-import { type OpenedRecords, openRecords, storeLost } from "./tables/opening.ts";
+import { openRecords, storeLost } from "./tables/opening.ts";
 import { RecordStore } from "./tables/record-store.ts";
 import type { Records } from "./tables/records.ts";
 import type { Watermark } from "./watermark.ts";
@@ -59,16 +59,12 @@ interface Folder {
  * writes go to a journal first, and each save is on disk when it returns.
  */
 export class LmdbStore extends RecordStore {
-  readonly #folder: Folder;
+  /** Set by `open`. */
+  #folder: Folder | undefined;
   #checkedAt = performance.now();
   /** Why the files are no longer this store's. All later saves throw it again. */
   #loss: RaftError | undefined;
   #closed: Promise<void> | undefined;
-
-  private constructor(records: Records, opened: OpenedRecords, folder: Folder) {
-    super(records, opened);
-    this.#folder = folder;
-  }
 
   /**
    * Loads lmdb in this thread, and opens or creates the store. On failure, nothing is left open.
@@ -102,7 +98,9 @@ export class LmdbStore extends RecordStore {
       if (!born) syncNewFolder(path);
       for (const file of [dataFile, lockFile, slotFile, bookmarkFile]) held.opened(file(path));
       if (durability === "disk") held.opened(journalFile(path));
-      return new LmdbStore(records, opened, { options, held, bookmark });
+      const store = new LmdbStore(records, opened);
+      store.#folder = { options, held, bookmark };
+      return store;
     } catch (error) {
       // The original error is more informative than one from closing.
       await records?.close().catch(() => {});
@@ -129,6 +127,7 @@ export class LmdbStore extends RecordStore {
   }
 
   override close(): Promise<void> {
+    if (this.#folder === undefined) return super.close();
     const { options, bookmark } = this.#folder;
     const { path, durability, flushesAtClose = true } = options;
     this.#closed ??= super
@@ -144,6 +143,7 @@ export class LmdbStore extends RecordStore {
   }
 
   #checkFiles(): void {
+    if (this.#folder === undefined) return;
     const { options, held } = this.#folder;
     const { path } = options;
     this.#checkedAt = performance.now();
