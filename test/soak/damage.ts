@@ -66,13 +66,13 @@ export async function damageMatrix({ times, seed, dist }: SoakOptions, only = /(
 /**
  * Damage to one peer loses nothing, and the cluster returns to three voters. After damage to two peers, or to a file
  * that all share, the data is right or the error is clear. Two kinds of damage to two peers leave no evidence: to the
- * last write before a kill, which looks torn, and older copies of their whole folders.
+ * last write before a kill, which looks torn, and copies of their whole folders from the run that was killed.
  */
 function isAllowed({ victims, template, name, isFolder, damage }: Case, { kind }: Outcome): boolean {
   if (kind === "harmless" || kind === "repaired" || kind === "right") return true;
   if (kind === "refused") return victims === "both" || victims === "shared";
   if (kind === "unclear" || victims !== "both") return false;
-  if (isFolder) return damage.startsWith("older");
+  if (isFolder) return template.end === "killed" && damage === "older, from the same run";
   return kind === "lost the last write" && template.end === "killed" && /journal|values/.test(name);
 }
 
