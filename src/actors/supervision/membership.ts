@@ -378,6 +378,8 @@ export class Membership {
       await watch?.(id);
       this.#checkRunning(operation, id);
       this.leadership.checkQuorum(operation);
+      // A successor that was promoted before a crash may lead now, and a leader keeps no progress for itself.
+      if (this.leadership.leader === id) return undefined;
       return describe(await this.leadership.ask({ type: "caught-up", peer: id }), id);
     };
     try {

@@ -72,6 +72,19 @@ test("a replacement that is repeated with another directory drops the first succ
   expect([...cluster.folders.values()].map(({ directory }) => directory)).toEqual(["of-p1", "of-p3", "second"]);
 });
 
+test("a repeated replacement finishes when the successor has become the leader", async () => {
+  const cluster = await new MemoryMembers().start();
+  cluster.beforeStep = (step) => void (step === "leave" && cluster.kill());
+  void cluster.membership.replace("p2", {});
+  await vi.advanceTimersByTimeAsync(2_000);
+  expect(cluster.log.voters).toEqual(["p1", "p2", "p3", "p4"]);
+  cluster.beforeStep = () => {};
+  cluster.leader = "p4";
+  await cluster.start();
+  await finish(cluster.membership.replace("p2", {}));
+  expect(cluster.log).toEqual({ voters: ["p1", "p3", "p4"], learners: [], removed: ["p2"] });
+});
+
 // A rebuild is refused while `cluster.json` lists a peer as leaving.
 test.each(["fails", "is killed"])("a removal that %s before it is appended is called off", async (how) => {
   const cluster = await new MemoryMembers().start();
