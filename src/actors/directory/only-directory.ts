@@ -102,10 +102,6 @@ export class OnlyDirectory implements Places {
     return explainErrors(what, () => this.#keeper.clearFolder(id, keepFolder));
   }
 
-  async isPresent(): Promise<boolean> {
-    return this.#keeper.isIntact();
-  }
-
   space(id: string): Promise<Space> {
     return explainErrors(`cannot measure the folder of ${id}`, async () => this.#keeper.space(id));
   }

@@ -27,7 +27,6 @@ function remoteDisks(port: MessagePort): Places {
     recordIntent: (intent) => disks.call("recordIntent", intent),
     deleteFolder: (id) => disks.call("deleteFolder", id),
     retire: (id, keepFolder) => disks.call("retire", id, keepFolder),
-    isPresent: (id) => disks.call("isPresent", id).catch(() => false),
     space: (id) => disks.call("space", id),
     readWatermarks: () => disks.call("readWatermarks").catch(() => ({})),
     writeWatermarks: (watermarks) => disks.call("writeWatermarks", watermarks).catch(() => {}),

@@ -57,8 +57,6 @@ export interface Places {
    * @throws RaftError `ERR_UNKNOWN_PEER` if it was never recorded.
    */
   retire(id: string, keepFolder: boolean): Promise<string | undefined>;
-  /** Whether the directory of a recorded peer is present now. It never rejects. */
-  isPresent(id: string): Promise<boolean>;
   /** The free space beside a peer's folder, and the size of that folder. */
   space(id: string): Promise<Space>;
   /** What the present directories know; see watermark-file.ts. Those that fail or hang are left out. It never rejects. */

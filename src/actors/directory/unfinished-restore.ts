@@ -25,7 +25,7 @@ export interface RestoreMarker {
 }
 
 /** Whether a restore into the directory has begun, and has not written its `cluster.json`. A spare shows that it has. */
-export function isRestoreUnfinished(directory: string): boolean {
+function isRestoreUnfinished(directory: string): boolean {
   const has = (name: string) => existsSync(join(directory, name));
   return has(MARKER_FILE) && !has(IDENTITY_FILE) && findIdentity(directory) === undefined;
 }

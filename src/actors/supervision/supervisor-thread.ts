@@ -133,9 +133,7 @@ class Supervision {
     this.#preloads = new Preloads(data.preloads);
     this.#verification = verify === false ? undefined : new Verification({ verify, durability, emit });
     for (const [at, peer] of data.peers.entries()) this.#manage(peer, roster[at] as Seat, true);
-    const disks = { space: (id: PeerId) => places.space(id), isPresent: (id: PeerId) => places.isPresent(id) };
     this.membership = new Membership({
-      ...disks,
       peers: this.#peers,
       statusTable: this.#statusTable,
       settings,
@@ -153,7 +151,7 @@ class Supervision {
     });
     this.#slowDisks = new SlowDisks(this.membership);
     this.#repairer = settings.repair
-      ? new Repairer({ ...disks, peers: this.#peers, membership: this.membership, emit })
+      ? new Repairer({ space: (id) => places.space(id), peers: this.#peers, membership: this.membership, emit })
       : undefined;
     void places.guard(shared.fence).then((error) => {
       new Fence(shared.fence).close();

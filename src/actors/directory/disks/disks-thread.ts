@@ -29,7 +29,6 @@ function api(disks: Disks) {
     recordIntent: (intent: Intent) => disks.recordIntent(intent),
     deleteFolder: (id: string) => disks.deleteFolder(id),
     retire: (id: string, keepFolder: boolean) => disks.retire(id, keepFolder),
-    isPresent: (id: string) => disks.isPresent(id),
     space: (id: string) => disks.space(id),
     readWatermarks: () => disks.readWatermarks(),
     writeWatermarks: (watermarks: Watermarks) => disks.writeWatermarks(watermarks),

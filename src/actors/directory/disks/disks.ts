@@ -156,11 +156,6 @@ export class Disks implements Places {
     if (disk.isIdle) await disk.call("probe");
   }
 
-  async isPresent(id: string): Promise<boolean> {
-    const record = findPeer(this.#identity, id);
-    return record !== undefined && this.#findHeld(homeOf(this.#identity, record)) !== undefined;
-  }
-
   async space(id: string): Promise<Space> {
     return this.#homeOf(id)[0].call("space", id);
   }
