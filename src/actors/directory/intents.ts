@@ -72,13 +72,13 @@ export function withIntent<Identity extends Recorded>(identity: Identity, intent
 }
 
 /**
- * Notes that the folder of a peer that is about to be retired is to be deleted. A folder in an absent directory is kept
- * all the same, unless it is that of a successor that never took over.
+ * Notes that the folder of a peer that is about to be retired is to be deleted wherever it turns up, if the peer is a
+ * successor that never took over. Any other folder that turns up may be part of an older copy of the cluster.
  */
-export function withDiscarded<Identity extends Recorded>(identity: Identity, id: string, isPresent: boolean): Identity {
+export function withDiscarded<Identity extends Recorded>(identity: Identity, id: string): Identity {
   const { peers, successions = [], discarded = [] } = identity;
   const hasFailed = successions.some(({ peer, successor }) => successor === id && Object.hasOwn(peers, peer));
-  return isPresent || hasFailed ? { ...identity, discarded: distinct([...discarded, id]) } : identity;
+  return hasFailed ? { ...identity, discarded: distinct([...discarded, id]) } : identity;
 }
 
 /** What the copies know together, without what no longer matters because of the `retired` peers. */

@@ -97,7 +97,7 @@ export class OnlyDirectory implements Places {
     await this.#change(what, (identity) => {
       if (identity.retired?.includes(id)) return identity;
       peerOf(this.#path, identity, id);
-      return withoutPeer(keepFolder ? identity : withDiscarded(identity, id, true), id);
+      return withoutPeer(keepFolder ? identity : withDiscarded(identity, id), id);
     });
     return explainErrors(what, () => this.#keeper.clearFolder(id, keepFolder));
   }

@@ -28,10 +28,9 @@ test("a succession is remembered until the successor is retired", () => {
   for (const { successions } of merged(begun, withoutPeer(begun, "b"))) expect(successions).toEqual([]);
 });
 
-test("of the folders in an absent directory, only that of a failed successor is discarded", () => {
+test("only the folder of a failed successor is deleted when it turns up again", () => {
   const begun = withIntent(first, { type: "succeed", peer: "a", successor: "b", isVoter: true });
-  expect(withDiscarded(begun, "a", true).discarded).toEqual(["a"]);
-  expect(withDiscarded(begun, "a", false).discarded).toBeUndefined();
-  expect(withDiscarded(begun, "b", false).discarded).toEqual(["b"]);
-  expect(withDiscarded(withoutPeer(begun, "a"), "b", false).discarded).toBeUndefined();
+  expect(withDiscarded(begun, "a").discarded).toBeUndefined();
+  expect(withDiscarded(begun, "b").discarded).toEqual(["b"]);
+  expect(withDiscarded(withoutPeer(begun, "a"), "b").discarded).toBeUndefined();
 });

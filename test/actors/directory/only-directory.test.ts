@@ -88,6 +88,14 @@ test("the folder that a crash has left of a retired peer is set aside by the nex
   expect(["a", "a@removed/data"].map((name) => existsSync(join(path, name)))).toEqual([false, true]);
 });
 
+test("the folder of a retired peer that comes back with an older copy is set aside, not deleted", async () => {
+  await placesIn(opened).retire("a", false);
+  mkdirSync(join(path, "a"));
+  writeFileSync(join(path, "a/data"), "");
+  await reopen();
+  expect(existsSync(join(path, "a@removed/data"))).toBe(true);
+});
+
 test("removing the directory removes added peers and kept folders", async () => {
   await placesIn(opened).record("c");
   writeFileSync(join(path, "a/data"), "");

@@ -137,7 +137,7 @@ export class Disks implements Places {
       return kept.find((path) => path !== undefined);
     }
     const home = homeOf(this.#identity, this.#record(id));
-    if (!keepFolder) this.#known = withDiscarded(this.#identity, id, this.#findHeld(home) !== undefined);
+    if (!keepFolder) this.#known = withDiscarded(this.#identity, id);
     this.#known = withoutPeer(this.#identity, id);
     await this.#writeAll();
     // A full disk has no hold, but deleting the folder is what frees it.
