@@ -9,6 +9,11 @@ export interface Watermark {
   readonly lastIndex: number;
 }
 
+/** For a store that has gone back in time, which the operator may have intended. */
+export const OLDER_COPY_ADVICE =
+  "To return the whole cluster to an older copy, put that into empty directories, and name no directory that it " +
+  'lacks. To accept the stores as they are, delete the files "bookmark" and "watermarks" in the folder of each peer';
+
 /** Whether `one` is from an earlier time of its store than `other`. */
 export function isBehind(one: Watermark, other: Watermark): boolean {
   return (
@@ -29,7 +34,7 @@ export function describeOlderCopy(
     `incarnation ${incarnation} in term ${currentTerm}${lastIndex > 0 ? ` with entry ${lastIndex}` : ""}`;
   return (
     `the store of ${peer} has gone back in time: it had reached ${describe(watermark)}, and is now at ` +
-    `${describe(found)}. It is an older copy, or its end is damaged. Replace the peer, or rebuild its store. To ` +
-    'return the whole cluster to an older copy, put back all its stores, and delete the file "watermarks" in each'
+    `${describe(found)}. It is an older copy, or its end is damaged. Replace the peer, or rebuild its store. ` +
+    OLDER_COPY_ADVICE
   );
 }

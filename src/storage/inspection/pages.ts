@@ -12,6 +12,7 @@ import {
   type Tree,
   u64,
 } from "../lmdb/page-format.ts";
+import { OLDER_COPY_ADVICE } from "../watermark.ts";
 
 /*
  * Validates the pages of an LMDB file. LMDB trusts its pages: a wrong number in one can make it read or write out of
@@ -51,7 +52,9 @@ export function* checkPages(path: string, depth: "all" | "ends" | "metas"): Gene
     if (meta !== undefined && problems.length === 0) {
       const isShort = fstatSync(descriptor).size < (meta.lastPage + 1) * meta.pageSize;
       if (meta.transaction < bookmark.transaction) {
-        problems.push(`the last transaction is ${meta.transaction}, but the store had reached ${bookmark.transaction}`);
+        problems.push(
+          `the last transaction is ${meta.transaction}, but the store had reached ${bookmark.transaction}. ${OLDER_COPY_ADVICE}`,
+        );
       } else if (depth === "all" || (depth === "ends" && isShort))
         yield* new PageWalk(descriptor, meta, problems).run();
     }
