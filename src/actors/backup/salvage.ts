@@ -1,7 +1,14 @@
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { inspectStore } from "../../storage/inspection/inspect-store.ts";
 import type { StoreReport } from "../../storage/inspection/store-report.ts";
-import { readCluster } from "../directory/directory.ts";
+import { dataFile } from "../../storage/lmdb/lmdb-file.ts";
+import type { StoreIdentity } from "../../storage/store.ts";
+import { readCluster, refuseOtherBoot } from "../directory/directory.ts";
+import type { Identity } from "../directory/identity.ts";
 import { findIdentity } from "../directory/identity-file.ts";
-import { type Directories, findCluster } from "../directory/stored-cluster.ts";
+import { type Directories, findCluster, pathsOf } from "../directory/stored-cluster.ts";
+import { refuseUnfinishedRestore } from "../directory/unfinished-restore.ts";
 import type { Choice, FoundCluster, UnusableStore } from "./cluster-stores.ts";
 
 /** What a backup with the option `salvage` guarantees. */
@@ -27,18 +34,44 @@ export function salvageOf({ hasMajority, unusable }: Choice, { snapshot, applied
   return { hasMajority, unusable, committedIndex };
 }
 
-/** Like `findCluster`, but also accepts directories whose machine went down during a run with durability "process". */
-export function findRemains(directories: Directories): FoundCluster {
+/**
+ * Like `findCluster`, but also accepts directories whose machine went down during a run with durability "process". If
+ * none has a readable `cluster.json`, the stores of the first one stand for the cluster.
+ */
+export async function findRemains(directories: Directories): Promise<FoundCluster> {
   const doubts = new Map<string, string>();
-  const cluster = findCluster(directories, (path) => {
-    try {
-      return readCluster(path);
-    } catch (error) {
-      const identity = findIdentity(path);
-      if (identity === undefined) throw error;
-      doubts.set(path, `${path} may have lost writes: its machine went down during a run with durability "process"`);
+  const find = (read: (path: string) => Identity) =>
+    findCluster(directories, (path) => {
+      const identity = read(path);
+      try {
+        refuseOtherBoot(path, identity);
+      } catch {
+        doubts.set(path, `${path} may have lost writes: its machine went down during a run with durability "process"`);
+      }
       return identity;
-    }
-  });
-  return { ...cluster, doubts };
+    });
+  try {
+    return { ...find((path) => findIdentity(path) ?? readCluster(path)), doubts };
+  } catch (error) {
+    const [first] = pathsOf(directories);
+    const identity = await identityOfStores(first);
+    if (identity === undefined) throw error;
+    return { ...find((path) => (path === first ? identity : readCluster(path))), doubts };
+  }
+}
+
+/** What the stores in a directory say about their cluster. Undefined unless all that can be read belong to one. */
+async function identityOfStores(directory: string): Promise<Identity | undefined> {
+  refuseUnfinishedRestore(directory);
+  const stores: StoreIdentity[] = [];
+  for (const entry of existsSync(directory) ? readdirSync(directory, { withFileTypes: true }) : []) {
+    const path = join(directory, entry.name);
+    if (!entry.isDirectory() || !existsSync(dataFile(path))) continue;
+    const { identity } = await inspectStore(path, { depth: "ends" });
+    if (identity?.peer === entry.name) stores.push(identity);
+  }
+  const [cluster, ...others] = new Set(stores.map((store) => store.cluster));
+  if (cluster === undefined || others.length > 0) return undefined;
+  const peers = Object.fromEntries(stores.map(({ peer, store }) => [peer, { store, born: true }]));
+  return { format: 1, cluster, peers };
 }

@@ -14,6 +14,14 @@ export function salvageAdvice(directories: readonly string[] = []): string {
   );
 }
 
+/** For a directory whose `cluster.json` and its spares are all lost. */
+export function identityAdvice(directory: string): string {
+  return (
+    `Put back a copy of that file, or run \`flotilla backup --salvage ${shellWord(directory)} <file>\`, which needs ` +
+    "only the stores, and restore that file into an empty directory"
+  );
+}
+
 /** The same error, with a further sentence. */
 export function withAdvice(error: RaftError, advice: string): RaftError {
   return new RaftError(error.code, `${error.message}. ${advice}`, { cause: error.cause });

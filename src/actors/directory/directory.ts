@@ -13,6 +13,7 @@ import { hasDataFile, renewLockFile } from "../../storage/lmdb/lmdb-file.ts";
 import { readBootId } from "../../storage/lock/holder.ts";
 import type { Durability } from "../../storage/store.ts";
 import type { HeldLock } from "../shared/held-lock.ts";
+import { identityAdvice } from "./advice.ts";
 import { readBootMarker, writeBootMarker } from "./boot-marker.ts";
 import { type DirectoryLock, lockDirectory } from "./directory-lock.ts";
 import { makeDirectorySynced, syncNames } from "./durable-files.ts";
@@ -292,7 +293,8 @@ function refuseOrphanedStores(path: string, peers: readonly string[]): void {
     const folder = join(path, peer);
     const [file] = existsSync(folder) ? readdirSync(folder) : [];
     if (file === undefined) continue;
-    throw new RaftError("ERR_STORAGE_LOST", `${path} has a folder ${peer} with ${file} in it, but no ${IDENTITY_FILE}`);
+    const problem = `${path} has a folder ${peer} with ${file} in it, but no ${IDENTITY_FILE}`;
+    throw new RaftError("ERR_STORAGE_LOST", `${problem}. ${identityAdvice(path)}`);
   }
 }
 

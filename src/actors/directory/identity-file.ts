@@ -1,9 +1,10 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { inspect } from "node:util";
 import * as v from "valibot";
 import { RaftError } from "../../base/errors.ts";
 import { codeOf } from "../../storage/files/sync.ts";
+import { identityAdvice } from "./advice.ts";
 import { writeBesideStore } from "./beside-store.ts";
 import { checkedText, isIntact } from "./checked-json.ts";
 import { keepSynced, replaceSynced } from "./durable-files.ts";
@@ -116,7 +117,7 @@ function readSpareText(folder: string): string | undefined {
 
 function parseRevision(file: string, text: string): Revision {
   const damaged = (why: string, cause?: unknown) =>
-    new RaftError("ERR_STORAGE_CORRUPT", `${file} ${why}. Put back a copy of it, or restore a backup`, { cause });
+    new RaftError("ERR_STORAGE_CORRUPT", `${file} ${why}. ${identityAdvice(dirname(file))}`, { cause });
   try {
     const content = JSON.parse(text) as { format?: unknown; checksum?: unknown; revision?: number };
     refuseNewerFormat(file, content);

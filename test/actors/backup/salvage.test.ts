@@ -66,6 +66,17 @@ describe("a salvage", () => {
     expect(await valueIn(file)).toBe(FIRST);
   });
 
+  it.each(["missing", "damaged"])("needs only the stores if cluster.json is %s and has no spare", async (fate) => {
+    const { directory, file } = clusterWithout(
+      "cluster.json",
+      ...["p1", "p2", "p3"].map((id) => `${id}/cluster.spare`),
+    );
+    if (fate === "damaged") writeFileSync(join(directory, "cluster.json"), "{");
+    expect((await raftError(startPatient({ directory }))).message).toContain(`backup --salvage ${directory} <file>`);
+    expect((await backup(directory, file, SALVAGE)).salvage).toMatchObject({ hasMajority: true });
+    expect(await valueIn(file)).toBe(`${FIRST}in the log`);
+  });
+
   it("is an ordinary backup if a majority is sound", async () => {
     const { directory, file } = clusterWithout("p1");
     const text = await flotilla("backup", "--salvage", directory, file);
