@@ -13,3 +13,7 @@ export function supervisorKiller(): URL {
 export function laggingApp(): readonly string[] {
   return [fileURLToPath(new URL("test/soak/apps/lagging-app.js", inject("built")))];
 }
+
+export function changingApp(): readonly string[] {
+  return [fileURLToPath(new URL("test/soak/apps/changing-app.js", inject("built")))];
+}

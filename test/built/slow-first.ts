@@ -118,6 +118,8 @@ export const SLOW: readonly string[] = [
   "test/actors/directory/file-watchers.test.ts",
   "test/compatibility/shop.test.ts",
   "test/actors/troubled-disks.test.ts",
+  "test/actors/killed-changes.test.ts",
+  "test/actors/backup/killed.test.ts",
 ];
 
 /** Runs the slow files first, and the others in vitest's order. */

@@ -16,8 +16,8 @@ import { backupOf } from "../../src/storage/backup/write-backup.ts";
 import { openForReading } from "../../src/storage/inspection/lmdb-reader.ts";
 import { readMeta } from "../../src/storage/tables/layout.ts";
 import { Draw } from "../../src/testing/simulator/draw.ts";
+import { catchUp } from "./kills/catch-up.ts";
 import { runKilled } from "./kills/run-killed.ts";
-import { until } from "./load.ts";
 import { type Figures, loadFlotilla, runAsScript, type SoakOptions } from "./script.ts";
 
 /*
@@ -87,15 +87,6 @@ export async function killedTools(options: KilledToolsOptions): Promise<Figures>
   } finally {
     await server.stop();
     rmSync(root, { recursive: true, force: true });
-  }
-}
-
-/** Resolves when all peers have applied everything that is committed. */
-async function catchUp(cluster: Supervisor): Promise<void> {
-  const { index } = await cluster.session().propose({ op: "put", key: "mark", value: 0 }, PATIENT);
-  for (const peer of cluster.peers) {
-    await peer.start();
-    await until(`${peer.id} has caught up`, async () => (await peer.status()).lastApplied >= index);
   }
 }
 

@@ -14,3 +14,8 @@ export function supervisorKiller(): URL {
 export function laggingApp(): readonly string[] {
   return ["--import", import.meta.resolve("tsx"), fileURLToPath(new URL("./lagging-app.ts", import.meta.url))];
 }
+
+/** Node's arguments to run an app that changes the members of its cluster. */
+export function changingApp(): readonly string[] {
+  return ["--import", import.meta.resolve("tsx"), fileURLToPath(new URL("./changing-app.ts", import.meta.url))];
+}
