@@ -28,7 +28,7 @@ import { type Figures, loadFlotilla, runAsScript, type SoakOptions } from "./scr
  * there is a second kill, followed by a start of the cluster. That must be refused with advice, or else serve the right
  * data and acknowledge a command. After the repetition, every peer must serve the data and that command.
  *
- *     npm run build && npx tsx test/soak/killed-tools.ts --dist [--times <points per procedure>] [--seed <n>]
+ *     npm run build && [ONLY=<regexp>] npx tsx test/soak/killed-tools.ts --dist [--times <points per procedure>] [--seed <n>]
  */
 
 const TOOLS = ["restore", "rebuild", "move", "move --back"] as const;
@@ -48,6 +48,8 @@ export interface KilledToolsOptions extends SoakOptions {
   readonly command?: readonly string[];
   /** The numbers of directories to try. Default: both. */
   readonly counts?: readonly (1 | 3)[];
+  /** Selects procedures by their description, such as `rebuild, one directory`. Default: all. */
+  readonly only?: RegExp;
   /** Whether to try a start in between after this operation; `last` stands for the last point. Default: always. */
   readonly startsAfter?: (procedure: string, operation: string) => boolean;
 }
@@ -64,6 +66,7 @@ export async function killedTools(options: KilledToolsOptions): Promise<Figures>
       await stage.create();
       for (const tool of TOOLS) {
         const name = `${tool}, ${count === 1 ? "one directory" : "three directories"}`;
+        if (options.only?.test(name) === false) continue;
         const operations = await stage.list(tool);
         const points = operations.map((_, at) => at + 1);
         const explain = (at: number) => (cause: unknown) => {
@@ -290,4 +293,6 @@ class Stage {
   }
 }
 
-await runAsScript(import.meta, Number.POSITIVE_INFINITY, killedTools);
+await runAsScript(import.meta, Number.POSITIVE_INFINITY, (options) =>
+  killedTools({ ...options, only: new RegExp(process.env["ONLY"] ?? "") }),
+);
