@@ -149,9 +149,9 @@ class Stage {
 
   /** Kills the tool, repeats it, and checks the stores. @returns false if it ended before that point. */
   async repeat(tool: Tool, at: number): Promise<boolean> {
-    const { isKilled, code, stderr } = await this.#kill(this.#prepare(tool), at);
+    const { isKilled, code, stderr, operations } = await this.#kill(this.#prepare(tool), at);
     // The number of writes to a socket varies a little.
-    if (isKilled) await this.#runHere(tool);
+    if (isKilled) await this.#expectEnd(operations, this.#runHere(tool));
     else assert.equal(code, 0, stderr);
     assert.deepEqual(await this.#digests(), this.#expected);
     if (tool === "move") await this.#checkHost(PARTS.join(""));
@@ -161,13 +161,23 @@ class Stage {
   /** Kills the tool, starts the cluster, repeats the tool, and checks what is served then. */
   async startAndRepeat(tool: Tool, at: number): Promise<"served" | "refused"> {
     const args = this.#prepare(tool);
-    const { isKilled } = await this.#kill(args, at);
+    const { isKilled, operations } = await this.#kill(args, at);
     const outcome = await this.#startBetween(tool);
-    if (isKilled || tool === "move") await this.#run(args);
+    if (isKilled || tool === "move") await this.#expectEnd(operations, this.#run(args));
     const expected = PARTS.join("") + (outcome === "served" ? "c" : "");
     if (tool === "move") await this.#checkHost(expected);
     else await this.#checkCluster(expected);
     return outcome;
+  }
+
+  /**
+   * Waits for a repetition. `move --back` closes its connection after it has removed the last marker. A kill then
+   * leaves a complete cluster, and the repetition must say so.
+   * @param operations those of the killed run.
+   */
+  async #expectEnd(operations: readonly string[], repetition: Promise<unknown>): Promise<void> {
+    const wasComplete = operations.slice(0, -1).includes(`unlink ${this.#directories.at(-1)}/.restoring`);
+    await (wasComplete ? assert.rejects(repetition, /completely restored from the same data/) : repetition);
   }
 
   /** Does what the command does, without the cost of a process. */
