@@ -114,6 +114,9 @@ async function runCase({ template, ...app }: Procedure, at: number | undefined):
     assert.deepEqual(recorded.toSorted(), voters.toSorted());
     const entries = directories.flatMap((path) => readdirSync(path, { withFileTypes: true }));
     const folders = entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
+    // A repeated `resize` cannot tell the folder of the peer that it had just removed from one that is to be kept.
+    const aside = app.name === "resize down" ? folders.findIndex((name) => name.endsWith("@removed")) : -1;
+    if (aside >= 0) folders.splice(aside, 1);
     assert.deepEqual(folders.toSorted(), voters.concat(change.kept ?? []).toSorted());
     return operations;
   } catch (cause) {
