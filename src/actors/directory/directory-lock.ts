@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { rmSync } from "node:fs";
-import { heldHere, readHolder } from "../../storage/lock/holder.ts";
+import { findHolder, heldHere } from "../../storage/lock/holder.ts";
 import { isRemoved, type LivenessSocket, openLivenessSocket } from "../../storage/lock/liveness-socket.ts";
 import type { HeldLock } from "../shared/held-lock.ts";
 import type { Moment } from "../shared/moment.ts";
@@ -35,8 +35,7 @@ export interface DirectoryLock {
  * another container or on another machine, or a thread of this process together with all threads that it started. A
  * takeover needs a few seconds if silence is the only evidence that the holder is dead.
  * @param options `isTemporary`: whether the directory may be removed once this holder has died.
- * @throws RaftError `ERR_DIRECTORY_IN_USE`, whose message names the holder; `ERR_STORAGE_CORRUPT` if the lock file is
- * invalid.
+ * @throws RaftError `ERR_DIRECTORY_IN_USE`, whose message names the holder.
  */
 export async function lockDirectory(
   directory: string,
@@ -98,7 +97,7 @@ export function adoptLock(lock: HeldLock, options: Partial<KeeperOptions>, leave
     async release() {
       await keeper.stop();
       try {
-        if (readHolder(lockFile(directory))?.owner === names.owner) rmSync(lockFile(directory), { force: true });
+        if (findHolder(directory)?.owner === names.owner) rmSync(lockFile(directory), { force: true });
       } finally {
         socket?.close();
         leave();

@@ -114,7 +114,7 @@ export const TEMPORARY_PREFIX = "flotilla-";
  * - `ERR_INVALID_OPTION` if the cluster has different peers, or if the directory belongs to etcd itself,
  * - `ERR_STORAGE_LOST` if a later version of flotilla wrote it, if there are stores but no `cluster.json`, or if the
  *   machine went down during a run with durability "process",
- * - `ERR_STORAGE_CORRUPT` if `cluster.json` or the lock is invalid,
+ * - `ERR_STORAGE_CORRUPT` if `cluster.json` is invalid,
  * - `ERR_STORAGE_FULL` or `ERR_STORAGE_FAILED` on an I/O error, which is the `cause`.
  */
 export async function openDirectory(options: DirectoryOptions): Promise<ClusterDirectory> {

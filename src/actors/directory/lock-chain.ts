@@ -74,8 +74,7 @@ export function hasContenders(directory: string): boolean {
  * @param me called if no live holder was found.
  * @returns `at`: a moment before the new lock became visible to others. `isFormerSilent`: whether the former holder was
  * presumed dead only because it was silent. It may have been suspended, and may resume later.
- * @throws RaftError `ERR_DIRECTORY_IN_USE`, whose message names the holder; `ERR_STORAGE_CORRUPT` if a lock file is
- * invalid.
+ * @throws RaftError `ERR_DIRECTORY_IN_USE`, whose message names the holder.
  */
 export async function becomeHolder(
   directory: string,
@@ -94,9 +93,11 @@ export async function becomeHolder(
  * Confirms that this thread is still the holder. It replaces its own lock by the same protocol that a contender would
  * use, so only one of the two can succeed.
  * @returns a moment before the new lock became visible to others.
- * @throws RaftError `ERR_DIRECTORY_IN_USE`, whose message names the new holder.
+ * @throws RaftError `ERR_DIRECTORY_IN_USE`, whose message names the new holder; `ERR_STORAGE_CORRUPT` if the lock is
+ * damaged, which does not show that another thread has taken it.
  */
-export function remainHolder(directory: string, me: Names): Promise<Moment> {
+export async function remainHolder(directory: string, me: Names): Promise<Moment> {
+  readHolder(lockFile(directory));
   return takeOver(
     directory,
     () => me,
@@ -156,9 +157,9 @@ export function inUse(directory: string, holder: Holder): RaftError {
 }
 
 function readChain(directory: string): Chain {
-  const head = readHolder(lockFile(directory));
+  const head = readHead(directory);
   let last = head;
-  let readLast = () => readHolder(lockFile(directory));
+  let readLast = () => readHead(directory);
   for (;;) {
     const before = last?.token ?? NOBODY;
     const next = readSuccessor(directory, before);
@@ -166,6 +167,12 @@ function readChain(directory: string): Chain {
     last = next;
     readLast = () => readSuccessor(directory, before);
   }
+}
+
+/** A damaged lock stands for an unknown holder. If that is alive, its heartbeats change the text. */
+function readHead(directory: string): Holder | undefined {
+  const text = readIfExists(lockFile(directory));
+  return text === undefined ? undefined : (parseHolder(text) ?? { pid: 0, thread: 0, token: "damaged", beat: text });
 }
 
 function successorOf(directory: string, token: string): string {
@@ -241,7 +248,7 @@ function becomeHead(directory: string, ownFile: string, chain: Chain, isSilent: 
         name.startsWith(PREFIX) && !name.startsWith(SOCKET_PREFIX) && !name.startsWith(SUCCESSOR_PREFIX);
       if (isContender && name !== ownFile) rmSync(join(directory, name), { force: true });
     }
-    if (readHolder(lock)?.token !== head?.token) return false;
+    if (readHead(directory)?.token !== head?.token) return false;
     renameSync(join(directory, ownFile), lock);
     return true;
   } finally {

@@ -139,6 +139,7 @@ export async function silenceTimeoutOf(directory: string, holder: Holder): Promi
 /** Describes a holder, in a message that says why a directory is in use. */
 export function describeHolder(holder: Holder): string {
   const { pid, thread, host } = holder;
+  if (pid === 0) return "a process whose lock cannot be read";
   const name = `process ${pid}`;
   if (holder.beat !== undefined) {
     if (!isSameSystem(holder)) return `${name} on the host ${host}`;

@@ -154,10 +154,20 @@ describe("the lock of a directory", () => {
     await expectTakeover();
   });
 
-  test("is reported and left alone if it cannot be read", async () => {
+  test("is taken over after a silence if it cannot be read", async () => {
     await writeFile(join(directory, "lock"), "");
-    await expect(lockDirectory(directory)).rejects.toMatchObject({ code: "ERR_STORAGE_CORRUPT" });
-    expect(await readdir(directory)).toEqual(["lock"]);
+    const lock = await lockDirectory(directory);
+    expect(lock.isFormerSilent).toBe(true);
+    await lock.release();
+    expect(await readdir(directory)).toEqual([]);
+  });
+
+  test("stays with its live holder if it is damaged", async () => {
+    const lock = await lockDirectory(directory);
+    await writeFile(join(directory, "lock"), "");
+    await expect(lockDirectory(directory)).rejects.toMatchObject({ code: "ERR_DIRECTORY_IN_USE" });
+    expect(lock.isInPlace()).toBe(true);
+    await lock.release();
   });
 
   test("is not released if somebody has replaced the file by hand", async () => {
