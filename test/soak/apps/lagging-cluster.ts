@@ -7,7 +7,7 @@ import type { Supervisor } from "../../../src/actors/supervisor.ts";
 /** Whether the peers share one directory, or each has its own. */
 export type Layout = "directory" | "directories";
 
-const PATIENT = { timeoutMs: 60_000 };
+export const PATIENT = { timeoutMs: 60_000 };
 /** p1 leads, p2 follows, and p3 lacks the last third of the keys. */
 const PEERS = ["p1", "p2", "p3"] as const;
 const KEYS_PER_PART = 12;
