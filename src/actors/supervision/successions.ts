@@ -78,11 +78,13 @@ export class Successions {
 
   /** A member that can succeed `old`, although it was not added for that. */
   findMember(old: PeerId, { id, directory }: NewPeer): PeerId | undefined {
-    const { configuration, initial, isAvailable } = this.#options;
+    const { configuration, initial, isAvailable, directoryOf } = this.#options;
     const { voters, learners } = configuration();
     if (learners.includes(old)) return undefined;
     if (id === undefined) {
-      const isSpare = (learner: PeerId) => isAvailable(learner) && !this.isAwaited(learner);
+      // The successor of another peer will do too, unless it is on another disk or belongs to a repair.
+      const fits = (learner: PeerId) => directoryOf(learner) === directoryOf(old) && !isReplacement(learner);
+      const isSpare = (learner: PeerId) => isAvailable(learner) && (!this.isAwaited(learner) || fits(learner));
       return directory === undefined ? learners.find(isSpare) : undefined;
     }
     const isNewestVoter = id === voters.at(-1) && !initial.includes(id);
