@@ -12,20 +12,21 @@ export function refuseForeignFiles(directory: string, peers: readonly string[]):
   const user = process.geteuid?.() ?? 0;
   if (user === 0) return;
   const folders = peers.map((peer) => join(directory, peer));
-  const [file] = folders.flatMap((folder) => findForeign(folder, user) ?? []);
-  if (file === undefined) return;
+  const [denial] = folders.flatMap((folder) => findForeign(folder, user) ?? []);
+  if (denial === undefined) return;
   const quoted = `'${directory.replaceAll("'", "'\\''")}'`;
   throw new RaftError(
     "ERR_STORAGE_FAILED",
-    `${file} belongs to another user, and this one cannot write it. Run as root: chown -R ${user} ${quoted}`,
+    `${denial.path} belongs to another user, and this one cannot write it. Run as root: chown -R ${user} ${quoted}`,
+    { cause: denial },
   );
 }
 
-function findForeign(path: string, user: number): string | undefined {
+function findForeign(path: string, user: number): NodeJS.ErrnoException | undefined {
   try {
     const stats = statSync(path);
-    if (stats.uid !== user && isDenied(path)) return path;
-    if (!stats.isDirectory()) return undefined;
+    const denial = stats.uid === user ? undefined : denialOf(path);
+    if (denial !== undefined || !stats.isDirectory()) return denial;
     return readdirSync(path).flatMap((name) => findForeign(join(path, name), user) ?? [])[0];
   } catch {
     // Any other fault is that of one peer, which reports it.
@@ -33,11 +34,11 @@ function findForeign(path: string, user: number): string | undefined {
   }
 }
 
-function isDenied(path: string): boolean {
+function denialOf(path: string): NodeJS.ErrnoException | undefined {
   try {
     accessSync(path, constants.R_OK | constants.W_OK);
-    return false;
+    return undefined;
   } catch (error) {
-    return codeOf(error) === "EACCES";
+    return codeOf(error) === "EACCES" ? (error as NodeJS.ErrnoException) : undefined;
   }
 }
