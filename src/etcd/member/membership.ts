@@ -54,7 +54,7 @@ export class Membership {
     if (member === undefined) throw refusal("memberNotFound");
     if (!member.isLearner) throw refusal("memberNotLearner");
     const promotion = this.#supervisor.promotePeer(member.peer.id, PROMOTION).catch((error: RaftError) => {
-      throw error.code === "ERR_TIMEOUT" && error.message.endsWith("to catch up") ? refusal("learnerNotReady") : error;
+      throw error.code === "ERR_TIMEOUT" && error.message.includes("to catch up") ? refusal("learnerNotReady") : error;
     });
     await refusedAs("learnerNotReady", promotion);
   }
