@@ -20,8 +20,8 @@ export const LAYERS = {
   "timers.ts": [],
   "home.ts": ["base", "version.ts"],
   raft: ["base"],
-  storage: ["raft"],
   machine: ["raft"],
+  storage: ["raft", "machine"],
   "kv/map": ["machine"],
 
   "actors/transport": ["raft"],

@@ -189,7 +189,7 @@ function eventMetrics({ events }: AppMetricSources): Metric[] {
     ),
     gauge(
       "flotilla_snapshot_bytes",
-      "The size of the peer's latest snapshot since the start; 0 when there was none.",
+      "The size of the peer's latest snapshot since the start; 0 when there was none, or the saved state stands for it.",
       each(({ snapshotBytes }) => snapshotBytes),
       "bytes",
     ),

@@ -25,7 +25,10 @@ export interface Save {
   readonly hardState: HardState | undefined;
   /** Chunks to add to those already staged. */
   readonly chunks: readonly SnapshotChunk[];
-  /** Makes the staged chunks the current snapshot, replacing the previous one. */
+  /**
+   * Makes the staged chunks the current snapshot, replacing the previous one. A snapshot with 0 chunks discards them
+   * instead. Only a caller that completes such snapshots needs a store that accepts them.
+   */
   readonly snapshot: SnapshotInfo | undefined;
   /** Discards the whole log. The next entry follows the last one that this snapshot includes (§7). */
   readonly resetTo: SnapshotInfo | undefined;

@@ -38,7 +38,7 @@ export interface RaftOptions {
   readonly snapshotTailMax: number;
   /**
    * Limits both tails to about this many bytes, or to the size of the snapshot if that is larger: a longer tail costs more to
-   * send than the snapshot. Default: no limit.
+   * send than the snapshot. After a snapshot with 0 chunks, live followers get eight times as much. Default: no limit.
    */
   readonly snapshotTailBytes?: number | undefined;
   /** How many bytes of the most recent entries are kept in memory. Older entries are read from the store on demand. */

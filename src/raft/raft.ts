@@ -336,7 +336,10 @@ export class Raft {
     return stageChunk(this.#state, number, data);
   }
 
-  /** Makes the staged chunks the current snapshot, and compacts the log. It gets the configuration of its index. */
+  /**
+   * Makes the staged chunks the current snapshot, and compacts the log. It gets the configuration of its index. A
+   * snapshot with 0 chunks needs none to be staged, but must be completed right after `effects` has returned undefined.
+   */
   completeSnapshot(info: SnapshotInfo, now: number): void {
     this.#assertSaved();
     completeSnapshot(this.#state, info, now);

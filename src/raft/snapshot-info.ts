@@ -11,8 +11,16 @@ export interface SnapshotInfo {
   readonly configuration: Configuration;
   /** The version of the state machine that wrote the snapshot. */
   readonly version: number;
-  /** The number of chunks. */
+  /**
+   * The number of chunks. 0 if none are stored, because the saved state of a durable state machine includes this entry
+   * (dissertation 5.2). Such a snapshot is streamed: its chunks are made while it is sent, and an empty one ends them.
+   */
   readonly chunks: number;
   /** The total size of the chunks, in bytes. */
   readonly bytes: number;
+}
+
+/** Whether a snapshot has no chunks of its own, because the saved state stands for it. */
+export function isStreamed(info: Pick<SnapshotInfo, "chunks"> | undefined): boolean {
+  return info?.chunks === 0;
 }

@@ -4,8 +4,13 @@ import type { InstallSnapshot, InstallSnapshotReply, PeerId } from "./message.ts
 import type { Progress } from "./progress.ts";
 import { acknowledgeRound } from "./reads.ts";
 import { becomeFollower } from "./role.ts";
-import type { SnapshotInfo } from "./snapshot-info.ts";
+import { isStreamed, type SnapshotInfo } from "./snapshot-info.ts";
 import { currentTerm, resetElectionTimer, type State, sendAfterSave } from "./state.ts";
+
+/** The size of a streamed snapshot is unknown, so live followers get this multiple of `snapshotTailBytes` instead. */
+const STREAMED_TAIL_FACTOR = 8;
+/** The fraction of `maxMessageBytes` in a run of streamed chunks. Encoding them blocks the leader. */
+const STREAMED_RUN_FRACTION = 1 / 4;
 
 // ---- local snapshots (§7)
 
@@ -42,23 +47,31 @@ export function completeSnapshot(state: State, given: SnapshotInfo, now: number)
     () =>
       `a snapshot of ${info.index} after that of ${state.snapshot?.index ?? 0}, with ${state.commitIndex} committed`,
   );
+  if (isStreamed(info)) {
+    invariant(
+      mayBegin(state) && state.chunks.length === 0,
+      () => "a snapshot without chunks, while others are unsaved",
+    );
+    state.incoming = undefined;
+  }
   state.configurations.compactedTo(info.index);
   state.isBuilding = false;
   state.snapshot = info;
   state.completed = info;
-  const { snapshotTail, snapshotTailMax, electionMs } = state.options;
-  let keepFrom = info.index - snapshotTail;
+  const { snapshotTail, snapshotTailMax, snapshotTailBytes = Number.POSITIVE_INFINITY, electionMs } = state.options;
+  let needed = info.index;
   for (const progress of state.progress.values()) {
     const isLive = now - progress.lastContact <= electionMs[1];
-    if (isLive) keepFrom = Math.min(keepFrom, Math.max(progress.matchIndex, info.index - snapshotTailMax));
+    if (isLive) needed = Math.min(needed, Math.max(progress.matchIndex, info.index - snapshotTailMax));
   }
-  keepFrom = limitTail(state, info, keepFrom);
+  const maxBytes = Math.max(snapshotTailBytes, info.bytes);
+  let keepFrom = limitTail(state, info, Math.min(needed, info.index - snapshotTail), maxBytes);
+  if (isStreamed(info) && needed < keepFrom) keepFrom = limitTail(state, info, needed, STREAMED_TAIL_FACTOR * maxBytes);
   state.log.compactTo(Math.max(0, keepFrom));
 }
 
-/** The lowest index from `keepFrom` on after which the entries up to the snapshot fit into `snapshotTailBytes`. */
-function limitTail({ log, options }: State, info: SnapshotInfo, keepFrom: number): number {
-  const maxBytes = Math.max(options.snapshotTailBytes ?? Number.POSITIVE_INFINITY, info.bytes);
+/** The lowest index from `keepFrom` on after which the entries up to the snapshot fit into `maxBytes`. */
+function limitTail({ log }: State, info: SnapshotInfo, keepFrom: number, maxBytes: number): number {
   if (log.bytes <= maxBytes) return keepFrom;
   const minPosition = log.positionAfter(info.index) - maxBytes;
   if (log.positionAfter(keepFrom) >= minPosition) return keepFrom;
@@ -84,13 +97,15 @@ export function sendChunks(state: State, progress: Progress): boolean {
   if (transfer === undefined) return false;
   const { snapshot } = transfer;
   let chunk = transfer.nextChunk;
-  let remaining = state.options.maxMessageBytes;
+  let remaining = state.options.maxMessageBytes * (isStreamed(snapshot) ? STREAMED_RUN_FRACTION : 1);
   let size: number;
   do {
     const data = state.readChunk(snapshot.index, chunk);
     if (data === undefined) {
       // The snapshot was completed in this step. It can be read once it is saved.
       if (state.completed?.index === snapshot.index) return false;
+      // The caller has yet to freeze the saved state.
+      if (isStreamed(snapshot) && state.snapshot?.index === snapshot.index) return false;
       // A newer snapshot has replaced it, so restart the transfer with that one.
       invariant(
         state.snapshot !== undefined && state.snapshot.index > snapshot.index,
@@ -104,7 +119,7 @@ export function sendChunks(state: State, progress: Progress): boolean {
     // All chunks have the same size, except that the last may be smaller.
     size = data.byteLength;
     remaining -= size;
-  } while (chunk < snapshot.chunks && size <= remaining);
+  } while ((isStreamed(snapshot) ? size > 0 : chunk < snapshot.chunks) && size <= remaining);
   progress.sentChunks(transfer, chunk);
   return true;
 }
@@ -166,18 +181,26 @@ export function onInstallSnapshot(state: State, from: PeerId, message: InstallSn
 /**
  * Stages a chunk if it is the next one expected, or the first of a newer snapshot. Two peers' snapshots at the same
  * index may differ byte for byte, so chunks from different leaders are never mixed. A chunk of an older snapshot from
- * the same leader must be a delayed message, since a leader never goes back to an older snapshot.
+ * the same leader must be a delayed message, since a leader never goes back to an older snapshot. A streamed
+ * snapshot is not continued in a later term either: its leader may have restarted, and migrated its state.
  */
-function receiveChunk(state: State, from: PeerId, { lastIncludedIndex, chunk, info, data }: InstallSnapshot): void {
+function receiveChunk(state: State, from: PeerId, message: InstallSnapshot): void {
+  const { term, lastIncludedIndex, chunk, info, data } = message;
   if (!mayBegin(state)) return;
+  if (isStreamed(state.incoming?.info) && state.incoming?.term !== term) state.incoming = undefined;
   const newest = state.incoming?.from === from ? state.incoming.info.index : 0;
   if (lastIncludedIndex < newest) return;
-  if (lastIncludedIndex > newest) state.incoming = info === undefined ? undefined : { from, info, nextChunk: 0 };
+  if (lastIncludedIndex > newest) state.incoming = info && { from, term, info, nextChunk: 0, bytes: 0 };
   const { incoming } = state;
   if (incoming === undefined || incoming.nextChunk !== chunk) return;
   state.isBuilding = false;
+  if (isStreamed(incoming.info) && data.byteLength === 0) {
+    install(state, { ...incoming.info, chunks: chunk, bytes: incoming.bytes });
+    return;
+  }
   state.chunks.push({ number: chunk, data, of: incoming.info });
   incoming.nextChunk++;
+  incoming.bytes += data.byteLength;
   if (incoming.nextChunk === incoming.info.chunks) install(state, incoming.info);
 }
 

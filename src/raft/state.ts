@@ -31,8 +31,22 @@ export interface ForwardedReads {
   sentAt: number;
 }
 
-/** Reads a chunk of the snapshot whose last entry is `index`. Returns undefined once a newer snapshot has replaced it. */
+/**
+ * Reads a chunk of the snapshot whose last entry is `index`. Returns undefined once a newer snapshot has replaced it.
+ * For a snapshot with 0 chunks it may also do so until it is ready, and is then asked again by the next `effects`.
+ */
 export type ChunkReader = (index: number, chunk: number) => Uint8Array | undefined;
+
+/** A snapshot that a follower is receiving. */
+interface IncomingSnapshot {
+  readonly from: PeerId;
+  /** The term in which it is being sent. */
+  readonly term: number;
+  readonly info: SnapshotInfo;
+  nextChunk: number;
+  /** The size of the chunks so far. */
+  bytes: number;
+}
 
 /** The whole state of one peer (Figure 2). The modules of this folder share it; each implements some of the rules. */
 export interface State {
@@ -79,7 +93,7 @@ export interface State {
   /** Whether the staged chunks belong to this peer's own next snapshot. */
   isBuilding: boolean;
   /** Followers: the snapshot that the leader is sending, and the next chunk expected. */
-  incoming: { readonly from: PeerId; readonly info: SnapshotInfo; nextChunk: number } | undefined;
+  incoming: IncomingSnapshot | undefined;
 
   /** Leaders: the replication progress of each follower. */
   progress: Map<PeerId, Progress>;

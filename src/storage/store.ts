@@ -158,6 +158,9 @@ export interface Store {
    * chunks of an abandoned one, compacted entries) becomes invisible immediately, but its table records are removed
    * incrementally, by later saves and by `sweep`. The duration of a save therefore does not depend on how much it
    * discards.
+   *
+   * The built-in stores also accept a snapshot with 0 chunks, if the state in `machine` includes its last entry. Other
+   * stores need not.
    * @throws RaftError `ERR_STORAGE_FULL` or `ERR_STORAGE_FAILED`, with the cause, if the disk fails; InvariantError if
    * a chunk is out of order, if the staged chunks do not match the snapshot's description, or if there would be a gap
    * between the snapshot and the log. Every later save throws the same error.
@@ -200,7 +203,7 @@ export interface Store {
   close(): Promise<void>;
 }
 
-/** A store whose state can be replaced incrementally, which peers require. */
+/** A store whose state can be replaced incrementally and can stand for its snapshot, which peers require. */
 export interface PeerStore extends Store {
   readonly machine: GradualTable;
 }

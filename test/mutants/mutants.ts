@@ -288,13 +288,32 @@ const SNAPSHOTS: readonly Mutant[] = [
     "for (const chunk of chunks) this.#replica.prepare(chunk); if (restore !== undefined) this.#restore(restore);",
   ]),
   mutant("actors/peer/own-snapshots.ts", "a snapshot is labelled with an earlier index", [
-    "const head = { index, term, time,",
-    "const head = { index: Math.max(2, index - 1), term, time,",
-    "const head = { index, term, time, configuration: raft.configuration, version };",
+    "return { index, term, time, configuration:",
+    "return { index: Math.max(2, index - 1), term, time, configuration:",
   ]),
   mutant("actors/peer/own-snapshots.ts", "a snapshot has the term of a later entry", [
     "const term = raft.log.termAt(index);",
     "const term = raft.log.termAt(Math.min(raft.log.lastIndex, index + 1));",
+  ]),
+  mutant("actors/peer/own-snapshots.ts", "saved state: the log is compacted beyond it", [
+    "const { index, time } = replica.lastSaved;",
+    "const { lastApplied: index, lastTime: time } = replica;",
+  ]),
+  mutant("actors/peer/outgoing-state.ts", "saved state: each page is sent from a transaction of its own", [
+    "(range) => table.page(range)",
+    "(range) => this.#table.freeze().page(range)",
+  ]),
+  mutant("actors/peer/own-snapshots.ts", "saved state: it is sent under the index of an earlier snapshot", [
+    "if (index > (raft.snapshot?.index ?? 0)) {",
+    "if (isWanted) return outgoing.pin(raft.snapshot?.index ?? 0, now); if (index > (raft.snapshot?.index ?? 0)) {",
+  ]),
+  mutant("machine/durable-content.ts", "saved state: it is sent without the sessions", [
+    "const records = sessionsIn(page);",
+    "const records = sessionsIn(page).slice(0, 0);",
+  ]),
+  mutant("actors/peer/state-chunks.ts", "saved state: a chunk begins at the start of its piece", [
+    "this.#cursors[number + 1] = { place, offset };",
+    "this.#cursors[number + 1] = { place, offset: number === 0 ? 0 : offset };",
   ]),
   mutant("machine/sessions.ts", "the sessions are not in the snapshot", [
     "Array.from(records, (record) => {",

@@ -12,6 +12,7 @@ import { openForReading } from "../../src/storage/inspection/lmdb-reader.ts";
 import { checkPages } from "../../src/storage/inspection/pages.ts";
 import { readStore } from "../../src/storage/inspection/read-store.ts";
 import type { EntryReport, ReadingDepth, StoreReport } from "../../src/storage/inspection/store-report.ts";
+import { keyBytes } from "../../src/storage/lmdb/machine-keys.ts";
 import type { Durability } from "../../src/storage/store.ts";
 import { metaWrite } from "../../src/storage/tables/layout.ts";
 import { appendSingles, batchAfter, lastBatch, numbered, saveBatches, saveSnapshot } from "./fixtures/batches.ts";
@@ -237,10 +238,10 @@ describe("an inspection", () => {
 
   it("does not read the records of a newer format", async () => {
     const path = copied();
-    const { key, value } = metaWrite("format", 2);
+    const { key, value } = metaWrite("format", 3);
     await withTables(path, ({ meta }) => meta.putSync(key, value ?? Buffer.alloc(0)));
     const report = await inspectHere(path);
-    expect(report).toMatchObject({ format: 2, problems: [], remarks: [expect.stringContaining("newer")] });
+    expect(report).toMatchObject({ format: 3, problems: [], remarks: [expect.stringContaining("newer")] });
   });
 
   it("ends when its signal is aborted", async () => {
@@ -416,4 +417,31 @@ describe("the pages of a store", () => {
     }
     expect(await inspectHere(path)).toMatchObject({ problems: [] });
   });
+});
+
+describe("a store whose state stands for its snapshot", () => {
+  it.each(["process", "disk"] as const)(
+    "is reported if it lacks a record, even after later saves: %s",
+    async (durability) => {
+      const path = folder();
+      const save = (store: LmdbStore, index: number, ...keys: string[]) => {
+        const records = keys.map((key) => ({ key, value: key === "gone" ? undefined : Buffer.from(key) }));
+        store.save(EMPTY_SAVE, { applied: { index, time: 0, version: 0 }, records });
+      };
+      const store = await fill(path, durability);
+      save(store, 44, "one", "two", "gone");
+      save(store, 45, "two", "three");
+      const { configuration } = OPTIONS;
+      const snapshot = { index: 45, term: 3, time: 0, version: 0, configuration, chunks: 0, bytes: 0 };
+      store.save({ ...EMPTY_SAVE, snapshot });
+      while (store.sweep());
+      expect(await inspectStore(path)).toMatchObject({ format: 2, snapshot, problems: [], records: { unused: 0 } });
+      await store.close();
+      await withTables(path, ({ machine }) => machine.removeSync(keyBytes("atwo")));
+      const reopened = await open(path, { durability, born: true });
+      save(reopened, 46, "four");
+      await reopened.close();
+      expect((await inspectStore(path)).problems).toEqual(['the table "machine" has 3 records, but should have 4']);
+    },
+  );
 });

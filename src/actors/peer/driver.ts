@@ -10,7 +10,7 @@ import type { MembershipChange, Refusal } from "../../raft/membership.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { RaftOptions } from "../../raft/options.ts";
 import type { Appended, Raft } from "../../raft/raft.ts";
-import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
+import { isStreamed, type SnapshotInfo } from "../../raft/snapshot-info.ts";
 import type { PeerStore } from "../../storage/store.ts";
 import { sealBatch, trustChecksum } from "../../storage/tables/codec.ts";
 import { StepReporter } from "../recording/step-reporter.ts";
@@ -36,6 +36,7 @@ import { Digests, packMark } from "./digests.ts";
 import { DurableState } from "./durable-state.ts";
 import { FlushSchedule } from "./flush-schedule.ts";
 import { Glimpses } from "./glimpses.ts";
+import { asMigrated, OutgoingState } from "./outgoing-state.ts";
 import { OwnSnapshots } from "./own-snapshots.ts";
 import { PendingCommands } from "./pending.ts";
 import { Queries, type QueryBatch } from "./queries.ts";
@@ -126,6 +127,7 @@ export class Driver {
   readonly #answerer: Answerer;
   readonly #flushes = new FlushSchedule();
   readonly #snapshots: OwnSnapshots;
+  readonly #outgoing: OutgoingState;
   /** When the store should delete obsolete records without waiting for a save. Infinity if it has none. */
   #sweepAt = Number.NEGATIVE_INFINITY;
   /**
@@ -159,12 +161,14 @@ export class Driver {
     this.#replica.onNoop = (data, index) => this.digests.onNoop(data, index);
     const reader = {
       read: (from: number, maxBytes: number) => store.read(from, maxBytes),
-      readChunk: (index: number, chunk: number) => store.readChunk(index, chunk),
+      readChunk: (index: number, chunk: number): Uint8Array | undefined =>
+        (isStreamed(this.#raft.snapshot) ? this.#outgoing : store).readChunk(index, chunk),
     };
     const onStep = trace === true ? (step: TraceStep) => this.#steps.push(step) : undefined;
     this.#unused = new UnusedBuffers(options.release ?? (() => {}));
     const evicting = { ...raft, onEvicted: (batch: Batch) => this.#unused.evicted(batch) };
-    this.#raft = createRaft(evicting, store.state, reader, clock, onStep);
+    this.#raft = createRaft(evicting, asMigrated(store.state, this.#replica.version), reader, clock, onStep);
+    this.#outgoing = new OutgoingState(this.#raft, store.machine, options.chunkBytes);
     this.#driven = this.#raft;
     const serving = { replica: this.#replica, replies: this.#replies, now: this.#now };
     const onApplied: AppliedListener["notify"] = (...applied) => this.#traceApplied(...applied);
@@ -186,6 +190,7 @@ export class Driver {
       id: raft.id,
       raft: this.#raft,
       replica: this.#replica,
+      outgoing: this.#outgoing,
       calls,
       snapshotEvery: options.snapshotEvery,
       chunkBytes: options.chunkBytes,
@@ -304,6 +309,8 @@ export class Driver {
         const messages = decodeFrames(delivery.bytes);
         for (const message of messages) {
           if (message.type === "AppendEntries") message.batches.forEach(trustChecksum);
+          else if (message.type === "InstallSnapshotReply" && message.installed)
+            this.#outgoing.installedBy(delivery.from);
           this.#driven.step(delivery.from, delivery.fromIncarnation, message, at);
         }
         // The log keeps the buffer of entries. Chunks of a snapshot are saved in this iteration, and their buffer can be freed then.
@@ -351,7 +358,29 @@ export class Driver {
     this.#announceLeader();
     if (this.#held.length > 0 && !this.#isHandingOver) this.#releaseHeld();
     this.#snapshots.continue(this.#now);
-    let isLate = false;
+    const isLate = this.#processEffects(false);
+    this.#unused.release(this.#replica.lastApplied);
+    this.#replies.saved();
+    if (!isLate) this.#serve();
+    this.#flushState();
+    while (this.#snapshots.begin(began)) this.#processEffects(true);
+    const glimpse = this.#glimpses?.take(clock.now());
+    if (glimpse !== undefined) this.#replies.addForAll({ kind: "glimpse", glimpse });
+    this.#flushReplies();
+    if (began >= this.#sweepAt) this.#sweepAt = store.sweep() ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
+    this.#snapshots.rest(this.#now, began);
+    this.digests.continue();
+    const ended = clock.now();
+    this.#outbox.send(this.#chunkRequests.take(ended, ended - began));
+  }
+
+  /**
+   * Sends and saves until Raft has no effects left.
+   * @param wasLate whether this iteration has no more time to apply entries and answer queries.
+   * @returns whether that is so afterwards.
+   */
+  #processEffects(wasLate: boolean): boolean {
+    let isLate = wasLate;
     for (let effects = this.#driven.effects(); effects !== undefined; effects = this.#driven.effects()) {
       if (effects.before.length > 0) this.#sendEarly(effects.before);
       if (effects.reads.length + effects.refusedReads.length > 0) this.#settleReads(effects);
@@ -366,19 +395,7 @@ export class Driver {
       }
       this.#outbox.send(effects.after);
     }
-    this.#unused.release(this.#replica.lastApplied);
-    this.#replies.saved();
-    if (!isLate) this.#serve();
-    this.#flushState();
-    this.#snapshots.begin(began);
-    const glimpse = this.#glimpses?.take(clock.now());
-    if (glimpse !== undefined) this.#replies.addForAll({ kind: "glimpse", glimpse });
-    this.#flushReplies();
-    if (began >= this.#sweepAt) this.#sweepAt = store.sweep() ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
-    this.#snapshots.rest(this.#now, began);
-    this.digests.continue();
-    const ended = clock.now();
-    this.#outbox.send(this.#chunkRequests.take(ended, ended - began));
+    return isLate;
   }
 
   /** Sends the messages that need not wait for the save. */
@@ -539,6 +556,7 @@ export class Driver {
   /** Replaces the state with that of a snapshot (§7). */
   #restore(snapshot: SnapshotInfo): void {
     this.#snapshots.end();
+    this.#outgoing.end();
     this.digests.abandon("it has installed a snapshot meanwhile");
     this.#replica.restore(snapshot, this.#options.store.readSnapshot());
     this.#flushes.clear();

@@ -1,5 +1,6 @@
 import { RaftError } from "../../base/errors.ts";
 import { decodeWithin, pack, packTransient } from "../../machine/codec.ts";
+import { MARK, SESSION, STATE } from "../../machine/durable-content.ts";
 import { BORROWS_BYTES, IMPORT_SNAPSHOT, type SnapshotImport, type StateRecord } from "../../machine/offers.ts";
 import { AFTER_ALL_KEYS, Overlay, type StateTable } from "../../machine/overlay.ts";
 import { joinRows, RowFinder, type RowPlace } from "../../machine/rows.ts";
@@ -11,20 +12,8 @@ import type { FrozenTable, KeyedRecord } from "../../storage/tables/records.ts";
 import type { FrozenState } from "./digests.ts";
 import { eachAfter } from "./each-after.ts";
 
-/*
- * The store keeps a durable state machine's state and the client sessions in one table, under different key prefixes.
- */
-const STATE = "k";
-const SESSION = "s";
-
 /** The number of records that are read at a time. */
 const RECORDS_PER_PAGE = 256;
-
-/**
- * The first row of a snapshot, which distinguishes it from that of an in-memory state machine. One row per record
- * follows, and then a row with their count.
- */
-export const MARK = "flotilla/durable-state/1";
 
 /** A state that is being built from the chunks of a snapshot. */
 export interface StateRestoration {

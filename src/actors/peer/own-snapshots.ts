@@ -1,10 +1,11 @@
-import { RaftError } from "../../base/errors.ts";
+import { invariant, RaftError } from "../../base/errors.ts";
 import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { MachineCalls } from "../shared/machine-calls.ts";
+import type { OutgoingState } from "./outgoing-state.ts";
 import type { Replica } from "./replica.ts";
-import { Snapshotter } from "./snapshotter.ts";
+import { type Head, Snapshotter } from "./snapshotter.ts";
 
 /** A snapshot is due when the log since the last one exceeds this size, and this multiple of that snapshot (dissertation 5.1.2). */
 const LONG_LOG_BYTES = 64 << 20;
@@ -24,12 +25,14 @@ export interface OwnSnapshotsOptions {
   readonly id: PeerId;
   readonly raft: Raft;
   readonly replica: Replica;
+  /** Sends the snapshots of a durable state machine. */
+  readonly outgoing: OutgoingState;
   readonly calls: Pick<MachineCalls, "enter" | "leave">;
   /** The number of entries between snapshots. 0: only on request. */
   readonly snapshotEvery: number;
   /** The size of a snapshot's chunks in bytes; see Snapshotter. */
   readonly chunkBytes: number | undefined;
-  /** Saves the changes of a durable state machine. Its snapshot is taken from the store. */
+  /** Saves the changes of a durable state machine. Its saved state is its snapshot. */
   readonly saveState: () => void;
   readonly onFailed: (error: RaftError) => void;
 }
@@ -44,7 +47,15 @@ export function nextSnapshot(last: number, every: number, position: number, peer
   return last + every - ((last - shift + every) % every);
 }
 
-/** Takes snapshots of a peer's own state (§7), one at a time and in small steps. */
+/** The size of the log at which a snapshot is due, if the state has this size. */
+function longLogBytes(stateBytes: number): number {
+  return Math.max(LONG_LOG_BYTES, EXPANSION_FACTOR * stateBytes);
+}
+
+/**
+ * Takes snapshots of a peer's own state (§7), one at a time and in small steps. A durable state machine needs no steps:
+ * the log is compacted behind its saved state.
+ */
 export class OwnSnapshots {
   readonly #options: OwnSnapshotsOptions;
   #snapshotter: Snapshotter | undefined;
@@ -75,45 +86,83 @@ export class OwnSnapshots {
     return this.#isRequested;
   }
 
-  /** Begins a snapshot if one is due or requested. */
-  begin(now: number): void {
-    if (!this.#isRequested && this.#options.replica.lastApplied === this.#undueAt) return;
-    const { id, raft, replica, snapshotEvery, chunkBytes, saveState } = this.#options;
-    const { lastApplied: index, lastTime: time, version } = replica;
-    const last = Math.max(raft.snapshot?.index ?? 0, this.#lastAttempt);
+  /**
+   * Begins a snapshot if one is due, requested, or needed by a follower. Call it when Raft has no effects left.
+   * @returns whether Raft may have new effects.
+   */
+  begin(now: number): boolean {
+    const { raft, replica, outgoing, chunkBytes, saveState } = this.#options;
+    outgoing.update(now, replica.lastApplied);
+    const { isWanted } = outgoing;
+    if (!isWanted && !this.#shouldBegin(now)) return false;
+    // The saved state will do if it has at least half of the new entries. That spares a save.
+    const isRecent = 2 * replica.lastSaved.index >= this.#last + replica.lastApplied;
+    this.#wasRequested = this.#isRequested;
+    this.#isRequested = false;
+    this.#lastAttempt = replica.lastApplied;
+    this.#attempt(() => {
+      if (!replica.isDurable) {
+        this.#snapshotter = new Snapshotter(replica, this.#headAt(replica.lastApplied, replica.lastTime), chunkBytes);
+        return;
+      }
+      if (isWanted || this.#wasRequested || !isRecent) saveState();
+      const { index, time } = replica.lastSaved;
+      outgoing.end();
+      if (index > (raft.snapshot?.index ?? 0)) {
+        raft.completeSnapshot({ ...this.#headAt(index, time), chunks: 0, bytes: 0 }, now);
+      }
+      if (isWanted) outgoing.pin(index, now);
+    });
+    return replica.isDurable;
+  }
+
+  /** Whether a snapshot is due or requested, and need not wait. */
+  #shouldBegin(now: number): boolean {
+    if (!this.#isRequested && this.#options.replica.lastApplied === this.#undueAt) return false;
+    const { id, raft, replica, outgoing, snapshotEvery } = this.#options;
+    const index = replica.lastApplied;
+    const last = this.#last;
     const members = membersOf(raft.configuration);
     // A new peer is not in the configurations from before it was added.
     const position = Math.max(0, members.indexOf(id));
     if (last !== this.#latest.index) this.#latest = { index: last, steps: replica.steps };
     // Steps bound the work that is repeated after a crash. A durable state machine repeats none.
     const steps = replica.isDurable ? 0 : replica.steps - this.#latest.steps;
-    const longBytes = Math.max(LONG_LOG_BYTES, EXPANSION_FACTOR * (raft.snapshot?.bytes ?? 0));
+    const storedBytes = raft.snapshot?.bytes ?? 0;
     const bytes = snapshotEvery > 0 ? this.#bytesAppliedSince(last) : 0;
     const stagger = 1 + position / members.length;
+    // A snapshot that was installed or restored is a second copy of a durable state, which the next one removes.
+    const hasCopy = replica.isDurable && storedBytes > 0 && snapshotEvery > 0;
     const isDue =
-      (raft.needsSnapshot && index > last) ||
+      ((raft.needsSnapshot || hasCopy) && index > last) ||
       (snapshotEvery > 0 &&
         (index >= nextSnapshot(last, snapshotEvery, position, members.length) ||
           steps >= snapshotEvery * stagger ||
-          bytes >= longBytes * stagger));
+          bytes >= longLogBytes(storedBytes) * stagger));
     if (!isDue) this.#undueAt = index;
     // A snapshot that was completed since the request may cover everything.
     if (this.#isRequested) this.#isRequested = this.#hasNewEntries;
-    if (this.#snapshotter !== undefined || !(isDue || this.#isRequested)) return;
-    if (raft.isReceivingSnapshot) return;
+    if (this.#snapshotter !== undefined || !(isDue || this.#isRequested)) return false;
+    if (raft.isReceivingSnapshot) return false;
     const mayWait =
-      Math.max(index - last, steps) < MAX_POSTPONED * snapshotEvery && bytes < MAX_POSTPONED_SIZE * longBytes;
-    if (mayWait && raft.isSendingSnapshot(now)) return;
+      Math.max(index - last, steps) < MAX_POSTPONED * snapshotEvery &&
+      bytes < MAX_POSTPONED_SIZE * longLogBytes(Math.max(storedBytes, outgoing.sentBytes));
+    const isAwaited =
+      raft.isSendingSnapshot(now) || outgoing.isInUse(now) || (outgoing.isFollowed && !this.#isRequested);
+    return !(mayWait && isAwaited);
+  }
+
+  /** The index of the latest snapshot or attempt. */
+  get #last(): number {
+    return Math.max(this.#options.raft.snapshot?.index ?? 0, this.#lastAttempt);
+  }
+
+  /** Describes a snapshot of the state after an applied entry. */
+  #headAt(index: number, time: number): Head {
+    const { raft, replica } = this.#options;
     const term = raft.log.termAt(index);
-    if (term === undefined) return;
-    this.#wasRequested = this.#isRequested;
-    this.#isRequested = false;
-    this.#lastAttempt = index;
-    const head = { index, term, time, configuration: raft.configuration, version };
-    this.#attempt(() => {
-      saveState();
-      this.#snapshotter = new Snapshotter(replica, head, chunkBytes);
-    });
+    invariant(term !== undefined, () => `entry ${index} was applied after the snapshot, but is not in the log`);
+    return { index, term, time, configuration: raft.configuration, version: replica.version };
   }
 
   /** Works briefly on the snapshot in progress. */

@@ -17,7 +17,7 @@ import type { ApplyContext, StateMachine } from "../../machine/state-machine.ts"
 import type { SnapshotChunk } from "../../raft/effects.ts";
 import { type ByteRange, EntryKind, type EntryReader } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
-import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
+import { isStreamed, type SnapshotInfo } from "../../raft/snapshot-info.ts";
 import type { AppliedState, MachineChange, StoredState } from "../../storage/store.ts";
 import type { MachineCalls } from "../shared/machine-calls.ts";
 import type { AppliedEntry } from "../shared/protocol.ts";
@@ -58,6 +58,7 @@ export class Replica {
   #lastApplied = 0;
   #lastTime = 0;
   #steps = 0;
+  #lastSaved = { index: 0, time: 0 };
   /** Whether a durable state machine has unsaved changes. */
   #hasChanged = false;
   /** Whether the current entry was passed to the state machine. */
@@ -87,6 +88,11 @@ export class Replica {
     return this.#lastApplied;
   }
 
+  /** The last entry that the saved state of a durable state machine includes, and its timestamp. */
+  get lastSaved(): Pick<AppliedState, "index" | "time"> {
+    return this.#lastSaved;
+  }
+
   /** This thread's progress: the number of entries applied, plus the steps within them; see `beginStep`. */
   get steps(): number {
     return this.#steps;
@@ -110,13 +116,18 @@ export class Replica {
   /**
    * Starts from the store: a durable state machine from its saved state, unless the snapshot is newer; any other from the snapshot,
    * if there is one. All later entries must then be applied.
-   * @throws RaftError as `restore` does.
+   * @throws RaftError as `restore` does; `ERR_MACHINE_MODULE` if only a durable state machine can use the store.
    */
   start({ applied, snapshot }: Pick<StoredState, "applied" | "snapshot">, chunks: () => Iterable<Uint8Array>): void {
     const isBehind = snapshot !== undefined && snapshot.index > (applied?.index ?? 0);
     if (this.#durable !== undefined && !isBehind) {
       this.#open(this.#durable, applied ?? { index: 0, time: 0, version: this.version });
     } else if (snapshot !== undefined) {
+      if (isStreamed(snapshot)) {
+        this.#checkVersion("the snapshot", snapshot.version);
+        const message = `the store of ${this.#id} holds the state of a durable state machine, but this one is not durable; start the cluster with the state machine that wrote it`;
+        throw new RaftError("ERR_MACHINE_MODULE", message);
+      }
       this.restore(snapshot, chunks());
     }
   }
@@ -191,6 +202,7 @@ export class Replica {
 
   saved(): void {
     this.#hasChanged = false;
+    this.#lastSaved = { index: this.#lastApplied, time: this.#lastTime };
     this.#durable?.saved();
   }
 
@@ -273,7 +285,7 @@ export class Replica {
       `be restored from the snapshot of ${index}`,
       index,
       (enter) => {
-        if (incoming?.info === info) {
+        if (incoming?.info.index === index) {
           this.#sessions = incoming.finish();
           return;
         }
@@ -287,7 +299,7 @@ export class Replica {
         }
         this.#sessions = sessions;
       },
-      incoming?.info === info ? info.chunks : 0,
+      incoming?.info.index === index ? info.chunks : 0,
     );
     this.#lastApplied = index;
     this.#lastTime = time;
@@ -298,6 +310,7 @@ export class Replica {
   #open(machine: DurableState, applied: AppliedState): void {
     const { index, time, version } = applied;
     this.#checkVersion("the state", version);
+    this.#lastSaved = { index, time };
     this.#attempt(`start from the state at entry ${index}`, index, (enter) => {
       this.#sessions = Sessions.restore(eachAfter(enter, machine.sessions()));
       this.#sessions.trackChanges("all");

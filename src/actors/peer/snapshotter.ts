@@ -6,7 +6,7 @@ import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 /**
  * The default chunk size in bytes: far less than a disk writes within a heartbeat, far more than a record's overhead.
  */
-const CHUNK_BYTES = 128 << 10;
+export const CHUNK_BYTES = 128 << 10;
 
 /** The time budget for encoding per loop iteration, in milliseconds. Commits are delayed by no more than that. */
 const BUDGET_MS = 2;
@@ -22,7 +22,7 @@ const NOTHING = new Uint8Array();
 const FIRST_BYTES = 512;
 
 /** The part of a {@link SnapshotInfo} that is known before the chunks are encoded. */
-type Head = Omit<SnapshotInfo, "chunks" | "bytes">;
+export type Head = Omit<SnapshotInfo, "chunks" | "bytes">;
 
 /** Receives the chunks of a peer's own snapshot; see Raft. */
 export interface ChunkSink {

@@ -184,9 +184,9 @@ export class Digests {
   readonly #entries = new WeakMap<Batch, Uint8Array>();
   readonly #bytes = new WeakMap<Uint8Array, Digest>();
 
-  /** Returns a placeholder for bytes that are not known, for which `of` returns this digest. */
+  /** Returns a placeholder of the same length for bytes that are not known, for which `of` returns this digest. */
   standIn(digest: Digest): Uint8Array {
-    const data = new Uint8Array();
+    const data = new Uint8Array(digest.bytes);
     this.#bytes.set(data, digest);
     return data;
   }

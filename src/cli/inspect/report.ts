@@ -1,5 +1,6 @@
 import { inspect as show } from "node:util";
 import type { Configuration } from "../../raft/entry.ts";
+import { isStreamed } from "../../raft/snapshot-info.ts";
 import type { BackupHeader } from "../../storage/backup/backup-format.ts";
 import type { StoreReport } from "../../storage/inspection/store-report.ts";
 import type { InspectedBackup } from "./backup.ts";
@@ -126,7 +127,9 @@ function fields(report: StoreReport): Field[] {
     snapshot === undefined
       ? "none"
       : `entries 1..${snapshot.index}, the last of term ${snapshot.term}; ` +
-        `${snapshot.bytes} bytes in ${snapshot.chunks} chunks, of version ${snapshot.version}`,
+        (isStreamed(snapshot)
+          ? "the state stands for it"
+          : `${snapshot.bytes} bytes in ${snapshot.chunks} chunks, of version ${snapshot.version}`),
   ]);
   if (applied !== undefined) {
     lines.push(["state", `of a durable machine, version ${applied.version}, after entry ${applied.index}`]);

@@ -1,6 +1,10 @@
+import { contentOf, type PageReader } from "../../machine/durable-content.ts";
 import { type Batch, EntryKind, EntryReader, sliceBatch } from "../../raft/entry.ts";
-import { readMeta } from "../tables/layout.ts";
-import { batchAt, type LogBounds, readBatches } from "../tables/log-records.ts";
+import { isStreamed } from "../../raft/snapshot-info.ts";
+import { corrupt } from "../tables/codec.ts";
+import { readMeta, type SnapshotPointer } from "../tables/layout.ts";
+import { batchAt, describeLog, type LogBounds, readBatches, termAt } from "../tables/log-records.ts";
+import { pageOf } from "../tables/machine-records.ts";
 import { openLog } from "../tables/opening.ts";
 import type { ReadableRecords } from "../tables/records.ts";
 import { chunkAt } from "../tables/snapshot-records.ts";
@@ -11,11 +15,13 @@ export type BackupOrigin = Omit<BackupHeader, "state" | "lastIndex">;
 
 /** About how many bytes of the log are read at a time. */
 const LOG_BYTES = 256 << 10;
+/** The size of a block of a saved state. */
+const STATE_BYTES = 128 << 10;
 
 /**
- * Encodes a backup of a store: the current snapshot and the log after it. This also covers a durable state machine,
- * since the entries that it has applied beyond the snapshot are in the log.
+ * Encodes a backup of a store: the current snapshot, or the saved state that stands for it, and the log after that.
  * @param records a consistent view of the store.
+ * @yields the next bytes. There may be none, which gives the caller a chance to pause.
  * @throws RaftError `ERR_STORAGE_CORRUPT` if a record is missing or damaged.
  */
 export function* backupOf(records: ReadableRecords, origin: BackupOrigin): Generator<readonly Uint8Array[], void> {
@@ -23,7 +29,9 @@ export function* backupOf(records: ReadableRecords, origin: BackupOrigin): Gener
   const { log } = openLog(records, pointer?.info);
   const { lastIndex } = log;
   const { currentTerm } = readMeta(records, "hardState");
-  const state = pointer === null ? stateBefore(batchAt(records, log, 1)) : stateOf(pointer.info);
+  const { state, content } = isStreamed(pointer?.info)
+    ? yield* savedState(records, log)
+    : storedState(records, log, pointer);
   const encoder = new BackupEncoder();
   yield encoder.begin({
     ...origin,
@@ -31,9 +39,7 @@ export function* backupOf(records: ReadableRecords, origin: BackupOrigin): Gener
     state,
     lastIndex,
   });
-  for (let chunk = 0; chunk < (pointer?.info.chunks ?? 0); chunk++) {
-    if (pointer !== null) yield* encoder.content("state", chunkAt(records, pointer, chunk));
-  }
+  for (const data of content) yield* encoder.content("state", data);
   const first = (state?.index ?? 1) + 1;
   for (const batches of batchesFrom(records, log, first)) {
     yield* encoder.content("log", Buffer.concat(batches.map(({ bytes }) => bytes)));
@@ -41,14 +47,52 @@ export function* backupOf(records: ReadableRecords, origin: BackupOrigin): Gener
   yield encoder.end();
 }
 
+/** The state with which a backup begins. */
+interface Base {
+  readonly state: BackupHeader["state"];
+  readonly content: Iterable<Uint8Array>;
+}
+
+function storedState(records: ReadableRecords, log: LogBounds, pointer: SnapshotPointer | null): Base {
+  if (pointer === null) return { state: stateBefore(batchAt(records, log, 1)), content: [] };
+  const { index, term, time, version, bytes } = pointer.info;
+  return { state: { index, term, time, version, bytes }, content: chunksOf(records, pointer) };
+}
+
+function* chunksOf(records: ReadableRecords, pointer: SnapshotPointer): Generator<Uint8Array> {
+  for (let chunk = 0; chunk < pointer.info.chunks; chunk++) yield chunkAt(records, pointer, chunk);
+}
+
+/** The header has the size of the state, so the state is read twice. */
+function* savedState(records: ReadableRecords, log: LogBounds): Generator<readonly Uint8Array[], Base> {
+  const machine = readMeta(records, "machine");
+  const term = machine === null ? undefined : termAt(log, machine.applied.index);
+  if (machine === null || term === undefined) throw corrupt(`the machine's state does not fit ${describeLog(log)}`);
+  const page: PageReader = (range) => pageOf(records, machine.side, range);
+  let bytes = 0;
+  for (const piece of contentOf(page)) {
+    bytes += piece.byteLength;
+    yield [];
+  }
+  const { index, time, version } = machine.applied;
+  return { state: { index, term, time, version, bytes }, content: inBlocks(contentOf(page)) };
+}
+
+/** Cuts blocks of equal size, since each becomes a chunk of the restored snapshot. */
+function* inBlocks(pieces: Iterable<Uint8Array>): Generator<Uint8Array> {
+  let rest: Uint8Array = new Uint8Array();
+  for (const piece of pieces) {
+    for (rest = Buffer.concat([rest, piece]); rest.byteLength >= STATE_BYTES; rest = rest.subarray(STATE_BYTES)) {
+      yield rest.subarray(0, STATE_BYTES);
+    }
+  }
+  yield rest;
+}
+
 /** A backup leaves out entry 1 if that is the configuration, since a restored cluster has its own. */
 function stateBefore(first: Batch): BackupHeader["state"] {
   const entries = new EntryReader(first, 1);
   return entries.next() && entries.kind === EntryKind.configuration ? null : INITIAL_STATE;
-}
-
-function stateOf({ index, term, time, version, bytes }: NonNullable<BackupHeader["state"]>): BackupHeader["state"] {
-  return { index, term, time, version, bytes };
 }
 
 /** Reads the log starting at entry `first`, a few batches at a time. */

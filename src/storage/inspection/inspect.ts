@@ -7,7 +7,7 @@ import { termAt } from "../tables/log-records.ts";
 import { rangeOf, SIDES } from "../tables/machine-records.ts";
 import { FORMAT, openLog } from "../tables/opening.ts";
 import type { KeyedRecord, NumberedTable, Table } from "../tables/records.ts";
-import { chunkAt } from "../tables/snapshot-records.ts";
+import { chunkAt, describeLack, lacksState } from "../tables/snapshot-records.ts";
 import type { RecordReader } from "./lmdb-reader.ts";
 import { EMPTY_REPORT, type EntryReport, type ReadingDepth, type StoreReport } from "./store-report.ts";
 
@@ -86,6 +86,8 @@ class Inspection {
         `the machine's state includes entry ${applied.index}, but the log ends with entry ${log.lastIndex}`,
       );
     }
+    if (machine !== undefined && lacksState(snapshot?.info, applied))
+      this.#problem(describeLack(snapshot?.info, applied));
     yield 0;
     if (this.#options.depth === "ends") return;
     for (const table of ["log", "terms", "snapshot", "machine"] as const) this.#total += this.#records.count(table);
@@ -95,6 +97,12 @@ class Inspection {
     }
     if (snapshot !== undefined) yield* this.#walkSnapshot(snapshot);
     if (machine !== undefined) yield* this.#walkMachine(machine);
+    try {
+      const problem = this.#records.checkCount();
+      if (problem !== undefined) this.#problem(problem);
+    } catch (error) {
+      this.#problem(error);
+    }
   }
 
   #set(change: Partial<StoreReport>): void {

@@ -13,12 +13,15 @@ import { dataFile, lockFile } from "../lmdb/lmdb-file.ts";
 import { brokenFile } from "../lmdb/lmdb-records.ts";
 import { MAX_TABLES, placesIn, readerOf, type Tables } from "../lmdb/lmdb-tables.ts";
 import { loadLmdb } from "../lmdb/load-lmdb.ts";
+import { checkCount } from "../lmdb/record-count.ts";
 import type { ReadableRecords, Table } from "../tables/records.ts";
 
 /** The records of a store, as they were when it was opened. */
 export interface RecordReader extends ReadableRecords {
   /** The approximate number of records in the table. */
   count(table: Table): number;
+  /** Counts the records of `machine`. @returns the problem, if some are missing. */
+  checkCount(): string | undefined;
   /** The name of the file that has the value of this record, once it has left the journal. */
   fileOf(table: Table, key: string | number): string;
   /** Why the journal's records could not be read, if some were expected, or which value file is incomplete. */
@@ -65,6 +68,7 @@ export async function openForReading(path: string, isShared = true): Promise<Rec
       machineKeys: (range) => records.machineKeys(range),
       freeze: () => records.freeze(),
       count: (table) => (tables[table]?.getStats() as { entryCount?: number } | undefined)?.entryCount ?? 0,
+      checkCount: () => checkCount(tables, transaction),
       fileOf(table, key) {
         const place = places.find(table, key);
         return basename(place === undefined ? dataFile(path) : valueFile(path, place.file));

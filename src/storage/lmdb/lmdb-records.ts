@@ -14,6 +14,7 @@ import { dataFile } from "./lmdb-file.ts";
 import { encodePlace, MAX_TABLES, openTables, pageOf, placesIn, readerOf, type Tables } from "./lmdb-tables.ts";
 import { loadLmdb } from "./load-lmdb.ts";
 import { keyBytes } from "./machine-keys.ts";
+import { keepCount } from "./record-count.ts";
 
 /** The LMDB errors that mean its file is damaged: page not found, corrupted, version mismatch, invalid. */
 const BROKEN_FILE = new Set<unknown>([-30797, -30796, -30794, -30793]);
@@ -153,7 +154,9 @@ function lmdbRecords(
       const transaction = () =>
         root.transactionSync(() => {
           number = root.getWriteTxnId();
+          const recount = keepCount(tables, writes);
           for (const write of writes) if (apply(write) !== true) return ABORT;
+          recount();
           for (const { key, place } of places) {
             if (place === undefined) tables.places.removeSync(key);
             else tables.places.putSync(key, encodePlace(key, place));

@@ -8,16 +8,22 @@ import { readConfigurations } from "./configuration-records.ts";
 import { batchWrite, type LogPointer, metaWrite, readMeta, readTermRun, termWrite } from "./layout.ts";
 import { batchAt, describeLog, type LogBounds, meets, termAt } from "./log-records.ts";
 import type { ReadableRecords, Records } from "./records.ts";
-import { describeSnapshot, openSnapshots } from "./snapshot-records.ts";
+import { describeLack, describeSnapshot, lacksState, openSnapshots } from "./snapshot-records.ts";
 import type { Bounds } from "./sweeping.ts";
 
-/** The version of the layout of all tables. A store with a later version is refused. */
-export const FORMAT = 1;
+/**
+ * The latest version of the layout of all tables. A store with a later version is refused. In format 2 the saved state
+ * of a durable state machine may stand for the snapshot. A store gets that format when it first saves such a state.
+ */
+export const FORMAT = 2;
+/** The format of a new store, which earlier versions can open too. */
+const FIRST_FORMAT = 1;
 
 /** The result of opening a store. */
 export interface OpenedRecords {
   readonly state: StoredState;
   readonly bounds: Bounds;
+  readonly format: number;
 }
 
 /**
@@ -28,7 +34,8 @@ export interface OpenedRecords {
 export function openRecords(records: Records, options: StoreOptions, watermark?: Watermark): OpenedRecords {
   const used = records.get("meta", "format") !== undefined;
   if (!used) create(records, options);
-  checkFormat(readMeta(records, "format"));
+  const format = readMeta(records, "format");
+  checkFormat(format);
   checkIdentity(readMeta(records, "identity"), options.identity);
   const configuration = readMeta(records, "configuration");
   checkConfiguration(configuration, options.configuration);
@@ -41,6 +48,7 @@ export function openRecords(records: Records, options: StoreOptions, watermark?:
   if ((machine?.applied.index ?? 0) > log.lastIndex) {
     throw corrupt(`the machine's state includes entry ${machine?.applied.index}, which is not in ${describeLog(log)}`);
   }
+  if (lacksState(snapshot, machine?.applied)) throw corrupt(describeLack(snapshot, machine?.applied));
   const found = { incarnation: incarnation - 1, currentTerm, lastIndex: log.lastIndex };
   // Before the incarnation is saved, so that failed starts do not bring an older copy up to its watermark.
   const older = describeOlderCopy(options.identity.peer, found, watermark);
@@ -62,7 +70,7 @@ export function openRecords(records: Records, options: StoreOptions, watermark?:
     firstPosition,
     endPosition,
   };
-  return { state, bounds: { log, snapshots: openSnapshots(records, pointer), machine } };
+  return { state, bounds: { log, snapshots: openSnapshots(records, pointer), machine }, format };
 }
 
 /** The error for a peer whose store is missing although it had one. @param sign what shows it. */
@@ -76,7 +84,7 @@ function create(records: Records, { identity, configuration, born }: StoreOption
   if (records.keysFrom("log", 0, 1).length > 0) throw corrupt("the store has a log, but no identity");
   const batch = bootstrapBatch(configuration);
   records.commit([
-    metaWrite("format", FORMAT),
+    metaWrite("format", FIRST_FORMAT),
     metaWrite("identity", identity),
     metaWrite("configuration", configuration),
     metaWrite("hardState", { currentTerm: 0, votedFor: undefined }),

@@ -1,6 +1,7 @@
 import { invariant, RaftError } from "../../base/errors.ts";
 import type { Save, SnapshotChunk } from "../../raft/effects.ts";
 import type { Batch, ConfigurationEntry } from "../../raft/entry.ts";
+import { isStreamed } from "../../raft/snapshot-info.ts";
 import type { AppliedState, GradualTable, MachineChange, PeerStore, Replacement, StoredState } from "../store.ts";
 import { CHECKSUM_BYTES, storageError } from "./codec.ts";
 import { planConfigurations } from "./configuration-records.ts";
@@ -24,9 +25,9 @@ import {
   recordAt,
   sideOf,
 } from "./machine-records.ts";
-import type { OpenedRecords } from "./opening.ts";
+import { FORMAT, type OpenedRecords } from "./opening.ts";
 import type { FrozenTable, KeyedRecord, KeyRange, Records, RecordWrite } from "./records.ts";
-import { chunkAt, describeSnapshot, planChunk, planSnapshot } from "./snapshot-records.ts";
+import { chunkAt, describeLack, describeSnapshot, lacksState, planChunk, planSnapshot } from "./snapshot-records.ts";
 import { type Bounds, planSweep, SWEPT_TABLES, type SweptTable, tablesWithUnused } from "./sweeping.ts";
 
 /** Enough for the chunks that a leader sends at once, with their checksums. */
@@ -46,6 +47,7 @@ export class RecordStore implements PeerStore {
   readonly #records: Records;
   readonly #replaceBytes: number | undefined;
   #bounds: Bounds;
+  #format: number;
   #configurations: readonly ConfigurationEntry[];
   /** The tables that may have unused records. */
   #unswept: ReadonlySet<SweptTable> = SWEPT_TABLES;
@@ -65,11 +67,12 @@ export class RecordStore implements PeerStore {
    * @param opened what `openRecords` has returned for these records.
    * @param replaceBytes about how many bytes `machine.replace` writes at a time. Default 1 MiB.
    */
-  constructor(records: Records, { state, bounds }: OpenedRecords, replaceBytes?: number) {
+  constructor(records: Records, { state, bounds, format }: OpenedRecords, replaceBytes?: number) {
     this.#records = records;
     this.#replaceBytes = replaceBytes;
     this.state = state;
     this.#bounds = bounds;
+    this.#format = format;
     this.#configurations = state.configurations ?? [];
     this.machine = {
       get: (key) => this.#read(() => recordAt(this.#records, sideOf(this.#bounds.machine), key)),
@@ -218,6 +221,11 @@ export class RecordStore implements PeerStore {
     const snapshot = snapshots.pointer?.info;
     invariant(meets(log, snapshot), () => `${describeLog(log)} does not fit ${describeSnapshot(snapshot)}`);
     if (change !== undefined) machine = planChange(writes, machine, change, scratch);
+    invariant(!lacksState(snapshot, machine?.applied), () => describeLack(snapshot, machine?.applied));
+    if (this.#format < FORMAT && (change !== undefined || isStreamed(snapshot))) {
+      writes.push(metaWrite("format", FORMAT));
+      this.#format = FORMAT;
+    }
     return { writes, bounds: { log, snapshots, machine } };
   }
 

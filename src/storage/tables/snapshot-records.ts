@@ -1,6 +1,7 @@
 import { invariant } from "../../base/errors.ts";
 import type { SnapshotChunk } from "../../raft/effects.ts";
-import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
+import { isStreamed, type SnapshotInfo } from "../../raft/snapshot-info.ts";
+import type { AppliedState } from "../store.ts";
 import { corrupt, sealChunk, unsealChunk } from "./codec.ts";
 import { metaWrite, type SnapshotPointer } from "./layout.ts";
 import type { ReadableRecords, RecordWrite } from "./records.ts";
@@ -51,12 +52,23 @@ export function planChunk(
   return { pointer: bounds.pointer, stagedFrom, stagedBytes: stagedBytes + data.byteLength, nextKey: nextKey + 1 };
 }
 
-/** Makes the staged chunks the current snapshot. */
+/** Whether a store with this saved state lacks entries that its snapshot relies on that state for. */
+export function lacksState(info: SnapshotInfo | undefined, applied: AppliedState | undefined): boolean {
+  return info !== undefined && isStreamed(info) && (applied?.index ?? 0) < info.index;
+}
+
+/** Describes that problem. */
+export function describeLack(info: SnapshotInfo | undefined, applied: AppliedState | undefined): string {
+  return `the machine's state must include entry ${info?.index}, but ends with entry ${applied?.index ?? 0}`;
+}
+
+/** Makes the staged chunks the current snapshot, or discards them for one that has no chunks. */
 export function planSnapshot(writes: RecordWrite[], bounds: SnapshotBounds, info: SnapshotInfo): SnapshotBounds {
-  const { pointer: before, stagedFrom, stagedBytes, nextKey } = bounds;
+  const { pointer: before, nextKey } = bounds;
+  const { stagedFrom, stagedBytes } = isStreamed(info) ? { stagedFrom: nextKey, stagedBytes: 0 } : bounds;
   const chunks = nextKey - stagedFrom;
   invariant(
-    chunks > 0 && chunks === info.chunks && stagedBytes === info.bytes,
+    chunks === info.chunks && stagedBytes === info.bytes,
     () =>
       `a snapshot of ${info.chunks} chunks and ${info.bytes} bytes, but ${chunks} chunks and ${stagedBytes} bytes are staged`,
   );

@@ -28,7 +28,8 @@ export function tablesWithUnused(before: Bounds, after: Bounds): SweptTable[] {
   const tables: SweptTable[] = [];
   if (before.log.firstIndex !== after.log.firstIndex) tables.push("log");
   if (before.log.terms[0] !== after.log.terms[0]) tables.push("terms");
-  if (before.snapshots.stagedFrom !== after.snapshots.stagedFrom) tables.push("snapshot");
+  const [old, next] = [before.snapshots, after.snapshots];
+  if (old.stagedFrom !== next.stagedFrom || old.pointer?.firstKey !== next.pointer?.firstKey) tables.push("snapshot");
   if (before.machine?.side !== after.machine?.side) tables.push("machine");
   return tables;
 }

@@ -32,7 +32,9 @@ export function beginSave(server: Server, save: Save): void {
 
 /** Checks that a saved snapshot is complete, and consists of the chunks that were received. */
 function takeSnapshot(server: Server, { snapshot }: Save): void {
-  const { completed, aside } = server;
+  const { completed } = server;
+  // A snapshot without chunks is the saved state of a durable state machine. It discards what was staged.
+  const aside = completed?.info.chunks === 0 ? [] : server.aside;
   const bytes = aside.reduce((sum, chunk) => sum + chunk.bytes, 0);
   demand(
     snapshot !== undefined && completed?.info.index === snapshot.index,
@@ -40,7 +42,7 @@ function takeSnapshot(server: Server, { snapshot }: Save): void {
     () => `the snapshot of ${snapshot?.index} is saved, but the complete one is that of ${completed?.info.index}`,
   );
   demand(
-    aside.length === snapshot.chunks && bytes === snapshot.bytes,
+    aside.length === snapshot.chunks && snapshot.chunks === completed.info.chunks && bytes === snapshot.bytes,
     "installSnapshot",
     () =>
       `the snapshot has ${snapshot.chunks} chunks of ${snapshot.bytes} bytes, but ${aside.length} of ${bytes} were staged`,

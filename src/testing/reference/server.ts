@@ -107,7 +107,10 @@ export class Server {
 
   // Snapshots that are being received or saved.
   /** The chunks that were received, by sender and index of the snapshot. */
-  readonly received = new Map<string, { info: Snapshot | undefined; readonly chunks: Map<number, Bytes> }>();
+  readonly received = new Map<
+    string,
+    { readonly term: number; info: Snapshot | undefined; readonly chunks: Map<number, Bytes> }
+  >();
   /** The chunks that were saved, and belong to no complete snapshot yet. */
   aside: Bytes[] = [];
   /**

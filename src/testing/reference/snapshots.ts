@@ -67,9 +67,16 @@ function chunksFrom(from: string, index: number): string {
   return `${from} ${index}`;
 }
 
-function noteChunk(server: Server, from: string, { lastIncludedIndex, info, chunk, data }: InstallSnapshot): void {
+function noteChunk(
+  server: Server,
+  from: string,
+  { term, lastIncludedIndex, info, chunk, data }: InstallSnapshot,
+): void {
   const key = chunksFrom(from, lastIncludedIndex);
-  const known = server.received.get(key) ?? { info: undefined, chunks: new Map() };
+  const before = server.received.get(key);
+  // The chunks of a streamed snapshot count only within one term.
+  const isObsolete = before?.term !== term && (before?.info ?? info)?.chunks === 0;
+  const known = before === undefined || isObsolete ? { term, info: undefined, chunks: new Map() } : before;
   server.received.set(key, known);
   known.info ??= info;
   known.chunks.set(chunk, data);
@@ -79,7 +86,7 @@ function noteChunk(server: Server, from: string, { lastIncludedIndex, info, chun
 function install(
   server: Server,
   from: string,
-  { lastIncludedIndex: index, lastIncludedTerm: term }: InstallSnapshot,
+  { lastIncludedIndex: index, lastIncludedTerm: term, chunk: last, data }: InstallSnapshot,
 ): void {
   const { info, chunks = new Map() } = server.received.get(chunksFrom(from, index)) ?? {};
   demand(
@@ -87,13 +94,20 @@ function install(
     "installSnapshot",
     () => `the snapshot of ${index} is installed, but ${from} has not described it`,
   );
-  for (let chunk = 0; chunk < info.chunks; chunk++) {
+  const isStreamed = info.chunks === 0;
+  demand(
+    !isStreamed || data.bytes === 0,
+    "installSnapshot",
+    () => `the streamed snapshot of ${index} is installed at chunk ${last}, which is not empty`,
+  );
+  const count = isStreamed ? last : info.chunks;
+  for (let chunk = 0; chunk < count; chunk++) {
     demand(chunks.has(chunk), "installSnapshot", () => `chunk ${chunk} of the snapshot of ${index} has not arrived`);
   }
   server.log.resetTo(info);
   server.dirtyFrom = index;
   server.snapshot = info;
-  server.completed = { info, chunks };
+  server.completed = { info: { ...info, chunks: count }, chunks };
 }
 
 export function receiveInstallSnapshotReply(server: Server, from: string, message: InstallSnapshotReply): Permits {

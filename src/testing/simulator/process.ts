@@ -117,7 +117,7 @@ export class Process implements Subject {
         enter: (call) => {
           this.#call = call;
           if (call === "apply") this.#beforeApply();
-          else if (call === "snapshot") this.at("freeze");
+          else if (call === "snapshot") this.#beforeSnapshot();
           else if (call === "restore") this.at("restore");
         },
         leave: () => {
@@ -232,6 +232,12 @@ export class Process implements Subject {
     this.#options.checker.observe(this);
     this.#options.onApply?.();
     this.at("before apply");
+  }
+
+  /** Shows the commit to the checker first, since a durable machine's log is compacted in the same iteration. */
+  #beforeSnapshot(): void {
+    this.#options.checker.observe(this);
+    this.at("freeze");
   }
 
   #send(packets: readonly Packet[]): void {

@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { DurableState } from "../../../src/actors/peer/durable-state.ts";
 import { decodeResults, pack, packTransient } from "../../../src/machine/codec.ts";
+import { contentOf } from "../../../src/machine/durable-content.ts";
 import { joinRows } from "../../../src/machine/rows.ts";
 import { Sessions } from "../../../src/machine/sessions.ts";
 import { joinContent } from "../../../src/machine/snapshot-content.ts";
@@ -12,6 +13,7 @@ import type {
 } from "../../../src/machine/state-machine.ts";
 import type { SnapshotInfo } from "../../../src/raft/snapshot-info.ts";
 import { MemoryDisk, MemoryStore } from "../../../src/storage/memory.ts";
+import type { Store } from "../../../src/storage/store.ts";
 import { CLIENT, onePeer, propose, query } from "../fixtures/one-peer.ts";
 
 /** Counts how often each word was proposed, and remembers the words that this instance has applied. */
@@ -184,11 +186,13 @@ describe("the state of a durable machine", () => {
       peer.time.now += 50;
       peer.commit("later");
     }
+    peer.driver.requestSnapshot();
+    peer.settle();
     const { snapshot } = peer.driver.raft;
     const fresh = new MemoryDisk();
     const machine = new WordCount();
     const follower = onePeer(machine, ["a", "b"], fresh);
-    const chunks = [...peer.store.readSnapshot()];
+    const chunks = streamOf(peer.store);
     for (const [chunk, data] of chunks.entries()) {
       follower.deliver("b", {
         type: "InstallSnapshot",
@@ -229,14 +233,14 @@ describe("the state of a durable machine", () => {
     });
     follower.driver.iterate();
     expect(follower.driver.lastApplied).toBe(2);
-    const [data = new Uint8Array()] = leader.store.readSnapshot();
+    const data = Buffer.concat(streamOf(leader.store));
     follower.deliver("b", {
       type: "InstallSnapshot",
       ...common,
       lastIncludedIndex: info.index,
       lastIncludedTerm: info.term,
       chunk: 0,
-      info,
+      info: { ...info, chunks: 1, bytes: data.byteLength },
       data,
     });
     follower.driver.iterate();
@@ -321,6 +325,11 @@ describe("the state of a durable machine", () => {
     expect(() => setUp(disk)).toThrow("the state of a was written by version 3 of the state machine, this is 0");
   });
 });
+
+/** The chunks that a leader with this store would send. */
+function streamOf({ machine }: Store): Uint8Array[] {
+  return [...contentOf((range) => machine.page(range)), new Uint8Array()];
+}
 
 function infoOf(index: number, data: Uint8Array): SnapshotInfo {
   const configuration = { voters: ["a", "b"] };

@@ -1,0 +1,126 @@
+import type { PeerId } from "../../raft/message.ts";
+import type { Raft } from "../../raft/raft.ts";
+import { isStreamed } from "../../raft/snapshot-info.ts";
+import type { MachineTable, StoredState } from "../../storage/store.ts";
+import type { FrozenTable } from "../../storage/tables/records.ts";
+import { CHUNK_BYTES } from "./snapshotter.ts";
+import { StateChunks } from "./state-chunks.ts";
+
+/** The read transaction that followers are being sent. */
+interface Pinned {
+  /** The last entry that its state includes. */
+  readonly index: number;
+  readonly table: FrozenTable;
+  readonly chunks: StateChunks;
+  readonly since: number;
+  /** Until when a follower that has stopped replying is waited for. */
+  keepUntil: number;
+}
+
+/**
+ * What Raft must assume of a store. The saved state is migrated before it is sent, so a snapshot that stands for it has
+ * the version of the running state machine.
+ */
+export function asMigrated(stored: StoredState, version: number): StoredState {
+  const { snapshot } = stored;
+  return snapshot !== undefined && isStreamed(snapshot) ? { ...stored, snapshot: { ...snapshot, version } } : stored;
+}
+
+/**
+ * The saved state of a durable state machine, while a leader sends it to followers as a snapshot (dissertation 5.2).
+ *
+ * Invariant: within a term, a follower gets all chunks of one index from one read transaction. A transaction is released
+ * during a transfer only if later entries have been applied, so the next one has a later index.
+ */
+export class OutgoingState {
+  readonly #raft: Pick<Raft, "role" | "snapshot" | "isSendingSnapshot" | "isCaughtUp">;
+  readonly #table: Pick<MachineTable, "freeze">;
+  readonly #chunkBytes: number;
+  #pinned: Pinned | undefined;
+  #isWanted = false;
+  #sentBytes = 0;
+  /** The followers that have installed the state, and are still fetching the entries after it. */
+  readonly #catchingUp = new Set<PeerId>();
+
+  /** @param chunkBytes the size of a chunk. Default: see Snapshotter. */
+  constructor(raft: Raft, table: Pick<MachineTable, "freeze">, chunkBytes = CHUNK_BYTES) {
+    this.#raft = raft;
+    this.#table = table;
+    this.#chunkBytes = chunkBytes;
+  }
+
+  /** Whether a follower waits for `pin`. */
+  get isWanted(): boolean {
+    return this.#isWanted;
+  }
+
+  /** How much of the state has been sent since the last `end`, in bytes. */
+  get sentBytes(): number {
+    return this.#sentBytes;
+  }
+
+  /** Whether a follower would soon need the state again if the log were compacted now. */
+  get isFollowed(): boolean {
+    return this.#catchingUp.size > 0;
+  }
+
+  /** Whether a transfer is in progress, even if its follower has paused. */
+  isInUse(now: number): boolean {
+    return this.#pinned !== undefined && now <= this.#pinned.keepUntil;
+  }
+
+  /** Raft's `ChunkReader`, while its snapshot is the saved state. */
+  readChunk(index: number, number: number): Uint8Array | undefined {
+    if (this.#pinned?.index !== index) {
+      this.#isWanted ||= index === this.#raft.snapshot?.index;
+      return undefined;
+    }
+    const { chunks } = this.#pinned;
+    const chunk = chunks.read(number);
+    this.#sentBytes = chunks.bytes;
+    return chunk;
+  }
+
+  /** Freezes the saved state, which must be that after the entry at `index`. */
+  pin(index: number, now: number): void {
+    this.end();
+    const table = this.#table.freeze();
+    const chunks = new StateChunks((range) => table.page(range), this.#chunkBytes);
+    this.#pinned = { index, table, chunks, since: now, keepUntil: Number.NEGATIVE_INFINITY };
+  }
+
+  /** Notes that a follower has installed a snapshot. */
+  installedBy(peer: PeerId): void {
+    if (this.#pinned !== undefined) this.#catchingUp.add(peer);
+  }
+
+  /** Call in every iteration. Releases the transaction once no transfer needs it. */
+  update(now: number, lastApplied: number): void {
+    const raft = this.#raft;
+    if (this.#catchingUp.size > 0) {
+      for (const peer of this.#catchingUp) {
+        if (raft.role !== "leader" || raft.isCaughtUp(peer, now)) this.#catchingUp.delete(peer);
+      }
+    }
+    const pinned = this.#pinned;
+    if (pinned === undefined) return;
+    // A follower may pause for as long as the transfer has taken so far, which is the time that starting again would cost.
+    if (raft.isSendingSnapshot(now)) pinned.keepUntil = now + (now - pinned.since);
+    // At the beginning of time, no follower counts as silent.
+    const isUnfinished = raft.isSendingSnapshot(Number.NEGATIVE_INFINITY);
+    if (!isUnfinished || (now > pinned.keepUntil && lastApplied > pinned.index)) this.#release();
+  }
+
+  /** Abandons all transfers, because the snapshot is being replaced. */
+  end(): void {
+    this.#release();
+    this.#isWanted = false;
+    this.#sentBytes = 0;
+    this.#catchingUp.clear();
+  }
+
+  #release(): void {
+    this.#pinned?.table.release();
+    this.#pinned = undefined;
+  }
+}
