@@ -778,11 +778,11 @@ const OBJECTS: readonly Mutant[] = [
     'this.cache.show("before");',
     "",
   ]),
-  mutant("object/state/object-state.ts", "objects: a call that throws is not undone", [
+  mutant("object/state/large-state.ts", "objects: a call that throws is not undone", [
     "graph.stamps.returnBorrowed(); this.#undo();",
     "graph.isOpen = false; this.#untouch();",
   ]),
-  mutant("object/state/object-state.ts", "objects: the pages of a rolled-back batch count as stored", [
+  mutant("object/state/large-state.ts", "objects: the pages of a rolled-back batch count as stored", [
     "this.#pages.discard();",
     "this.#pages.keep();",
     'this.#move(this.#sealed, "before"); this.#pages.discard();',

@@ -130,7 +130,6 @@ test.each<[string, Step]>([
     set(() => ({ views: [new Uint8Array(4)].flatMap((all) => [all, all.subarray(1)]) })),
   ],
   ["map: a Map with the property a", (self) => void Object.assign(self.map, { a: 1 })],
-  ["map: a Map that is changed through Map.prototype", (self) => void Map.prototype.set.call(self.map, 1, 1)],
   ["run(): an iterator cannot be", (self) => self.map.keys()],
   ["run() returns the object itself", (self) => self],
   ["run() returned a promise", () => Promise.reject(new Error("later"))],
@@ -146,6 +145,16 @@ test.each<[string, Step]>([
   await expect(refused).rejects.toThrow(message);
   expect(await run((self) => [{ ...self }, Object.keys(self.map)])).toEqual([{ map: new Map() }, []]);
   expect([cluster.rows, cluster.events().last]).toEqual([rows, 0]);
+});
+
+test.each<[string, Step]>([
+  ["map: a Map with the property a", (self) => void Object.assign(self.map, { a: 1 })],
+  ["map: a Map that is changed through Map.prototype", (self) => void Map.prototype.set.call(self.map, 1, 1)],
+])("is refused in a large object: %s", async (message, step) => {
+  const { run } = await openSteps();
+  await run(set(() => ({ padding: "x".repeat(5_000) })));
+  await expect(run(step)).rejects.toThrow(message);
+  expect(await run((self) => [self.map, Object.keys(self.map)])).toEqual([new Map(), []]);
 });
 
 test("an error is the object that was thrown, and nothing that enters or leaves a call aliases the state", async () => {

@@ -28,9 +28,11 @@ test.each([
 test("a change from a later callback is reported, and is not kept", async () => {
   const before = await thing.object.count();
   await thing.object.later();
-  const reported = [expect.stringContaining("changed after its method had returned"), expect.anything()];
-  await vi.waitFor(() => expect(logger.warn).toHaveBeenCalledWith(...reported), 60_000);
   expect(await thing.object.count()).toBe(before + 1);
+  expect(logger.warn).toHaveBeenCalledWith(
+    expect.stringContaining("changed after its method had returned"),
+    expect.anything(),
+  );
 });
 
 test("the clock stands still during a call, at the real time", async () => {

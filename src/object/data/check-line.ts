@@ -1,7 +1,7 @@
 import { CLASS_NAME, checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES, quote } from "../limits.ts";
 import { isObject, type Json } from "../values/format.ts";
+import { isRecord, mapReferences } from "../values/references.ts";
 import { EXPORT_FORMAT, type Line, type Sharing } from "./lines.ts";
-import { isRecord, mapReferences } from "./references.ts";
 
 type Rule = readonly [expected: string, test: (value: Json) => boolean];
 

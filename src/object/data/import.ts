@@ -11,10 +11,10 @@ import type { BackupPart } from "../../storage/backup/read-backup.ts";
 import { wallNow } from "../../timers.ts";
 import { VERSION } from "../../version.ts";
 import ObjectStore from "../store/object-store.ts";
+import { isRecord } from "../values/references.ts";
 import { checkLine } from "./check-line.ts";
 import { LineRecords } from "./line-records.ts";
 import type { HeaderLine, Line } from "./lines.ts";
-import { isRecord } from "./references.ts";
 import { badLine, type TextLine, textLines } from "./text-lines.ts";
 
 /** About how many bytes of records are stored at a time. */

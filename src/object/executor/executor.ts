@@ -207,10 +207,12 @@ export class Executor {
     if (this.#stopReason !== undefined && queue.isEmpty) return;
 
     const taken = queue.take(BATCH_CALLS, freshness === "check-after" ? queue.last : this.#current);
-    const { nextId: id, lastEvent } = this.#store;
+    const { nextId: id, lastEvent, keepsRows } = this.#store;
     const { crashed, mayChain } = this.#timers;
     const began = this.#clock.now();
-    const ran = await this.#paused(() => this.#run({ ...read, id, lastEvent, crashed, mayChain, calls: taken }, taken));
+    const { timers, dueBy, receipts } = read;
+    const work = { id, timers, dueBy, mayChain, crashed, calls: taken, receipts, lastEvent, keepsRows };
+    const ran = await this.#paused(() => this.#run(work, taken));
     const timeouts = this.#timeoutsOf(taken, read.timers.length > 0);
     const batch = ran.assumed.length === 0 ? ran : await this.#checkAssumptions(ran, timeouts);
     const calls = taken.slice(0, batch.outcomes.length);

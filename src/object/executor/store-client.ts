@@ -17,6 +17,7 @@ import {
   type Query,
   RELEASE,
   STAGE,
+  STORE_FORMAT,
   type Version,
   type View,
 } from "../store/protocol.ts";
@@ -54,6 +55,8 @@ export class StoreClient {
   version: Version = ABSENT;
   /** The number of the latest event in that version. */
   lastEvent = 0;
+  /** See `Work.keepsRows`. */
+  keepsRows = false;
 
   /** @param commandBytes the size of the largest command. */
   constructor(channel: Channel, id: string, commandBytes: number) {
@@ -73,7 +76,10 @@ export class StoreClient {
 
   /** What was committed since `version`, what the executor needs, and the log index that the answer reflects. */
   async view(needs: Needs, options: QueryOptions): Promise<View & { readonly index: number }> {
-    const { answer, index } = await this.#channel.read({ ask: "view", since: this.version, ...needs }, options);
+    const { answer, index } = await this.#channel.read(
+      { ask: "view", since: this.version, format: STORE_FORMAT, ...needs },
+      options,
+    );
     return { ...(answer as View), index };
   }
 
@@ -86,7 +92,8 @@ export class StoreClient {
   }
 
   /** Notes that the executor's objects now have this version. */
-  moveTo({ version, lastEvent, toBegin }: Head): void {
+  moveTo({ format, version, lastEvent, toBegin }: Head): void {
+    this.keepsRows = format === undefined;
     this.#toBegin = toBegin;
     this.version = version;
     this.lastEvent = lastEvent;

@@ -1,6 +1,7 @@
 import type { Method, ObjectClass } from "../object-class.ts";
 import { copyExactly } from "../state/exact-copy.ts";
-import type { ObjectState } from "../state/object-state.ts";
+import { SmallState } from "../state/small-state.ts";
+import type { State } from "../state/state.ts";
 import { isObject } from "../values/format.ts";
 
 const NEWER = "deploy that version or a later one, or restore a backup from before the migration";
@@ -16,13 +17,17 @@ export type Migrate = (migrate: Method, given: readonly [from: number, old: obje
  * @throws Error if the class is incompatible with the stored state, or `migrate` throws.
  */
 export function adopt(
-  state: ObjectState,
+  state: State,
   { name, version, classes }: ObjectClass,
   fields: PropertyDescriptorMap,
   run: Migrate,
 ): boolean {
-  const { instance, stored, version: from } = state.root;
-  const isOlder = stored !== undefined && from < version;
+  const { instance, version: from = version } = state;
+  const names = Reflect.ownKeys(fields) as string[];
+  const isCurrent = state.version === version && names.every((field) => state.declared.includes(field));
+  // Any other object is encoded once, since this code may give its values another text than the code that stored them.
+  if (isCurrent && state instanceof SmallState && state.isFlat) return false;
+  const isOlder = from < version;
   const migrate: unknown = Reflect.get(instance, "migrate");
   if (from > version) {
     throw new Error(`the state was written by version ${from} of ${name}, and this is version ${version}: ${NEWER}`);
@@ -33,8 +38,8 @@ export function adopt(
   state.transact(() => {
     const old: object = isOlder ? { ...instance } : {};
     for (const field of Object.keys(old)) if (!Object.hasOwn(fields, field)) Reflect.deleteProperty(instance, field);
-    const declared = state.root.declared.filter((field) => !isOlder || Object.hasOwn(fields, field));
-    const added = (Reflect.ownKeys(fields) as string[]).filter((field) => !declared.includes(field));
+    const declared = state.declared.filter((field) => !isOlder || Object.hasOwn(fields, field));
+    const added = names.filter((field) => !declared.includes(field));
     const missing = added.filter((field) => !Object.hasOwn(instance, field));
     const originals = missing.map((field) => fields[field]?.value);
     const values = copyExactly(originals, classes, instance);

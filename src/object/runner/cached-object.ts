@@ -1,19 +1,28 @@
 import { RaftError } from "../../base/errors.ts";
 import { MAX_OBJECT_LENGTH, quote } from "../limits.ts";
 import type { ObjectClass } from "../object-class.ts";
-import { ObjectState } from "../state/object-state.ts";
+import { SHRUNK_LENGTH, toLarge, toSmall } from "../state/convert.ts";
+import { LargeState } from "../state/large-state.ts";
 import type { RowSource } from "../state/rows.ts";
-import { classIn, forEachLine, idIn, type Lines, type RowPage, SINGLETON } from "../store/protocol.ts";
+import { SMALL_LENGTH, SmallState } from "../state/small-state.ts";
+import type { Rules, State } from "../state/state.ts";
+import {
+  classIn,
+  forEachLine,
+  idIn,
+  type Lines,
+  lineOf,
+  REMOVED,
+  type RowPage,
+  SINGLETON,
+  WHOLE_KEY,
+} from "../store/protocol.ts";
 import { adopt, type Migrate } from "./adoption.ts";
 
-/**
- * Estimates of memory in bytes: for an entry of the cache, for an instance, for each of its fields, and for each
- * character of its rows. The heap of common shapes measures 0.4 to 2 times the estimate.
- */
-const ENTRY_BYTES = 400;
-const INSTANCE_BYTES = 2_500;
-const FIELD_BYTES = 350;
-const BYTES_PER_CHARACTER = 4;
+/** An estimate of the memory of an entry without its state, in bytes. */
+const ENTRY_BYTES = 280;
+
+const NO_ROWS: Lines[] = [];
 
 /** Runs the user's code that makes an instance ready. */
 export interface Loader {
@@ -28,7 +37,9 @@ interface Content {
   rowLength: number;
   /** Whether a key may occur more than once in `rows`. */
   mayRepeat: boolean;
-  state: ObjectState | undefined;
+  state: State | undefined;
+  /** Whether the batch must remove the row that the object had while it was small. */
+  wasSmall: boolean;
   /** The fields that the constructor has produced, until the instance has adopted them for good. */
   initial: PropertyDescriptorMap | undefined;
   isAdopted: boolean;
@@ -50,7 +61,7 @@ export class CachedObject {
    * The most that the current batch has done to it, which decides how that is rolled back:
    * - `changed`: methods have run, and their changes can be reverted.
    * - `adopted`: it has also got the constructor's new fields, and needs them again.
-   * - `replaced`: it was created, deleted or migrated, and must be loaded again.
+   * - `replaced`: it was created, deleted, migrated or converted, and must be loaded again.
    */
   inBatch: "no" | "changed" | "adopted" | "replaced" = "no";
   /** The cache's notes: the batches that last used and queued it, and the bytes that it was last charged. */
@@ -63,7 +74,7 @@ export class CachedObject {
     this.class = loaded;
   }
 
-  get state(): ObjectState | undefined {
+  get state(): State | undefined {
     return this.#content.state;
   }
 
@@ -85,9 +96,13 @@ export class CachedObject {
   /** An estimate of its memory, in bytes. */
   get bytes(): number {
     const { state, rowLength } = this.#content;
-    const fields = (state?.root.declared.length ?? 0) * FIELD_BYTES;
-    const instance = state === undefined ? 0 : INSTANCE_BYTES + fields + state.length * BYTES_PER_CHARACTER;
-    return ENTRY_BYTES + this.name.length + 2 * rowLength + instance;
+    return ENTRY_BYTES + this.name.length + 2 * rowLength + (state?.bytes ?? 0);
+  }
+
+  /** Whether it has grown too large for one row. */
+  get isOutgrown(): boolean {
+    const { state } = this.#content;
+    return state instanceof SmallState && state.length > SMALL_LENGTH;
   }
 
   /** How errors name it. */
@@ -124,24 +139,78 @@ export class CachedObject {
     this.clear();
   }
 
-  /** Applies the collected changes to the instance. If another executor has migrated it, or a row cannot be decoded, the instance is unsound. */
+  /** See `SmallState.revertLateChanges`. A large object refuses such changes. */
+  revertLateChanges(): boolean {
+    const { state } = this.#content;
+    return state instanceof SmallState && state.isSound && state.revertLateChanges();
+  }
+
+  /**
+   * Applies the collected changes to the instance. If another executor has migrated or converted it, or a row cannot be
+   * decoded, the instance is unsound.
+   */
   catchUp(): void {
     const { state, rows } = this.#content;
     if (state === undefined || rows.length === 0 || !state.isSound) return;
-    const { version } = state.root;
+    const { version } = state;
+    const changes = this.#takeRows();
+    changes((key) => {
+      if ((key === WHOLE_KEY) !== state instanceof SmallState) state.isSound = false;
+    });
     try {
-      state.patch(this.#takeRows());
+      if (state.isSound) state.patch(changes);
     } catch {
       // Loading it again reports the error.
     }
-    if (state.root.version !== version) state.isSound = false;
+    if (state.version !== version) state.isSound = false;
+  }
+
+  /** Divides a small object into rows. None of its methods may be running. @returns a function that undoes this. */
+  enlarge(): () => void {
+    const content = this.#content;
+    const small = content.state as SmallState;
+    const undo = () => {
+      content.state?.close();
+      content.state = small;
+      content.wasSmall = false;
+      small.restore();
+    };
+    try {
+      // An unsound instance cannot be changed, but its text must be stored.
+      content.state = toLarge(small.text, small.isSound ? small.instance : {}, this.#rules);
+      content.state.isSound = small.isSound;
+      content.wasSmall = small.isStored;
+      this.inBatch = "replaced";
+    } catch {
+      // A codec has failed. One row can hold any object.
+      undo();
+    }
+    return undo;
+  }
+
+  /**
+   * Ends the batch, and converts the object if it has changed and its size asks for that.
+   * @param keepsRows see `Work`.
+   * @returns the lines that commit its changes.
+   */
+  seal(keepsRows: boolean): Lines {
+    const content = this.#content;
+    if (this.inBatch === "no" || content.failure !== undefined) return "";
+    if (content.state instanceof SmallState && content.state.isChanged && (keepsRows || this.isOutgrown))
+      this.enlarge();
+    const { state, wasSmall } = content;
+    const lines = state?.seal() ?? "";
+    content.wasSmall = false;
+    if (!(state instanceof LargeState) || lines === "") return lines;
+    const hasShrunk = state.length <= SHRUNK_LENGTH && state.isSound && !keepsRows;
+    return (hasShrunk ? this.#shrink(state) : undefined) ?? (wasSmall ? lineOf(WHOLE_KEY, REMOVED) + lines : lines);
   }
 
   /**
    * Builds the instance if there is none, and adapts it to the class. The changes join the open batch.
    * @throws RaftError `ERR_MACHINE_MODULE`
    */
-  instantiate(loader: Loader): ObjectState {
+  instantiate(loader: Loader): void {
     const content = this.#content;
     try {
       content.state ??= this.#construct(loader);
@@ -149,7 +218,6 @@ export class CachedObject {
       content.isAdopted = true;
       if (hasMigrated) this.inBatch = "replaced";
       else if (this.inBatch !== "replaced") this.inBatch = "adopted";
-      return content.state;
     } catch (cause) {
       const problem = cause instanceof Error ? cause.message : String(cause);
       const message = `${this.title} cannot be ${this.name === SINGLETON ? "replicated" : "loaded"}: ${problem}`;
@@ -176,24 +244,52 @@ export class CachedObject {
     return this.state?.isSound !== false;
   }
 
-  #construct(loader: Loader): ObjectState {
+  get #rules(): Rules {
+    return rulesOf(this.class, this.name === SINGLETON);
+  }
+
+  #construct(loader: Loader): State {
     const instance = loader.construct(this);
     this.#content.initial = Object.getOwnPropertyDescriptors(instance);
-    const maxLength = this.name === SINGLETON ? Number.POSITIVE_INFINITY : MAX_OBJECT_LENGTH;
-    const state = new ObjectState(instance, this.class.classes, maxLength);
-    if (this.#content.rows.length > 0) state.patch(this.#takeRows());
+    const all = this.#takeRows();
+    const rows: RowSource = (visit) => all((key, text) => text.startsWith(REMOVED) || visit(key, text));
+    let isSmall = true;
+    rows((key) => {
+      isSmall &&= key === WHOLE_KEY;
+    });
+    const state = new (isSmall ? SmallState : LargeState)(instance, this.#rules);
+    state.patch(rows);
     return state;
+  }
+
+  /** Replaces a sealed large state by a small one. @returns the lines of the batch; undefined if a codec has failed. */
+  #shrink(large: LargeState): Lines | undefined {
+    try {
+      const small = toSmall(large, this.#rules);
+      const lines = small.seal() + large.removeAll();
+      large.close();
+      this.#content.state = small;
+      this.inBatch = "replaced";
+      return lines;
+    } catch {
+      large.isSound = false;
+      return undefined;
+    }
   }
 
   #add(rows: Lines): void {
     if (rows === "") return;
-    this.#content.rows.push(rows);
+    if (this.#content.rows === NO_ROWS) this.#content.rows = [rows];
+    else this.#content.rows.push(rows);
     this.#content.rowLength += rows.length;
   }
 
   #takeRows(): RowSource {
-    const { rows, mayRepeat } = this.#content;
-    Object.assign(this.#content, { rows: [], rowLength: 0, mayRepeat: false });
+    const content = this.#content;
+    const { rows, mayRepeat } = content;
+    content.rows = NO_ROWS;
+    content.rowLength = 0;
+    content.mayRepeat = false;
     const all: RowSource = (visit) => {
       for (const lines of rows) forEachLine(lines, visit);
     };
@@ -201,12 +297,25 @@ export class CachedObject {
   }
 }
 
+/** The rules of each class, which all its objects share. */
+const rules = new WeakMap<ObjectClass, Rules>();
+
+function rulesOf(loaded: ObjectClass, isSingleton: boolean): Rules {
+  let found = rules.get(loaded);
+  if (found === undefined) {
+    found = { classes: loaded.classes, maxLength: isSingleton ? Number.POSITIVE_INFINITY : MAX_OBJECT_LENGTH };
+    rules.set(loaded, found);
+  }
+  return found;
+}
+
 function empty(): Content {
   return {
-    rows: [],
+    rows: NO_ROWS,
     rowLength: 0,
     mayRepeat: false,
     state: undefined,
+    wasSmall: false,
     initial: undefined,
     isAdopted: false,
     failure: undefined,

@@ -11,7 +11,7 @@ const MAX_MISSING = 1_024;
 
 export const NO_WORK: Work = {
   ...{ id: "", timers: [], dueBy: 0, mayChain: false, crashed: new Map() },
-  ...{ calls: [], receipts: new Map(), lastEvent: 0 },
+  ...{ calls: [], receipts: new Map(), lastEvent: 0, keepsRows: false },
 };
 
 /** The options of an {@link InstanceRunner}. */
@@ -60,7 +60,7 @@ export class InstanceRunner implements Runner {
     const { effects, assumed } = batch;
     this.#batch = undefined;
     this.#mayEvict = outcomes.length > 0 || !this.#interruptions.isStuck;
-    this.cache.seal(effects);
+    this.cache.seal(effects, work.keepsRows);
     if (effects.length + assumed.length === 0) this.keep();
     this.#areTimersFirst = !this.#areTimersFirst;
     const missing = this.#areTimersFirst ? forTimers.concat(forCalls) : forCalls.concat(forTimers);

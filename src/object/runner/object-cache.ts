@@ -69,11 +69,11 @@ export class ObjectCache {
     for (const page of pages) this.use(page[0]).addPage(page);
   }
 
-  /** Ends the open batch, and appends its changed rows. */
-  seal(effects: Effect[]): void {
-    for (const { name, state, inBatch, failure } of this.#used) {
-      const rows = inBatch === "no" || failure !== undefined ? undefined : state?.seal();
-      if (rows) effects.push([ROWS, name, rows]);
+  /** Ends the open batch, and appends its changed rows. @param keepsRows see `Work`. */
+  seal(effects: Effect[], keepsRows: boolean): void {
+    for (const object of this.#used) {
+      const rows = object.seal(keepsRows);
+      if (rows) effects.push([ROWS, object.name, rows]);
     }
   }
 

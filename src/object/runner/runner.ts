@@ -55,6 +55,8 @@ export interface Work {
   /** By key. The batch ends before a call whose key is not in here. */
   readonly receipts: ReadonlyMap<string, Receipt | null>;
   readonly lastEvent: number;
+  /** Whether all objects are to be stored as large ones, since the store is older than small ones. */
+  readonly keepsRows: boolean;
 }
 
 export function timerName(object: string, key: string): string {

@@ -1,6 +1,6 @@
 import { invariant, RaftError } from "../../base/errors.ts";
 import { MAX_DEPTH, MAX_REACH } from "../limits.ts";
-import { type ObjectState, READ_ONLY } from "../state/object-state.ts";
+import { AFTER_RETURN, READ_ONLY, type State } from "../state/state.ts";
 import { classIn, DELETE, type Effect, EVENT, idIn, SINGLETON, TIMER } from "../store/protocol.ts";
 import { serialize } from "../values/copy.ts";
 import { Misuse } from "../values/refusal.ts";
@@ -87,7 +87,7 @@ export class Transaction {
 
   /** The frame of the outermost method that is running on this instance. */
   frameOf(instance: object): Frame | undefined {
-    return this.#frames.find(({ object }) => object.state?.root.instance === instance);
+    return this.#frames.find(({ object }) => object.state?.instance === instance);
   }
 
   /**
@@ -154,7 +154,10 @@ export class Transaction {
     if (isFirstUse && this.#reached.push(object) > MAX_REACH) {
       throw this.#exceed(`a call may use ${MAX_REACH} objects, and ${object.title} is one more`);
     }
-    if (isFirstUse) object.catchUp();
+    if (isFirstUse) {
+      if (object.revertLateChanges()) this.#reportLateChange(object);
+      object.catchUp();
+    }
     if (object.next === "" && this.#frames.length > 0 && !this.#isProbing) this.#host.assumeAbsent(object);
     const isSound = object.state?.isSound !== false;
     if (!isSound && !isFirstUse && !this.missing.includes(object)) {
@@ -205,7 +208,11 @@ export class Transaction {
   }
 
   #callExisting(frame: Frame, given: Invocation["given"]): Outcome {
-    const state = this.#ready(frame.object);
+    const { object } = frame;
+    this.#ready(object);
+    // Calls must not go on encoding a small object that has grown, even within one batch.
+    if (object.isOutgrown && !this.#host.isPeeking) this.#undoLog.push(object.enlarge());
+    const state = object.state as State;
     // Nothing can fail after the outermost method, so it needs no savepoint.
     if (frame.read !== undefined || (this.#frames.length === 0 && !this.#isProbing))
       return this.#transact(state, frame, given);
@@ -225,11 +232,12 @@ export class Transaction {
     };
     this.#undoLog.push(discard);
     const initial = this.#instantiateAbsent(object);
-    const state = object.state as ObjectState;
+    const state = object.state as State;
     const mark = state.mark();
     const { length } = this.effects;
     const outcome = this.#transact(state, frame, given);
-    const isWritten = state.mark() > mark || this.effects.some((effect, at) => at >= length && creates(effect, object));
+    const isWritten =
+      state.mark() !== mark || this.effects.some((effect, at) => at >= length && creates(effect, object));
     if (isWritten) this.effects.splice(length, 0, ...initial);
     else discard();
     return outcome;
@@ -246,12 +254,11 @@ export class Transaction {
     }
   }
 
-  /** The instance of an existing object. A migration that this needs stands, even if the call fails. */
-  #ready(object: CachedObject): ObjectState {
+  /** Instantiates an existing object. A migration that this needs stands, even if the call fails. */
+  #ready(object: CachedObject): void {
     if (object.failure !== undefined) throw this.abort(object.failure);
     if (!object.isAdopted) this.#host.addEffects(this.#instantiate(object));
     if (object.inBatch === "no" && !this.#host.isPeeking) object.inBatch = "changed";
-    return object.state as ObjectState;
   }
 
   /** @returns the effects of `migrate` or, for a new object, of the constructor. */
@@ -266,7 +273,7 @@ export class Transaction {
         return instance;
       },
       migrate: (migrate, given) => {
-        host.enter(() => invoke(migrate, "migrate", (object.state as ObjectState).root.instance, given, this));
+        host.enter(() => invoke(migrate, "migrate", (object.state as State).instance, given, this));
       },
     };
     this.effects = [];
@@ -293,7 +300,15 @@ export class Transaction {
     this.effects = [];
   }
 
-  #transact(state: ObjectState, frame: Frame, given: Invocation["given"]): Outcome {
+  #reportLateChange({ title, class: { name } }: CachedObject): void {
+    this.#host.warnings.once(
+      `late ${name}`,
+      "ERR_MACHINE_MODULE",
+      `${title} ${AFTER_RETURN}. The change was discarded`,
+    );
+  }
+
+  #transact(state: State, frame: Frame, given: Invocation["given"]): Outcome {
     const outcome = state.transact(() => this.#invoke(state, frame, given), frame.read !== undefined);
     this.changedLength += state.changedLength;
     state.changedLength = 0;
@@ -305,7 +320,7 @@ export class Transaction {
    * which an undo would detach. So if this method changes the object and must be undone, the outer one fails too.
    */
   #reenter(outer: Frame, frame: Frame, given: Invocation["given"]): Outcome {
-    const state = frame.object.state as ObjectState;
+    const state = frame.object.state as State;
     const before = state.describeChanges();
     let hasChanged = false;
     let outcome: Outcome;
@@ -324,8 +339,8 @@ export class Transaction {
     return outcome;
   }
 
-  #invoke(state: ObjectState, frame: Frame, given: Invocation["given"]): Outcome {
-    const { instance } = state.root;
+  #invoke(state: State, frame: Frame, given: Invocation["given"]): Outcome {
+    const { instance } = state;
     const { methods, classes } = frame.object.class;
     const name = frame.method as string;
     const method = methods.get(name);

@@ -3,10 +3,10 @@ import type { Classes } from "../values/classes.ts";
 import { Encoder } from "../values/encoder.ts";
 import { isObject } from "../values/format.ts";
 import { Refusal } from "../values/refusal.ts";
-import { isImmutable, overlapIn } from "./exact-copy.ts";
+import { isImmutable, refuseOverlap } from "./exact-copy.ts";
 import { Field } from "./fields.ts";
 import type { Graph } from "./graph.ts";
-import { INSTANCE_ID, NO_REFS, Node, type Row, tableText } from "./rows.ts";
+import { type Encoding, INSTANCE_ID, NO_REFS, Node, type Row, tableText } from "./rows.ts";
 import type { Stamp } from "./stamp.ts";
 import { type Collection, Entry, Table } from "./table.ts";
 import { observerOf } from "./tracked-collection.ts";
@@ -15,7 +15,8 @@ import { observerOf } from "./tracked-collection.ts";
 const TABLE_SIZE = 128;
 
 /** An encoding in progress. */
-interface Draft extends Stamp {
+interface Draft extends Encoding, Stamp {
+  readonly pass: number;
   text: string;
   refs: readonly Node[];
 }
@@ -51,15 +52,14 @@ export class Capture extends Encoder {
    * @returns the encodings of the touched rows that still exist.
    * @throws Refusal
    */
-  run(isReadOnly: boolean): readonly Stamp[] {
+  run(isReadOnly: boolean): readonly Encoding[] {
     this.#isReadOnly = isReadOnly;
     do {
       this.#begin();
       for (let at = 0; at < this.#drafts.length; at++) this.#encodeRow(this.#drafts[at] as Draft);
       if (this.#unreached.size > 0 && !this.#mustRepeat) this.#dropTables();
     } while (this.#mustRepeat);
-    const view = overlapIn(this.#views);
-    if (view !== undefined) throw new Refusal(view, "a view of the same memory as another typed array", "store a copy");
+    refuseOverlap(this.#views);
     return this.#drafts.splice(0);
   }
 
@@ -137,7 +137,7 @@ export class Capture extends Encoder {
     const draft = this.#draft as Draft;
     let node = graph.nodeOf(value);
     if (node === undefined) {
-      const before = graph.stamps.set(value, draft, isImmutable(value, this.#classes));
+      const before = graph.stamps.set(value, draft, isImmutable(value, this.#classes)) as Draft | undefined;
       const isShared = before?.pass === this.#pass;
       // The call got the object from outside the state, such as a module-level constant, and another row holds it too.
       if (before !== undefined && before.row.stored === before) this.#include(before.row);

@@ -42,8 +42,14 @@ export function isImmutable(value: object, classes: Classes): boolean {
   return classes.codecOf(value, true) === undefined;
 }
 
+/** @throws Refusal if two typed arrays share memory. */
+export function refuseOverlap(views: readonly NodeJS.TypedArray[]): void {
+  const view = overlapIn(views);
+  if (view !== undefined) throw new Refusal(view, "a view of the same memory as another typed array", "store a copy");
+}
+
 /** A typed array that shares memory with another one. The two would be independent after a restart. */
-export function overlapIn(views: readonly NodeJS.TypedArray[]): NodeJS.TypedArray | undefined {
+function overlapIn(views: readonly NodeJS.TypedArray[]): NodeJS.TypedArray | undefined {
   if (views.length < 2) return undefined;
   const ends = new Map<ArrayBufferLike, number>();
   for (const view of views.toSorted((one, other) => one.byteOffset - other.byteOffset)) {

@@ -1,6 +1,6 @@
 import { hasSymbols } from "../values/encoder.ts";
 import { isObject } from "../values/format.ts";
-import { Misuse } from "../values/refusal.ts";
+import { isPlain, lockedInstance, notAField, removeProperties } from "./properties.ts";
 import { FIELD_PREFIX, ROOT_KEY, Row, type Shape, type Tracker } from "./rows.ts";
 import { observerOf } from "./tracked-collection.ts";
 
@@ -80,16 +80,13 @@ export class Root extends Row {
   reconcile(): void {
     const tracker = this.#tracker;
     tracker.touch(this);
-    if (!Object.isExtensible(this.instance)) throw new Misuse("a replicated object cannot be frozen or sealed");
+    if (!Object.isExtensible(this.instance)) throw lockedInstance();
     const before = new Map(this.#properties.map((property) => [property.name, property]));
     const fields = Reflect.ownKeys(this.instance).map((name): [string, Field] => {
       const found = Object.getOwnPropertyDescriptor(this.instance, name) as PropertyDescriptor;
       const known = typeof name === "string" ? before.get(name) : undefined;
       const isOurs = known !== undefined && found.get === known.get;
-      if (typeof name === "symbol" || !found.enumerable || !found.configurable || !(isOurs || found.writable)) {
-        const what = typeof name === "symbol" ? "a symbol key" : "a hidden, read-only or accessor property";
-        throw new Misuse(`${String(name)}: ${what} cannot be a part of a replicated object`);
-      }
+      if (typeof name === "symbol" || !isPlain(isOurs ? { ...found, writable: true } : found)) throw notAField(name);
       before.delete(name);
       const field = known?.field ?? new Field(tracker.newId());
       if (!isOurs) this.#write(field, found.value);
@@ -105,8 +102,7 @@ export class Root extends Row {
   /** Gives the instance these fields and no other properties. @returns false if it cannot be changed. */
   install(fields: readonly (readonly [name: string, field: Field])[]): boolean {
     const { instance } = this;
-    const keys = Reflect.ownKeys(instance).reverse();
-    if (!Object.isExtensible(instance) || !keys.every((key) => Reflect.deleteProperty(instance, key))) return false;
+    if (!removeProperties(instance)) return false;
     const write = (field: Field, value: unknown) => this.#write(field, value);
     this.#properties = fields.map(([name, field]) => {
       const get = () => this.#read(field);

@@ -1,13 +1,12 @@
 import { invariant } from "../../base/errors.ts";
+import { isObject } from "../values/format.ts";
 import { Misuse } from "../values/refusal.ts";
-import { type Field, Root } from "./fields.ts";
-import { type Encoding, INSTANCE_ID, NO_REFS, type Node, type Row, type Tracker } from "./rows.ts";
+import { objectsIn } from "./detach.ts";
+import { Field, Root } from "./fields.ts";
+import { type Encoding, INSTANCE_ID, NO_REFS, Node, type Row, type Tracker } from "./rows.ts";
 import { Stamps } from "./stamp.ts";
-import { Table } from "./table.ts";
-
-const OUTSIDE =
-  "the state of a replicated object was changed after its method had returned: " +
-  "do asynchronous work in the app, and pass the result to a method";
+import { AFTER_RETURN } from "./state.ts";
+import { Entry, Table } from "./table.ts";
 
 /** About how many characters the key of a row takes. */
 export const KEY_LENGTH = 16;
@@ -51,7 +50,7 @@ export class Graph implements Tracker {
   }
 
   touch(row: Row): void {
-    if (!this.isOpen) throw new Misuse(OUTSIDE);
+    if (!this.isOpen) throw new Misuse(`the state of a replicated object ${AFTER_RETURN}`);
     if (row.isTouched) return;
     const { touched } = this;
     row.isTouched = true;
@@ -104,6 +103,26 @@ export class Graph implements Tracker {
     // A table has forgotten the entries that the call has deleted.
     for (const row of this.touched) if (row.isDeleted) add(row);
     return texts;
+  }
+
+  /** The objects in the rows that the running call has touched. It cannot have obtained any others of the state. */
+  touchedObjects(): ReadonlySet<object> {
+    const { instance } = this.root;
+    const found = new Set<object>(objectsIn(instance));
+    for (const row of this.touched) {
+      const values =
+        row instanceof Entry
+          ? [row.item, row.table.valueAt(row.item)]
+          : row instanceof Field || row instanceof Node
+            ? [row.value]
+            : [];
+      for (const value of values) if (isObject(value)) found.add(value);
+    }
+    for (const holder of found) {
+      if (holder === instance || this.nodeOf(holder) instanceof Table) continue;
+      for (const child of objectsIn(holder)) found.add(child);
+    }
+    return found;
   }
 
   /** Stops tracking collections, which a module-level variable may still hold. */

@@ -35,7 +35,7 @@ export function removalOf({ row, refs }: Encoding): string {
 
 /**
  * Updates an instance to match a set of rows. This one operation builds an instance, applies other executors'
- * writes, and undoes calls to a large object. Each `Patch` is used once.
+ * writes, and undoes calls. Each `Patch` is used once.
  */
 export class Patch {
   readonly #graph: Graph;

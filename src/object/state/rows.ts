@@ -1,5 +1,5 @@
 /*
- * The state of an object is stored as rows, each with a key and a text. Values are the JSON of values/format.ts.
+ * A large object is stored as rows, each with a key and a text; for a small one, see whole.ts. Values are the JSON of values/format.ts.
  *
  *     root               {"version":0,"fields":[[name,id],...],"declared":[name,...]}
  *     next               the lowest id that was never used

@@ -1,13 +1,10 @@
-import type { Encoding } from "./rows.ts";
-
-// Each object of a state carries the encoding in which it was last seen, which reveals when a second row holds it too.
+// Each object of a state carries a mark of the encoding pass that last saw it, which reveals when it is held twice.
 // The stamp is a private field, so no other code can observe it. A WeakMap would do the same, but V8's gets very slow
 // beyond two million keys.
 
-/** An encoding, with the stamps of the state and the pass of capture.ts that produced it. */
-export interface Stamp extends Encoding {
+/** The mark of one pass over one state. */
+export interface Stamp {
   readonly owner: Stamps;
-  readonly pass: number;
 }
 
 class Existing {

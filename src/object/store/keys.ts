@@ -1,9 +1,10 @@
 /*
- * The keys of the object store, format 3. The name of an object contains no NUL.
+ * The keys of the object store, format 4. The name of an object contains no NUL.
  *
  *     format                     1 after a snapshot of that format was imported; 2 from the first command of a later one on
  *     v/                         the version
- *     r/<object>\0<row>          the text of a row; see state/rows.ts
+ *     r/<object>\0               the text of a small object; see state/whole.ts. Format 3 has none
+ *     r/<object>\0<row>          the text of a row of a large one; see state/rows.ts
  *     e/<number>                 an event: [object, text, id]; without an id if it precedes `history`
  *     events                     which events are kept: see `KeptEvents`
  *     history                    see `History`. Format 2 lacks it, and is otherwise the same

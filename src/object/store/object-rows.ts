@@ -1,8 +1,9 @@
 import { beginStep } from "../../machine/command-clock.ts";
 import { erase } from "../../machine/erase.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
+import { ROOT_KEY } from "../state/rows.ts";
 import { ROW_PREFIX, rowPrefix } from "./keys.ts";
-import { type Cursor, forEachLine, type Lines, lineOf, REMOVED, type RowPage } from "./protocol.ts";
+import { type Cursor, forEachLine, type Lines, lineOf, REMOVED, type RowPage, WHOLE_KEY } from "./protocol.ts";
 
 /** About how many characters of rows an answer has. A replica reads them within a few milliseconds. */
 const PAGE_LENGTH = 128 << 10;
@@ -20,8 +21,10 @@ export function writeRows(state: StateWriter, object: string, rows: Lines): void
 }
 
 export function deleteRows(state: StateWriter, object: string): void {
+  const prefix = rowPrefix(object);
+  if (state.delete(prefix + WHOLE_KEY) || state.get(prefix + ROOT_KEY) === undefined) return;
   let count = 0;
-  for (const [key] of state.entries({ prefix: rowPrefix(object) })) {
+  for (const [key] of state.entries({ prefix })) {
     if (++count % ROWS_PER_STEP === 0) beginStep();
     erase(state, key);
   }
@@ -33,21 +36,28 @@ export function readPages(state: StateReader, cursors: readonly Cursor[]): RowPa
   let room = PAGE_LENGTH;
   for (const [object, from] of cursors) {
     if (room <= 0) break;
-    const prefix = rowPrefix(object);
-    let rows = "";
-    let next: string | null = null;
-    for (const [storedKey, text] of state.entries({ prefix, from: prefix + from })) {
-      const key = storedKey.slice(prefix.length);
-      if (rows.length >= PAGE_LENGTH) {
-        next = key;
-        break;
-      }
-      rows += lineOf(key, text as string);
-    }
-    pages.push([object, from, rows, next]);
-    room -= rows.length;
+    const page = readPage(state, object, from);
+    pages.push(page);
+    room -= page[2].length;
   }
   return pages;
+}
+
+/** Only a large object needs a range read. It is recognized by its root row. */
+function readPage(state: StateReader, object: string, from: string): RowPage {
+  const prefix = rowPrefix(object);
+  if (from === "") {
+    const whole = state.get(prefix + WHOLE_KEY) as string | undefined;
+    if (whole !== undefined) return [object, from, lineOf(WHOLE_KEY, whole), null];
+    if (state.get(prefix + ROOT_KEY) === undefined) return [object, from, "", null];
+  }
+  let rows = "";
+  for (const [storedKey, text] of state.entries({ prefix, from: prefix + from })) {
+    const key = storedKey.slice(prefix.length);
+    if (rows.length >= PAGE_LENGTH) return [object, from, rows, key];
+    rows += lineOf(key, text as string);
+  }
+  return [object, from, rows, null];
 }
 
 /** The names of the objects that begin with `prefix`. It reads one row of each, and seeks past the others. */

@@ -33,8 +33,10 @@ import {
   SINGLE_COMMIT,
   type SingleCommit,
   STAGE,
+  STORE_FORMAT,
   type Version,
   type View,
+  WHOLE_KEY,
 } from "./protocol.ts";
 import { readReceipts } from "./receipts.ts";
 import { RecentChanges } from "./recent-changes.ts";
@@ -47,8 +49,8 @@ import { currentTurn, leaveQueue, takeTurn } from "./turns.ts";
 export interface ObjectStoreOptions {
   /** Whether several executors write, and so need each other's changes. */
   readonly isShared: boolean;
-  /** 2 for a host that only turns a log of that format into a snapshot; see legacy/upgrade-prefix.ts. Default 3. */
-  readonly format?: 2 | 3;
+  /** An earlier one for a host that only turns a log of that format into a snapshot; see legacy/upgrade-prefix.ts. */
+  readonly format?: number;
 }
 
 /**
@@ -63,7 +65,7 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
   #recent = new RecentChanges();
   #floors = new DueFloors();
 
-  constructor({ isShared, format = 3 }: ObjectStoreOptions = { isShared: false }) {
+  constructor({ isShared, format = STORE_FORMAT }: ObjectStoreOptions = { isShared: false }) {
     this.version = OBJECT_VERSIONS + format;
     this.#isShared = isShared;
   }
@@ -78,7 +80,7 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
   }
 
   /**
-   * A state of format 2 is valid as it is, also an empty one from before the first command. So is an imported one. Any
+   * A state of format 2 or 3 is valid as it is, also an empty one from before the first command. So is an imported one. Any
    * other belongs to another state machine.
    */
   migrate(from: number, state: StateReader): void {
@@ -122,8 +124,11 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
 
   query(query: Query, state: StateReader): unknown {
     switch (query.ask) {
-      case "view":
-        return this.#view(query.since, query, state);
+      case "view": {
+        const view = this.#view(query.since, query, state);
+        if (query.format === undefined) refuseSmallObjects(view);
+        return view;
+      }
       case "head":
         return this.#head(state, query.classes);
       case "objects":
@@ -143,7 +148,8 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
 
   #head(state: StateReader, classes: readonly string[]): Head {
     const version = versionOf(state);
-    const head = { version, nextDue: nextDue(state, classes, this.#floors.of(version)), lastEvent: keptIn(state)[1] };
+    const due = nextDue(state, classes, this.#floors.of(version));
+    const head = { format: STORE_FORMAT, version, nextDue: due, lastEvent: keptIn(state)[1] };
     const toBegin = historyToBegin(state);
     return toBegin === undefined ? head : { ...head, toBegin };
   }
@@ -173,6 +179,14 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
 
 function versionOf(state: StateReader): Version {
   return (state.get(VERSION) as Version | undefined) ?? ABSENT;
+}
+
+/** An executor before format 4 cannot read them. */
+function refuseSmallObjects({ pages, changes = [] }: View): void {
+  if (![...pages, ...changes].some(([, , rows = ""]) => rows.startsWith(`${WHOLE_KEY}\t`))) return;
+  throw new Error(
+    `a newer version of flotilla has stored objects in format ${STORE_FORMAT}, which this process cannot read: upgrade it`,
+  );
 }
 
 function isChange(effect: Effect): effect is Change {

@@ -11,6 +11,12 @@ export type Lines = string;
 
 export const REMOVED = "!";
 
+/** The key of the only row of a small object. */
+export const WHOLE_KEY = "";
+
+/** The format of the store. Format 4 has added small objects. */
+export const STORE_FORMAT = 4;
+
 export function lineOf(key: string, text: string): Lines {
   return `${key}\t${text}\n`;
 }
@@ -170,8 +176,8 @@ export interface Needs {
 }
 
 export type Query =
-  /** Answered with a {@link View}. */
-  | ({ readonly ask: "view"; readonly since: Version } & Needs)
+  /** Answered with a {@link View}. `format` is the one that the executor reads; those before format 4 do not say. */
+  | ({ readonly ask: "view"; readonly since: Version; readonly format?: number } & Needs)
   /** Answered with a {@link Head}. */
   | { readonly ask: "head"; readonly classes: readonly string[] }
   /** Answered with the names of up to `limit` objects, in order. */
@@ -187,6 +193,8 @@ export type Query =
 
 /** Where the store stands. */
 export interface Head {
+  /** A store before format 4 does not say. An executor may be attached to one, and must then write what it expects. */
+  readonly format?: number;
   readonly version: Version;
   /** When the first timer of the requested classes is due; null if they have none. */
   readonly nextDue: number | null;

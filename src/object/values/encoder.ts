@@ -132,7 +132,8 @@ export abstract class Encoder {
     if (types.isTypedArray(value)) return this.#bytes(value);
     const kind = types.isMap(value) ? "Map" : types.isSet(value) ? "Set" : types.isDate(value) ? "Date" : undefined;
     if (kind === undefined || (this.#isExact && !isDirectInstance(value, kind))) throw notListed(value);
-    if (this.#isExact && Object.keys(value).length > 0) throw new Refusal(value, `a ${kind} with extra properties`);
+    const [property] = this.#isExact ? Object.keys(value) : [];
+    if (property !== undefined) throw withProperty(value, kind, property);
     if (kind === "Date") return { $: kind, of: Date.prototype.getTime.call(value) };
     const encode = (inner: unknown) => this.encode(inner, depth);
     if (kind === "Set") return { $: kind, of: Array.from(Set.prototype.values.call(value), encode) };
@@ -152,6 +153,12 @@ export abstract class Encoder {
       of: Buffer.from(view.buffer, view.byteOffset, view.byteLength).toString("base64"),
     };
   }
+}
+
+/** The refusal of a Map, a Set or a Date that has a property of its own. */
+export function withProperty(value: object, kind: "Map" | "Set" | "Date", property: string): Refusal {
+  const advice = { Map: "use set()", Set: "use add()", Date: "" }[kind];
+  return new Refusal(value, `a ${kind} with the property ${property}`, advice);
 }
 
 /** Whether the built-in class of this name is stored without being listed. */

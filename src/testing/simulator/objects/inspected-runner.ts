@@ -18,6 +18,6 @@ export class InspectedRunner extends InstanceRunner {
   instanceOf(name: string): object | undefined {
     const object = this.cache.use(name);
     object.catchUp();
-    return object.isAdopted && object.state?.isSound ? object.state.root.instance : undefined;
+    return object.isAdopted && object.state?.isSound ? object.state.instance : undefined;
   }
 }

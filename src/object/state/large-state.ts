@@ -1,18 +1,18 @@
-import { InvariantError, invariant, RaftError } from "../../base/errors.ts";
+import { invariant } from "../../base/errors.ts";
 import { type Lines, lineOf, REMOVED } from "../store/protocol.ts";
-import type { Classes } from "../values/classes.ts";
+import { withProperty } from "../values/encoder.ts";
 import { isObject } from "../values/format.ts";
 import { Misuse, Refusal } from "../values/refusal.ts";
 import { Capture } from "./capture.ts";
-import { detach, touchedObjects } from "./detach.ts";
+import { detach } from "./detach.ts";
 import { Field, type Root } from "./fields.ts";
 import { Graph, KEY_LENGTH, lengthOf } from "./graph.ts";
 import { Pages } from "./pages.ts";
 import { Patch, removalOf } from "./patch.ts";
-import { type Encoding, FIELD_PREFIX, NEXT_KEY, Node, type Row, type RowSource } from "./rows.ts";
+import { fixedInstance } from "./properties.ts";
+import { type Encoding, NEXT_KEY, Node, type Row, type RowSource } from "./rows.ts";
+import { checkGrowth, READ_ONLY, type Rules, restoreOrSpoil, type Savepoint, type State } from "./state.ts";
 import { Entry, Table } from "./table.ts";
-
-export const READ_ONLY = "a method that is listed in `reads` must not change the state";
 
 /** A batch's change to a row. Either text may be a removal. */
 interface Change {
@@ -24,31 +24,24 @@ interface Change {
 const NO_CHANGES: readonly Change[] = [];
 const NO_ROWS: readonly Row[] = [];
 
-/** The text of an object, of a tagged value or of a removal. */
-const NOT_PRIMITIVE = /^[[{!]/;
-
-/** An object of up to this many characters is small. */
-const SMALL_LENGTH = 4_096;
+/** Estimates of memory in bytes: for the state, for each field, and for each character of its rows. */
+const STATE_BYTES = 2_500;
+const FIELD_BYTES = 350;
+const BYTES_PER_CHARACTER = 4;
 
 /**
- * An instance of the user's class, and the rows that it is stored as.
- *
- * Calls run in transactions, and the transactions since the last `seal` form a batch. A sealed batch is then either kept
- * or rolled back, before the next transaction begins. Within the open batch, `rewind` undoes the latest transactions.
- *
- * The texts of the rows are the truth. To undo a change, a small object is rebuilt from them, so that none of its values
- * survives. A large one is patched row by row, and rebuilt only if that is impossible, as for a value that was frozen.
- * Fields with primitive values are always patched, since nothing can refer to them.
+ * The state of a large object: many rows, and an instance whose accessors and collections report which of them a call
+ * uses. A call pays only for those. To undo it, the instance is patched row by row, and rebuilt only if that is
+ * impossible, as for a value that was frozen.
  *
  * Lists are emptied, not replaced. A new list would live until the next call to this object, which among many objects
  * is long enough for the garbage collector to copy it twice.
  */
-export class ObjectState {
+export class LargeState implements State {
   #graph: Graph;
-  readonly #classes: Classes;
+  #rules: Rules;
   #capture: Capture;
   readonly #pages = new Pages();
-  readonly #maxLength: number;
   /** The changes of the open batch up to the last `mark`, in order. A row may occur several times. */
   readonly #marked: Change[] = [];
   /** The rows that have changed since then, with their previous encodings. */
@@ -57,43 +50,58 @@ export class ObjectState {
   /** `Graph.nextId` as it is committed, and as the sealed batch has it. */
   #storedNextId = 0;
   #sealedNextId = 0;
-  /** How many characters the transactions of the open batch have encoded for rows that changed. */
   changedLength = 0;
   /** Whether a thrown value still refers to values of the state, which must therefore all be replaced. */
   #isExposed = false;
-  /**
-   * False once the instance cannot be made to match its rows, as after a call has frozen it. It must then be loaded again.
-   */
   isSound = true;
 
-  /**
-   * @param instance loses its properties; the fields come from `patch` and from transactions.
-   * @param maxLength the `length` beyond which a transaction may not grow the object.
-   */
-  constructor(instance: object, classes: Classes, maxLength: number) {
-    this.#maxLength = maxLength;
+  /** @param instance loses its properties; the fields come from `patch` and from transactions. */
+  constructor(instance: object, rules: Rules) {
+    this.#rules = rules;
     this.#graph = new Graph(instance);
-    this.#classes = classes;
-    this.#capture = new Capture(this.#graph, classes);
-    if (!this.root.install([]))
-      throw new Misuse("a replicated object cannot be frozen, sealed or have fixed properties");
+    this.#capture = new Capture(this.#graph, rules.classes);
+    if (!this.#root.install([])) throw fixedInstance();
   }
 
-  get root(): Root {
-    return this.#graph.root;
+  get instance(): object {
+    return this.#root.instance;
   }
 
-  /** About how many characters its rows have. */
+  get version(): number | undefined {
+    const { stored, version } = this.#root;
+    return stored && version;
+  }
+
+  get declared(): readonly string[] {
+    return this.#root.declared;
+  }
+
   get length(): number {
     return this.#graph.length;
   }
 
-  /**
-   * Runs `work`, and adds what it has changed to the batch. If anything throws, nothing has changed.
-   * @throws what `work` throws; TypeError with the path of a value that cannot be stored; RaftError `ERR_LIMIT_EXCEEDED`.
-   */
+  get bytes(): number {
+    return STATE_BYTES + this.declared.length * FIELD_BYTES + this.length * BYTES_PER_CHARACTER;
+  }
+
+  /** Between transactions: the text of each row, by its key. */
+  texts(): Map<string, string> {
+    return this.#graph.texts();
+  }
+
+  /** Like `transact`, but the object may grow to any length. */
+  transactWithoutLimit(work: () => void): void {
+    const rules = this.#rules;
+    this.#rules = { ...rules, maxLength: Number.POSITIVE_INFINITY };
+    try {
+      this.transact(work, false);
+    } finally {
+      this.#rules = rules;
+    }
+  }
+
   transact<Result>(work: () => Result, isReadOnly: boolean): Result {
-    if (this.#graph.stamps.hasLent) this.#restore(() => this.#rebuild());
+    if (this.#graph.stamps.hasLent) restoreOrSpoil(this, () => this.#rebuild());
     const graph = this.#graph;
     invariant(
       !graph.isOpen && this.isSound,
@@ -106,7 +114,7 @@ export class ObjectState {
       result = work();
       encodings = this.#encodeChecked(isReadOnly);
     } catch (thrown) {
-      const error = thrown instanceof Refusal ? thrown.locate(this.root.values(), "") : thrown;
+      const error = thrown instanceof Refusal ? thrown.locate(this.#root.values(), "") : thrown;
       graph.stamps.returnBorrowed();
       this.#undo();
       throw error;
@@ -116,29 +124,26 @@ export class ObjectState {
     return result;
   }
 
-  /** Within a transaction: replaces the parts of a thrown value that belong to the state with copies. */
   detach(value: unknown): unknown {
-    const { thrown, isComplete } = detach(value, this.#graph, this.#classes);
+    const graph = this.#graph;
+    const objects = () => {
+      const touched = graph.touchedObjects();
+      return { has: (part: object) => touched.has(part) || graph.nodeOf(part) !== undefined };
+    };
+    const holder = { instance: this.instance, objects, values: () => graph.root.values() };
+    const { thrown, isComplete } = detach(value, holder, this.#rules.classes);
     this.#isExposed ||= !isComplete;
     return thrown;
   }
 
-  /**
-   * Within a transaction: records the class's version and declared fields in the root row, and removes unreachable
-   * rows.
-   */
+  /** It also removes unreachable rows. */
   declare(version: number, declared: readonly string[]): void {
-    this.#graph.touch(this.root);
-    this.root.version = version;
-    this.root.declared = declared;
+    this.#graph.touch(this.#root);
+    this.#root.version = version;
+    this.#root.declared = declared;
     this.#graph.touchUnreachable();
   }
 
-  /**
-   * Within a transaction: describes what it has changed so far. Two descriptions are equal only if nothing has changed
-   * in between.
-   * @returns undefined if the state cannot be stored as it is.
-   */
   describeChanges(): string | undefined {
     try {
       const changes = this.#changesOf(this.#encodeTouched(true));
@@ -151,7 +156,6 @@ export class ObjectState {
     }
   }
 
-  /** Between transactions: a savepoint for `rewind`. It is greater than an earlier one if rows have changed since. */
   mark(): number {
     if (this.#dirty.length === 0) return this.#marked.length;
     for (const { row, before } of this.#dirty) {
@@ -164,8 +168,8 @@ export class ObjectState {
     return this.#marked.length;
   }
 
-  /** Undoes the transactions since a `mark`. */
-  rewind(mark: number): void {
+  rewind(savepoint: Savepoint): void {
+    const mark = savepoint as number;
     invariant(
       mark <= this.mark(),
       () => `the savepoint ${mark} is beyond the ${this.#marked.length} changes of the batch`,
@@ -173,7 +177,6 @@ export class ObjectState {
     this.#move(netOf(this.#marked.splice(mark)), "before");
   }
 
-  /** Ends the batch. @returns the lines that commit it; none if it has changed nothing. */
   seal(): Lines {
     invariant(this.#sealed.length === 0, () => "a batch is sealed before the previous one was kept or rolled back");
     const mayRepeat = this.#marked.length > 0;
@@ -188,14 +191,18 @@ export class ObjectState {
     return this.#sealedNextId === this.#storedNextId ? lines : lines + lineOf(NEXT_KEY, String(this.#sealedNextId));
   }
 
-  /** Called when the sealed batch has been committed. */
+  /** After `seal`, and instead of its lines: those that remove every committed row. */
+  removeAll(): Lines {
+    const keys = new Set([...this.texts().keys(), ...this.#sealed.map(({ key }) => key), NEXT_KEY]);
+    return Array.from(keys, (key) => this.#pages.write(key, REMOVED)).join("");
+  }
+
   keep(): void {
     this.#pages.keep();
     this.#storedNextId = this.#sealedNextId;
     this.#sealed = NO_CHANGES;
   }
 
-  /** Undoes the sealed batch, which was not committed. */
   rollBack(): void {
     this.#move(this.#sealed, "before");
     this.#pages.discard();
@@ -203,25 +210,22 @@ export class ObjectState {
     this.#sealed = NO_CHANGES;
   }
 
-  /** Gives the instance the state from before the sealed batch, for read-only transactions, or from after it again. */
   show(side: "before" | "after"): void {
     this.#move(this.#sealed, side);
   }
 
-  /** Applies committed rows. Each key must occur only once. @throws Error if a row cannot be decoded. */
   patch(rows: RowSource): void {
     // It stays false if this throws.
     this.isSound = false;
-    this.isSound = new Patch(this.#graph, this.#classes, false).apply(this.#pages.read(rows)) || this.#rebuild();
+    this.isSound = new Patch(this.#graph, this.#rules.classes, false).apply(this.#pages.read(rows)) || this.#rebuild();
   }
 
-  /** See `Graph.close`. */
   close(): void {
     this.#graph.close();
   }
 
-  get #isSmall(): boolean {
-    return this.#graph.length <= SMALL_LENGTH;
+  get #root(): Root {
+    return this.#graph.root;
   }
 
   /** Ends the running transaction, and reverts it. */
@@ -231,10 +235,10 @@ export class ObjectState {
     graph.isOpen = false;
     this.#inspectTables();
     const holdsObjects = !root.isIntact || touched.some((row) => !(row instanceof Field) || isObject(row.value));
-    if (holdsObjects) graph.stamps.notifyLenders(touchedObjects(graph));
+    if (holdsObjects) graph.stamps.notifyLenders(graph.touchedObjects());
     const isTableLocked = accessed.some(({ value }) => !Object.isExtensible(value));
-    if (this.#isExposed || isTableLocked || (this.#isSmall && holdsObjects)) this.#restore(() => this.#rebuild());
-    else this.#restore(() => new Patch(graph, this.#classes, true).undo(touched) || this.#rebuild());
+    if (this.#isExposed || isTableLocked) restoreOrSpoil(this, () => this.#rebuild());
+    else restoreOrSpoil(this, () => new Patch(graph, this.#rules.classes, true).undo(touched) || this.#rebuild());
     this.#isExposed = false;
     this.#untouch();
   }
@@ -245,39 +249,29 @@ export class ObjectState {
     const rows: RowSource = (visit) => {
       for (const change of changes) visit(change.key, change[side]);
     };
-    if (this.#isSmall && !changes.every(isPrimitiveField)) this.#restore(() => this.#rebuild(rows));
-    else this.#restore(() => new Patch(this.#graph, this.#classes, side === "before").apply(rows) || this.#rebuild());
-  }
-
-  /** @param restore returns whether it has succeeded. It may throw, since decoding can run the user's code. */
-  #restore(restore: () => boolean): void {
-    try {
-      this.isSound &&= restore();
-    } catch (error) {
-      if (error instanceof InvariantError) throw error;
-      this.isSound = false;
-    }
+    restoreOrSpoil(
+      this,
+      () => new Patch(this.#graph, this.#rules.classes, side === "before").apply(rows) || this.#rebuild(),
+    );
   }
 
   /**
    * Replaces all values of the instance with new ones, decoded from the texts of the rows.
-   * @param changed rows that take the place of the stored ones.
    * @returns false if the instance itself cannot be changed.
    */
-  #rebuild(changed?: RowSource): boolean {
+  #rebuild(): boolean {
     const old = this.#graph;
     const texts = old.texts();
-    changed?.((key, text) => (text.startsWith(REMOVED) ? texts.delete(key) : texts.set(key, text)));
     // The dirty rows belong to the old graph.
     this.mark();
     old.close();
     this.#graph = new Graph(old.root.instance);
     this.#graph.nextId = old.nextId;
-    this.#capture = new Capture(this.#graph, this.#classes);
+    this.#capture = new Capture(this.#graph, this.#rules.classes);
     const rows: RowSource = (visit) => {
       for (const [key, text] of texts) visit(key, text);
     };
-    return this.root.install([]) && new Patch(this.#graph, this.#classes, false).apply(rows);
+    return this.#root.install([]) && new Patch(this.#graph, this.#rules.classes, false).apply(rows);
   }
 
   /** The encodings of the rows that the running call has touched and that still exist. No row is modified yet. */
@@ -336,9 +330,9 @@ export class ObjectState {
   #encodeTouched(isReadOnly: boolean): readonly Encoding[] {
     const graph = this.#graph;
     graph.isOpen = false;
-    const { isIntact } = this.root;
+    const { isIntact } = this.#root;
     graph.isOpen = true;
-    if (!isIntact) this.root.reconcile();
+    if (!isIntact) this.#root.reconcile();
     const refusal = this.#inspectTables();
     if (refusal !== undefined) throw refusal;
     return graph.touched.length === 0 ? [] : this.#capture.run(isReadOnly);
@@ -349,9 +343,7 @@ export class ObjectState {
     let after = before;
     for (const encoding of encodings) after += lengthOf(encoding);
     for (const row of touched) after -= lengthOf(row.stored);
-    if (after <= this.#maxLength || after <= before) return;
-    const message = `the object would have ${after} characters when stored, and the limit is ${this.#maxLength}`;
-    throw new RaftError("ERR_LIMIT_EXCEEDED", `${message}: divide its data among several objects`);
+    checkGrowth(before, after, this.#rules);
   }
 
   /** Detects changes to the call's tables that bypassed their methods, and reverts them as far as possible. */
@@ -370,8 +362,7 @@ export class ObjectState {
       return new Refusal(table.value, `a ${kind} that is changed through ${kind}.prototype`, "call its methods");
     }
     const [name] = table.removeProperties();
-    if (name === undefined) return undefined;
-    return new Refusal(table.value, `a ${kind} with the property ${name}`, `use ${table.isMap ? "set" : "add"}()`);
+    return name === undefined ? undefined : withProperty(table.value, kind, name);
   }
 
   #store(row: Row, encoding: Encoding | undefined): void {
@@ -400,11 +391,6 @@ export class ObjectState {
     }
     graph.touched.length = 0;
   }
-}
-
-/** Whether a change replaces one primitive value of a field by another. */
-function isPrimitiveField({ key, before, after }: Change): boolean {
-  return key.startsWith(FIELD_PREFIX) && !NOT_PRIMITIVE.test(before) && !NOT_PRIMITIVE.test(after);
 }
 
 /** @param before and `after` must not both be undefined. */

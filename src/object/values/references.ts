@@ -1,6 +1,6 @@
 import { quote } from "../limits.ts";
-import { KINDS_OF_BYTES } from "../values/encoder.ts";
-import { isObject, isTagged, type Json, type Tagged } from "../values/format.ts";
+import { KINDS_OF_BYTES } from "./encoder.ts";
+import { isObject, isTagged, type Json, type Tagged } from "./format.ts";
 
 const LOCKS: readonly unknown[] = [undefined, "freeze", "seal", "preventExtensions"];
 const PROPERTIES: readonly string[] = ["$", "of", "class", "length", "lock"];

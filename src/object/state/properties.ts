@@ -1,0 +1,47 @@
+import { Misuse } from "../values/refusal.ts";
+
+// The own properties of an instance, which are its fields.
+
+/** Values by the names of their fields. */
+export type Fields = Record<string, unknown>;
+
+export function lockedInstance(): Misuse {
+  return new Misuse("a replicated object cannot be frozen or sealed");
+}
+
+export function fixedInstance(): Misuse {
+  return new Misuse("a replicated object cannot be frozen, sealed or have fixed properties");
+}
+
+export function notAField(key: string | symbol): Misuse {
+  const what = typeof key === "symbol" ? "a symbol key" : "a hidden, read-only or accessor property";
+  return new Misuse(`${String(key)}: ${what} cannot be a part of a replicated object`);
+}
+
+/** Whether a property is like one that an assignment creates. */
+export function isPlain({ writable, enumerable, configurable }: PropertyDescriptor): boolean {
+  return writable === true && enumerable === true && configurable === true;
+}
+
+/** Deletes all properties, the last one first: V8 then keeps the object's fast layout. @returns false if it cannot. */
+export function removeProperties(instance: object): boolean {
+  const keys = Reflect.ownKeys(instance).reverse();
+  return Object.isExtensible(instance) && keys.every((key) => Reflect.deleteProperty(instance, key));
+}
+
+/** Adds fields without calling an inherited setter. */
+export function defineFields(instance: object, fields: Fields): void {
+  for (const name of Object.keys(fields)) {
+    const value = fields[name];
+    if (name in instance) {
+      Object.defineProperty(instance, name, { value, writable: true, enumerable: true, configurable: true });
+    } else (instance as Fields)[name] = value;
+  }
+}
+
+/** Whether two lists have the same names in the same order. */
+export function areSameNames(one: readonly string[], other: readonly string[]): boolean {
+  if (one.length !== other.length) return false;
+  for (let at = 0; at < one.length; at++) if (one[at] !== other[at]) return false;
+  return true;
+}

@@ -1,0 +1,93 @@
+import { InvariantError, RaftError } from "../../base/errors.ts";
+import type { Lines } from "../store/protocol.ts";
+import type { Classes } from "../values/classes.ts";
+import type { RowSource } from "./rows.ts";
+
+export const READ_ONLY = "a method that is listed in `reads` must not change the state";
+export const AFTER_RETURN =
+  "was changed after its method had returned: do asynchronous work in the app, and pass the result to a method";
+
+/** What the states of one class have in common. */
+export interface Rules {
+  readonly classes: Classes;
+  /** The `length` beyond which a transaction may not grow an object. */
+  readonly maxLength: number;
+}
+
+/**
+ * An instance of the user's class, and the text that it is stored as. The text is the truth: every undo restores the
+ * instance from it. A small object is one row (small-state.ts), and a large one is many (large-state.ts).
+ *
+ * Calls run in transactions, and the transactions since the last `seal` form a batch. A sealed batch is then either kept
+ * or rolled back, before the next transaction begins. Within the open batch, `rewind` undoes the latest transactions.
+ */
+export interface State {
+  readonly instance: object;
+  /** The `version` of the class whose fields these are. Undefined until the first `declare`. */
+  readonly version: number | undefined;
+  /** The fields that a constructor of this version has ever produced. One that is missing now was deleted. */
+  readonly declared: readonly string[];
+  /** About how many characters it has when stored. */
+  readonly length: number;
+  /** An estimate of its memory, in bytes. The heap of common shapes measures 0.4 to 2 times as much. */
+  readonly bytes: number;
+  /** About how many characters its transactions have added to the batch. The reader resets it. */
+  changedLength: number;
+  /** False once the instance cannot be made to match its text, as after a call has frozen it. It must be loaded again. */
+  isSound: boolean;
+
+  /**
+   * Runs `work`, and adds what it has changed to the batch. If anything throws, nothing has changed.
+   * @throws what `work` throws; TypeError with the path of a value that cannot be stored; RaftError `ERR_LIMIT_EXCEEDED`.
+   */
+  transact<Result>(work: () => Result, isReadOnly: boolean): Result;
+  /** Within a transaction: replaces the parts of a thrown value that belong to the state with copies. */
+  detach(value: unknown): unknown;
+  /** Within a transaction: records the class's version and declared fields. */
+  declare(version: number, declared: readonly string[]): void;
+  /**
+   * Within a transaction: describes what it has changed so far. Two descriptions are equal only if nothing has changed
+   * in between.
+   * @returns undefined if the state cannot be stored as it is.
+   */
+  describeChanges(): string | undefined;
+
+  /** Between transactions: a savepoint for `rewind`. It differs from an earlier one if the state has changed since. */
+  mark(): Savepoint;
+  /** Undoes the transactions since a `mark`. */
+  rewind(mark: Savepoint): void;
+
+  /** Ends the batch. @returns the lines that commit it; none if it has changed nothing. */
+  seal(): Lines;
+  /** Called when the sealed batch has been committed. */
+  keep(): void;
+  /** Undoes the sealed batch, which was not committed. */
+  rollBack(): void;
+  /** Gives the instance the state from before the sealed batch, for read-only transactions, or from after it again. */
+  show(side: "before" | "after"): void;
+
+  /** Applies committed rows of its own kind. Each key must occur only once. @throws Error if one cannot be decoded. */
+  patch(rows: RowSource): void;
+  /** Stops tracking values, which a module-level variable may still hold. */
+  close(): void;
+}
+
+/** Only the state that has made it can tell what it means. */
+export type Savepoint = string | number;
+
+/** @throws RaftError `ERR_LIMIT_EXCEEDED` if an object grows beyond its limit. */
+export function checkGrowth(before: number, after: number, { maxLength }: Rules): void {
+  if (after <= maxLength || after <= before) return;
+  const message = `the object would have ${after} characters when stored, and the limit is ${maxLength}`;
+  throw new RaftError("ERR_LIMIT_EXCEEDED", `${message}: divide its data among several objects`);
+}
+
+/** Makes an instance match its text. @param restore returns whether it has succeeded. Decoding can run the user's code. */
+export function restoreOrSpoil(state: State, restore: () => boolean): void {
+  try {
+    state.isSound &&= restore();
+  } catch (error) {
+    if (error instanceof InvariantError) throw error;
+    state.isSound = false;
+  }
+}

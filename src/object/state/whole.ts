@@ -1,0 +1,51 @@
+import type { Classes } from "../values/classes.ts";
+import { Decoder } from "../values/decoder.ts";
+import type { Json } from "../values/format.ts";
+import { areSameNames, type Fields } from "./properties.ts";
+import { INSTANCE_ID } from "./rows.ts";
+
+/*
+ * A small object is stored whole, in one row with the empty key:
+ *
+ *     [version, fields]
+ *     [version, fields, declared, ...shared]
+ *
+ * `declared` is null, or left out, if it lists exactly the fields. Values are the JSON of values/format.ts.
+ */
+
+/** A whole object as JSON. */
+export interface Whole {
+  /** See `State`. */
+  readonly version: number;
+  readonly declared: readonly string[];
+  readonly fields: Readonly<Record<string, Json>>;
+  /** The objects that are encoded by reference. Their ids are their places, from 1 on. Id 0 is the instance. */
+  readonly shared?: readonly Json[] | undefined;
+}
+
+export function stringifyWhole({ version, fields, declared, shared }: Whole): string {
+  const others = areSameNames(declared, Object.keys(fields)) ? null : declared;
+  if (shared === undefined) return JSON.stringify(others === null ? [version, fields] : [version, fields, others]);
+  return JSON.stringify([version, fields, others, ...shared]);
+}
+
+export function parseWhole(text: string): Whole {
+  const json: [number, Whole["fields"], (string[] | null)?, ...Json[]] = JSON.parse(text);
+  const [version, fields, declared] = json;
+  return {
+    version,
+    fields,
+    declared: declared ?? Object.keys(fields),
+    shared: json.length > 3 ? json.slice(3) : undefined,
+  };
+}
+
+/** The values of the fields, for this instance. They reuse the JSON. @throws TypeError if a codec fails. */
+export function decodeFields({ fields, shared = [] }: Whole, instance: object, classes: Classes): Fields {
+  const decoder = new Decoder(classes, (id): object => (id === INSTANCE_ID ? instance : (nodes[id - 1] as object)));
+  const nodes = shared.map((json) => decoder.allocate(json));
+  for (let at = 0; at < nodes.length; at++) decoder.fill(nodes[at] as object, shared[at]);
+  const values: Fields = fields;
+  for (const name of Object.keys(values)) values[name] = decoder.decode(values[name]);
+  return values;
+}
