@@ -44,15 +44,15 @@ export class Overlay {
   readonly #table: StateTable;
   readonly #isBorrowed: boolean;
   /**
-   * This map and `#undo` are replaced, not cleared. The backing table of a cleared Map keeps its entries and points to
-   * the next table. So once one of them is in V8's old generation, all later changes stay in memory until a full
-   * collection.
+   * It is replaced, not cleared. The backing table of a cleared Map keeps its entries and points to the next table. So
+   * once one of them is in V8's old generation, all later changes stay in memory until a full collection.
    */
   #changes = new Map<string, Change>();
   /** The changed keys in order. Created when a range is first read after a `clear`. */
   #sorted: SortedKeys | undefined;
-  /** The keys that the current command has changed, with the change that each had before; null if it had none. */
-  #undo = new Map<string, Change | null>();
+  /** The writes of the current command, in order: their keys, and the changes that those had before, or null. */
+  #undoKeys: string[] = [];
+  #undoChanges: (Change | null)[] = [];
   /** Whether a command is running. Writes are allowed only then. */
   #isOpen = false;
   #bytes = 0;
@@ -73,6 +73,11 @@ export class Overlay {
   /** The changes that the table does not have yet. Their bytes are never changed. */
   get changes(): ReadonlyMap<string, Uint8Array | undefined> {
     return this.#changes;
+  }
+
+  /** The keys of the changes, in order. */
+  sortedKeys(): Iterable<string> {
+    return this.#sorted?.from("") ?? [...this.#changes.keys()].sort();
   }
 
   /** Drops the changes, because the table has them now. */
@@ -119,7 +124,6 @@ export class Overlay {
    * @throws what `write` throws.
    */
   change<Result>(write: (state: StateWriter) => Result, isGood: (result: Result) => boolean): Result {
-    if (this.#undo.size > 0) this.#undo = new Map();
     let isKept = false;
     this.#isOpen = true;
     try {
@@ -128,7 +132,8 @@ export class Overlay {
       return result;
     } finally {
       this.#isOpen = false;
-      if (!isKept) this.#undoChanges();
+      if (!isKept) this.#undo();
+      if (this.#undoKeys.length > 0) [this.#undoKeys, this.#undoChanges] = [[], []];
     }
   }
 
@@ -145,27 +150,29 @@ export class Overlay {
 
   /** Records a change by the current command. */
   #set(key: string, change: Change): void {
-    if (!this.#undo.has(key)) this.#undo.set(key, this.#changes.has(key) ? this.#changes.get(key) : null);
-    this.#place(key, change);
+    this.#undoKeys.push(key);
+    this.#undoChanges.push(this.#place(key, change));
   }
 
-  /** Replaces the change of a key. Null removes it, so that the table's value is visible again. */
-  #place(key: string, change: Change | null): void {
-    const before = this.#changes.get(key);
-    const isNew = !this.#changes.has(key);
-    if (!isNew) this.#bytes -= sizeOf(key, before);
-    if (change === null) {
-      this.#changes.delete(key);
-      if (!isNew) this.#sorted?.delete(key);
-      return;
-    }
+  /** Replaces the change of a key. Null removes it, so that the table's value is visible again. @returns the old one. */
+  #place(key: string, change: Change | null): Change | null {
+    const changes = this.#changes;
+    const { size } = changes;
+    const before = changes.get(key);
+    if (change === null) changes.delete(key);
+    else changes.set(key, change);
+    const isNew = changes.size > size;
     if (isNew) this.#sorted?.add(key);
-    this.#changes.set(key, change);
-    this.#bytes += sizeOf(key, change);
+    else this.#bytes -= sizeOf(key, before);
+    if (change === null) this.#sorted?.delete(key);
+    else this.#bytes += sizeOf(key, change);
+    return isNew ? null : before;
   }
 
-  #undoChanges(): void {
-    for (const [key, before] of this.#undo) this.#place(key, before);
+  #undo(): void {
+    for (let at = this.#undoKeys.length - 1; at >= 0; at--) {
+      this.#place(this.#undoKeys[at] as string, this.#undoChanges[at] as Change | null);
+    }
   }
 
   /** Merges the records of the table with the changes. A change hides the record that it replaces. */

@@ -125,7 +125,7 @@ export class Driver {
   readonly #replica: Replica;
   readonly #applier: Applier;
   readonly #answerer: Answerer;
-  readonly #flushes = new FlushSchedule();
+  readonly #flushes: FlushSchedule;
   readonly #snapshots: OwnSnapshots;
   readonly #outgoing: OutgoingState;
   /** When the store should delete obsolete records without waiting for a save. Infinity if it has none. */
@@ -149,6 +149,7 @@ export class Driver {
     this.#options = options;
     const { store, raft, clock, trace, machine, calls, createRaft = createPlainRaft } = options;
     this.#replies = new Replies(options.reply);
+    this.#flushes = new FlushSchedule(raft.electionMs[0]);
     this.#chunkRequests = new ChunkRequests(raft.heartbeatMs);
     this.#outbox = new Outbox({
       from: raft.id,
@@ -180,6 +181,7 @@ export class Driver {
       pending: this.#pending,
       flushReplies: () => this.#flushReplies(),
       consumed: (bytes) => this.#unused.consumed(bytes),
+      mustSave: () => this.#flushes.isFull(this.#replica.unsavedBytes ?? 0),
       listener: () => {
         if (trace !== false) return tracing;
         return this.#watch?.thinning.isPassing ? watching : undefined;
@@ -444,7 +446,7 @@ export class Driver {
     }
     const began = this.#now();
     this.#options.store.save(save, this.#replica.change());
-    this.#flushes.saved(bytes, began, this.#now);
+    this.#flushes.saved(bytes, this.#now() - began);
     this.#replica.saved();
   }
 

@@ -90,7 +90,9 @@ export class DurableState {
   /** Returns the changes that are not saved yet. Call `saved` when they are. */
   change(applied: AppliedState, sessions: readonly SessionChange[]): MachineChange {
     const records: { key: string; value: Uint8Array | undefined }[] = [];
-    for (const [key, value] of this.#overlay.changes) records.push({ key: STATE + key, value });
+    const { changes } = this.#overlay;
+    // A B-tree takes sorted keys several times as fast.
+    for (const key of this.#overlay.sortedKeys()) records.push({ key: STATE + key, value: changes.get(key) });
     for (const { id, record } of sessions) records.push({ key: SESSION + id, value: record });
     return { applied, records };
   }

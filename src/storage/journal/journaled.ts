@@ -41,10 +41,7 @@ const MIN_BYTES_FOR_VALUE_FILE = 8 << 10;
  * second flush makes little difference.
  */
 const MIN_BYTES_FOR_TABLES = 128 << 10;
-/**
- * The maximum number of pending removals. Each slows down range reads a little. A commit that removes as many records of
- * `machine` goes directly into the tables, since the next commit would move it there anyway.
- */
+/** The maximum number of pending removals. Each slows down range reads a little. */
 const MAX_PENDING_REMOVALS = 1_024;
 /** About how many bytes one transaction moves from the value files into the tables. */
 const MOVE_BYTES = 16 << 20;
@@ -127,6 +124,9 @@ interface Files {
  * full. At that point one transaction checkpoints all pending writes into the tables, together with the number of the
  * last journal record.
  *
+ * A commit that changes the table `machine` is such a transaction too. Those are rare and large, and the log has made
+ * their content durable already.
+ *
  * Long values are written to a value file and stay there; the table `places` records where they are.
  */
 class JournaledRecords implements Records {
@@ -160,14 +160,14 @@ class JournaledRecords implements Records {
     try {
       let long = 0;
       let short = 0;
-      let removals = 0;
+      let hasState = false;
       for (const write of writes) {
         const bytes = write.value?.length ?? 0;
         if (isLong(write)) long += bytes;
         else short += bytes;
-        if (write.value === undefined && write.table === "machine") removals++;
+        hasState ||= write.table === "machine";
       }
-      if (short >= MIN_BYTES_FOR_TABLES || removals >= MAX_PENDING_REMOVALS) this.#checkpoint(writes);
+      if (hasState || short >= MIN_BYTES_FOR_TABLES) this.#checkpoint(writes);
       else if (long >= MIN_BYTES_FOR_VALUE_FILE) this.#appendLong(writes, long, short);
       else this.#append(writes);
     } catch (error) {
@@ -177,6 +177,7 @@ class JournaledRecords implements Records {
   }
 
   get(table: Table, key: string | number): Uint8Array | undefined {
+    if (table === "machine") return this.#base.get(table, key);
     const place = this.#places.find(table, key);
     return place === undefined ? this.#overlaid.get(table, key) : this.#files.values.read(place);
   }
@@ -190,15 +191,15 @@ class JournaledRecords implements Records {
   }
 
   page(range: KeyRange): KeyedRecord[] {
-    return this.#overlaid.page(range);
+    return this.#base.page(range);
   }
 
   machineKeys(range: KeyRange): string[] {
-    return this.#overlaid.machineKeys(range);
+    return this.#base.machineKeys(range);
   }
 
   freeze(): FrozenTable {
-    return this.#overlaid.freeze();
+    return this.#base.freeze();
   }
 
   /**

@@ -6,7 +6,7 @@ export interface KeyChange {
   readonly value: Uint8Array | undefined;
 }
 
-/** The latest change of each key in the table `machine`. */
+/** The latest change of each key in the table `machine`. Only the journals of earlier versions have such changes. */
 export class MachineChanges {
   readonly #changes = new Map<string, Uint8Array | undefined>();
   /**

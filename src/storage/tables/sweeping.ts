@@ -18,7 +18,7 @@ export type SweptTable = Exclude<Table, "meta">;
  * The minimum number of unused records that a commit removes, if that many exist. It is lower for chunks, which are
  * large.
  */
-const MIN_REMOVALS: Readonly<Record<SweptTable, number>> = { log: 128, terms: 128, snapshot: 16, machine: 128 };
+const MIN_REMOVALS: Readonly<Record<SweptTable, number>> = { log: 128, terms: 128, snapshot: 16, machine: 1_024 };
 
 /** After a store was opened, each table may have unused records from before. */
 export const SWEPT_TABLES: ReadonlySet<SweptTable> = new Set(["log", "terms", "snapshot", "machine"] as const);
@@ -35,7 +35,8 @@ export function tablesWithUnused(before: Bounds, after: Bounds): SweptTable[] {
 }
 
 /**
- * Removes some unused records: at least twice as many as the commit adds, so that the backlog shrinks.
+ * Removes some unused records: of the log and of snapshots at least twice as many as the commit adds, so that the
+ * backlog shrinks.
  * @param tables the tables that may have unused records.
  * @param bounds the bounds before the commit.
  * @param added the commit's other writes, which must not touch unused records.
@@ -50,14 +51,15 @@ export function planSweep(
   const writes: RecordWrite[] = [];
   const remaining = new Set<SweptTable>();
   for (const table of tables) {
+    const growth = added.reduce((sum, write) => sum + (write.table === table && write.value !== undefined ? 1 : 0), 0);
     if (table === "machine") {
-      const side = otherSide(sideOf(bounds.machine));
-      const found = planSideRemoval(records, side, MIN_REMOVALS.machine + 1);
-      if (found.length > MIN_REMOVALS.machine) remaining.add(table);
-      writes.push(...found.slice(0, MIN_REMOVALS.machine));
+      // A commit that changes this table bypasses the journal, which the saves of the log must not.
+      const limit = added.length > 0 && growth === 0 ? 0 : Math.max(MIN_REMOVALS.machine, growth);
+      const found = limit === 0 ? [] : planSideRemoval(records, otherSide(sideOf(bounds.machine)), limit + 1);
+      if (limit === 0 || found.length > limit) remaining.add(table);
+      for (const write of found.slice(0, limit)) writes.push(write);
       continue;
     }
-    const growth = added.reduce((sum, write) => sum + (write.table === table && write.value !== undefined ? 1 : 0), 0);
     let budget = Math.max(MIN_REMOVALS[table], 2 * growth);
     for (const [from, to] of unusedRanges(table, bounds)) {
       if (from >= to) continue;
