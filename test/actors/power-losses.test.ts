@@ -11,6 +11,12 @@ it.runIf(canRecord())(
   },
 );
 
+it.runIf(canRecord())("a power loss loses nothing while the log is compacted behind a durable state", async () => {
+  // This app has the durable map, frequent snapshots, and peers that crash.
+  const figures = await powerLosses({ times: 10, seed: 1, dist: false }, 9);
+  expect(figures["power losses"]).toBe(10);
+});
+
 it.runIf(canRecord())("a power loss during a change of the members loses no command and no change", async () => {
   const figures = await powerLossesInChanges({ times: 4, seed: 1, dist: false });
   expect(figures).toMatchObject({ "power losses": 4, "with directories": 2, "in a write of cluster.json": 2 });

@@ -7,7 +7,7 @@ import type * as kv from "../../src/kv.ts";
 import type * as testing from "../../src/testing/index.ts";
 import { ChaosClients, inSession, plainly } from "./chaos-clients.ts";
 import { sleep, until } from "./load.ts";
-import { type Figures, loadFlotilla, runForMinutes, type TimedSoakOptions } from "./script.ts";
+import { type Figures, loadFlotilla, loadMap, runForMinutes, type TimedSoakOptions } from "./script.ts";
 
 const PEERS = 5;
 /**
@@ -28,9 +28,6 @@ type Supervisor = testing.Supervisor;
  */
 export async function chaos({ minutes, seed, dist, out, durable }: TimedSoakOptions): Promise<Figures> {
   const { Supervisor } = await loadFlotilla(dist);
-  const { durableKeyValueMap } = (await import(
-    dist ? "../../dist/index.js" : "../../src/index.ts"
-  )) as typeof import("../../src/index.ts");
   const { KvClient } = (await import(dist ? "../../dist/kv.js" : "../../src/kv.ts")) as typeof kv;
   const { checkLinearizable, drawNemesis, explain, formatHistory, History, keyValueModel, runNemesis } = (await import(
     dist ? "../../dist/testing/index.js" : "../../src/testing/index.ts"
@@ -40,7 +37,7 @@ export async function chaos({ minutes, seed, dist, out, durable }: TimedSoakOpti
     peers: PEERS,
     seed,
     snapshotEvery: SNAPSHOT_EVERY,
-    ...(durable ? { machine: durableKeyValueMap } : {}),
+    machine: await loadMap(dist, durable),
     restart: { intensity: Number.POSITIVE_INFINITY, periodMs: 500, backoffMs: [10, 200] },
   });
   try {

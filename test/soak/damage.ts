@@ -9,10 +9,17 @@ import { copyTree, optionsOf } from "./apps/lagging-cluster.ts";
 import { laggingApp } from "./apps/program.ts";
 import { type Case, casesOf, type Template } from "./damage/cases.ts";
 import { type Outcome, outcomeOf } from "./damage/outcome.ts";
-import { type Figures, loadFlotilla, runAsScript, type SoakOptions } from "./script.ts";
+import { type Figures, loadFlotilla, loadMap, runAsScript, type SoakOptions } from "./script.ts";
 
 /** A case spends about half of its time waiting for timeouts. */
 const CONCURRENT = 3;
+
+/** The clusters that are damaged. The durable map's saved state stands for its snapshot. */
+const KINDS = [
+  { layout: "directory", durable: false },
+  { layout: "directories", durable: false },
+  { layout: "directory", durable: true },
+] as const;
 
 /**
  * Damages each file of a stopped and of a killed cluster in each way, on the leader, on a follower and on both, while
@@ -28,8 +35,9 @@ export async function damageMatrix({ times, seed, dist }: SoakOptions, only = /(
   const wrong: string[] = [];
   try {
     const all: Case[] = [];
-    for (const layout of ["directory", "directories"] as const) {
-      for (const end of ["stopped", "killed"] as const) all.push(...casesOf(await prepare(folder, layout, end, dist)));
+    for (const kind of KINDS) {
+      for (const end of ["stopped", "killed"] as const)
+        all.push(...casesOf(await prepare(folder, { ...kind, end }, dist)));
     }
     // Each case has a seed of its own, so that it can be repeated alone.
     const randomOf = (one: Case, use: string) => seededRandom(hashSeed(describe(one), use, seed));
@@ -44,7 +52,8 @@ export async function damageMatrix({ times, seed, dist }: SoakOptions, only = /(
         const root = mkdtempSync(join(folder, "case-"));
         copyTree(one.template.path, root);
         one.apply(root, randomOf(one, "damage"));
-        const options = { ...optionsOf(one.template.layout, root), repair: true };
+        const machine = await loadMap(dist, one.template.durable);
+        const options = { ...optionsOf(one.template.layout, root), machine, repair: true };
         const outcome = await outcomeOf(() => Supervisor.start(options), one.victims !== "both");
         rmSync(root, { recursive: true });
         const label = labelOf(one, outcome);
@@ -77,7 +86,7 @@ function isAllowed({ victims, template, name, isFolder, damage }: Case, { kind }
 }
 
 function describe({ template, victims, name, damage }: Case): string {
-  return `${template.layout}, ${template.end}, ${victims}: ${name}, ${damage}`;
+  return `${template.layout}${template.durable ? ", durable" : ""}, ${template.end}, ${victims}: ${name}, ${damage}`;
 }
 
 /** What a case is counted as. Those that lose data are listed one by one. */
@@ -89,18 +98,17 @@ function labelOf(one: Case, { kind }: Outcome): string {
 /** Has another process write a cluster, which is then moved, so that no case can reach it through a recorded path. */
 async function prepare(
   folder: string,
-  layout: Template["layout"],
-  end: Template["end"],
+  { layout, durable, end }: Pick<Template, "layout" | "durable" | "end">,
   dist: boolean,
 ): Promise<Template> {
-  const path = join(folder, `${layout}-${end}`);
+  const path = join(folder, `${layout}-${durable ? "durable" : "memory"}-${end}`);
   const older = [`${path}-first`, `${path}-second`] as const;
-  const options: LaggingOptions = { layout, end, root: `${path}-live`, older, dist };
+  const options: LaggingOptions = { layout, end, durable, root: `${path}-live`, older, dist };
   const child = spawn(process.execPath, [...laggingApp(), JSON.stringify(options)], { stdio: "inherit" });
   const [code, signal] = await once(child, "exit");
   if (end === "killed" ? signal !== "SIGKILL" : code !== 0) throw new Error(`the app ended with ${signal ?? code}`);
   renameSync(options.root, path);
-  return { layout, end, path, older };
+  return { layout, end, durable, path, older };
 }
 
 await runAsScript(import.meta, Number.POSITIVE_INFINITY, (options) =>

@@ -7,7 +7,7 @@ import type { History } from "./load.ts";
 import { RecordedDisk } from "./power/disk.ts";
 import { expectCluster, FATES, NAMES, playBack, record } from "./power/replay.ts";
 import { expectStores } from "./power/stores.ts";
-import { type Figures, runAsScript, type SoakOptions } from "./script.ts";
+import { type Figures, loadMap, runAsScript, type SoakOptions } from "./script.ts";
 
 /** How many power losses are tried with the recording of one app. */
 const LOSSES_PER_APP = 40;
@@ -43,13 +43,15 @@ interface Found {
 /**
  * Records everything that apps under load do to their disk, and plays it back up to random moments, to make a disk as a
  * power loss at that moment may leave it. Each time the cluster must start with all of its peers, and have all commands
- * that were acknowledged by then. After a failure the files stay in the temporary folder.
+ * that were acknowledged by then. After a failure the files stay in the temporary folder. Every other directory has the
+ * durable map.
+ * @param firstApp the number of the first app, which decides what it does. A multiple of 3.
  */
-export async function powerLosses({ times, seed, dist }: SoakOptions): Promise<Figures> {
+export async function powerLosses({ times, seed, dist }: SoakOptions, firstApp = 0): Promise<Figures> {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), "flotilla-power-")));
   const losses = new PowerLosses(folder, seed, dist);
   let found: Found | undefined;
-  for (let app = 0; losses.figures["power losses"] < times; app++) {
+  for (let app = firstApp; losses.figures["power losses"] < times; app++) {
     if (app % APPS_PER_DIRECTORY === 0) {
       if (found !== undefined) rmSync(found.root, { recursive: true });
       found = undefined;
@@ -90,7 +92,8 @@ class PowerLosses {
     const root = before?.root ?? join(this.#folder, `app${app}`);
     if (before === undefined) mkdirSync(root);
     const disk = new RecordedDisk(root);
-    const kind = KINDS[app % KINDS.length] ?? { clients: 1 };
+    const durable = Math.floor(app / APPS_PER_DIRECTORY) % 2 === 1;
+    const kind = { ...(KINDS[app % KINDS.length] ?? { clients: 1 }), durable };
     const fails = app % 2 === 0 ? 0 : FAILS;
     const recording = { root, folder: this.#folder, log: join(this.#folder, "log"), fails, seed: this.#seed + app };
     const exit = { from: "load", afterMs: this.#random() * LONGEST_MS } as const;
@@ -103,7 +106,7 @@ class PowerLosses {
       const histories = [...(before?.histories ?? []), ...told.histories()];
       const left = { root: join(this.#folder, `loss${this.figures["power losses"]}`), histories };
       disk.lose(left.root, loss, this.#random);
-      await this.#expectWhole(left).catch((cause: unknown) => {
+      await this.#expectWhole(left, durable).catch((cause: unknown) => {
         const where = { app, event: `${at} of ${events.length}`, fails, ...kind, ...loss };
         throw new Error(`the power fails: ${JSON.stringify(where)}; see ${left.root}`, { cause });
       });
@@ -132,16 +135,16 @@ class PowerLosses {
   }
 
   /** Opens a copy of the folder. @throws Error when a peer or an acknowledged command is lost. */
-  async #expectWhole({ root, histories }: Found): Promise<void> {
+  async #expectWhole({ root, histories }: Found, durable: boolean): Promise<void> {
     const copy = `${root}.opened`;
     cpSync(root, copy, { recursive: true });
     const directory = join(copy, "cluster");
     if (this.figures["power losses"] % LOSSES_PER_START === 0) {
       this.figures["followed by a start"]++;
-      await expectCluster({ directory }, histories, this.#dist);
-    } else await expectStores(directory, PEERS, histories);
+      await expectCluster({ directory, machine: await loadMap(this.#dist, durable) }, histories, this.#dist);
+    } else await expectStores(directory, PEERS, histories, durable);
     rmSync(copy, { recursive: true });
   }
 }
 
-await runAsScript(import.meta, 1_000, powerLosses);
+await runAsScript(import.meta, 1_000, (options) => powerLosses(options));

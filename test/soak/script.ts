@@ -41,6 +41,13 @@ export async function loadFlotilla(dist: boolean): Promise<typeof flotilla> {
   return (await import(module)) as typeof flotilla;
 }
 
+/** The option `machine` for the key-value map, in memory or durable. */
+export async function loadMap(dist: boolean, durable: boolean | undefined) {
+  if (durable !== true) return undefined;
+  const module = dist ? "../../dist/index.js" : "../../src/index.ts";
+  return ((await import(module)) as typeof import("../../src/index.ts")).durableKeyValueMap;
+}
+
 const COMMON = { seed: { type: "string" }, dist: { type: "boolean", default: false } } as const;
 
 /**

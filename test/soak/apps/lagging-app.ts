@@ -1,4 +1,4 @@
-import { loadFlotilla } from "../script.ts";
+import { loadFlotilla, loadMap } from "../script.ts";
 import { type Layout, writeCluster } from "./lagging-cluster.ts";
 
 // Writes the cluster of lagging-cluster.ts, and then stops it or kills itself.
@@ -7,13 +7,15 @@ import { type Layout, writeCluster } from "./lagging-cluster.ts";
 export interface LaggingOptions {
   readonly layout: Layout;
   readonly end: "stopped" | "killed";
+  readonly durable: boolean;
   readonly root: string;
   readonly older: readonly [string, string];
   readonly dist: boolean;
 }
 
-const { layout, end, root, older, dist } = JSON.parse(process.argv[2] ?? "") as LaggingOptions;
+const { layout, end, durable, root, older, dist } = JSON.parse(process.argv[2] ?? "") as LaggingOptions;
 const { Supervisor } = await loadFlotilla(dist);
-const supervisor = await writeCluster((options) => Supervisor.start(options), layout, root, older);
+const machine = await loadMap(dist, durable);
+const supervisor = await writeCluster((options) => Supervisor.start({ ...options, machine }), layout, root, older);
 if (end === "killed") process.kill(process.pid, "SIGKILL");
 await supervisor.stop();

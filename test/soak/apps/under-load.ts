@@ -1,6 +1,6 @@
 import { writeSync } from "node:fs";
 import { Load, sleep } from "../load.ts";
-import { loadFlotilla } from "../script.ts";
+import { loadFlotilla, loadMap } from "../script.ts";
 
 // An app that puts load on a cluster until it is killed, or until it exits by itself with code 7. It prints a line as
 // soon as something happens: "a <key> <number>" for an acknowledged command, "u <key> <number>" for one of unknown
@@ -18,6 +18,8 @@ export interface AppOptions {
   readonly ballastBytes?: number;
   /** See `LoadOptions`. Default 0. */
   readonly pauseMs?: number;
+  /** Whether the map is durable. Default false. */
+  readonly durable?: boolean;
   /** See `SupervisorOptions`. */
   readonly snapshotEvery?: number;
   /** How often one of its peers is killed, the leader every other time, in ms. Default: never. */
@@ -79,6 +81,7 @@ async function replaceVoters(count: number): Promise<never> {
 if (options.exit?.from === "start") void exitAfter(options.exit.afterMs);
 const supervisor = await Supervisor.start({
   ...(options.directories === undefined ? { directory: options.directory } : { directories: options.directories }),
+  machine: await loadMap(options.dist, options.durable),
   snapshotEvery: options.snapshotEvery,
   restart: { intensity: Number.POSITIVE_INFINITY },
 });

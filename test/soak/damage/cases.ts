@@ -7,7 +7,7 @@ import { copyTree } from "../apps/lagging-cluster.ts";
 const BLOCK_BYTES = 4_096;
 
 /** A cluster as it was left, which is copied for each case. */
-export interface Template extends Pick<LaggingOptions, "layout" | "end" | "older"> {
+export interface Template extends Pick<LaggingOptions, "layout" | "end" | "durable" | "older"> {
   readonly path: string;
 }
 

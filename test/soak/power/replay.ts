@@ -55,7 +55,7 @@ export function* playBack(
  * @throws Error when a peer or an acknowledged command is lost.
  */
 export async function expectCluster(
-  place: Pick<SupervisorOptions, "directory" | "directories">,
+  place: Pick<SupervisorOptions, "directory" | "directories" | "machine">,
   histories: readonly History[],
   dist: boolean,
 ): Promise<ClusterConfiguration> {

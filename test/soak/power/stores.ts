@@ -1,5 +1,7 @@
 import { type ClusterDirectory, openDirectory, type PeerDirectory } from "../../../src/actors/directory/directory.ts";
+import { DurableState } from "../../../src/actors/peer/durable-state.ts";
 import { Replica } from "../../../src/actors/peer/replica.ts";
+import DurableKeyValueMap from "../../../src/kv/map/durable-key-value.ts";
 import { KeyValueMap } from "../../../src/kv/map/key-value.ts";
 import { EntryReader } from "../../../src/raft/entry.ts";
 import { majority } from "../../../src/raft/quorum.ts";
@@ -15,7 +17,8 @@ interface Left {
   readonly id: string;
   readonly lastTerm: number;
   readonly lastIndex: number;
-  readonly map: KeyValueMap;
+  /** The value of each history's key. */
+  readonly values: readonly string[];
 }
 
 /**
@@ -27,20 +30,20 @@ export async function expectStores(
   directory: string,
   peers: readonly string[],
   histories: readonly History[],
+  durable: boolean,
 ): Promise<void> {
   const opened = await openDirectory({ directory, peers, durability: "disk" });
   const all: Left[] = [];
+  const keys = histories.map(({ key }) => key);
   try {
-    for (const peer of opened.peers) all.push(await replay(opened, opened.cluster, peers, peer));
+    for (const peer of opened.peers) all.push(await replay(opened, opened.cluster, peers, peer, { keys, durable }));
   } finally {
     await opened.release({ remove: false });
   }
   all.sort((one, other) => other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex);
   // Peers that are further behind cannot get a majority.
-  for (const { id, map } of all.slice(0, majority(peers.length))) {
-    for (const history of histories) {
-      auditKey(id, history, String(map.query({ op: "get", key: history.key }) ?? ""));
-    }
+  for (const { id, values } of all.slice(0, majority(peers.length))) {
+    for (const [at, history] of histories.entries()) auditKey(id, history, values[at] ?? "");
   }
 }
 
@@ -49,6 +52,7 @@ async function replay(
   cluster: string,
   voters: readonly string[],
   { id, path, store, born }: PeerDirectory,
+  { keys, durable }: { readonly keys: readonly string[]; readonly durable: boolean },
 ): Promise<Left> {
   const identity = { cluster, peer: id, store };
   const options = { path, identity, configuration: { voters }, born, durability: "disk", gate: noGate } as const;
@@ -56,7 +60,7 @@ async function replay(
   try {
     await placesIn(directory).markInitialized(id);
     const { lastIndex, terms } = opened.state;
-    const map = new KeyValueMap();
+    const map = durable ? new DurableState(new DurableKeyValueMap(), opened.machine) : new KeyValueMap();
     const replica = new Replica(id, map, NO_CALLS);
     replica.start(opened.state, () => opened.readSnapshot());
     while (replica.lastApplied < lastIndex) {
@@ -64,7 +68,8 @@ async function replay(
         replica.apply(new EntryReader(batch, replica.lastApplied + 1), batch.lastIndex, () => {});
       }
     }
-    return { id, lastTerm: terms.at(-1)?.term ?? 0, lastIndex, map };
+    const values = keys.map((key) => String(map.query({ op: "get", key }) ?? ""));
+    return { id, lastTerm: terms.at(-1)?.term ?? 0, lastIndex, values };
   } finally {
     await opened.close();
   }
