@@ -1,6 +1,6 @@
 import { pipeline } from "node:stream/promises";
 import { parseOptions } from "../actors/options.ts";
-import { type StoredCopy, withCopy } from "../object/data/stored-copy.ts";
+import { readObjects, type StoredObjects } from "../object/data/stored-objects.ts";
 import { CLASS_NAME } from "../object/limits.ts";
 import { nameOf, SINGLETON } from "../object/store/protocol.ts";
 import { listenForInterrupt } from "./interrupt.ts";
@@ -15,7 +15,7 @@ const HELP = `flotilla objects <directory>: shows the classes, timers and consum
 flotilla objects <directory> <class>: lists the ids of a class; "" shows the object of replicate()
 flotilla objects <directory> <class> <id>: shows the fields and timers of an object
 
-It needs none of the app's code. The cluster may be running: its stores are only read, into a copy in the temporary folder.
+It needs none of the app's code. The cluster may be running: its stores are only read.
 The output holds everything that was acknowledged before the command began. As with a backup, it may also hold calls that
 were never acknowledged, and that later vanish from the cluster.
 
@@ -57,7 +57,7 @@ export async function objects(args: string[]): Promise<number> {
   try {
     if (values.import !== undefined) await importFrom(directory, values.import, peers, signal);
     else if (values.export !== undefined) await exportTo(directories, values.export, values.overwrite === true, signal);
-    else await withCopy(directories, signal, (copy) => print(viewOf(copy, address, values.json === true), signal));
+    else await show(directories, address, values.json === true, signal);
     return 0;
   } catch (error) {
     // A message may quote the data.
@@ -91,12 +91,18 @@ function checkUsage(values: Readonly<Record<string, unknown>>, [className, id, .
   }
 }
 
-function viewOf(copy: StoredCopy, [className, id]: readonly string[], isJson: boolean): AsyncIterable<string> {
-  if (className === undefined) return showOverview(copy, isJson);
-  if (id === undefined && className !== SINGLETON) return showIds(copy, className, isJson);
-  return showObject(copy, nameOf(className, id ?? ""), isJson);
+function viewOf(stored: StoredObjects, [className, id]: readonly string[], isJson: boolean): AsyncIterable<string> {
+  if (className === undefined) return showOverview(stored, isJson);
+  if (id === undefined && className !== SINGLETON) return showIds(stored, className, isJson);
+  return showObject(stored, nameOf(className, id ?? ""), isJson);
 }
 
-function print(pieces: AsyncIterable<string>, signal: AbortSignal): Promise<void> {
-  return pipeline(pieces, process.stdout, { signal, end: false });
+/** Prints after it has read, so that a pager holds no read transaction, and a damaged store leaves no partial output. */
+async function show(directories: readonly string[], address: readonly string[], isJson: boolean, signal: AbortSignal) {
+  const pieces = await readObjects(directories, signal, async (stored) => {
+    const read: string[] = [];
+    for await (const piece of viewOf(stored, address, isJson)) read.push(piece);
+    return read;
+  });
+  await pipeline(pieces, process.stdout, { signal, end: false });
 }

@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import { jsonOf } from "../../src/cli/objects/printable.ts";
 import { exportLines } from "../../src/object/data/export.ts";
 import { importLines } from "../../src/object/data/import.ts";
-import { withCopy } from "../../src/object/data/stored-copy.ts";
+import { readObjects } from "../../src/object/data/stored-objects.ts";
 import { temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { all } from "./many/classes.ts";
 
@@ -11,7 +11,7 @@ const { signal } = new AbortController();
 
 /** The lines that `flotilla objects --export` writes. */
 export function exportOf(directory: string): Promise<string[]> {
-  return withCopy(directory, signal, async (copy) => (await all(exportLines(copy))).map(jsonOf));
+  return readObjects(directory, signal, async (stored) => (await all(exportLines(stored))).map(jsonOf));
 }
 
 /** Imports lines as `flotilla objects --import` does. @returns the new directory. */

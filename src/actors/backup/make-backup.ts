@@ -103,7 +103,7 @@ export async function makeBackup(
  * only, so a cluster of another machine must not run or start while its stores are read.
  * @throws RaftError `ERR_DIRECTORY_IN_USE`
  */
-async function lockAgainstOtherMachine(directory: string): Promise<DirectoryLock | undefined> {
+export async function lockAgainstOtherMachine(directory: string): Promise<DirectoryLock | undefined> {
   const holder = findHolder(directory);
   return holder !== undefined && isElsewhere(directory, holder) ? lockDirectory(directory) : undefined;
 }

@@ -2,7 +2,7 @@ import { inspect } from "node:util";
 import { consumersOf, objectLines, positionsOf, timerLines } from "../../object/data/export.ts";
 import type { TimerLine } from "../../object/data/lines.ts";
 import { STAND_INS } from "../../object/data/stand-ins.ts";
-import type { StoredCopy } from "../../object/data/stored-copy.ts";
+import type { StoredObjects } from "../../object/data/stored-objects.ts";
 import { classIn, idIn, nameOf, SINGLETON } from "../../object/store/protocol.ts";
 import { Decoder } from "../../object/values/decoder.ts";
 import type { Json } from "../../object/values/format.ts";
@@ -16,21 +16,21 @@ const MAX_FAILED = 20;
 const IN_FULL = { depth: null, maxArrayLength: null, maxStringLength: null, breakLength: 100 };
 
 /** The classes, timers and consumers. */
-export async function* showOverview(copy: StoredCopy, isJson: boolean): AsyncGenerator<string> {
+export async function* showOverview(stored: StoredObjects, isJson: boolean): AsyncGenerator<string> {
   const counts = new Map<string, { class: string; objects: number; pendingTimers: number; failedTimers: number }>();
   const of = (name: string) => {
     const found = counts.get(name) ?? { class: name, objects: 0, pendingTimers: 0, failedTimers: 0 };
     counts.set(name, found);
     return found;
   };
-  for await (const names of objectNames(copy, "")) for (const name of names) of(classIn(name)).objects++;
+  for await (const names of objectNames(stored, "")) for (const name of names) of(classIn(name)).objects++;
   const failed: TimerLine[] = [];
-  for await (const timer of timerLines(copy)) {
+  for await (const timer of timerLines(stored)) {
     of(timer.class)[timer.due === null ? "failedTimers" : "pendingTimers"]++;
     if (timer.due === null && failed.length < MAX_FAILED) failed.push(timer);
   }
-  const { lastEvent } = await positionsOf(copy);
-  const consumers = await consumersOf(copy);
+  const { lastEvent } = await positionsOf(stored);
+  const consumers = await consumersOf(stored);
   const classes = [...counts.values()];
   if (isJson) return yield `${jsonOf({ classes, failed, lastEvent, consumers })}\n`;
   if (classes.length === 0) yield "no objects\n";
@@ -48,9 +48,9 @@ export async function* showOverview(copy: StoredCopy, isJson: boolean): AsyncGen
 }
 
 /** The ids of a class. @throws Error if it has no objects. */
-export async function* showIds(copy: StoredCopy, className: string, isJson: boolean): AsyncGenerator<string> {
+export async function* showIds(stored: StoredObjects, className: string, isJson: boolean): AsyncGenerator<string> {
   let isFirst = true;
-  for await (const names of objectNames(copy, nameOf(className, ""))) {
+  for await (const names of objectNames(stored, nameOf(className, ""))) {
     const ids = names.map(idIn);
     yield isJson ? (isFirst ? "[" : ",") + ids.map(jsonOf).join() : `${ids.map(printable).join("\n")}\n`;
     isFirst = false;
@@ -60,22 +60,22 @@ export async function* showIds(copy: StoredCopy, className: string, isJson: bool
 }
 
 /** The fields and timers of an object. @throws Error if it does not exist. */
-export async function* showObject(copy: StoredCopy, object: string, isJson: boolean): AsyncGenerator<string> {
-  const { value: line } = await objectLines(copy, object).next();
+export async function* showObject(stored: StoredObjects, object: string, isJson: boolean): AsyncGenerator<string> {
+  const { value: line } = await objectLines(stored, object).next();
   const title = object === SINGLETON ? "object of replicate()" : `${classIn(object)} ${jsonOf(idIn(object))}`;
   if (line === undefined) throw new Error(`there is no ${title}`);
   if (isJson) {
     const timers: TimerLine[] = [];
-    for await (const timer of timerLines(copy, object)) timers.push(timer);
+    for await (const timer of timerLines(stored, object)) timers.push(timer);
     return yield `${jsonOf({ ...line, timers })}\n`;
   }
   yield `${title}, version ${line.version}\n${inText({ $: "Object", of: line.fields })}\n${sharedInText(line.shared)}`;
-  for await (const timer of timerLines(copy, object)) yield timerInText(timer);
+  for await (const timer of timerLines(stored, object)) yield timerInText(timer);
 }
 
-async function* objectNames(copy: StoredCopy, prefix: string): AsyncGenerator<string[]> {
+async function* objectNames(stored: StoredObjects, prefix: string): AsyncGenerator<string[]> {
   for (let after: string | undefined; ; ) {
-    const names: string[] = await copy.ask({ ask: "objects", prefix, after, limit: NAMES_PER_PAGE });
+    const names: string[] = await stored.ask({ ask: "objects", prefix, after, limit: NAMES_PER_PAGE });
     if (names.length === 0) return;
     yield names;
     after = names.at(-1);

@@ -1,6 +1,16 @@
 import { randomBytes } from "node:crypto";
-import { createReadStream, createWriteStream, existsSync, realpathSync, rmSync, statSync } from "node:fs";
-import { resolve } from "node:path";
+import {
+  createReadStream,
+  createWriteStream,
+  existsSync,
+  mkdtempSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  type WriteStream,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
 import { addAbortSignal } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { renameSynced } from "../../actors/directory/durable-files.ts";
@@ -8,7 +18,7 @@ import type { Directories } from "../../actors/directory/stored-cluster.ts";
 import { exportLines } from "../../object/data/export.ts";
 import { importLines } from "../../object/data/import.ts";
 import type { Line } from "../../object/data/lines.ts";
-import { type StoredCopy, withCopy } from "../../object/data/stored-copy.ts";
+import { readObjects, type StoredObjects } from "../../object/data/stored-objects.ts";
 import { wallNow } from "../../timers.ts";
 import { jsonOf } from "./printable.ts";
 
@@ -18,24 +28,39 @@ const WRITE_LENGTH = 64 << 10;
 
 /** Writes an export to stdout, or to a file that gets its name when it is complete. */
 export async function exportTo(directories: Directories, file: string, overwrite: boolean, signal: AbortSignal) {
-  const progress = new Progress("exported");
-  if (file === "-") {
-    await withCopy(directories, signal, (copy) =>
-      pipeline(textOf(copy, progress), process.stdout, { signal, end: false }),
-    );
-    return progress.end();
-  }
-  const target = checkTarget(file, overwrite);
-  const part = `${target}.${randomBytes(4).toString("hex")}.part`;
+  if (file === "-") return exportToStdout(directories, signal);
+  const part = `${checkTarget(file, overwrite)}.${randomBytes(4).toString("hex")}.part`;
   try {
-    await withCopy(directories, signal, (copy) =>
-      pipeline(textOf(copy, progress), createWriteStream(part, { flush: true }), { signal }),
-    );
+    const progress = await writeExport(directories, () => createWriteStream(part, { flush: true }), signal);
     renameSynced(part, checkTarget(file, overwrite));
+    progress.end();
   } finally {
     rmSync(part, { force: true });
   }
-  progress.end();
+}
+
+/** Goes through a file, so that a slow consumer holds no read transaction, and a damaged store leaves no partial output. */
+async function exportToStdout(directories: Directories, signal: AbortSignal): Promise<void> {
+  const folder = mkdtempSync(join(tmpdir(), "flotilla-export-"));
+  try {
+    const file = join(folder, "export");
+    const progress = await writeExport(directories, () => createWriteStream(file), signal);
+    await pipeline(createReadStream(file), process.stdout, { signal, end: false });
+    progress.end();
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+/** @param open creates or truncates the file, once for each store that is tried. */
+function writeExport(directories: Directories, open: () => WriteStream, signal: AbortSignal): Promise<Progress> {
+  return readObjects(directories, signal, async (stored) => {
+    const progress = new Progress("exported");
+    const output = open();
+    const closed = new Promise<void>((resolve) => output.once("close", resolve));
+    await pipeline(textOf(stored, progress), output, { signal }).finally(() => closed);
+    return progress;
+  });
 }
 
 /** Creates a cluster from the export in a file or in stdin. */
@@ -63,9 +88,9 @@ function checkTarget(file: string, overwrite: boolean): string {
   return realpathSync(file);
 }
 
-async function* textOf(copy: StoredCopy, progress: Progress): AsyncGenerator<string> {
+async function* textOf(stored: StoredObjects, progress: Progress): AsyncGenerator<string> {
   let text = "";
-  for await (const line of exportLines(copy)) {
+  for await (const line of exportLines(stored)) {
     text += `${jsonOf(line)}\n`;
     progress.add(line);
     if (text.length < WRITE_LENGTH) continue;

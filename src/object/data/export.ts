@@ -6,16 +6,16 @@ import type { StoredTimer } from "../store/timers.ts";
 import type { Json } from "../values/format.ts";
 import { EXPORT_FORMAT, type Line, type ObjectLine, type TimerLine } from "./lines.ts";
 import { addressOf, lineOfRows } from "./object-line.ts";
-import type { StoredCopy } from "./stored-copy.ts";
+import type { StoredObjects } from "./stored-objects.ts";
 
 /** All lines of an export. Turns and staged commits are left out: they belong to running executors. */
-export async function* exportLines(copy: StoredCopy): AsyncGenerator<Line> {
-  const { peers, began } = copy;
-  const { lastEvent, gaps } = await positionsOf(copy);
+export async function* exportLines(stored: StoredObjects): AsyncGenerator<Line> {
+  const { peers, began } = stored;
+  const { lastEvent, gaps } = await positionsOf(stored);
   yield { type: "flotilla-objects", format: EXPORT_FORMAT, peers, began, lastEvent, ...(gaps.length > 0 && { gaps }) };
-  yield* objectLines(copy);
-  yield* timerLines(copy);
-  for await (const page of copy.records(RECEIPT_PREFIX)) {
+  yield* objectLines(stored);
+  yield* timerLines(stored);
+  for await (const page of stored.records(RECEIPT_PREFIX)) {
     for (const [key, receipt] of page) {
       const [expires, literal, text, fingerprint = literal] = receipt as Receipt;
       const [result, sharing] = parseCopy(text);
@@ -23,7 +23,7 @@ export async function* exportLines(copy: StoredCopy): AsyncGenerator<Line> {
     }
   }
   for (let after = 0; ; ) {
-    const page = await copy.ask<EventPage>({ ask: "events", after });
+    const page = await stored.ask<EventPage>({ ask: "events", after });
     const { first, events, objects } = page;
     if (events.length === 0) break;
     for (const [at, text] of events.entries()) {
@@ -32,23 +32,23 @@ export async function* exportLines(copy: StoredCopy): AsyncGenerator<Line> {
     }
     after = first + events.length - 1;
   }
-  for (const { name, position } of await consumersOf(copy)) yield { type: "consumer", name, position };
+  for (const { name, position } of await consumersOf(stored)) yield { type: "consumer", name, position };
   yield { type: "end" };
 }
 
 /** The number and the position of the latest event, and the gaps in the positions. */
 export async function positionsOf(
-  copy: StoredCopy,
+  stored: StoredObjects,
 ): Promise<{ last: number; lastEvent: number; gaps: readonly Gap[] }> {
-  const { last, gaps = [] } = await copy.ask<EventPage>({ ask: "events", after: undefined });
+  const { last, gaps = [] } = await stored.ask<EventPage>({ ask: "events", after: undefined });
   return { last, lastEvent: positionOf(gaps, last), gaps };
 }
 
 /** The lines of all objects, or of one. */
-export async function* objectLines(copy: StoredCopy, only?: string): AsyncGenerator<ObjectLine> {
+export async function* objectLines(stored: StoredObjects, only?: string): AsyncGenerator<ObjectLine> {
   let current = "";
   let rows: [key: string, text: string][] = [];
-  for await (const page of copy.records(prefixOf(ROW_PREFIX, only))) {
+  for await (const page of stored.records(prefixOf(ROW_PREFIX, only))) {
     for (const [key, text] of page) {
       const [object, row] = splitKey(ROW_PREFIX, key);
       if (object !== current && rows.length > 0) {
@@ -63,8 +63,8 @@ export async function* objectLines(copy: StoredCopy, only?: string): AsyncGenera
 }
 
 /** The lines of all timers, or of those of one object. */
-export async function* timerLines(copy: StoredCopy, only?: string): AsyncGenerator<TimerLine> {
-  for await (const page of copy.records(prefixOf(TIMER_PREFIX, only))) {
+export async function* timerLines(stored: StoredObjects, only?: string): AsyncGenerator<TimerLine> {
+  for await (const page of stored.records(prefixOf(TIMER_PREFIX, only))) {
     for (const [name, stored] of page) {
       const [object, key] = splitKey(TIMER_PREFIX, name);
       const [order, { method, given, at, due, ...rest }] = stored as StoredTimer;
@@ -86,9 +86,9 @@ export async function* timerLines(copy: StoredCopy, only?: string): AsyncGenerat
 }
 
 /** Each consumer, the position of the last event that it has handled, and how many events follow that. */
-export async function consumersOf(copy: StoredCopy): Promise<{ name: string; position: number; lag: number }[]> {
-  const { last, gaps } = await positionsOf(copy);
-  const consumers = await copy.ask<Consumer[]>({ ask: "consumers" });
+export async function consumersOf(stored: StoredObjects): Promise<{ name: string; position: number; lag: number }[]> {
+  const { last, gaps } = await positionsOf(stored);
+  const consumers = await stored.ask<Consumer[]>({ ask: "consumers" });
   return consumers.map(({ name, position }) => ({ name, position: positionOf(gaps, position), lag: last - position }));
 }
 

@@ -9,7 +9,7 @@ import { type ReadingOptions, type ReadingTask, readStore } from "./read-store.t
 import type { StoreReport } from "./store-report.ts";
 
 /** How much of the store to read (by default everything), and what to return in addition to the report. */
-export type StoreInspection = Partial<Pick<ReadingTask, "depth" | "entries" | "backup">> & ReadingOptions;
+export type StoreInspection = Partial<Pick<ReadingTask, "depth" | "entries" | "backup" | "answerer">> & ReadingOptions;
 
 /**
  * Reads a store in a child process, without modifying it. The store may be in use by this process or another. A damaged
@@ -19,9 +19,9 @@ export type StoreInspection = Partial<Pick<ReadingTask, "depth" | "entries" | "b
  */
 export async function inspectStore(
   path: string,
-  { depth = "all", entries, backup, ...options }: StoreInspection = {},
+  { depth = "all", entries, backup, answerer, ...options }: StoreInspection = {},
 ): Promise<StoreReport> {
-  const task = { path, depth, entries, backup };
+  const task = { path, depth, entries, backup, answerer };
   if (!isStore(path) || canLock(path)) return readStore(task, options);
   // LMDB would have to create a lock file here. Such a store is rarely in use, so a copy of it can be read instead.
   const copy = await mkdtemp(join(tmpdir(), "flotilla-inspect-"));

@@ -4,6 +4,7 @@ import { RaftError } from "../../base/errors.ts";
 import type { BackupOrigin } from "../backup/write-backup.ts";
 import { tellsOfShortage } from "../files/shortage.ts";
 import type { Durability } from "../store.ts";
+import type { AnswererSpec } from "./answering.ts";
 import { readingProgram } from "./reading-program.ts";
 import { EMPTY_REPORT, type EntryReport, type ReadingDepth, type StoreReport } from "./store-report.ts";
 
@@ -25,6 +26,8 @@ export interface ReadingTask {
   readonly entries?: readonly [from: number, to: number] | undefined;
   /** Writes a backup to `output`, if the store is found to be intact. */
   readonly backup?: BackupOrigin | undefined;
+  /** Answers questions, if the store is found to be intact; see question-store.ts. */
+  readonly answerer?: AnswererSpec | undefined;
 }
 
 /** What the process reports. */
@@ -36,6 +39,8 @@ export type ReadingEvent =
   /** The findings so far, and the fraction of the work done. */
   | { readonly kind: "progress"; readonly part: number; readonly report: StoreReport }
   | { readonly kind: "entries"; readonly entries: readonly EntryReport[] }
+  /** The process waits for a question. The first of these events has no answer. */
+  | { readonly kind: "answer"; readonly answer: unknown }
   | { readonly kind: "done"; readonly report: StoreReport }
   /**
    * A system error prevented reading the store or writing the backup. This says nothing about the state of the store.
@@ -59,6 +64,8 @@ export interface ReadingOptions {
   readonly onProgress?: ((part: number) => void) | undefined;
   /** Called with the requested entries, in order. */
   readonly onEntries?: ((entries: readonly EntryReport[]) => void) | undefined;
+  /** Called with each answer, and a function that sends the next question. Undefined ends the questions. */
+  readonly onAnswer?: ((answer: unknown, ask: (question: unknown) => void) => void) | undefined;
   /** Where the backup goes: a file descriptor, or a function that is called with a stream to read it from. */
   readonly output?: number | ((stream: Readable) => void) | undefined;
 }
@@ -130,6 +137,10 @@ function outcome(child: ChildProcess, task: ReadingTask, options: ReadingOptions
           break;
         case "entries":
           onEntries?.(event.entries);
+          break;
+        case "answer":
+          // If the process is gone, "close" reports why.
+          options.onAnswer?.(event.answer, (question) => child.send({ question }, () => {}));
           break;
         case "done":
           end = () => resolve(event.report);

@@ -8,6 +8,7 @@ import { hasDataFile, isBlank, prepareFolder } from "../lmdb/lmdb-file.ts";
 import { brokenFile, openEnvironment } from "../lmdb/lmdb-records.ts";
 import { removeUnfinished } from "../lmdb/unfinished.ts";
 import type { Durability } from "../store.ts";
+import { answerQuestions } from "./answering.ts";
 import { inspectRecords } from "./inspect.ts";
 import { openForReading, type RecordReader } from "./lmdb-reader.ts";
 import { checkPages, checkPagesNow } from "./pages.ts";
@@ -94,7 +95,7 @@ class Reading {
   }
 
   async #records(): Promise<void> {
-    const { path, depth, entries, write, backup, isNew } = this.#task;
+    const { path, depth, entries, write, backup, answerer, isNew } = this.#task;
     const records = await openForReading(path, write === undefined);
     try {
       const { journalProblem } = records;
@@ -110,6 +111,9 @@ class Reading {
       }
       this.report = merged(problems, remarks, step.value);
       if (backup !== undefined && this.report.problems.length === 0) await this.#backUp(records, backup);
+      if (answerer !== undefined && this.report.problems.length === 0) {
+        await answerQuestions(records, answerer, (answer) => send({ kind: "answer", answer }));
+      }
     } finally {
       await records.close();
     }

@@ -1,0 +1,103 @@
+import { randomUUID } from "node:crypto";
+import { rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { ClusterStores, MAX_ATTEMPTS } from "../../actors/backup/cluster-stores.ts";
+import { lockAgainstOtherMachine } from "../../actors/backup/make-backup.ts";
+import type { DirectoryLock } from "../../actors/directory/directory-lock.ts";
+import { type Directories, findCluster, pathsOf, storedPeersOf } from "../../actors/directory/stored-cluster.ts";
+import { RaftError } from "../../base/errors.ts";
+import type { StateRecord } from "../../machine/offers.ts";
+import { type Ask, type Questioned, questionStore } from "../../storage/inspection/question-store.ts";
+import type { Query } from "../store/protocol.ts";
+import type { AnswererOptions } from "./store-answerer.ts";
+
+/** One state of a cluster's object store, which does not change. It answers one request at a time. */
+export interface StoredObjects {
+  readonly peers: readonly string[];
+  /** The peers that the cluster began with. Undefined if its membership has never changed. */
+  readonly began: readonly string[] | undefined;
+  ask<Answer>(query: Query): Promise<Answer>;
+  /** The records of store/keys.ts whose keys begin with `prefix`, in order and in pages. */
+  records(prefix: string): AsyncIterable<readonly StateRecord[]>;
+}
+
+/**
+ * Reads the objects of a running or stopped cluster, with everything that it has acknowledged. It chooses the store that
+ * a backup would, and reads it in place.
+ * @param read is called again with another store if the first turns out to be damaged. It holds a read transaction, so it
+ * should not wait for a slow consumer.
+ * @throws RaftError as `backup` does; `ERR_INVALID_OPTION` if the cluster has no objects, or has them in format 1.
+ */
+export async function readObjects<Result>(
+  directories: Directories,
+  signal: AbortSignal,
+  read: (stored: StoredObjects) => Promise<Result>,
+): Promise<Result> {
+  const locks: DirectoryLock[] = [];
+  try {
+    for (const directory of Object.values(findCluster(directories).present)) {
+      const lock = await lockAgainstOtherMachine(directory);
+      if (lock !== undefined) locks.push(lock);
+    }
+    const stores = new ClusterStores(async () => findCluster(directories), signal);
+    for (let attempt = 1; ; attempt++) {
+      const { best, identity } = await stores.choose(false).catch((error: RaftError) => {
+        throw withAdvice(error, directories);
+      });
+      const members = { peers: best.configuration.voters, began: identity.began ?? identity.initial };
+      const outcome = await question(best.id, best.path, signal, (askStore) => {
+        const ask = refusingOthers(askStore, pathsOf(directories)[0]);
+        return read({ ...members, ask, records: (prefix) => pagesOf(ask, prefix) });
+      });
+      if ("result" in outcome) return outcome.result;
+      if (attempt === MAX_ATTEMPTS) {
+        throw new RaftError("ERR_STORAGE_CORRUPT", `the store of ${best.id} cannot be read: ${outcome.problem}`);
+      }
+      if (outcome.wasOpened) stores.exclude(best, outcome.problem);
+    }
+  } finally {
+    for (const lock of locks) await lock.release();
+  }
+}
+
+async function question<Result>(
+  peer: string,
+  path: string,
+  signal: AbortSignal,
+  use: (ask: Ask) => Promise<Result>,
+): Promise<Questioned<Result>> {
+  const options: AnswererOptions = { peer, scratch: join(tmpdir(), `flotilla-objects-${randomUUID()}`) };
+  try {
+    return await questionStore(path, { module: "object/data/store-answerer", options }, signal, use);
+  } finally {
+    await rm(options.scratch, { recursive: true, force: true });
+  }
+}
+
+function refusingOthers(ask: Ask, directory: string): StoredObjects["ask"] {
+  return async <Answer>(query: Query) => {
+    const answer = await ask(query);
+    if (answer !== undefined) return answer as Answer;
+    const message = `${directory} holds no objects of open() or replicate(), or holds them in format 1. In that case start the app once with this version of flotilla, which upgrades them`;
+    throw new RaftError("ERR_INVALID_OPTION", message);
+  };
+}
+
+/** If stores cannot be read and directories were not found, the error says how to name those. */
+function withAdvice(error: RaftError, directories: Directories): RaftError {
+  if (error.code !== "ERR_STORAGE_CORRUPT") return error;
+  if (storedPeersOf(findCluster(directories)).every(({ absence }) => absence === undefined)) return error;
+  const advice = "If the cluster's other directories have moved, give each with --directory <path>";
+  return new RaftError(error.code, `${error.message}. ${advice}`, { cause: error });
+}
+
+async function* pagesOf(ask: StoredObjects["ask"], prefix: string): AsyncGenerator<readonly StateRecord[]> {
+  for (let from = ""; ; ) {
+    const page = await ask<StateRecord[]>({ ask: "records", prefix, from });
+    const last = page.at(-1);
+    if (last === undefined) return;
+    yield page;
+    from = `${last[0]}\0`;
+  }
+}
