@@ -72,12 +72,12 @@ export type { AddressedEvent, ObjectEvent, ObjectEventsOptions } from "./object/
 export type { ObjectCallOptions, ObjectReadOptions } from "./object/executor/call-queue.ts";
 export type { ObjectHandle } from "./object/handle.ts";
 export { deleteObject, emit, idOf, objectOf, type ScheduleOptions, schedule, unschedule } from "./object/in-methods.ts";
-export type { UpgradeOptions } from "./object/legacy/options.ts";
 export type { AllObjects, Objects } from "./object/objects.ts";
 export { type OpenOnHostsOptions, type OpenOptions, open } from "./object/open.ts";
 export { type ReplicateOnHostsOptions, type ReplicateOptions, replicate } from "./object/replicate.ts";
 export type { Replicated, ReplicatedObject, ReplicatedOnHosts, ReplicatedShared } from "./object/replicated.ts";
 export type { TimerAddress, TimerInfo } from "./object/timer-info.ts";
+export type { UpgradeOptions } from "./object/upgrade/options.ts";
 export type { ClassCodec } from "./object/values/codec.ts";
 export type { MessageType, PeerId } from "./raft/message.ts";
 export type { Role } from "./raft/state.ts";

@@ -6,12 +6,12 @@ import { ownsDirectory, Supervisor } from "../actors/supervisor.ts";
 import { readCatalog } from "./catalog.ts";
 import { Forwarder } from "./forwarder.ts";
 import { joinGroup, type Started } from "./hot-reload.ts";
-import type { Upgrade } from "./legacy/options.ts";
-import { startSpread, startUpgraded } from "./legacy/upgrade-directory.ts";
 import { type Code, loadClasses } from "./load-classes.ts";
 import type { ObjectSettings } from "./options.ts";
 import { backendOf, serve } from "./serve.ts";
 import { withObjectStore } from "./store/engine-options.ts";
+import { startSpread, startUpgraded } from "./upgrade/directory.ts";
+import type { Upgrade } from "./upgrade/options.ts";
 
 /**
  * Starts or attaches to a cluster that runs the object store, and opens its objects. Classes that are given directly
@@ -28,7 +28,7 @@ export async function serveInDirectory(
   const { directory, directories, stuckMs, attach, maxPendingBytes } = parsed;
   const storeOptions = withObjectStore(options, stuckMs, { isShared: attach });
   const startOwner = (own: SupervisorOptions) => {
-    if (directories !== undefined) return startSpread({ options: own, stuckMs, upgrade });
+    if (directories !== undefined) return startSpread(directories, { options: own, stuckMs, upgrade });
     return directory === undefined
       ? Supervisor.start(own)
       : startUpgraded(directory, { options: own, stuckMs, upgrade });

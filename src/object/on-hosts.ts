@@ -1,11 +1,11 @@
 import type { Host } from "../hosts/host.ts";
 import { type HostOptions, parseHostOptions } from "../hosts/options.ts";
-import type { Upgrade } from "./legacy/options.ts";
-import { startUpgradedHost } from "./legacy/upgrade-prefix.ts";
 import { type Code, loadClasses } from "./load-classes.ts";
 import type { ObjectSettings } from "./options.ts";
 import { backendOf, type Served, serve } from "./serve.ts";
 import { withObjectStore } from "./store/engine-options.ts";
+import type { Upgrade } from "./upgrade/options.ts";
+import { startUpgradedHost } from "./upgrade/prefix.ts";
 
 /** Starts a host that runs the object store, and opens its objects. @throws RaftError as `replicate` does. */
 export async function serveOnHosts(

@@ -6,10 +6,10 @@ import { checkHome } from "../home.ts";
 import type { Host } from "../hosts/host.ts";
 import type { HostOptions } from "../hosts/options.ts";
 import { serveInDirectory } from "./in-directory.ts";
-import type { Upgrade } from "./legacy/options.ts";
 import { checkClassNames, type Objects, objectsOf } from "./objects.ts";
 import { type ManyObjectOptions, parseObjectOptions } from "./options.ts";
 import type { ClassesByName, Openable } from "./types.ts";
+import type { Upgrade } from "./upgrade/options.ts";
 
 /**
  * The options of {@link open}: those of `Supervisor.start`, plus those for the objects. `maxCommandBytes` limits the

@@ -3,10 +3,10 @@ import { invalidOption } from "../actors/parse-strictly.ts";
 import { checkHome } from "../home.ts";
 import type { HostOptions } from "../hosts/options.ts";
 import { serveInDirectory } from "./in-directory.ts";
-import { parseUpgrade, type UpgradeOptions } from "./legacy/options.ts";
 import { type CommonObjectOptions, parseObjectOptions } from "./options.ts";
 import { Replicated, type ReplicatedObject, ReplicatedOnHosts, ReplicatedShared } from "./replicated.ts";
 import type { ClassSource, Replicable, WithReads } from "./types.ts";
+import { parseUpgrade, type UpgradeOptions } from "./upgrade/options.ts";
 
 /** The options of {@link replicate} that concern the class. */
 interface ClassOptions<Class extends Replicable> extends CommonObjectOptions {

@@ -10,10 +10,10 @@ import { startEtcd } from "../../src/etcd/index.ts";
 import { Host, moveFromEtcd, moveToEtcd } from "../../src/hosts/index.ts";
 import { durableKeyValueMap, type RaftError, replicate, Supervisor, type UpgradeOptions } from "../../src/index.ts";
 import { hashCode } from "../../src/object/legacy/code.ts";
-import { readMarker, writeMarker } from "../../src/object/legacy/format-marker.ts";
-import { replayMachine } from "../../src/object/legacy/options.ts";
+import { replayMachine } from "../../src/object/legacy/replay.ts";
 import { send } from "../../src/object/legacy/sent.ts";
-import type { Head } from "../../src/object/store/protocol.ts";
+import { type Head, STORE_FORMAT } from "../../src/object/store/protocol.ts";
+import { readMarker, writeMarker } from "../../src/object/upgrade/format-marker.ts";
 import { PATIENT } from "../actors/fixtures/cluster.ts";
 import { checkLedger, expectLedger, unpackAside } from "../compatibility/open-states.ts";
 import { ARGUMENT, LEDGER, type Ledger, OBJECT_PREFIXES, SPINNER, type Spinner } from "../compatibility/states.ts";
@@ -104,6 +104,9 @@ async function hangingEntry(opening: Promise<unknown>): Promise<number> {
 describe("a directory that was stopped", () => {
   test("opens with the class given directly", () =>
     checkLedger({ directory: unpackAside(STOPPED) }, "stopped", LedgerClass));
+
+  test("opens as the first of several directories", () =>
+    checkLedger({ directories: [unpackAside(STOPPED), newDirectory(), newDirectory()] }, "stopped", LedgerClass));
 
   test("keeps every kind of value in a field, an entry and a key, and a read finds it unchanged", async () => {
     const keys = ["", "a\t\n€𝄞", 0, -1.5, Number.NaN, Number.NEGATIVE_INFINITY, 2n ** 70n, 7n, true, null, undefined];
@@ -254,7 +257,7 @@ describe("an upgrade that is interrupted", () => {
     writeMarker(directory, { cluster, format: 1, rebuilding: ["p3"] });
     renameSync(join(directory, "p3"), join(directory, "p3.lost-1"));
     expect(await stateOf(BOX, directory)).toEqual(STATE);
-    expect(readMarker(directory, cluster)).toEqual({ cluster, format: 2 });
+    expect(readMarker(directory, cluster)).toEqual({ cluster, format: STORE_FORMAT });
   });
 
   test("by SIGKILL at any moment loses nothing", async () => {
@@ -290,7 +293,7 @@ describe("an upgrade that is interrupted", () => {
   }, 300_000);
 });
 
-describe("a directory of format 2", () => {
+describe("a directory of the present format", () => {
   test.each([
     ["new", async () => newDirectory()],
     ["upgraded", () => writeOld(BOX, [])],

@@ -13,14 +13,11 @@ import {
 } from "../state/rows.ts";
 import type { KeptEvents, StoredEvent } from "../store/event-log.ts";
 import { EVENTS, eventKey, FORMAT, rowPrefix, VERSION } from "../store/keys.ts";
-import { SINGLETON } from "../store/protocol.ts";
+import { IMPORTED, SINGLETON } from "../store/protocol.ts";
 import { NO_CLASSES } from "../values/classes.ts";
 import { serialize } from "../values/copy.ts";
 import { Encoder } from "../values/encoder.ts";
 import { EVENTS_FIELD, type Head, readRecord, type StateBuilder } from "./state-format.ts";
-
-/** The prefix of an imported object's version. A hash of the snapshot follows. */
-export const IMPORTED = "imported ";
 
 /** Values of format 1 are trees, and not so deep that a part must be encoded by reference. */
 class TreeEncoder extends Encoder {

@@ -22,16 +22,14 @@ export class PeerWatch {
   /** Why peers have dropped out. */
   readonly failures = new Map<PeerId, RaftError>();
   readonly #supervisor: Supervisor;
-  readonly #restarts: boolean;
   #hasStopped = false;
   #index = 0;
 
   /**
-   * @param restarts whether the supervisor restarts dead peers.
+   * @param supervisor one that restarts dead peers.
    * @param signal stops the watch.
    */
-  constructor(supervisor: Supervisor, restarts: boolean, signal: AbortSignal) {
-    this.#restarts = restarts;
+  constructor(supervisor: Supervisor, signal: AbortSignal) {
     this.#supervisor = supervisor;
     void this.#follow(supervisor.events({ signal }));
   }
@@ -87,20 +85,19 @@ export class PeerWatch {
 
   /** A peer that merely crashed is restarted, and `given-up` follows if that does not help. */
   #onFailedStart(peer: Peer, error: RaftError): void {
-    if (!this.#restarts || error.code === "ERR_STORAGE_FULL" || error.code === "ERR_WEDGED")
-      this.failures.set(peer.id, error);
+    if (error.code === "ERR_STORAGE_FULL" || error.code === "ERR_WEDGED") this.failures.set(peer.id, error);
   }
 
   async #follow(events: AsyncIterable<ClusterEvent>): Promise<void> {
     for await (const event of events) {
-      const error = failureIn(event, this.#restarts);
+      const error = failureIn(event);
       if (error !== undefined && "peer" in event) this.failures.set(event.peer as PeerId, error);
     }
     this.#hasStopped = true;
   }
 }
 
-function failureIn(event: ClusterEvent, restarts: boolean): RaftError | undefined {
+function failureIn(event: ClusterEvent): RaftError | undefined {
   switch (event.type) {
     case "given-up":
     case "disk-full":
@@ -109,7 +106,7 @@ function failureIn(event: ClusterEvent, restarts: boolean): RaftError | undefine
     case "wedged":
       return new RaftError("ERR_WEDGED", `${event.peer} is stuck in native code and cannot be terminated`);
     case "crash":
-      return !restarts || event.error?.code === "ERR_MACHINE_STUCK" ? event.error : undefined;
+      return event.error?.code === "ERR_MACHINE_STUCK" ? event.error : undefined;
     default:
       return undefined;
   }

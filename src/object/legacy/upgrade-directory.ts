@@ -1,89 +1,37 @@
 import { rm } from "node:fs/promises";
-import { findIdentity, readIdentity } from "../../actors/directory/identity-file.ts";
 import type { SupervisorOptions } from "../../actors/options.ts";
 import { Supervisor } from "../../actors/supervisor.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { majority } from "../../raft/quorum.ts";
-import type { Version } from "../store/protocol.ts";
-import { readMarker, writeMarker } from "./format-marker.ts";
-import { replayMachine, type Upgrade } from "./options.ts";
+import { storeMachine } from "../store/engine-options.ts";
+import { STORE_FORMAT, type Version } from "../store/protocol.ts";
+import { readMarker, writeMarker } from "../upgrade/format-marker.ts";
+import type { Upgrading } from "../upgrade/options.ts";
+import { NEEDS_REPLAY, says } from "../upgrade/refusals.ts";
 import { PeerWatch } from "./peer-watch.ts";
-import { explainReplay, NEEDS_REPLAY, says } from "./refusals.ts";
+import { explainReplay, replayMachine } from "./replay.ts";
 
 /*
- * The object store imports a format 1 snapshot automatically, and refuses calls of that format in a log. So the upgrade is:
+ * The importing store converts a format 1 snapshot, and refuses calls of that format in a log. So the upgrade is:
  *
  * 1. If a majority refuses its logs, the old machine replays them and takes snapshots.
  * 2. Peers that still refuse, or whose state differs from the others', get a copy of another peer's store.
- * 3. All peers take snapshots of format 2, which the old machine refuses. It would ignore commits in a log.
+ * 3. All peers take snapshots of the present format, which the old machine refuses. It would ignore commits in a log.
  * 4. The marker is written.
  *
  * Nothing is proposed, and no other snapshot is taken. So after a kill the next start can begin with step 1 again.
  */
 
-/** The options of the object store's cluster, and the user's `stuckMs`, which limits replayed calls. */
-interface Upgrading {
-  readonly options: SupervisorOptions;
-  readonly stuckMs: number;
-  readonly upgrade: Upgrade;
-}
-
 /**
- * Starts the object store in a directory, which is upgraded first if it may be of format 1.
+ * Converts a stopped cluster that may be of format 1.
  * @throws RaftError as `Supervisor.start` does; `ERR_MACHINE_MODULE` or `ERR_MACHINE_STUCK` if calls cannot be replayed.
  */
-export async function startUpgraded(directory: string, upgrading: Upgrading): Promise<Supervisor> {
-  const cluster = clusterIn(directory);
-  if (cluster !== undefined) {
-    if (readMarker(directory, cluster)?.format !== 2) await upgradeDirectory(directory, cluster, upgrading);
-    return Supervisor.start(upgrading.options);
-  }
-  const supervisor = await Supervisor.start(upgrading.options);
-  try {
-    await watching(supervisor, upgrading.options.restart !== false, seal);
-    return supervisor;
-  } catch (error) {
-    await supervisor.stop();
-    throw error;
-  }
-}
-
-/**
- * Starts the object store with the option `directories`. Only a cluster that is still all in its first directory can be
- * of format 1, and is upgraded there.
- */
-export async function startSpread(upgrading: Upgrading): Promise<Supervisor> {
-  const { options } = upgrading;
-  const supervisor = await Supervisor.start(options);
-  const { directory, cluster } = supervisor;
-  if (isSpread(directory) || readMarker(directory, cluster)?.format === 2) return supervisor;
-  const peers = supervisor.peers.map(({ id }) => id);
-  await supervisor.stop();
-  const alone = { ...options, peers, directory, directories: undefined };
-  await upgradeDirectory(directory, cluster, { ...upgrading, options: alone });
-  return Supervisor.start(options);
-}
-
-/** Also true for a directory that has just become absent. */
-function isSpread(directory: string): boolean {
-  try {
-    return readIdentity(directory).self !== undefined;
-  } catch {
-    return true;
-  }
-}
-
-/** Undefined for a new directory, and for one that `Supervisor.start` will refuse. */
-function clusterIn(directory: string): string | undefined {
-  try {
-    return findIdentity(directory)?.cluster;
-  } catch {
-    return undefined;
-  }
-}
-
-async function upgradeDirectory(directory: string, cluster: string, upgrading: Upgrading): Promise<void> {
-  const { options } = upgrading;
+export async function upgradeDirectory(
+  directory: string,
+  cluster: string,
+  upgrading: Upgrading<SupervisorOptions>,
+): Promise<void> {
+  const options = { ...upgrading.options, machine: storeMachine({ isShared: false }, true) };
   let divergent = readMarker(directory, cluster)?.rebuilding ?? [];
   for (let hasReplayed = false; ; ) {
     if (divergent.length > 0) await rebuild(directory, cluster, divergent);
@@ -98,7 +46,7 @@ async function upgradeDirectory(directory: string, cluster: string, upgrading: U
   }
 }
 
-async function replay({ options, stuckMs, upgrade }: Upgrading): Promise<void> {
+async function replay({ options, stuckMs, upgrade }: Upgrading<SupervisorOptions>): Promise<void> {
   await running({ ...options, stuckMs, machine: replayMachine(upgrade) }, (_, watch) => watch.snapshot()).catch(
     (error: unknown) => Promise.reject(explainReplay(error)),
   );
@@ -125,7 +73,7 @@ function divergentPeers(versions: ReadonlyMap<PeerId, Version>): PeerId[] {
 
 async function seal({ directory, cluster }: Supervisor, watch: PeerWatch): Promise<void> {
   await watch.snapshot();
-  writeMarker(directory, { cluster, format: 2 });
+  writeMarker(directory, { cluster, format: STORE_FORMAT });
 }
 
 /** An interrupted rebuild leaves a peer without a store, so the marker records that it must be repeated. */
@@ -147,20 +95,13 @@ type Work<Result> = (supervisor: Supervisor, watch: PeerWatch) => Promise<Result
 async function running<Result>(options: SupervisorOptions, work: Work<Result>): Promise<Result> {
   const quiet = { logger: undefined, record: undefined, trace: false, scrub: false, repair: false } as const;
   const supervisor = await Supervisor.start({ ...options, ...quiet, restart: {}, snapshotEvery: 0 });
-  try {
-    return await watching(supervisor, true, work);
-  } finally {
-    await supervisor.stop();
-  }
-}
-
-async function watching<Result>(supervisor: Supervisor, restarts: boolean, work: Work<Result>): Promise<Result> {
   const done = new AbortController();
   try {
-    const watch = new PeerWatch(supervisor, restarts, done.signal);
+    const watch = new PeerWatch(supervisor, done.signal);
     await watch.catchUp();
     return await work(supervisor, watch);
   } finally {
     done.abort();
+    await supervisor.stop();
   }
 }

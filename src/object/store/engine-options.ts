@@ -14,7 +14,7 @@ export function withObjectStore<Options extends { maxCommandBytes?: unknown; max
   return { ...options, machine: storeMachine(storeOptions), stuckMs: stuckMs && Math.max(stuckMs, MIN_STUCK_MS) };
 }
 
-/** The object store as the option `machine`. */
-export function storeMachine(options: ObjectStoreOptions): MachineOptions {
-  return { module: ownModule("object/store/object-store"), options };
+/** The object store as the option `machine`. @param imports whether it converts snapshots of format 1. */
+export function storeMachine(options: ObjectStoreOptions, imports = false): MachineOptions {
+  return { module: ownModule(imports ? "object/legacy/importing-store" : "object/store/object-store"), options };
 }

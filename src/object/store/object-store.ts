@@ -3,8 +3,7 @@ import { CannotApply } from "../../machine/apply.ts";
 import { decode } from "../../machine/codec.ts";
 import { IMPORT_SNAPSHOT, OBJECT_VERSIONS, type SnapshotImport } from "../../machine/offers.ts";
 import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../../machine/state-machine.ts";
-import { ObjectImport } from "../legacy/import-snapshot.ts";
-import { NEEDS_REPLAY, SEE_MANUAL } from "../legacy/refusals.ts";
+import { NEEDS_IMPORT, NEEDS_REPLAY, SEE_MANUAL } from "../upgrade/refusals.ts";
 import { changeConsumer, consumersIn } from "./consumers.ts";
 import { DueFloors } from "./due-floors.ts";
 import { applyEffects } from "./effects.ts";
@@ -49,7 +48,7 @@ import { currentTurn, leaveQueue, takeTurn } from "./turns.ts";
 export interface ObjectStoreOptions {
   /** Whether several executors write, and so need each other's changes. */
   readonly isShared: boolean;
-  /** An earlier one for a host that only turns a log of that format into a snapshot; see legacy/upgrade-prefix.ts. */
+  /** An earlier one for a host that only turns a log of that format into a snapshot; see upgrade/prefix.ts. */
   readonly format?: number;
 }
 
@@ -75,8 +74,9 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
     this.#floors = new DueFloors();
   }
 
+  /** Only legacy/importing-store.ts has the code for that. */
   [IMPORT_SNAPSHOT](): SnapshotImport {
-    return new ObjectImport();
+    throw new CannotApply(`${NEEDS_IMPORT}. ${SEE_MANUAL}`);
   }
 
   /**

@@ -37,6 +37,9 @@ export type Version = string;
 /** The version of an empty store. */
 export const ABSENT: Version = "";
 
+/** The prefix of the version of an object that was imported from format 1. A hash of the snapshot follows. */
+export const IMPORTED = "imported ";
+
 /** The name of the object of `replicate`, and of its class. Any other object is named by {@link nameOf}. */
 export const SINGLETON = "";
 

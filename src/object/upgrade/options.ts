@@ -1,13 +1,7 @@
 import * as v from "valibot";
-import type { MachineOptions } from "../../actors/options.ts";
 import { cloneable, machineModule } from "../../actors/options-schema.ts";
 import { invalidOption, parseStrictly } from "../../actors/parse-strictly.ts";
-import { RaftError } from "../../base/errors.ts";
-import { ownModule } from "../../home.ts";
-import { withSource } from "../runner/class-module.ts";
 import type { ClassSource } from "../types.ts";
-import type { ObjectSpec } from "./object-class.ts";
-import { NEEDS_REPLAY, SEE_MANUAL } from "./refusals.ts";
 
 /**
  * How to replay calls that a flotilla with object format 1 left in a log, for example after a kill or in a backup of a
@@ -28,7 +22,19 @@ export interface UpgradeOptions {
 }
 
 /** The validated options. `class` is undefined if the class is passed directly and no module is named. */
-export type Upgrade = Omit<ObjectSpec, "class" | "posesAs"> & { readonly class: string | undefined };
+export interface Upgrade {
+  readonly class: string | undefined;
+  readonly argument: unknown;
+  readonly ignoreCodeHash: boolean;
+  readonly skipEntries: readonly number[];
+}
+
+/** The options of an engine that runs the object store, and the user's `stuckMs`, which limits replayed calls. */
+export interface Upgrading<Options> {
+  readonly options: Options;
+  readonly stuckMs: number;
+  readonly upgrade: Upgrade;
+}
 
 const EXPECTED = "an object with module, argument, ignoreCodeHash and skipEntries";
 const EXPECTED_INDEX = "the index of a log entry";
@@ -57,16 +63,4 @@ export function parseUpgrade(given: unknown, { source, argument }: ClassSource):
   if (Array.isArray(given)) throw invalidOption("upgrade", EXPECTED, given);
   const { module, ...rest } = parseStrictly(schema, KNOWN, { upgrade: given }).upgrade;
   return { argument, ...rest, class: module ?? (typeof source === "string" ? source : undefined) };
-}
-
-/** The state machine that replays the calls. @throws RaftError `ERR_MACHINE_MODULE` if the old class is unknown. */
-export function replayMachine({ class: href, ...rest }: Upgrade, posesAs?: ObjectSpec["posesAs"]): MachineOptions {
-  if (href === undefined) {
-    const message =
-      `${NEEDS_REPLAY}, which must be replayed once. ` +
-      `Give the module of the class that made them as \`upgrade.module\`. ${SEE_MANUAL}`;
-    throw new RaftError("ERR_MACHINE_MODULE", message);
-  }
-  const options: ObjectSpec = { ...rest, class: withSource(href), posesAs };
-  return { module: ownModule("object/legacy/object-machine"), options };
 }

@@ -17,8 +17,8 @@ const MARKER_FILE = "object@format";
 export interface Marker {
   /** The cluster that the marker refers to. A restored backup has a different id. */
   readonly cluster: string;
-  /** 2: the peers have snapshots of that format. */
-  readonly format: 1 | 2;
+  /** From 2 on: a majority of the peers has snapshots of that format. */
+  readonly format: number;
   /** The peers whose stores are being replaced. */
   readonly rebuilding?: readonly PeerId[];
 }

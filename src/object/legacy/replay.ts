@@ -1,0 +1,36 @@
+import type { MachineOptions } from "../../actors/options.ts";
+import { RaftError } from "../../base/errors.ts";
+import { ownModule } from "../../home.ts";
+import { withSource } from "../runner/class-module.ts";
+import type { Upgrade } from "../upgrade/options.ts";
+import { NEEDS_REPLAY, SEE_MANUAL, says } from "../upgrade/refusals.ts";
+import type { ObjectSpec } from "./object-class.ts";
+
+/** The state machine that replays the calls. @throws RaftError `ERR_MACHINE_MODULE` if the old class is unknown. */
+export function replayMachine({ class: href, ...rest }: Upgrade, posesAs?: ObjectSpec["posesAs"]): MachineOptions {
+  if (href === undefined) {
+    const message =
+      `${NEEDS_REPLAY}, which must be replayed once. ` +
+      `Give the module of the class that made them as \`upgrade.module\`. ${SEE_MANUAL}`;
+    throw new RaftError("ERR_MACHINE_MODULE", message);
+  }
+  const options: ObjectSpec = { ...rest, class: withSource(href), posesAs };
+  return { module: ownModule("object/legacy/object-machine"), options };
+}
+
+/** Adds advice on how to recover to a replay error. */
+export function explainReplay(error: unknown): unknown {
+  if (!(error instanceof RaftError) || says(error, SEE_MANUAL)) return error;
+  const [, index] = /applying the entry at index (\d+)/.exec(error.message) ?? [];
+  if (index !== undefined) {
+    const message =
+      `${NEEDS_REPLAY}, and the call in entry ${index} does not return. If it is only slow, raise \`stuckMs\`. ` +
+      `To drop the calls of that entry, add ${index} to \`upgrade.skipEntries\`. ${SEE_MANUAL}`;
+    return new RaftError("ERR_MACHINE_STUCK", message, { cause: error });
+  }
+  if (error.code !== "ERR_MACHINE_MODULE") return error;
+  const message =
+    `${NEEDS_REPLAY}, which cannot be replayed: ${error.message}. ` +
+    `Give the module of the class that made them as \`upgrade.module\`. ${SEE_MANUAL}`;
+  return new RaftError(error.code, message, { cause: error });
+}

@@ -1,0 +1,83 @@
+import type { Identity } from "../../actors/directory/identity.ts";
+import { findIdentity } from "../../actors/directory/identity-file.ts";
+import type { SupervisorOptions } from "../../actors/options.ts";
+import { Supervisor } from "../../actors/supervisor.ts";
+import { STORE_FORMAT } from "../store/protocol.ts";
+import { readMarker, writeMarker } from "./format-marker.ts";
+import type { Upgrading } from "./options.ts";
+import { NEEDS_IMPORT, NEEDS_REPLAY, says } from "./refusals.ts";
+import { seal } from "./seal.ts";
+import { mayBeFormat1 } from "./stored-format.ts";
+
+// Data from format 2 on is valid as it is, and only needs a seal. Format 1 is converted before the cluster starts.
+
+/**
+ * Starts the object store in a directory.
+ * @throws RaftError as `Supervisor.start` does; `ERR_MACHINE_MODULE` or `ERR_MACHINE_STUCK` if calls cannot be replayed.
+ */
+export async function startUpgraded(directory: string, upgrading: Upgrading<SupervisorOptions>): Promise<Supervisor> {
+  const identity = identityIn(directory);
+  if (identity !== undefined && (await mayBeFormat1(directory, identity)))
+    await convert(directory, identity, upgrading);
+  return sealed(await Supervisor.start(upgrading.options));
+}
+
+/**
+ * Like {@link startUpgraded}, with the option `directories`. Only a cluster that is still all in its first directory can
+ * be of format 1, and is converted there. The cluster is started first, since reading a disk that hangs would block this
+ * thread.
+ */
+export async function startSpread(
+  directories: readonly string[],
+  upgrading: Upgrading<SupervisorOptions>,
+): Promise<Supervisor> {
+  const { options } = upgrading;
+  let supervisor: Supervisor | undefined;
+  try {
+    supervisor = await Supervisor.start(options);
+  } catch (error) {
+    if (!says(error, NEEDS_IMPORT) && !says(error, NEEDS_REPLAY)) throw error;
+  }
+  for (const directory of supervisor === undefined ? directories : [supervisor.directory]) {
+    const identity = identityIn(directory);
+    if (identity === undefined || identity.self !== undefined || !(await mayBeFormat1(directory, identity))) continue;
+    await supervisor?.stop();
+    supervisor = undefined;
+    const alone = { ...options, peers: Object.keys(identity.peers), directory, directories: undefined };
+    await convert(directory, identity, { ...upgrading, options: alone });
+    break;
+  }
+  return sealed(supervisor ?? (await Supervisor.start(options)));
+}
+
+/** Undefined for a new directory, and for one that `Supervisor.start` will refuse. */
+function identityIn(directory: string): Identity | undefined {
+  try {
+    return findIdentity(directory);
+  } catch {
+    return undefined;
+  }
+}
+
+async function convert(directory: string, { cluster }: Identity, upgrading: Upgrading<SupervisorOptions>) {
+  const { upgradeDirectory } = await import("../legacy/upgrade-directory.ts");
+  await upgradeDirectory(directory, cluster, upgrading);
+}
+
+/** Seals the cluster, unless its marker says that this was done. If that fails, the cluster is stopped. */
+async function sealed(supervisor: Supervisor): Promise<Supervisor> {
+  const { directory, cluster } = supervisor;
+  if (readMarker(directory, cluster)?.format === STORE_FORMAT) return supervisor;
+  try {
+    await seal(supervisor);
+  } catch (error) {
+    await supervisor.stop();
+    throw error;
+  }
+  try {
+    writeMarker(directory, { cluster, format: STORE_FORMAT });
+  } catch {
+    // This may be the one bad disk among several. Without the marker, the next start seals again.
+  }
+  return supervisor;
+}

@@ -1,0 +1,20 @@
+import { RaftError } from "../../base/errors.ts";
+
+// Why data of format 1 is not opened. Errors from other threads keep only their codes and messages, so these are
+// distinguished by their text.
+
+/** The object store encountered a command of format 1. */
+export const NEEDS_REPLAY = "the log has calls of an earlier flotilla";
+
+/** The object store encountered a snapshot of format 1, or of another state machine that keeps its state in memory. */
+export const NEEDS_IMPORT = "the snapshot is that of an earlier flotilla or of another state machine";
+
+/** The old machine encountered a command of format 2. */
+export const IS_UPGRADED = "the object is upgraded already";
+
+export const SEE_MANUAL = "See docs/guides/upgrading.md in the package";
+
+/** Whether the error's message contains this text. A host or peer that has stopped repeats the message of the cause. */
+export function says(error: unknown, text: string): boolean {
+  return error instanceof RaftError && error.message.includes(text);
+}
