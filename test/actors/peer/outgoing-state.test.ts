@@ -171,7 +171,8 @@ describe("the saved state as the snapshot", () => {
     cluster.commit(...keys(99));
     expect(leader.driver.raft.snapshot?.index).toBe(202);
     cluster.commit("one more");
-    expect(leader.driver.raft.snapshot?.index).toBeGreaterThan(300);
+    // The snapshot is at the last save, which has at least half of these entries.
+    expect(leader.driver.raft.snapshot?.index).toBeGreaterThanOrEqual(252);
     cluster.until(cluster.hasCaughtUp);
     expect(stateOf(follower)).toEqual(stateOf(leader));
     expect(disk.frozen).toBe(0);
