@@ -76,7 +76,7 @@ test.each(SEEDS)(
     // No row outlives the values that it held.
     await restarted.object.clear();
     hosts.push(restarted, await open(0));
-    expect([...cluster.rows.keys()]).toEqual(["next", "root"]);
+    expect([...cluster.rows.keys()]).toEqual([""]);
     await Promise.all(hosts.map((host) => host.stop()));
   },
 );
