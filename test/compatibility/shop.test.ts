@@ -14,12 +14,13 @@ const versionsOf = (name: string) =>
   readdirSync(new URL(".", import.meta.url)).flatMap((file) =>
     file.startsWith(`${name}.`) && file.endsWith(".tar.br") ? (file.split(".")[1] ?? []) : [],
   );
-/** The id of the second event, which was stored without one. */
+/** The versions that stored events without ids, and the id that the second one then gets. */
+const WITHOUT_IDS = ["b6c1543", "ea6ca9d"];
 const SECOND_ID = "NGXFaM4gwhzKf_zCt616bT";
 const until = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000, interval: 10 });
 
 /** Checks what `fillShop` has left. @param next the position of the next event. */
-async function expectShop(shop: Shop, next: unknown = 3): Promise<void> {
+async function expectShop(shop: Shop, version: string, next: unknown = 3): Promise<void> {
   const tea = shop.Item.get("tea/é");
   await until(async () => expect(await tea.count()).toBe(14));
   expect(await shop.Item.get("tea/é", KEY).sell(300)).toBe(300);
@@ -31,7 +32,7 @@ async function expectShop(shop: Shop, next: unknown = 3): Promise<void> {
   await shop.consume("books", ({ position, event, eventId }) => void handled.push([position, event, eventId]));
   await until(() =>
     expect(handled).toEqual([
-      [2, { cents: 20 }, SECOND_ID],
+      [2, { cents: 20 }, WITHOUT_IDS.includes(version) ? SECOND_ID : expect.stringContaining(".")],
       [next, { cents: 1 }, expect.stringContaining(".")],
     ]),
   );
@@ -43,7 +44,7 @@ describe.each(versionsOf("shop"))("the objects of version %s", (version) => {
   test.each(["directory", "directories"] as const)("are complete in their %s, whose members can change", (option) =>
     keep("stored", version, async () => {
       await using shop = await flotilla.open(shopOf(flotilla), { [option]: partsIn(unpack())[option] });
-      await expectShop(shop);
+      await expectShop(shop, version);
       const { supervisor } = shop;
       expect(supervisor.configuration).toEqual({ voters: ["p2", "p3", "p4"], learners: ["p5"], removed: ["p1"] });
       await supervisor.promotePeer("p5");
@@ -57,7 +58,7 @@ describe.each(versionsOf("shop"))("the objects of version %s", (version) => {
       const directory = join(folder, "restored");
       await flotilla.restore(partsIn(folder).backup, directory);
       await using shop = await flotilla.open(shopOf(flotilla), { directory });
-      await expectShop(shop, BEYOND_GAP);
+      await expectShop(shop, version, BEYOND_GAP);
     }));
 
   test("are complete in their export", () =>
@@ -67,7 +68,7 @@ describe.each(versionsOf("shop"))("the objects of version %s", (version) => {
       const options = { peers: undefined, signal: new AbortController().signal, onLine() {} };
       await importLines(createReadStream(partsIn(folder).export), directory, options);
       await using shop = await flotilla.open(shopOf(flotilla), { directory });
-      await expectShop(shop, BEYOND_GAP);
+      await expectShop(shop, version, BEYOND_GAP);
     }));
 });
 
@@ -76,7 +77,7 @@ test.each(versionsOf("shop-killed"))("the objects of version %s are complete aft
     await using shop = await flotilla.open(shopOf(flotilla), {
       directory: unpackAside(`shop-killed.${version}.tar.br`),
     });
-    await expectShop(shop);
+    await expectShop(shop, version);
   }),
 );
 
@@ -85,7 +86,7 @@ test.each(versionsOf("shop-on-hosts"))("the objects of version %s are complete i
     await using server = await startEtcd({ peers: 1, directory: unpackAside(`shop-on-hosts.${version}.tar.br`) });
     for (const prefix of [OBJECT_PREFIXES.stopped, OBJECT_PREFIXES.killed]) {
       await using shop = await flotilla.open(shopOf(flotilla), { etcd: { hosts: server.hosts, prefix } });
-      await expectShop(shop);
+      await expectShop(shop, version);
     }
   }),
 );
