@@ -101,10 +101,7 @@ describe("a flipped bit in a running store", () => {
     expect(await states(supervisor)).toEqual({ p1: "up", p2: "up", p3: "down" });
   });
 
-  it.each([
-    ["a query", (peer: Peer) => peer.query({ op: "get", key: "k" }, LOCAL)],
-    ["a snapshot", (peer: Peer) => peer.snapshot()],
-  ])("ends the peer at once if %s meets it", async (_what, meet) => {
+  it("ends the peer at once if a query meets it", async () => {
     const supervisor = await withNeedle({ machine: durableKeyValueMap });
     const peer = supervisor.peer("p2");
     // A peer saves its state when it stops.
@@ -116,7 +113,7 @@ describe("a flipped bit in a running store", () => {
     await peer.pause();
     flipBits(supervisor, peer);
     await peer.resume();
-    await raftError(meet(peer));
+    await raftError(peer.query({ op: "get", key: "k" }, LOCAL));
     expect(await recorder.wait("given-up")).toMatchObject({ peer: "p2", error: { code: "ERR_STORAGE_CORRUPT" } });
     expect(recorder.all("restart")).toEqual([]);
   });

@@ -209,6 +209,15 @@ describe("the saved state as the snapshot", () => {
     expect(stateOf(leader)).toContain("key 0: 10001 !");
   });
 
+  it("ends its leader if a record is damaged, and is not installed", () => {
+    const cluster = setUp();
+    cluster.disk.flipBit("machine", "akkey 99", 40);
+    cluster.commit("key 0");
+    const corrupt = expect.objectContaining({ code: "ERR_STORAGE_CORRUPT" });
+    expect(() => cluster.until(cluster.hasInstalled)).toThrow(corrupt);
+    expect(cluster.hasInstalled()).toBe(false);
+  });
+
   it("is the state of a backup, with the log after it", async () => {
     const cluster = setUp();
     cluster.commit("saved");
