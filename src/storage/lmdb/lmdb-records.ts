@@ -13,8 +13,14 @@ import { CommitLock } from "./commit-lock.ts";
 import { dataFile } from "./lmdb-file.ts";
 import { encodePlace, MAX_TABLES, openTables, pageOf, placesIn, readerOf, type Tables } from "./lmdb-tables.ts";
 import { loadLmdb } from "./load-lmdb.ts";
-import { keyBytes } from "./machine-keys.ts";
+import { transientKeyBytes } from "./machine-keys.ts";
 import { keepCount } from "./record-count.ts";
+
+/**
+ * The page size of a new store that flushes. A commit of scattered keys takes as long as its number of separate writes,
+ * and larger pages make fewer. An existing store keeps its size.
+ */
+const PAGE_BYTES = 16 << 10;
 
 /** The LMDB errors that mean its file is damaged: page not found, corrupted, version mismatch, invalid. */
 const BROKEN_FILE = new Set<unknown>([-30797, -30796, -30794, -30793]);
@@ -72,6 +78,7 @@ export async function openEnvironment({ path, durability, gate, bookmark }: Envi
       overlappingSync: false,
       noSync: durability === "process",
       maxDbs: MAX_TABLES,
+      ...(durability === "disk" && { pageSize: PAGE_BYTES }),
     }),
   );
   try {
@@ -117,9 +124,9 @@ function lmdbRecords(
   const views = new Map<FrozenTable, unknown>();
   const apply = ({ table, key, value, append }: RecordWrite): unknown => {
     if (table === "machine") {
-      if (value !== undefined) return tables.machine.putSync(keyBytes(String(key)), value);
+      if (value !== undefined) return tables.machine.putSync(transientKeyBytes(String(key)), value);
       // The key may be missing, since a key that was set and removed between two saves was never written.
-      tables.machine.removeSync(keyBytes(String(key)));
+      tables.machine.removeSync(transientKeyBytes(String(key)));
       return true;
     }
     if (value === undefined) return tables[table].removeSync(key);

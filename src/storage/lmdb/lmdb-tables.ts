@@ -9,7 +9,7 @@ import {
   type ReadableRecords,
   type Table,
 } from "../tables/records.ts";
-import { keyBytes, keyText } from "./machine-keys.ts";
+import { keyBytes, keyText, transientKeyBytes } from "./machine-keys.ts";
 
 /** The tables in LMDB. The keys of `machine` are bytes; see machine-keys.ts. */
 export interface Tables extends Readonly<Record<Exclude<Table, "machine">, Database<Uint8Array, string | number>>> {
@@ -95,7 +95,9 @@ export function readerOf(tables: Partial<Tables>, transaction?: Transaction): Om
     [...(tables[table]?.getKeys({ ...range, ...options }) ?? [])].map(Number);
   return {
     get: (table, key) =>
-      table === "machine" ? tables.machine?.get(keyBytes(String(key)), options) : tables[table]?.get(key, options),
+      table === "machine"
+        ? tables.machine?.get(transientKeyBytes(String(key)), options)
+        : tables[table]?.get(key, options),
     floor: (table, key) => keys(table, { start: key, reverse: true, limit: 1 })[0],
     keysFrom: (table, key, limit) => keys(table, { start: key, ...(limit === undefined ? {} : { limit }) }),
     page: (range) => (tables.machine === undefined ? [] : pageOf(tables.machine, range, transaction)),

@@ -21,6 +21,24 @@ export function keyBytes(key: string): Buffer {
   return Buffer.from(bytes);
 }
 
+/** A buffer for each length of a short key. */
+const transient = Array.from({ length: 129 }, (): Buffer | undefined => undefined);
+
+/** Like {@link keyBytes}, but the bytes are valid only until the next call. It usually allocates nothing. */
+export function transientKeyBytes(key: string): Buffer {
+  const { length } = key;
+  if (length >= transient.length) return keyBytes(key);
+  const bytes = transient[length] ?? Buffer.alloc(length);
+  transient[length] = bytes;
+  let units = 0;
+  for (let at = 0; at < length; at++) {
+    const unit = key.charCodeAt(at);
+    units |= unit;
+    bytes[at] = unit;
+  }
+  return units < 0x80 ? bytes : keyBytes(key);
+}
+
 /** Decodes a key. */
 export function keyText(bytes: Uint8Array): string {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
