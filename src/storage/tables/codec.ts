@@ -4,6 +4,7 @@ import { InvariantError, type Outcome, RaftError } from "../../base/errors.ts";
 import { type Batch, parseBatch } from "../../raft/entry.ts";
 import { isFull } from "../files/free-space.ts";
 import type { LongTable, Table } from "./records.ts";
+import { keyedChecksum } from "./short-checksum.ts";
 
 /*
  * How values are stored. The first four bytes of each table record are its CRC-32, little-endian.
@@ -113,9 +114,9 @@ export function unsealChunk(key: number, record: Uint8Array): Uint8Array | undef
   return unseal("snapshot", key, record);
 }
 
-/** Encodes a record of `machine`: the checksum, followed by the value. For `scratch`, see {@link sealChunk}. */
-export function sealMachineRecord(key: string, value: Uint8Array, scratch = NO_SCRATCH): Uint8Array {
-  return seal("machine", key, value, scratch);
+/** Encodes a record of `machine`: the checksum, followed by the value. It is built in `scratch` from `at` on, if it fits. */
+export function sealMachineRecord(key: string, value: Uint8Array, scratch = NO_SCRATCH, at = 0): Uint8Array {
+  return seal("machine", key, value, scratch, at);
 }
 
 /** Reads a record of `machine`. @returns a view of the value in it; undefined when the checksum is wrong. */
@@ -125,9 +126,9 @@ export function unsealMachineRecord(key: string, record: Uint8Array): Uint8Array
 
 const NO_SCRATCH: Uint8Array = new Uint8Array();
 
-function seal(table: Table, key: string | number, data: Uint8Array, scratch: Uint8Array): Uint8Array {
-  const byteLength = CHECKSUM_BYTES + data.byteLength;
-  const record = byteLength <= scratch.byteLength ? scratch.subarray(0, byteLength) : new Uint8Array(byteLength);
+function seal(table: Table, key: string | number, data: Uint8Array, scratch: Uint8Array, at = 0): Uint8Array {
+  const end = at + CHECKSUM_BYTES + data.byteLength;
+  const record = end <= scratch.byteLength ? scratch.subarray(at, end) : new Uint8Array(end - at);
   record.set(data, CHECKSUM_BYTES);
   setUint32(record, 0, checksumOfValue(table, key, data));
   return record;
@@ -138,11 +139,15 @@ function unseal(table: Table, key: string | number, record: Uint8Array): Uint8Ar
 }
 
 function checksumOf(table: Table | "places", key: string | number, record: Uint8Array): number {
-  return checksumOfValue(table, key, record.subarray(CHECKSUM_BYTES));
+  return checksumOfValue(table, key, record, CHECKSUM_BYTES);
 }
 
-function checksumOfValue(table: Table | "places", key: string | number, value: Uint8Array): number {
-  return crc32(value, crc32(`${table}/${key}`));
+const MACHINE_CHECKSUM = crc32("machine/");
+
+/** @param from where the value begins in `bytes`. */
+function checksumOfValue(table: Table | "places", key: string | number, bytes: Uint8Array, from = 0): number {
+  if (table === "machine") return keyedChecksum(MACHINE_CHECKSUM, String(key), bytes, from);
+  return crc32(bytes.subarray(from), crc32(`${table}/${key}`));
 }
 
 function hasChecksum(record: Uint8Array, checksum: number): boolean {

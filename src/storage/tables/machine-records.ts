@@ -60,10 +60,10 @@ export function planChange(
     () => `a state up to entry ${applied.index} cannot replace one up to entry ${before?.applied.index}`,
   );
   const side = sideOf(before);
-  let rest = scratch;
+  let filled = 0;
   for (const { key, value } of records) {
-    writes.push(recordWrite(side + key, value, rest));
-    if (value !== undefined) rest = rest.subarray(CHECKSUM_BYTES + value.byteLength);
+    writes.push(recordWrite(side + key, value, scratch, filled));
+    if (value !== undefined) filled += CHECKSUM_BYTES + value.byteLength;
   }
   const pointer = { side, applied };
   writes.push(metaWrite("machine", pointer));
@@ -97,7 +97,7 @@ export class ReplacementPlan {
    */
   *add(content: Iterable<KeyedRecord>): Generator<readonly RecordWrite[], void> {
     for (const { key, value } of content) {
-      this.#writes.push(recordWrite(this.#side + key, value, this.#scratch.subarray(this.#filled)));
+      this.#writes.push(recordWrite(this.#side + key, value, this.#scratch, this.#filled));
       this.#filled += CHECKSUM_BYTES + value.byteLength;
       this.#bytes += key.length + value.byteLength;
       if (this.#bytes < this.#commitBytes) continue;
@@ -121,8 +121,8 @@ export function planSideRemoval(records: ReadableRecords, side: Side, limit = MA
   return records.machineKeys(rangeOf(side, limit)).map((key) => ({ table: "machine", key, value: undefined }));
 }
 
-function recordWrite(key: string, value: Uint8Array | undefined, scratch?: Uint8Array): RecordWrite {
-  return { table: "machine", key, value: value === undefined ? undefined : sealMachineRecord(key, value, scratch) };
+function recordWrite(key: string, value: Uint8Array | undefined, scratch: Uint8Array, at: number): RecordWrite {
+  return { table: "machine", key, value: value === undefined ? undefined : sealMachineRecord(key, value, scratch, at) };
 }
 
 function unseal(key: string, record: Uint8Array): Uint8Array {
