@@ -195,6 +195,7 @@ export class Supervisor implements Engine {
       fence: createFence(),
       links: createLinks(ids.length),
       watchers: new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT),
+      saving: new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT),
     };
     this.#machineCalls = shared.calls;
     this.#statusTable = new StatusTable(shared.statusTable, roster);

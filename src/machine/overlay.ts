@@ -48,7 +48,7 @@ export class Overlay {
    * once one of them is in V8's old generation, all later changes stay in memory until a full collection.
    */
   #changes = new Map<string, Change>();
-  /** The changed keys in order. Created when a range is first read after a `clear`. */
+  /** See `sortedKeys`. */
   #sorted: SortedKeys | undefined;
   /** The writes of the current command, in order: their keys, and the changes that those had before, or null. */
   #undoKeys: string[] = [];
@@ -76,8 +76,16 @@ export class Overlay {
   }
 
   /** The keys of the changes, in order. */
-  sortedKeys(): Iterable<string> {
-    return this.#sorted?.from("") ?? [...this.#changes.keys()].sort();
+  get sortedKeys(): SortedKeys {
+    this.sort();
+    return this.#sorted as SortedKeys;
+  }
+
+  /** Sorts the keys of the changes. Later changes keep them sorted. @returns false if they were. */
+  sort(): boolean {
+    if (this.#sorted !== undefined) return false;
+    this.#sorted = new SortedKeys(this.#changes.keys());
+    return true;
   }
 
   /** Drops the changes, because the table has them now. */
@@ -193,8 +201,7 @@ export class Overlay {
 
   /** The first changed key from `key` on. */
   #changedFrom(key: string): string | undefined {
-    this.#sorted ??= new SortedKeys(this.#changes.keys());
-    const [first] = this.#sorted.from(key);
+    const [first] = this.sortedKeys.from(key);
     return first;
   }
 }

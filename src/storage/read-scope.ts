@@ -1,19 +1,19 @@
-/** The callbacks to run at the end of the current scope. Undefined outside a scope. */
-let atEnd: Set<() => void> | undefined;
+/** The callbacks to run at the end of the current scope. */
+const atEnd: (() => void)[] = [];
+let isInScope = false;
 
 /**
  * Calls `read` in a scope in which a store may share one read transaction. `read` must be synchronous and must not
- * write.
+ * write to the store.
  */
 export function inReadScope<Result>(read: () => Result): Result {
-  if (atEnd !== undefined) return read();
-  const ends = new Set<() => void>();
-  atEnd = ends;
+  if (isInScope) return read();
+  isInScope = true;
   try {
     return read();
   } finally {
-    atEnd = undefined;
-    for (const end of ends) end();
+    isInScope = false;
+    while (atEnd.length > 0) atEnd.pop()?.();
   }
 }
 
@@ -22,5 +22,6 @@ export function inReadScope<Result>(read: () => Result): Result {
  * @returns false if there is no scope.
  */
 export function deferToScope(end: () => void): boolean {
-  return atEnd?.add(end) !== undefined;
+  if (isInScope && !atEnd.includes(end)) atEnd.push(end);
+  return isInScope;
 }

@@ -120,7 +120,7 @@ describe("an overlay", () => {
       },
       () => true,
     );
-    expect(new FlushSchedule(150).isDue(overlay.bytes, 0)).toBe(true);
+    expect(new FlushSchedule(150).isFull(overlay.bytes)).toBe(true);
   });
 
   it("erases a key without reading the table", () => {

@@ -92,6 +92,8 @@ export interface DriverOptions {
   readonly chunkBytes?: number;
   /** The peer campaigns only while its log has reached this end; see first-election.ts. Default: always. */
   readonly floor?: () => LogEnd | undefined;
+  /** The word through which the peers take turns to save; see `FlushSchedule`. Default: this peer never waits. */
+  readonly saving?: Int32Array;
   /** Creates the Raft instance. Default: a plain one, which reports its steps if `trace` is true. */
   readonly createRaft?: RaftFactory | undefined;
   /** Called when a new snapshot is durable, taken by this peer or installed from the leader. */
@@ -149,7 +151,7 @@ export class Driver {
     this.#options = options;
     const { store, raft, clock, trace, machine, calls, createRaft = createPlainRaft } = options;
     this.#replies = new Replies(options.reply);
-    this.#flushes = new FlushSchedule(raft.electionMs[0]);
+    this.#flushes = new FlushSchedule(raft.electionMs[0], options.saving);
     this.#chunkRequests = new ChunkRequests(raft.heartbeatMs);
     this.#outbox = new Outbox({
       from: raft.id,
@@ -181,7 +183,7 @@ export class Driver {
       pending: this.#pending,
       flushReplies: () => this.#flushReplies(),
       consumed: (bytes) => this.#unused.consumed(bytes),
-      mustSave: () => this.#flushes.isFull(this.#replica.unsavedBytes ?? 0),
+      mustSave: () => this.#mustSave,
       listener: () => {
         if (trace !== false) return tracing;
         return this.#watch?.thinning.isPassing ? watching : undefined;
@@ -229,7 +231,7 @@ export class Driver {
   /** Whether there is work left that needs no further message. */
   get isBusy(): boolean {
     return (
-      this.#replica.lastApplied < this.#raft.commitIndex ||
+      (this.#replica.lastApplied < this.#raft.commitIndex && !this.#isHeldBack) ||
       this.#answerer.isBusy ||
       (this.#held.length > 0 && !this.#isHandingOver) ||
       this.#sweepAt === Number.NEGATIVE_INFINITY
@@ -291,7 +293,12 @@ export class Driver {
 
   /** Saves the changes of a durable state machine now, if there are any. */
   saveState(): void {
-    if (this.#replica.unsavedBytes !== undefined) this.#save(EMPTY_SAVE);
+    const bytes = this.#replica.unsavedBytes;
+    if (bytes === undefined) return;
+    const began = this.#now();
+    this.#options.store.save(EMPTY_SAVE, this.#replica.change());
+    this.#flushes.saved(bytes, this.#now() - began);
+    this.#replica.saved();
   }
 
   /** Adds a client. It is notified of the leader now and at every change. */
@@ -417,7 +424,7 @@ export class Driver {
 
   /** Makes one of Raft's saves durable, and then does what depended on it. */
   #persist(save: Save, restore: Effects["restore"]): void {
-    this.#save(save);
+    this.#options.store.save(save);
     const now = this.#now();
     this.#driven.saved(now);
     this.#published = undefined;
@@ -432,31 +439,25 @@ export class Driver {
 
   /** Applies committed entries and answers the queries that are ready. @returns false if time ran out first. */
   #serve(): boolean {
-    const hasApplied = this.#applier.apply();
+    const hasApplied = !this.#isHeldBack && this.#applier.apply();
     return this.#answerer.answer() && hasApplied;
   }
 
-  /** Saves, including a durable state machine's changes if they are due. Pass `EMPTY_SAVE` to save only those. */
-  #save(save: Save): void {
-    const bytes = this.#replica.unsavedBytes;
-    const includesChanges = bytes !== undefined && (save === EMPTY_SAVE || this.#flushes.isDue(bytes, this.#now()));
-    if (!includesChanges) {
-      this.#options.store.save(save);
-      return;
-    }
-    const began = this.#now();
-    this.#options.store.save(save, this.#replica.change());
-    this.#flushes.saved(bytes, this.#now() - began);
-    this.#replica.saved();
-  }
-
-  /** Saves the changes of a durable state machine if that is due, and no other save has done so. */
+  /** Saves the changes of a durable state machine if that is due. */
   #flushState(): void {
     const bytes = this.#replica.unsavedBytes;
-    if (bytes === undefined) return;
-    const now = this.#now();
-    this.#flushes.changed(now);
-    if (this.#flushes.isDue(bytes, now)) this.#save(EMPTY_SAVE);
+    if (bytes === undefined || !this.#flushes.isDue(bytes, this.#now())) return;
+    // Messages and heartbeats get their turn between the two parts.
+    if (!this.#replica.prepareChange() && this.#flushes.takeTurn(this.#now())) this.saveState();
+  }
+
+  get #mustSave(): boolean {
+    return this.#flushes.isFull(this.#replica.unsavedBytes ?? 0);
+  }
+
+  /** Whether it applies nothing until it has saved. A leader goes on, since its clients wait. */
+  get #isHeldBack(): boolean {
+    return this.#mustSave && this.#raft.role !== "leader";
   }
 
   get #isBelowFloor(): boolean {

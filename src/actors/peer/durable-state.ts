@@ -71,7 +71,7 @@ export class DurableState {
   }
 
   apply(command: unknown, context: ApplyContext): unknown {
-    return this.#overlay.change((state) => this.#machine.apply(command, context, state), isSettled);
+    return inReadScope(() => this.#overlay.change((state) => this.#machine.apply(command, context, state), isSettled));
   }
 
   query(query: unknown): unknown {
@@ -87,12 +87,17 @@ export class DurableState {
     }
   }
 
+  /** Does the part of a save that needs no transaction. @returns false if that was done already. */
+  prepareChange(): boolean {
+    return this.#overlay.sort();
+  }
+
   /** Returns the changes that are not saved yet. Call `saved` when they are. */
   change(applied: AppliedState, sessions: readonly SessionChange[]): MachineChange {
     const records: { key: string; value: Uint8Array | undefined }[] = [];
     const { changes } = this.#overlay;
     // A B-tree takes sorted keys several times as fast.
-    for (const key of this.#overlay.sortedKeys()) records.push({ key: STATE + key, value: changes.get(key) });
+    this.#overlay.sortedKeys.visit("", (key) => records.push({ key: STATE + key, value: changes.get(key) }) > 0);
     for (const { id, record } of sessions) records.push({ key: SESSION + id, value: record });
     return { applied, records };
   }

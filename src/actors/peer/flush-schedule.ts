@@ -11,7 +11,7 @@ const MAX_WAIT_MS = 5_000;
  * A save holds up heartbeats and the log, and must not take more than a third of the minimum election timeout. Its size
  * is chosen for this share of that timeout, since durations vary.
  */
-const SAVE_SHARE = 1 / 5;
+const SAVE_SHARE = 0.27;
 /**
  * The size at which changes are saved at once: before any save was measured, and its bounds. Below the lower one a save
  * is mostly the disk's flushes, which a smaller size does not shorten.
@@ -19,34 +19,44 @@ const SAVE_SHARE = 1 / 5;
 const FIRST_BYTES = 512 << 10;
 const MIN_BYTES = 128 << 10;
 const MAX_BYTES = 16 << 20;
-/** The most by which one save raises that size. */
-const MAX_GROWTH = 1.25;
+/** The factor by which one save changes that size at most, unless it was far too slow. */
+const MAX_STEP = 1.25;
+
+/** How often a peer that waits for its turn looks again, in milliseconds. */
+const POLL_MS = 1;
 
 /**
  * Schedules the saves of a durable state machine. Unsaved changes are safe in the log, and are replayed after a crash.
+ *
+ * Peers apply the same entries at the same time, and share CPUs and usually a disk. If they saved together, each save
+ * would take longer, and would have to be smaller. So they take turns. That is only a courtesy: a peer waits for a limited
+ * time, since the one that has the turn may have died.
  */
 export class FlushSchedule {
   readonly #minWaitMs: number;
   readonly #saveMs: number;
+  readonly #saving: Int32Array;
   #dueAt = Number.POSITIVE_INFINITY;
+  /** When it stops waiting for its turn. Undefined unless it waits. */
+  #impatientAt: number | undefined;
+  #hasTurn = false;
   #waitMs: number;
   #maxBytes = FIRST_BYTES;
 
-  /** @param electionMs the minimum election timeout. */
-  constructor(electionMs: number) {
+  /**
+   * @param electionMs the minimum election timeout.
+   * @param saving a word that all peers share. It is 1 while one of them has the turn.
+   */
+  constructor(electionMs: number, saving: Int32Array = new Int32Array(1)) {
     this.#minWaitMs = Math.min(MAX_WAIT_MS, WAIT_ELECTIONS * electionMs);
     this.#waitMs = this.#minWaitMs;
     this.#saveMs = SAVE_SHARE * electionMs;
+    this.#saving = saving;
   }
 
-  /** When the changes are due, regardless of their size. Infinity if there are none. */
+  /** When `isDue` must be called next. Infinity if there are no changes. */
   get wakeAt(): number {
     return this.#dueAt;
-  }
-
-  /** Records that there are unsaved changes. The wait starts with the first. */
-  changed(now: number): void {
-    this.#dueAt = Math.min(this.#dueAt, now + this.#waitMs);
   }
 
   /** Whether changes of this size must be saved before more are added. */
@@ -54,23 +64,43 @@ export class FlushSchedule {
     return bytes > this.#maxBytes;
   }
 
-  /** Whether changes of this size should be saved now. */
+  /** Whether changes of this size should be saved now. Call this while there are any: the first call starts the wait. */
   isDue(bytes: number, now: number): boolean {
-    return now >= this.#dueAt || this.isFull(bytes);
+    const isFirstFull = this.isFull(bytes) && this.#impatientAt === undefined;
+    this.#dueAt = Math.min(this.#dueAt, isFirstFull ? now : now + this.#waitMs);
+    return now >= this.#dueAt;
+  }
+
+  /** @returns whether the changes that are due may be saved now. If so, call `saved` afterwards. */
+  takeTurn(now: number): boolean {
+    this.#impatientAt ??= now + 2 * this.#saveMs;
+    this.#hasTurn = Atomics.exchange(this.#saving, 0, 1) === 0 || now >= this.#impatientAt;
+    this.#dueAt = now + POLL_MS;
+    return this.#hasTurn;
   }
 
   /** Records that a save has written all changes, which had this size. */
   saved(bytes: number, tookMs: number): void {
+    if (this.#hasTurn) Atomics.store(this.#saving, 0, 0);
+    this.#hasTurn = false;
     this.clear();
     const isLarge = bytes >= MIN_BYTES;
     this.#waitMs = Math.min(MAX_WAIT_MS, Math.max(this.#minWaitMs, isLarge ? PAUSE_FACTOR * tookMs : 0));
-    if (!isLarge) return;
-    const fitting = (bytes * this.#saveMs) / tookMs;
-    this.#maxBytes = Math.max(MIN_BYTES, Math.min(fitting, MAX_GROWTH * this.#maxBytes, MAX_BYTES));
+    if (isLarge) this.#maxBytes = Math.max(MIN_BYTES, Math.min(MAX_BYTES, this.#nextSize(bytes, tookMs)));
   }
 
   /** Records that no unsaved changes remain. */
   clear(): void {
     this.#dueAt = Number.POSITIVE_INFINITY;
+    this.#impatientAt = undefined;
+  }
+
+  #nextSize(bytes: number, tookMs: number): number {
+    const size = this.#maxBytes;
+    // The entry that fills the buffer overfills it, and will again.
+    const fitting = (Math.min(bytes, size) * this.#saveMs) / tookMs;
+    if (tookMs <= this.#saveMs) return Math.max(size, Math.min(fitting, size * MAX_STEP));
+    // A save that was only somewhat too slow may have been disturbed.
+    return tookMs < 2 * this.#saveMs ? Math.max(fitting, size / MAX_STEP) : fitting;
   }
 }

@@ -126,6 +126,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     // the injected faults.
     trustsLease: () => links.reachesMajority(driver.raft.configuration.voters, (other) => !isFrozen(pauses, other)),
     floor: () => control.floor,
+    saving: new Int32Array(shared.saving),
     release: freeBuffer,
     reply: (client, replies) => {
       pass();

@@ -193,6 +193,11 @@ export class Replica {
     }
   }
 
+  /** See `DurableState.prepareChange`. */
+  prepareChange(): boolean {
+    return this.#durable?.prepareChange() === true;
+  }
+
   /** The unsaved changes of a durable state machine and its sessions. Call `saved` when they are durable. */
   change(): MachineChange | undefined {
     if (this.#durable === undefined || !this.#hasChanged) return undefined;

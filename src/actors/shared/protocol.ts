@@ -244,6 +244,8 @@ export interface SharedWords {
    * One Int32: how many event readers have subscribed to the peers' steps. Peers check it before draining their inbox.
    */
   readonly watchers: SharedArrayBuffer;
+  /** One Int32: whether a peer is saving its durable state; see `FlushSchedule`. */
+  readonly saving: SharedArrayBuffer;
 }
 
 /** A message from a peer's thread to the supervisor's. */

@@ -29,6 +29,7 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
     ...{ gates: createGates(), statusTable: createStatusTable(firstRoster(["a"])), calls: createMachineCalls(1) },
     ...{ pauses: words(), wakeups: words(), fence: createFence(), links: createLinks(1) },
     watchers: words(),
+    saving: words(),
   };
   const [rpc, channel] = [new MessageChannel(), new MessageChannel()];
   const settings: Settings = {
