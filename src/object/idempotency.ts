@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { checkName, MAX_KEY_BYTES } from "./limits.ts";
 import type { Receipt } from "./store/protocol.ts";
 import { canonicalText, isRegular, sortedText } from "./values/canonical.ts";
@@ -43,5 +43,5 @@ export function hasSameArguments([, stored, , canonical]: Receipt, [, fingerprin
 
 /** 132 bits of SHA-256. */
 function hashOf(text: string): string {
-  return createHash("sha256").update(text).digest("base64url").slice(0, 22);
+  return hash("sha256", text, "base64url").slice(0, 22);
 }

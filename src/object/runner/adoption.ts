@@ -11,22 +11,18 @@ export type Migrate = (migrate: Method, given: readonly [from: number, old: obje
 
 /**
  * Adapts a loaded or new instance to its class, in one transaction: adds the constructor's new fields, and migrates.
- * @param fields what the constructor has produced. The instance gets copies: these may be needed again after a
+ * @param initial has the properties that the constructor has produced. The instance gets copies: these may be needed again after a
  * conflict, or be a module's constants, and no call must change them.
  * @returns whether `migrate` has run.
  * @throws Error if the class is incompatible with the stored state, or `migrate` throws.
  */
-export function adopt(
-  state: State,
-  { name, version, classes }: ObjectClass,
-  fields: PropertyDescriptorMap,
-  run: Migrate,
-): boolean {
+export function adopt(state: State, { name, version, classes }: ObjectClass, initial: object, run: Migrate): boolean {
   const { instance, version: from = version } = state;
-  const names = Reflect.ownKeys(fields) as string[];
+  const names = Reflect.ownKeys(initial) as string[];
   const isCurrent = state.version === version && names.every((field) => state.declared.includes(field));
   // Any other object is encoded once, since this code may give its values another text than the code that stored them.
   if (isCurrent && state instanceof SmallState && state.isFlat) return false;
+  const fields: PropertyDescriptorMap = Object.getOwnPropertyDescriptors(initial);
   const isOlder = from < version;
   const migrate: unknown = Reflect.get(instance, "migrate");
   if (from > version) {

@@ -3,6 +3,7 @@ import { MAX_OBJECT_LENGTH, quote } from "../limits.ts";
 import type { ObjectClass } from "../object-class.ts";
 import { SHRUNK_LENGTH, toLarge, toSmall } from "../state/convert.ts";
 import { LargeState } from "../state/large-state.ts";
+import { type Fields, holdsObjects, plainNamesOf } from "../state/properties.ts";
 import type { RowSource } from "../state/rows.ts";
 import { SMALL_LENGTH, SmallState } from "../state/small-state.ts";
 import type { Rules, State } from "../state/state.ts";
@@ -40,8 +41,8 @@ interface Content {
   state: State | undefined;
   /** Whether the batch must remove the row that the object had while it was small. */
   wasSmall: boolean;
-  /** The fields that the constructor has produced, until the instance has adopted them for good. */
-  initial: PropertyDescriptorMap | undefined;
+  /** An object with the properties that the constructor has produced, until the instance has adopted them for good. */
+  initial: object | undefined;
   isAdopted: boolean;
   /** Why the stored object cannot be instantiated. Its calls in this batch fail with this error. */
   failure: RaftError | undefined;
@@ -250,14 +251,24 @@ export class CachedObject {
 
   #construct(loader: Loader): State {
     const instance = loader.construct(this);
-    this.#content.initial = Object.getOwnPropertyDescriptors(instance);
+    const content = this.#content;
+    const names = plainNamesOf(instance);
+    // Primitives need not be copied, so a new object that has nothing else needs no adoption.
+    if (content.rows.length === 0 && names !== undefined && !holdsObjects(instance as Fields)) {
+      return SmallState.create(instance, this.#rules, this.class.version, names);
+    }
+    content.initial =
+      names === undefined ? Object.defineProperties({}, Object.getOwnPropertyDescriptors(instance)) : { ...instance };
     const all = this.#takeRows();
     const rows: RowSource = (visit) => all((key, text) => text.startsWith(REMOVED) || visit(key, text));
-    let isSmall = true;
-    rows((key) => {
-      isSmall &&= key === WHOLE_KEY;
+    let whole: string | undefined;
+    let isLarge = false;
+    rows((key, text) => {
+      if (key === WHOLE_KEY) whole = text;
+      else isLarge = true;
     });
-    const state = new (isSmall ? SmallState : LargeState)(instance, this.#rules);
+    if (!isLarge) return SmallState.load(instance, this.#rules, whole);
+    const state = new LargeState(instance, this.#rules);
     state.patch(rows);
     return state;
   }

@@ -1,3 +1,5 @@
+import { hasSymbols } from "../values/encoder.ts";
+import { isObject } from "../values/format.ts";
 import { Misuse } from "../values/refusal.ts";
 
 // The own properties of an instance, which are its fields.
@@ -21,6 +23,31 @@ export function notAField(key: string | symbol): Misuse {
 /** Whether a property is like one that an assignment creates. */
 export function isPlain({ writable, enumerable, configurable }: PropertyDescriptor): boolean {
   return writable === true && enumerable === true && configurable === true;
+}
+
+/** The names of the properties, if all are plain and more can be added. Otherwise undefined. */
+export function plainNamesOf(instance: object): string[] | undefined {
+  if (!Object.isExtensible(instance) || hasSymbols(instance)) return undefined;
+  const names = Object.getOwnPropertyNames(instance);
+  for (const name of names) {
+    if (!isPlain(Object.getOwnPropertyDescriptor(instance, name) as PropertyDescriptor)) return undefined;
+  }
+  return names;
+}
+
+/** Like {@link plainNamesOf}. @throws TypeError for a property that cannot be a field. */
+export function fieldNamesOf(instance: object): string[] {
+  const names = plainNamesOf(instance);
+  if (names !== undefined) return names;
+  const isField = (key: string | symbol) =>
+    typeof key === "string" && isPlain(Object.getOwnPropertyDescriptor(instance, key) as PropertyDescriptor);
+  const other = Object.isExtensible(instance) ? Reflect.ownKeys(instance).find((key) => !isField(key)) : undefined;
+  throw other === undefined ? lockedInstance() : notAField(other);
+}
+
+export function holdsObjects(fields: Fields): boolean {
+  for (const name in fields) if (isObject(fields[name])) return true;
+  return false;
 }
 
 /** Deletes all properties, the last one first: V8 then keeps the object's fast layout. @returns false if it cannot. */

@@ -1,5 +1,4 @@
 import { type Lines, lineOf, WHOLE_KEY } from "../store/protocol.ts";
-import { hasSymbols } from "../values/encoder.ts";
 import { isObject } from "../values/format.ts";
 import { Misuse, Refusal } from "../values/refusal.ts";
 import { detach, objectsOf } from "./detach.ts";
@@ -7,10 +6,10 @@ import {
   areSameNames,
   defineFields,
   type Fields,
+  fieldNamesOf,
   fixedInstance,
-  isPlain,
-  lockedInstance,
-  notAField,
+  holdsObjects,
+  plainNamesOf,
   removeProperties,
 } from "./properties.ts";
 import type { RowSource } from "./rows.ts";
@@ -31,6 +30,8 @@ const BYTES_PER_CHARACTER = 6;
 const NO_TEXT = "";
 const NO_FIELDS: Fields = {};
 const NO_NAMES: readonly string[] = [];
+/** No instance has these, so the transaction that leaves them encodes the instance whatever its fields are. */
+const UNKNOWN_NAMES: readonly string[] = ["", ""];
 
 /**
  * The state of a small object: a plain instance, and one text. After each call the instance is encoded, and compared with
@@ -46,31 +47,44 @@ export class SmallState implements State {
   /** The text after the last transaction, and the committed one. */
   #text = NO_TEXT;
   #committed = NO_TEXT;
-  /**
-   * The fields after the last transaction, and the total size of the collections among them. Undefined within a
-   * transaction that must encode the instance whatever its fields are.
-   */
-  #fields: Fields | undefined = NO_FIELDS;
+  /** The fields after the last transaction, their names, and the total size of the collections among them. */
+  #fields = NO_FIELDS;
+  #names = NO_NAMES;
   #sizes = 0;
   /** Undefined until an object among its values has been encoded. */
   #stamps: Stamps | undefined = undefined;
   /** Whether a thrown value still refers to values of the state, which must therefore all be replaced. */
   #isExposed = false;
 
-  /** @param instance loses its properties; the fields come from `patch` and from transactions. */
-  constructor(instance: object, rules: Rules) {
+  private constructor(instance: object, rules: Rules) {
     this.instance = instance;
     this.#rules = rules;
-    if (!removeProperties(instance)) throw fixedInstance();
   }
 
-  /** A state whose open batch creates this object. The JSON is used up. @throws as `transact` does. */
-  static of(whole: Whole, instance: object, rules: Rules): SmallState {
+  /**
+   * The state of a stored object, or with no text that of one which has no fields yet.
+   * @param instance loses its own values.
+   * @throws Error if the text cannot be decoded, or the instance cannot be changed.
+   */
+  static load(instance: object, rules: Rules, text = NO_TEXT): SmallState {
     const state = new SmallState(instance, rules);
-    state.#install(whole);
-    state.#fields = undefined;
-    state.transact(() => {}, false);
+    state.#take(text);
+    if (!state.isSound) throw fixedInstance();
     return state;
+  }
+
+  /** A state whose open batch creates the object with the values that the instance has. @throws as `transact` does. */
+  static create(instance: object, rules: Rules, version: number, declared: readonly string[]): SmallState {
+    const state = new SmallState(instance, rules);
+    state.transact(() => state.declare(version, declared), false);
+    return state;
+  }
+
+  /** Like `create`, with the values of `whole`, whose JSON is used up. */
+  static of(whole: Whole, instance: object, rules: Rules): SmallState {
+    if (!removeProperties(instance)) throw fixedInstance();
+    defineFields(instance, decodeFields(whole, instance, rules.classes));
+    return SmallState.create(instance, rules, whole.version, whole.declared);
   }
 
   get text(): string {
@@ -97,7 +111,7 @@ export class SmallState implements State {
 
   /** Whether all its values are primitives. */
   get isFlat(): boolean {
-    return this.#fields !== undefined && !Object.values(this.#fields).some(isObject);
+    return !holdsObjects(this.#fields);
   }
 
   /**
@@ -107,7 +121,8 @@ export class SmallState implements State {
    */
   revertLateChanges(): boolean {
     const instance = this.instance as Fields;
-    if (this.#stamps?.hasLent || this.#matches(instance, Object.keys(instance))) return false;
+    if (this.#stamps?.hasLent || (areSameNames(Object.keys(instance), this.#names) && this.#matches(instance)))
+      return false;
     this.restore();
     return true;
   }
@@ -145,13 +160,13 @@ export class SmallState implements State {
   declare(version: number, declared: readonly string[]): void {
     this.version = version;
     this.declared = shared(declared);
-    this.#fields = undefined;
+    this.#names = UNKNOWN_NAMES;
   }
 
   describeChanges(): string | undefined {
     try {
-      checkProperties(this.instance);
-      return this.#encode(this.instance as Fields);
+      fieldNamesOf(this.instance);
+      return this.#encode({ ...this.instance });
     } catch {
       return undefined;
     }
@@ -187,13 +202,7 @@ export class SmallState implements State {
   }
 
   patch(rows: RowSource): void {
-    rows((_key, text) => {
-      // It stays false if this throws.
-      this.isSound = false;
-      this.isSound = this.#decode(text);
-      this.#text = text;
-      this.#committed = text;
-    });
+    rows((_key, text) => this.#take(text));
   }
 
   close(): void {}
@@ -201,10 +210,12 @@ export class SmallState implements State {
   /** Adds the changes of the running transaction to the batch. */
   #record(isReadOnly: boolean): void {
     const instance = this.instance as Fields;
-    const names = checkProperties(instance);
-    const isSame = this.#matches(instance, names);
-    if (isSame && !holdsObjects(instance, names)) return;
-    const text = this.#encode(instance);
+    const hasSameNames = areSameNames(fieldNamesOf(instance), this.#names);
+    if (!hasSameNames) this.#remember({ ...instance });
+    // In place: a new copy would live long enough for the garbage collector to move it twice.
+    else if (!this.#matches(instance)) this.#remember(Object.assign(this.#fields, instance), this.#names);
+    else if (!holdsObjects(this.#fields)) return;
+    const text = this.#encode(this.#fields);
     const before = this.#text;
     if (text !== before) {
       if (isReadOnly) throw new Misuse(READ_ONLY);
@@ -213,32 +224,30 @@ export class SmallState implements State {
       this.changedLength += Math.max(0, text.length - (this.isChanged ? before.length : 0));
       this.#text = text;
     }
-    if (!isSame) this.#remember({ ...instance });
   }
 
   /** Whether the instance has the very values that it had after the last transaction. */
-  #matches(instance: Fields, names: readonly string[]): boolean {
+  #matches(instance: Fields): boolean {
     const fields = this.#fields;
-    if (fields === undefined || !areSameNames(names, Object.keys(fields))) return false;
     let sizes = 0;
-    for (const name of names) {
-      const value = instance[name];
-      if (!Object.is(value, fields[name])) return false;
+    for (const name in fields) {
+      const value = fields[name];
+      if (!Object.is(value, instance[name])) return false;
       sizes += sizeOf(value);
     }
     return sizes === this.#sizes;
   }
 
-  #remember(fields: Fields): void {
+  #remember(fields: Fields, names = shared(Object.keys(fields))): void {
     this.#fields = fields;
+    this.#names = names;
     this.#sizes = 0;
     for (const name in fields) this.#sizes += sizeOf(fields[name]);
   }
 
-  /** @throws Refusal */
-  #encode(values: Fields): string {
+  /** @param fields a plain object. @throws Refusal */
+  #encode(fields: Fields): string {
     const { version = 0, declared } = this;
-    const fields = { ...values };
     if (isJson(fields)) return stringifyWhole({ version, declared, fields, shared: undefined });
     this.#stamps ??= new Stamps();
     const encoded = new WholeEncoder(this.instance, this.#rules.classes, this.#stamps).run(fields);
@@ -252,39 +261,30 @@ export class SmallState implements State {
     this.restore();
   }
 
+  /** Makes this the committed text. */
+  #take(text: string): void {
+    // It stays false if this throws.
+    this.isSound = false;
+    this.isSound = this.#decode(text);
+    this.#text = text;
+    this.#committed = text;
+  }
+
   /** @returns false if the instance cannot be changed. */
   #decode(text: string): boolean {
-    if (!removeProperties(this.instance)) return false;
+    const { instance } = this;
+    const whole = text === NO_TEXT ? undefined : parseWhole(text);
+    const fields = whole === undefined ? NO_FIELDS : decodeFields(whole, instance, this.#rules.classes);
+    this.#remember(fields);
+    const present = plainNamesOf(instance);
+    if (present !== undefined && areSameNames(present, this.#names)) Object.assign(instance, fields);
+    else if (removeProperties(instance)) defineFields(instance, fields);
+    else return false;
     this.#stamps = undefined;
-    this.#install(text === NO_TEXT ? { version: 0, declared: NO_NAMES, fields: {} } : parseWhole(text));
-    if (text === NO_TEXT) this.version = undefined;
+    this.version = whole?.version;
+    this.declared = shared(whole?.declared ?? NO_NAMES);
     return true;
   }
-
-  /** Gives an instance without properties its fields. */
-  #install(whole: Whole): void {
-    const fields = decodeFields(whole, this.instance, this.#rules.classes);
-    defineFields(this.instance, fields);
-    this.version = whole.version;
-    this.declared = shared(whole.declared);
-    this.#remember(fields);
-  }
-}
-
-/** @returns the names of the fields. @throws TypeError for a property that cannot be one. */
-function checkProperties(instance: object): string[] {
-  if (!Object.isExtensible(instance)) throw lockedInstance();
-  if (hasSymbols(instance)) throw notAField(Object.getOwnPropertySymbols(instance)[0] as symbol);
-  const names = Object.getOwnPropertyNames(instance);
-  for (const name of names) {
-    if (!isPlain(Object.getOwnPropertyDescriptor(instance, name) as PropertyDescriptor)) throw notAField(name);
-  }
-  return names;
-}
-
-function holdsObjects(fields: Fields, names: readonly string[]): boolean {
-  for (const name of names) if (isObject(fields[name])) return true;
-  return false;
 }
 
 /** Whether all values are primitives that JSON can express. */
@@ -302,9 +302,9 @@ function sizeOf(value: unknown): number {
   return Array.isArray(value) ? value.length : value instanceof Map || value instanceof Set ? value.size : 0;
 }
 
-/** The latest lists of declared fields. Most objects of a class have the same one, and should not each keep a copy. */
+/** The latest lists of names. Most objects of a class have the same one, and should not each keep a copy. */
 const recentNames: (readonly string[])[] = [];
-const RECENT_NAMES = 8;
+const RECENT_NAMES = 32;
 
 function shared(names: readonly string[]): readonly string[] {
   const known = recentNames.find((other) => areSameNames(other, names));

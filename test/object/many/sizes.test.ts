@@ -66,16 +66,19 @@ test("an executor follows several conversions at once, also of an object that it
   }
 });
 
-test.each([1, LARGE])("conversions within a call that is undone leave an object of %i items as it was", async (size) => {
-  const cluster = new MemoryCluster();
-  await using app = await cluster.openMany({ List });
-  await app.List.get("a").resize(size);
-  const rows = rowsOf(cluster, "a");
-  await expect(app.List.get("b").resizeOther("a", [LARGE + 1, LARGE + 2, 0, 5], true)).rejects.toThrow("as planned");
-  expect([await app.List.get("a").size(), rowsOf(cluster, "a")]).toEqual([size, rows]);
-  await app.List.get("b").resizeOther("a", [LARGE + 1, LARGE + 2, 0, 5], false);
-  expect([await app.List.get("a").size(), rowsOf(cluster, "a")]).toEqual([5, [""]]);
-});
+test.each([1, LARGE])(
+  "conversions within a call that is undone leave an object of %i items as it was",
+  async (size) => {
+    const cluster = new MemoryCluster();
+    await using app = await cluster.openMany({ List });
+    await app.List.get("a").resize(size);
+    const rows = rowsOf(cluster, "a");
+    await expect(app.List.get("b").resizeOther("a", [LARGE + 1, LARGE + 2, 0, 5], true)).rejects.toThrow("as planned");
+    expect([await app.List.get("a").size(), rowsOf(cluster, "a")]).toEqual([size, rows]);
+    await app.List.get("b").resizeOther("a", [LARGE + 1, LARGE + 2, 0, 5], false);
+    expect([await app.List.get("a").size(), rowsOf(cluster, "a")]).toEqual([5, [""]]);
+  },
+);
 
 test("a small object that one call fills through many others is not encoded whole by each", async () => {
   let encodings = 0;
