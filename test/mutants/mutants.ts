@@ -430,9 +430,9 @@ const APPLYING: readonly Mutant[] = [
     "this.#sendEarly([...effects.before, ...effects.after]);",
   ]),
   mutant("actors/peer/driver.ts", "a failed write is ignored", [
-    "this.#save(save);",
-    "try { this.#save(save); } catch (error) { if (!(error instanceof Error && error.name === 'RaftError')) throw error; }",
-    "this.#save(save); const now = this.#now();",
+    "this.#options.store.save(save);",
+    "try { this.#options.store.save(save); } catch (error) { if (!(error instanceof Error && error.name === 'RaftError')) throw error; }",
+    "this.#options.store.save(save); const now = this.#now();",
   ]),
   mutant("raft/log.ts", "a leader sends entries that it read before they were truncated", [
     "if (index <= (this.#held.at(-1)?.lastIndex ?? 0)) this.#hold([]);",

@@ -128,6 +128,8 @@ export class Driver {
   readonly #applier: Applier;
   readonly #answerer: Answerer;
   readonly #flushes: FlushSchedule;
+  /** Whether the last iteration has prepared a save of the durable state, which the next one makes. */
+  #isSaveNext = false;
   readonly #snapshots: OwnSnapshots;
   readonly #outgoing: OutgoingState;
   /** When the store should delete obsolete records without waiting for a save. Infinity if it has none. */
@@ -233,6 +235,7 @@ export class Driver {
     return (
       (this.#replica.lastApplied < this.#raft.commitIndex && !this.#isHeldBack) ||
       this.#answerer.isBusy ||
+      this.#isSaveNext ||
       (this.#held.length > 0 && !this.#isHandingOver) ||
       this.#sweepAt === Number.NEGATIVE_INFINITY
     );
@@ -446,9 +449,10 @@ export class Driver {
   /** Saves the changes of a durable state machine if that is due. */
   #flushState(): void {
     const bytes = this.#replica.unsavedBytes;
-    if (bytes === undefined || !this.#flushes.isDue(bytes, this.#now())) return;
+    const isDue = bytes !== undefined && this.#flushes.isDue(bytes, this.#now());
     // Messages and heartbeats get their turn between the two parts.
-    if (!this.#replica.prepareChange() && this.#flushes.takeTurn(this.#now())) this.saveState();
+    this.#isSaveNext = isDue && this.#replica.prepareChange();
+    if (isDue && !this.#isSaveNext && this.#flushes.takeTurn(this.#now())) this.saveState();
   }
 
   get #mustSave(): boolean {

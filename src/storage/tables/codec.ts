@@ -147,7 +147,9 @@ const MACHINE_CHECKSUM = crc32("machine/");
 /** @param from where the value begins in `bytes`. */
 function checksumOfValue(table: Table | "places", key: string | number, bytes: Uint8Array, from = 0): number {
   if (table === "machine") return keyedChecksum(MACHINE_CHECKSUM, String(key), bytes, from);
-  return crc32(bytes.subarray(from), crc32(`${table}/${key}`));
+  const ofKey = crc32(`${table}/${key}`);
+  // For an empty array without memory, zlib returns 0 instead of the initial value.
+  return bytes.length > from ? crc32(bytes.subarray(from), ofKey) : ofKey;
 }
 
 function hasChecksum(record: Uint8Array, checksum: number): boolean {

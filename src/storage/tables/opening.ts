@@ -23,7 +23,7 @@ const FIRST_FORMAT = 1;
 export interface OpenedRecords {
   readonly state: StoredState;
   readonly bounds: Bounds;
-  readonly format: number;
+  readonly format?: number;
 }
 
 /**

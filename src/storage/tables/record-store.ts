@@ -67,7 +67,7 @@ export class RecordStore implements PeerStore {
    * @param opened what `openRecords` has returned for these records.
    * @param replaceBytes about how many bytes `machine.replace` writes at a time. Default 1 MiB.
    */
-  constructor(records: Records, { state, bounds, format }: OpenedRecords, replaceBytes?: number) {
+  constructor(records: Records, { state, bounds, format = 1 }: OpenedRecords, replaceBytes?: number) {
     this.#records = records;
     this.#replaceBytes = replaceBytes;
     this.state = state;

@@ -16,6 +16,9 @@ import { MemoryDisk, MemoryStore } from "../../../src/storage/memory.ts";
 import type { Store } from "../../../src/storage/store.ts";
 import { CLIENT, onePeer, propose, query } from "../fixtures/one-peer.ts";
 
+/** Five minimum election timeouts. */
+const WAIT_MS = 750;
+
 /** Counts how often each word was proposed, and remembers the words that this instance has applied. */
 class WordCount implements DurableStateMachine<string, number, string, unknown> {
   readonly durable = true;
@@ -70,25 +73,25 @@ function savedOn(disk: MemoryDisk, voters = ["a"]): unknown {
 }
 
 describe("the state of a durable machine", () => {
-  it("is written with the save at which it is due, and needs no save of its own while there are others", () => {
+  it("is written when it is due, in a save of its own, so that the log does not wait for it", () => {
     const peer = setUp();
     peer.commit("a");
     peer.saves.length = 0;
     for (const word of ["b", "a"]) peer.commit(word);
     expect(peer.saved()).toEqual({});
-    peer.time.now += 100;
+    peer.time.now += WAIT_MS;
     peer.commit("c");
-    expect(peer.saves).toHaveLength(3);
-    expect(peer.saved()).toEqual({ a: 2, b: 1 });
+    expect(peer.saves).toHaveLength(4);
+    expect(peer.saved()).toEqual({ a: 2, b: 1, c: 1 });
   });
 
   it("is saved on its own when there is no other save for a while", () => {
     const peer = setUp();
     peer.commit("a", "b", "a");
     expect(peer.saved()).toEqual({});
-    expect(peer.driver.wakeAt).toBeLessThanOrEqual(peer.time.now + 100);
+    expect(peer.driver.wakeAt).toBeLessThanOrEqual(peer.time.now + WAIT_MS);
     peer.saves.length = 0;
-    peer.time.now += 100;
+    peer.time.now += WAIT_MS;
     peer.settle();
     expect(peer.saves).toHaveLength(1);
     expect(peer.saved()).toEqual({ a: 2, b: 1 });
@@ -98,9 +101,9 @@ describe("the state of a durable machine", () => {
   });
 
   it.each([
-    [1, 10, 100],
-    [100, 10, 500],
-    [100, 1_000, 5_000],
+    [1, 30, WAIT_MS],
+    [150, 30, 1_500],
+    [150, 1_000, 5_000],
   ])("waits longer after a large and slow save: after %i kB in %i ms for %i ms", (length, tookMs, waitMs) => {
     const disk = new MemoryDisk();
     const peer = setUp(disk);
@@ -132,7 +135,8 @@ describe("the state of a durable machine", () => {
     const disk = new MemoryDisk();
     const peer = setUp(disk);
     peer.commit("a", "b");
-    peer.time.now += 100;
+    peer.time.now += WAIT_MS;
+    peer.settle();
     peer.commit("a");
     const machine = new WordCount();
     const next = setUp(disk, machine);
