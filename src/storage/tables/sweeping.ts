@@ -30,7 +30,7 @@ export function tablesWithUnused(before: Bounds, after: Bounds): SweptTable[] {
   if (before.log.terms[0] !== after.log.terms[0]) tables.push("terms");
   const [old, next] = [before.snapshots, after.snapshots];
   if (old.stagedFrom !== next.stagedFrom || old.pointer?.firstKey !== next.pointer?.firstKey) tables.push("snapshot");
-  if (before.machine?.side !== after.machine?.side) tables.push("machine");
+  if (sideOf(before.machine) !== sideOf(after.machine)) tables.push("machine");
   return tables;
 }
 
