@@ -1,6 +1,7 @@
 import { inspect } from "node:util";
 import { SortedKeys } from "../base/sorted-keys.ts";
 import { decodeWithin, encode } from "./codec.ts";
+import { DEFER, type DeferringWriter } from "./defer.ts";
 import { ERASE, type ErasingWriter } from "./erase.ts";
 import type { StateRange, StateReader, StateWriter } from "./state-machine.ts";
 import { isWellFormed } from "./well-formed.ts";
@@ -56,6 +57,8 @@ export class Overlay {
   /** Whether a command is running. Writes are allowed only then. */
   #isOpen = false;
   #bytes = 0;
+  /** The writes that the last command has left; see `defer`. */
+  #deferred: ((state: StateWriter) => void) | undefined;
 
   /**
    * @param isBorrowed whether byte arrays that are read may be views of the records, which the reader must not modify.
@@ -65,13 +68,14 @@ export class Overlay {
     this.#isBorrowed = isBorrowed;
   }
 
-  /** The approximate memory that the changes take, in bytes. */
+  /** The approximate memory that the changes take, in bytes, without deferred ones. */
   get bytes(): number {
     return this.#bytes;
   }
 
   /** The changes that the table does not have yet. Their bytes are never changed. */
   get changes(): ReadonlyMap<string, Uint8Array | undefined> {
+    this.settle();
     return this.#changes;
   }
 
@@ -83,6 +87,7 @@ export class Overlay {
 
   /** Sorts the keys of the changes. Later changes keep them sorted. @returns false if they were. */
   sort(): boolean {
+    this.settle();
     if (this.#sorted !== undefined) return false;
     this.#sorted = new SortedKeys(this.#changes.keys());
     return true;
@@ -92,7 +97,16 @@ export class Overlay {
   clear(): void {
     this.#changes = new Map();
     this.#sorted = undefined;
+    this.#deferred = undefined;
     this.#bytes = 0;
+  }
+
+  /** Makes the deferred writes, if there are any. Whatever uses the state does this first. */
+  settle(): void {
+    const write = this.#deferred;
+    if (write === undefined) return;
+    this.#deferred = undefined;
+    this.change(write, () => true);
   }
 
   /** Reads the state with its changes. */
@@ -102,7 +116,7 @@ export class Overlay {
   };
 
   /** Reads the state, and changes it while a command is running. */
-  readonly #writer: ErasingWriter = {
+  readonly #writer: ErasingWriter & DeferringWriter = {
     ...this.reader,
     put: (key, value) => {
       this.#check(key);
@@ -119,6 +133,9 @@ export class Overlay {
       this.#check(key);
       this.#set(key, undefined);
     },
+    [DEFER]: (write) => {
+      this.#deferred = write;
+    },
   };
 
   #check(key: string): void {
@@ -132,6 +149,7 @@ export class Overlay {
    * @throws what `write` throws.
    */
   change<Result>(write: (state: StateWriter) => Result, isGood: (result: Result) => boolean): Result {
+    this.settle();
     let isKept = false;
     this.#isOpen = true;
     try {
@@ -147,6 +165,7 @@ export class Overlay {
 
   #get(key: string): unknown {
     checkKey(key);
+    this.settle();
     const bytes = this.#bytesAt(key);
     return bytes === undefined ? undefined : decodeWithin(bytes, 0, bytes.length, this.#isBorrowed);
   }
@@ -178,6 +197,7 @@ export class Overlay {
   }
 
   #undo(): void {
+    this.#deferred = undefined;
     for (let at = this.#undoKeys.length - 1; at >= 0; at--) {
       this.#place(this.#undoKeys[at] as string, this.#undoChanges[at] as Change | null);
     }
@@ -185,6 +205,7 @@ export class Overlay {
 
   /** Merges the records of the table with the changes. A change hides the record that it replaces. */
   *#entries({ prefix = "", from = "", to }: StateRange = {}): Generator<readonly [string, unknown]> {
+    this.settle();
     const end = smaller(to ?? AFTER_ALL_KEYS, endOf(prefix));
     const records = new Records(this.#table, end);
     let next = from > prefix ? from : prefix;

@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { FlushSchedule } from "../../src/actors/peer/flush-schedule.ts";
 import { encode } from "../../src/machine/codec.ts";
+import { defer } from "../../src/machine/defer.ts";
 import { erase } from "../../src/machine/erase.ts";
 import { Overlay, type StateTable } from "../../src/machine/overlay.ts";
 
@@ -121,6 +122,31 @@ describe("an overlay", () => {
       () => true,
     );
     expect(new FlushSchedule(150).isFull(overlay.bytes)).toBe(true);
+  });
+
+  it.each<[string, (overlay: Overlay) => unknown]>([
+    ["a read", (overlay) => overlay.reader.get("k")],
+    ["a range", (overlay) => [...overlay.reader.entries()][0]?.[1]],
+    [
+      "a command",
+      (overlay) =>
+        overlay.change(
+          (state) => state.get("k"),
+          () => true,
+        ),
+    ],
+    ["a save", (overlay) => overlay.changes.has("k") && "later"],
+    ["a sort", (overlay) => [...overlay.sortedKeys.from("")].includes("k") && "later"],
+  ])("makes deferred writes before %s, unless their command was undone", (_, observe) => {
+    for (const isKept of [true, false]) {
+      const overlay = new Overlay(tableOf(new Map()));
+      overlay.change(
+        (state) => defer(state, (later) => later.put("k", "later")),
+        () => isKept,
+      );
+      expect(overlay.bytes).toBe(0);
+      expect(observe(overlay) === "later").toBe(isKept);
+    }
   });
 
   it("erases a key without reading the table", () => {

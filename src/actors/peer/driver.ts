@@ -448,11 +448,15 @@ export class Driver {
 
   /** Saves the changes of a durable state machine if that is due. */
   #flushState(): void {
-    const bytes = this.#replica.unsavedBytes;
-    const isDue = bytes !== undefined && this.#flushes.isDue(bytes, this.#now());
+    this.#isSaveNext = false;
+    if (this.#replica.unsavedBytes === undefined) return;
+    // Clients can go on while this peer writes.
+    this.#flushReplies();
+    this.#replica.settle();
+    if (!this.#flushes.isDue(this.#replica.unsavedBytes, this.#now())) return;
     // Messages and heartbeats get their turn between the two parts.
-    this.#isSaveNext = isDue && this.#replica.prepareChange();
-    if (isDue && !this.#isSaveNext && this.#flushes.takeTurn(this.#now())) this.saveState();
+    this.#isSaveNext = this.#replica.prepareChange();
+    if (!this.#isSaveNext && this.#flushes.takeTurn(this.#now())) this.saveState();
   }
 
   get #mustSave(): boolean {

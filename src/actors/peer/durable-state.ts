@@ -87,6 +87,11 @@ export class DurableState {
     }
   }
 
+  /** See `Overlay.settle`. */
+  settle(): void {
+    this.#overlay.settle();
+  }
+
   /** Does the part of a save that needs no transaction. @returns false if that was done already. */
   prepareChange(): boolean {
     return this.#overlay.sort();

@@ -193,6 +193,11 @@ export class Replica {
     }
   }
 
+  /** See `Overlay.settle`. */
+  settle(): void {
+    this.#durable?.settle();
+  }
+
   /** See `DurableState.prepareChange`. */
   prepareChange(): boolean {
     return this.#durable?.prepareChange() === true;

@@ -15,7 +15,7 @@ import {
 import type { RowSource } from "./rows.ts";
 import { Stamps } from "./stamp.ts";
 import { checkGrowth, READ_ONLY, type Rules, restoreOrSpoil, type Savepoint, type State } from "./state.ts";
-import { decodeFields, parseWhole, stringifyWhole, type Whole } from "./whole.ts";
+import { decodeFields, parseWhole, stringifyFlat, stringifyWhole, type Whole } from "./whole.ts";
 import { WholeEncoder } from "./whole-encoder.ts";
 
 /** A small object has at most this many characters. Each call encodes all of them, which must stay cheap. */
@@ -248,9 +248,11 @@ export class SmallState implements State {
   /** @param fields a plain object. @throws Refusal */
   #encode(fields: Fields): string {
     const { version = 0, declared } = this;
-    if (isJson(fields)) return stringifyWhole({ version, declared, fields, shared: undefined });
-    this.#stamps ??= new Stamps();
-    const encoded = new WholeEncoder(this.instance, this.#rules.classes, this.#stamps).run(fields);
+    const flat =
+      fields === this.#fields && declared === this.#names ? stringifyFlat(version, declared, fields) : undefined;
+    if (flat !== undefined) return flat;
+    if (holdsObjects(fields)) this.#stamps ??= new Stamps();
+    const encoded = new WholeEncoder(this.instance, this.#rules.classes, this.#stamps ?? new Stamps()).run(fields);
     return stringifyWhole({ version, declared, fields: encoded.fields, shared: encoded.shared });
   }
 
@@ -285,16 +287,6 @@ export class SmallState implements State {
     this.declared = shared(whole?.declared ?? NO_NAMES);
     return true;
   }
-}
-
-/** Whether all values are primitives that JSON can express. */
-function isJson(fields: Fields): boolean {
-  for (const name in fields) {
-    const value = fields[name];
-    const isNumber = Number.isFinite(value) && !Object.is(value, -0);
-    if (!(isNumber || typeof value === "string" || typeof value === "boolean" || value === null)) return false;
-  }
-  return true;
 }
 
 function sizeOf(value: unknown): number {

@@ -29,6 +29,39 @@ export function stringifyWhole({ version, fields, declared, shared }: Whole): st
   return JSON.stringify([version, fields, others, ...shared]);
 }
 
+/** The text before each value, by the names of the fields. */
+const labels = new WeakMap<readonly string[], readonly string[]>();
+/** What `JSON.stringify` may escape. */
+const ESCAPED = /[^ !#-[\]-\ud7ff]/;
+
+/**
+ * Like {@link stringifyWhole} for an object with exactly its declared fields, and at less than half the cost.
+ * @returns undefined unless all values are primitives that JSON can express.
+ */
+export function stringifyFlat(version: number, names: readonly string[], fields: Fields): string | undefined {
+  let before = labels.get(names);
+  if (before === undefined) {
+    before = names.map((name, at) => `${at === 0 ? "" : ","}${JSON.stringify(name)}:`);
+    labels.set(names, before);
+  }
+  let text = `[${version},{`;
+  let at = 0;
+  for (const name in fields) {
+    const value = fields[name];
+    if (typeof value === "string") text += before[at++] + (ESCAPED.test(value) ? JSON.stringify(value) : `"${value}"`);
+    else if (isLiteral(value)) text += `${before[at++]}${value}`;
+    else return undefined;
+  }
+  text += "}]";
+  // This makes V8 join the parts, which would take several times the memory.
+  Number(text);
+  return text;
+}
+
+function isLiteral(value: unknown): boolean {
+  return (Number.isFinite(value) && !Object.is(value, -0)) || typeof value === "boolean" || value === null;
+}
+
 export function parseWhole(text: string): Whole {
   const json: [number, Whole["fields"], (string[] | null)?, ...Json[]] = JSON.parse(text);
   const [version, fields, declared] = json;

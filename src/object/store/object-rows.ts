@@ -1,14 +1,32 @@
 import { beginStep } from "../../machine/command-clock.ts";
 import { erase } from "../../machine/erase.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
+import { isWellFormed } from "../../machine/well-formed.ts";
 import { ROOT_KEY } from "../state/rows.ts";
 import { ROW_PREFIX, rowPrefix } from "./keys.ts";
-import { type Cursor, forEachLine, type Lines, lineOf, REMOVED, type RowPage, WHOLE_KEY } from "./protocol.ts";
+import {
+  type Cursor,
+  type Effect,
+  forEachLine,
+  type Lines,
+  lineOf,
+  REMOVED,
+  ROWS,
+  type RowPage,
+  WHOLE_KEY,
+} from "./protocol.ts";
 
 /** About how many characters of rows an answer has. A replica reads them within a few milliseconds. */
 const PAGE_LENGTH = 128 << 10;
 /** The replica reports progress after this many rows, so that a large commit does not count as stuck. */
 const ROWS_PER_STEP = 4_096;
+
+/** How the line of a small object begins. */
+const SMALL_START = `${WHOLE_KEY}\t[`;
+/** A name of this length fits into a key, whatever its characters are. */
+const SAFE_NAME_LENGTH = 256;
+
+type RowChange = Extract<Effect, { readonly 0: typeof ROWS }>;
 
 export function writeRows(state: StateWriter, object: string, rows: Lines): void {
   const prefix = rowPrefix(object);
@@ -18,6 +36,25 @@ export function writeRows(state: StateWriter, object: string, rows: Lines): void
     if (text.startsWith(REMOVED)) erase(state, prefix + key);
     else state.put(prefix + key, text);
   });
+}
+
+/** Whether the effects only write small objects, which cannot fail and takes a few milliseconds at most. */
+export function areSmallWrites(effects: readonly Effect[]): effects is readonly RowChange[] {
+  return effects.length <= ROWS_PER_STEP && effects.every(isSmallWrite);
+}
+
+/** Does the same as `writeRows` for each of them. */
+export function writeSmall(state: StateWriter, writes: readonly RowChange[]): void {
+  for (const [, object, line] of writes)
+    state.put(rowPrefix(object) + WHOLE_KEY, line.slice(SMALL_START.length - 1, -1));
+}
+
+function isSmallWrite(effect: Effect): boolean {
+  if (effect?.[0] !== ROWS) return false;
+  const [, object, line] = effect;
+  if (typeof object !== "string" || object.length > SAFE_NAME_LENGTH || !isWellFormed(object)) return false;
+  const isOneLine = typeof line === "string" && line.indexOf("\n") === line.length - 1;
+  return isOneLine && line.startsWith(SMALL_START) && line.length <= PAGE_LENGTH && isWellFormed(line);
 }
 
 export function deleteRows(state: StateWriter, object: string): void {

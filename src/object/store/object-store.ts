@@ -1,6 +1,7 @@
 import { inspect } from "node:util";
 import { CannotApply } from "../../machine/apply.ts";
 import { decode } from "../../machine/codec.ts";
+import { defer } from "../../machine/defer.ts";
 import { IMPORT_SNAPSHOT, OBJECT_VERSIONS, type SnapshotImport } from "../../machine/offers.ts";
 import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { NEEDS_IMPORT, NEEDS_REPLAY, SEE_MANUAL } from "../upgrade/refusals.ts";
@@ -10,7 +11,7 @@ import { applyEffects } from "./effects.ts";
 import { keptIn, readEventPage } from "./event-log.ts";
 import { beginHistory, historyToBegin } from "./history.ts";
 import { FORMAT, VERSION } from "./keys.ts";
-import { listObjects, readPages } from "./object-rows.ts";
+import { areSmallWrites, listObjects, readPages, writeSmall } from "./object-rows.ts";
 import {
   ABSENT,
   BEGIN,
@@ -169,10 +170,12 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
   #commit(command: Commit | SingleCommit, time: number, state: StateWriter): boolean {
     const [, executor, id, turnMs, expected, now, effects] = command[0] === COMMIT ? command : widened(command, time);
     if (!takeTurn(state, [executor, turnMs], versionOf(state) === expected, time)) return false;
-    applyEffects(state, id, effects, now);
+    const isSmall = areSmallWrites(effects);
+    if (!isSmall) applyEffects(state, id, effects, now);
     state.put(VERSION, id);
     this.#floors.follow(expected, id, effects, now);
     if (this.#isShared) this.#recent.add(expected, id, effects.filter(isChange));
+    if (isSmall) defer(state, (later) => writeSmall(later, effects));
     return true;
   }
 }
