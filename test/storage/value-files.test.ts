@@ -106,7 +106,7 @@ describe("long values", () => {
     expect(longIn(store, 2)).toEqual(indices(2, 6));
     await store.close();
     expect(valueFiles()).toEqual(["values.1"]);
-    expect(statSync(join(path, "data.mdb")).size).toBeLessThan(LONG_BYTES);
+    expect(readFileSync(join(path, "data.mdb")).includes(LONG.slice(0, 1_000))).toBe(false);
     await withTables(path, ({ log, places }) => {
       expect(log.get(6)?.byteLength).toBe(0);
       expect(places.getKeysCount()).toBe(5);
