@@ -133,6 +133,27 @@ describe.each(SIZES)("a %s object", (_, padding) => {
     }
   });
 
+  test.each<[string, () => Any, (value: Any) => Any]>([
+    ["an array", () => [1], (list) => [...list]],
+    ["a Map", () => new Map([[1, 1]]), (map) => new Map(map)],
+    ["an inner object", () => ({ inner: {} }), (value) => Object.assign(value, { inner: {} })],
+  ])("fails its running method if a callback that replaced %s by an equal one is undone", async (_kind, make, copy) => {
+    const steps = classOf(padding);
+    const { run } = await openSteps(new MemoryCluster(), steps);
+    await run("a", (self) => void Object.assign(self, { value: make() }));
+    const replace = steps.at((self) => void Object.assign(self, { value: copy(self.value) }));
+    const callBack = steps.at(() => {
+      objectOf(steps.Steps, "a").run(replace);
+      throw new Error("as planned");
+    });
+    const outer = run("a", (self) => {
+      const { value } = self;
+      expect(() => objectOf(steps.Steps, "b").run(callBack)).toThrow("as planned");
+      return value === self.value;
+    });
+    await expect(outer).rejects.toThrow("as planned");
+  });
+
   test("throws the very error, and its properties that are not state keep their identity", async () => {
     const { run } = await openSteps(new MemoryCluster(), classOf(padding));
     const details = { item: {} };

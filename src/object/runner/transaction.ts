@@ -322,6 +322,7 @@ export class Transaction {
   #reenter(outer: Frame, frame: Frame, given: Invocation["given"]): Outcome {
     const state = frame.object.state as State;
     const before = state.describeChanges();
+    const held = state.objects();
     let hasChanged = false;
     let outcome: Outcome;
     try {
@@ -329,7 +330,9 @@ export class Transaction {
     } finally {
       const after = state.describeChanges();
       hasChanged = after !== before;
-      if (hasChanged || after === undefined) {
+      // A value that was replaced by an equal one is detached too.
+      const kept = state.objects();
+      if (hasChanged || after === undefined || ![...held].every((value) => kept.has(value))) {
         this.#undoLog.push((thrown) => {
           outer.failure ??= { thrown };
         });

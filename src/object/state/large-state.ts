@@ -156,6 +156,10 @@ export class LargeState implements State {
     }
   }
 
+  objects(): ReadonlySet<object> {
+    return this.#graph.touchedObjects();
+  }
+
   mark(): number {
     if (this.#dirty.length === 0) return this.#marked.length;
     for (const { row, before } of this.#dirty) {

@@ -151,7 +151,7 @@ export class SmallState implements State {
 
   detach(value: unknown): unknown {
     const { instance } = this;
-    const holder = { instance, objects: () => objectsOf(instance), values: () => ({ ...instance }) };
+    const holder = { instance, objects: () => this.objects(), values: () => ({ ...instance }) };
     const { thrown, isComplete } = detach(value, holder, this.#rules.classes);
     this.#isExposed ||= !isComplete;
     return thrown;
@@ -170,6 +170,10 @@ export class SmallState implements State {
     } catch {
       return undefined;
     }
+  }
+
+  objects(): ReadonlySet<object> {
+    return objectsOf(this.instance);
   }
 
   mark(): Savepoint {

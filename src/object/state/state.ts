@@ -51,6 +51,8 @@ export interface State {
    * @returns undefined if the state cannot be stored as it is.
    */
   describeChanges(): string | undefined;
+  /** Within a transaction: the objects of the state that it can have obtained so far, and perhaps others. */
+  objects(): ReadonlySet<object>;
 
   /** Between transactions: a savepoint for `rewind`. It differs from an earlier one if the state has changed since. */
   mark(): Savepoint;
