@@ -278,6 +278,7 @@ describe.skipIf(noContainer)(`containers that share a directory${noContainer ? `
     const [owner, other] = await Promise.all([Contender.start(directory), Contender.start(directory, CONTAINER)]);
     expect(await owner.tell("try")).toBe("won");
     owner.signal("SIGSTOP");
+    await untilStatHas(owner.pid, ") T ");
     expect(await other.tell("try")).toContain(IN_USE);
     await expect(lockDirectory(directory)).rejects.toThrow(`process ${owner.pid}, which was stopped by a signal`);
     await owner.kill();
