@@ -30,8 +30,8 @@ describe("a cluster with a durable state machine", () => {
     await Promise.all(Array.from({ length: 500 }, (_, at) => supervisor.propose(put(`k${at % 50}`, at), PATIENT)));
     const { commitIndex } = await leader.status();
     await until("the follower has applied all", async () => (await follower.status()).lastApplied >= commitIndex);
-    // Without other writes, the state is saved by itself.
-    await sleep(500);
+    // Without other writes, the state is saved by itself, after 750 ms.
+    await sleep(2_500);
     await follower.crash();
     const recorder = new Recorder(supervisor);
     await follower.start();

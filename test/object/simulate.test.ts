@@ -30,7 +30,7 @@ test.each([
   ["function", "the machine's own check", /^add\(\): last\.name: a function/],
   ["promise", "the machine's own check", /^add\(\): add\(\) returned a promise/],
   ["read", "the machine's own check", /^count\(\): a method that is listed in `reads` must not change/],
-  ["then", "the machine's own check", /add\(\)/],
+  ["then", "instance equals its rows", /add\(\).* the instance differs from what is stored: counts/],
   ["later", "instance equals its rows", /reset\(\).* the instance differs from what is stored: last has `name: 'n/],
 ])("the flaw %j is found, with its method", async (flaw, check, message) => {
   expect((await play("flawed", flaw)).violation).toMatchObject({ check, message: expect.stringMatching(message) });
