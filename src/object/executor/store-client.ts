@@ -113,11 +113,7 @@ export class StoreClient {
       this.#toBegin = undefined;
     }
     const commit: Commit = [COMMIT, this.id, id, turnMs, this.version, now, effects];
-    // A UTF-16 unit has at most three bytes, and counting the bytes takes much longer.
-    const fits = [(text: string) => 3 * text.length, Buffer.byteLength].some(
-      (bytesOf) => sizeOf(effects, bytesOf) <= this.#partBytes,
-    );
-    const last = fits ? commit : await this.#stage(id, pack(commit), timeouts);
+    const last = sizeOf(effects) <= this.#partBytes ? commit : await this.#stage(id, pack(commit), timeouts);
     const { result } = await this.#channel.propose(last, { timeoutMs: timeouts.timeoutMs() });
     if (result !== true) return false;
     this.version = id;
@@ -151,11 +147,11 @@ export class StoreClient {
 }
 
 /** An upper bound on the encoded size of a part of a commit, in bytes. */
-function sizeOf(value: unknown, bytesOf: (text: string) => number): number {
-  if (typeof value === "string") return VALUE_OVERHEAD + bytesOf(value);
+function sizeOf(value: unknown): number {
+  if (typeof value === "string") return VALUE_OVERHEAD + Buffer.byteLength(value);
   if (typeof value !== "object" || value === null) return VALUE_OVERHEAD;
   let bytes = VALUE_OVERHEAD;
-  for (const part of Array.isArray(value) ? value : Object.entries(value)) bytes += sizeOf(part, bytesOf);
+  for (const part of Array.isArray(value) ? value : Object.entries(value)) bytes += sizeOf(part);
   return bytes;
 }
 

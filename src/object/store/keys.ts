@@ -52,11 +52,7 @@ export function partKey(commit: string, part: number): string {
   return `s/${commit}/${part}`;
 }
 
-const FIVE_DIGITS = 36 ** 5;
-
 /** A safe integer, 0 or more, as text that sorts as the number does. */
 export function sortable(integer: number): string {
-  // V8 converts a number beyond 31 bits several times as slowly as two halves.
-  const low = integer % FIVE_DIGITS;
-  return ((integer - low) / FIVE_DIGITS).toString(36).padStart(6, "0") + low.toString(36).padStart(5, "0");
+  return integer.toString(36).padStart(11, "0");
 }
