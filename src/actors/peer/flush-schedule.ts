@@ -29,7 +29,7 @@ const POLL_MS = 1;
  * Schedules the saves of a durable state machine. Unsaved changes are safe in the log, and are replayed after a crash.
  *
  * Peers apply the same entries at the same time, and share CPUs and usually a disk. If they saved together, each save
- * would take longer, and would have to be smaller. So they take turns. That is only a courtesy: a peer waits for a limited
+ * would take longer, and would have to be smaller. So they take turns. A peer waits for its turn for a limited
  * time, since the one that has the turn may have died.
  */
 export class FlushSchedule {
@@ -38,7 +38,7 @@ export class FlushSchedule {
   readonly #saving: Int32Array;
   #dueAt = Number.POSITIVE_INFINITY;
   /** When it stops waiting for its turn. Undefined unless it waits. */
-  #impatientAt: number | undefined;
+  #turnDeadline: number | undefined;
   #hasTurn = false;
   #waitMs: number;
   #maxBytes = FIRST_BYTES;
@@ -66,15 +66,15 @@ export class FlushSchedule {
 
   /** Whether changes of this size should be saved now. Call this while there are any: the first call starts the wait. */
   isDue(bytes: number, now: number): boolean {
-    const isFirstFull = this.isFull(bytes) && this.#impatientAt === undefined;
+    const isFirstFull = this.isFull(bytes) && this.#turnDeadline === undefined;
     this.#dueAt = Math.min(this.#dueAt, isFirstFull ? now : now + this.#waitMs);
     return now >= this.#dueAt;
   }
 
   /** @returns whether the changes that are due may be saved now. If so, call `saved` afterwards. */
   takeTurn(now: number): boolean {
-    this.#impatientAt ??= now + 2 * this.#saveMs;
-    this.#hasTurn = Atomics.exchange(this.#saving, 0, 1) === 0 || now >= this.#impatientAt;
+    this.#turnDeadline ??= now + 2 * this.#saveMs;
+    this.#hasTurn = Atomics.exchange(this.#saving, 0, 1) === 0 || now >= this.#turnDeadline;
     this.#dueAt = now + POLL_MS;
     return this.#hasTurn;
   }
@@ -92,7 +92,7 @@ export class FlushSchedule {
   /** Records that no unsaved changes remain. */
   clear(): void {
     this.#dueAt = Number.POSITIVE_INFINITY;
-    this.#impatientAt = undefined;
+    this.#turnDeadline = undefined;
   }
 
   #nextSize(bytes: number, tookMs: number): number {

@@ -7,14 +7,17 @@ import { Misuse } from "../values/refusal.ts";
 /** Values by the names of their fields. */
 export type Fields = Record<string, unknown>;
 
+/** The error for an instance that a call has frozen or sealed. */
 export function lockedInstance(): Misuse {
   return new Misuse("a replicated object cannot be frozen or sealed");
 }
 
+/** The error for an instance whose properties cannot be replaced. */
 export function fixedInstance(): Misuse {
   return new Misuse("a replicated object cannot be frozen, sealed or have fixed properties");
 }
 
+/** The error for a property that cannot be stored. */
 export function notAField(key: string | symbol): Misuse {
   const what = typeof key === "symbol" ? "a symbol key" : "a hidden, read-only or accessor property";
   return new Misuse(`${String(key)}: ${what} cannot be a part of a replicated object`);
@@ -45,6 +48,7 @@ export function fieldNamesOf(instance: object): string[] {
   throw other === undefined ? lockedInstance() : notAField(other);
 }
 
+/** Whether any value is not a primitive. */
 export function holdsObjects(fields: Fields): boolean {
   for (const name in fields) if (isObject(fields[name])) return true;
   return false;

@@ -115,7 +115,7 @@ export class SmallState implements State {
   }
 
   /**
-   * Between transactions: reverts what a callback has done to the instance since the last one. It notices assignments to
+   * Between transactions: reverts what deferred code has done to the instance since the last one. It notices assignments to
    * fields, and changes to the sizes of collections in fields.
    * @returns whether there was such a change.
    */
@@ -159,7 +159,7 @@ export class SmallState implements State {
 
   declare(version: number, declared: readonly string[]): void {
     this.version = version;
-    this.declared = shared(declared);
+    this.declared = interned(declared);
     this.#names = UNKNOWN_NAMES;
   }
 
@@ -242,7 +242,7 @@ export class SmallState implements State {
     return sizes === this.#sizes;
   }
 
-  #remember(fields: Fields, names = shared(Object.keys(fields))): void {
+  #remember(fields: Fields, names = interned(Object.keys(fields))): void {
     this.#fields = fields;
     this.#names = names;
     this.#sizes = 0;
@@ -288,7 +288,7 @@ export class SmallState implements State {
     else return false;
     this.#stamps = undefined;
     this.version = whole?.version;
-    this.declared = shared(whole?.declared ?? NO_NAMES);
+    this.declared = interned(whole?.declared ?? NO_NAMES);
     return true;
   }
 }
@@ -302,7 +302,7 @@ function sizeOf(value: unknown): number {
 const recentNames: (readonly string[])[] = [];
 const RECENT_NAMES = 32;
 
-function shared(names: readonly string[]): readonly string[] {
+function interned(names: readonly string[]): readonly string[] {
   const known = recentNames.find((other) => areSameNames(other, names));
   if (known === undefined && recentNames.unshift(names) > RECENT_NAMES) recentNames.pop();
   return known ?? names;

@@ -3,7 +3,9 @@ import type { Lines } from "../store/protocol.ts";
 import type { Classes } from "../values/classes.ts";
 import type { RowSource } from "./rows.ts";
 
+/** The message for a read that changes its object. */
 export const READ_ONLY = "a method that is listed in `reads` must not change the state";
+/** The end of the message for a change outside a call. */
 export const AFTER_RETURN =
   "was changed after its method had returned: do asynchronous work in the app, and pass the result to a method";
 

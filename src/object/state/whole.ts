@@ -23,6 +23,7 @@ export interface Whole {
   readonly shared?: readonly Json[] | undefined;
 }
 
+/** The text of its row. */
 export function stringifyWhole({ version, fields, declared, shared }: Whole): string {
   const others = areSameNames(declared, Object.keys(fields)) ? null : declared;
   if (shared === undefined) return JSON.stringify(others === null ? [version, fields] : [version, fields, others]);
@@ -62,6 +63,7 @@ function isLiteral(value: unknown): boolean {
   return (Number.isFinite(value) && !Object.is(value, -0)) || typeof value === "boolean" || value === null;
 }
 
+/** Reads the text of a row, without decoding its values. */
 export function parseWhole(text: string): Whole {
   const json: [number, Whole["fields"], (string[] | null)?, ...Json[]] = JSON.parse(text);
   const [version, fields, declared] = json;
