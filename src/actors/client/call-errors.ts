@@ -53,6 +53,13 @@ export function aborted(signal: AbortSignal): RaftError {
   return callError("ERR_ABORTED", "the call was aborted", { cause: signal.reason });
 }
 
+/** Why the calls that `peer` had when its thread ended get no answer. It names the trouble, if there is one. */
+export function peerEnded(peer: PeerId, trouble: Trouble): RaftError {
+  const message = `${peer} ended before it answered`;
+  if (trouble === undefined) return callError("ERR_PEER_DOWN", message, { outcome: "unknown" });
+  return callError("ERR_PEER_DOWN", `${message}: ${trouble.message}`, { outcome: "unknown", cause: trouble });
+}
+
 /** The error of a query that was with `deaths` threads when they ended, the last of them `peer`'s. */
 export function suspected(peer: PeerId, deaths: number): RaftError {
   const message =

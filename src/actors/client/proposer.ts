@@ -7,7 +7,16 @@ import type { Glimpse } from "../shared/glimpse.ts";
 import type { AppliedEntry, TraceStep } from "../shared/protocol.ts";
 import { Alarm } from "./alarm.ts";
 import type { Call, CallOptions } from "./call.ts";
-import { abandoned, aborted, callError, machineThrew, suspected, timedOut, withUnknownOutcome } from "./call-errors.ts";
+import {
+  abandoned,
+  aborted,
+  callError,
+  machineThrew,
+  peerEnded,
+  suspected,
+  timedOut,
+  withUnknownOutcome,
+} from "./call-errors.ts";
 import { invalidTimeout } from "./call-options.ts";
 import { Channel, type ChannelOwner, type PeerReport, type Port } from "./channel.ts";
 import type { ClientNetwork } from "./client-network.ts";
@@ -221,7 +230,7 @@ export class Proposer implements ChannelOwner {
     if (this.#channels.get(channel.peer) === channel) this.#channels.delete(channel.peer);
     const leader = this.#leaders.onClosed(channel);
     if (this.#ended !== undefined) return;
-    const cause = callError("ERR_PEER_DOWN", `${channel.peer} ended before it answered`, { outcome: "unknown" });
+    const cause = peerEnded(channel.peer, this.trouble("propose"));
     for (const call of this.pending.all()) {
       if (call.channel !== channel) continue;
       const { pipeline, retryMs } = call.options;

@@ -79,7 +79,7 @@ function submitTo(proposer: Proposer, data: ByteRange, options: CallOptions): Pr
   });
 }
 
-function setUp({ maxPendingBytes = 1_000_000 } = {}) {
+function setUp({ maxPendingBytes = 1_000_000, trouble = undefined as RaftError | undefined } = {}) {
   const leaders: [string, number][] = [];
   const faults = new FaultTable(["p1", "p2", "p3"]);
   const network = new ClientNetwork(faults, () => 0.5);
@@ -87,6 +87,7 @@ function setUp({ maxPendingBytes = 1_000_000 } = {}) {
     onLeader: (peer, term) => leaders.push([peer, term]),
     onApplied: () => {},
     onTrace: () => {},
+    trouble: () => trouble,
   });
   onTestFinished(() => proposer.end(new RaftError("ERR_STOPPED", "the test is over")));
   const start = (id: string) => {
@@ -118,6 +119,16 @@ describe("a proposer", () => {
     expect([p1.requests.length, p2.requests.length]).toEqual([0, 1]);
     p2.applies(1, 7, "done");
     expect(await call).toEqual({ index: 7, term: 1, result: "done" });
+  });
+
+  it("names the known trouble when a peer ends with a command", async () => {
+    const { start, submit } = setUp({ trouble: new RaftError("ERR_DIRECTORY_ABSENT", "the disk of p1 is absent") });
+    const p1 = start("p1");
+    p1.leads(1, "p1");
+    const call = submit("propose");
+    await vi.waitFor(() => expect(p1.requests).toHaveLength(1));
+    p1.dies();
+    expect((await raftError(call)).message).toContain("p1 ended before it answered: the disk of p1 is absent");
   });
 
   it("sends a refused command to the next leader", async () => {
