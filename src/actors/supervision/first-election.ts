@@ -1,5 +1,6 @@
 import { compareLogs, type LogEnd } from "../../raft/log-end.ts";
 import type { PeerId } from "../../raft/message.ts";
+import { setTimeout } from "../../timers.ts";
 import type { EventData } from "../shared/protocol.ts";
 
 /** After these events, a peer cannot be counted on to campaign soon. */
@@ -8,6 +9,10 @@ const SETBACKS: ReadonlySet<string> = new Set([
   ...["disk-full", "directory-absent", "reach"],
 ]);
 
+/** For how many milliseconds only two peers may campaign. */
+const HEAD_START_MS = 100;
+const UNREACHABLE: LogEnd = { lastTerm: Number.MAX_SAFE_INTEGER, lastIndex: 0 };
+
 /**
  * Lets the most up-to-date log win the first election after a start.
  *
@@ -15,27 +20,37 @@ const SETBACKS: ReadonlySet<string> = new Set([
  * peer speaks until every store has opened or failed, and a peer campaigns only if its log has reached the floor: the
  * end of the best log among the voters. That log has every committed entry that any of them has (§5.4.3). Once its
  * leader has committed an entry, a majority is past the floor, which then excludes nobody who could win.
+ *
+ * All peers begin to speak at the same moment, and three candidates can split the vote, which costs a whole election
+ * timeout. So two of those that have reached the floor get a head start.
  */
 export class FirstElection {
   /** Resolves once every store has opened or failed. */
   readonly ready: Promise<void>;
   readonly #awaited: Set<PeerId>;
   readonly #ends = new Map<PeerId, LogEnd>();
-  readonly #onLowered: (floor: LogEnd | undefined) => void;
+  readonly #peers: readonly PeerId[];
+  readonly #onLowered: () => void;
+  #isHeadStart = true;
   #onReady = (): void => {};
 
-  /** @param onLowered called when the floor may have dropped, because a peer that could hold it up is in trouble. */
-  constructor(peers: readonly PeerId[], onLowered: (floor: LogEnd | undefined) => void) {
+  /** @param onLowered called when a floor may have dropped: the head start is over, or a peer is in trouble. */
+  constructor(peers: readonly PeerId[], onLowered: () => void) {
+    this.#peers = peers;
     this.#awaited = new Set(peers);
     this.#onLowered = onLowered;
     this.ready = new Promise((resolve) => {
       this.#onReady = resolve;
     });
+    void this.ready.then(() => setTimeout(() => this.#endHeadStart(), HEAD_START_MS).unref());
   }
 
-  /** Undefined if any peer may campaign. */
-  get floor(): LogEnd | undefined {
-    return [...this.#ends.values()].sort(compareLogs).at(-1);
+  /** Undefined if the peer may campaign with any log. */
+  floorOf(peer: PeerId): LogEnd | undefined {
+    const floor = [...this.#ends.values()].sort(compareLogs).at(-1);
+    if (floor === undefined || !this.#isHeadStart) return floor;
+    const best = this.#peers.filter((id) => compareLogs(this.#ends.get(id) ?? UNREACHABLE, floor) === 0);
+    return best.indexOf(peer) < 2 ? floor : UNREACHABLE;
   }
 
   /** @param end the end of the peer's log. Undefined if that log does not make it a voter. */
@@ -46,8 +61,13 @@ export class FirstElection {
 
   take({ type, peer }: EventData): void {
     if (!SETBACKS.has(type)) return;
-    if (this.#ends.delete(peer) && this.#awaited.size === 0) this.#onLowered(this.floor);
+    if (this.#ends.delete(peer) && this.#awaited.size === 0) this.#onLowered();
     this.#settle(peer);
+  }
+
+  #endHeadStart(): void {
+    this.#isHeadStart = false;
+    this.#onLowered();
   }
 
   #settle(peer: PeerId): void {

@@ -1,6 +1,5 @@
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { RaftError } from "../../base/errors.ts";
-import type { LogEnd } from "../../raft/log-end.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { takeGate } from "../../storage/gate.ts";
 import { performance, setTimeout } from "../../timers.ts";
@@ -59,7 +58,7 @@ export interface PeerLifecycleOptions {
   /** A claim overrides the folder in `data`. */
   readonly claims: DirectoryClaims;
   readonly watermarks: Pick<KnownWatermarks, "load" | "of" | "raise">;
-  readonly firstElection: Pick<FirstElection, "opened" | "ready" | "floor">;
+  readonly firstElection: Pick<FirstElection, "opened" | "ready" | "floorOf">;
   /** The `workerData` for a new thread, without the fields that differ from thread to thread. */
   readonly data: () => Omit<PeerThreadOptions["data"], "gate" | "coldStart" | "leftOut" | "watermark">;
   readonly preloads: Preloads;
@@ -163,8 +162,9 @@ export class PeerLifecycle {
   }
 
   /** Tells the peer's thread which log it needs to campaign; see first-election.ts. */
-  setFloor(floor: LogEnd | undefined): void {
-    if (this.#thread !== undefined) this.#send(this.#thread, { kind: "floor", floor });
+  sendFloor(): void {
+    const { id, firstElection } = this.#options;
+    if (this.#thread !== undefined) this.#send(this.#thread, { kind: "floor", floor: firstElection.floorOf(id) });
   }
 
   /** Opens the channel of the relay to a thread that has come up. @returns the relay's end; undefined without one. */
@@ -503,7 +503,7 @@ export class PeerLifecycle {
       network.up(id, thread.incarnation);
       this.#hasJoined = true;
       preloads.haveWorked();
-      this.setFloor(firstElection.floor);
+      this.sendFloor();
       this.#send(thread, { kind: "speak" });
     };
     const fail = (error: unknown) => {

@@ -104,8 +104,8 @@ class Supervision {
     this.#firstStart = new FirstStart(ids, settings.restart, confirm);
     // If `start` was not called yet, a failure must not be an unhandled rejection.
     this.#firstStart.settled.catch(() => {});
-    this.#firstElection = new FirstElection(ids, (floor) => {
-      for (const peer of this.#peers.values()) peer.setFloor(floor);
+    this.#firstElection = new FirstElection(ids, () => {
+      for (const peer of this.#peers.values()) peer.sendFloor();
     });
     this.#watermarks = new KnownWatermarks(places);
     this.#seating = new Seating(roster, shared.links);

@@ -12,7 +12,7 @@ const isSettled = (promise: Promise<void>) =>
   ]);
 
 test("waits for every store to open or fail, and takes the floor from the best log of a voter", async () => {
-  const election = new FirstElection(["a", "b", "c", "learner"], () => expect.unreachable());
+  const election = new FirstElection(["a", "b", "c", "learner"], () => {});
   election.opened("a", end(1, 90));
   election.opened("b", end(2, 5));
   election.opened("learner", undefined);
@@ -20,16 +20,27 @@ test("waits for every store to open or fail, and takes the floor from the best l
   expect(await isSettled(election.ready)).toBe(false);
   election.take({ type: "down", peer: "c" });
   expect(await isSettled(election.ready)).toBe(true);
-  expect(election.floor).toEqual(end(2, 5));
+  expect(election.floorOf("a")).toEqual(end(2, 5));
 });
 
 test("the floor drops when its peer is in trouble, and never rises", () => {
   const floors: (LogEnd | undefined)[] = [];
-  const election = new FirstElection(["a", "b"], (floor) => floors.push(floor));
+  const election: FirstElection = new FirstElection(["a", "b"], () => floors.push(election.floorOf("a")));
   election.opened("a", end(1, 3));
   election.opened("b", end(1, 7));
   election.take({ type: "reach", peer: "b", peers: [] });
   election.opened("b", end(1, 9));
   election.take({ type: "paused", peer: "a" });
   expect(floors).toEqual([end(1, 3), undefined]);
+});
+
+test("only two of the best logs may campaign at first, so that the vote is not split three ways", async () => {
+  const peers = ["lags", "a", "b", "c"];
+  const mayCampaign = () => peers.slice(1).filter((peer) => election.floorOf(peer)?.lastTerm === 1);
+  let election!: FirstElection;
+  const lowered = new Promise<void>((resolve) => (election = new FirstElection(peers, resolve)));
+  for (const peer of peers.toReversed()) election.opened(peer, end(1, peer === "lags" ? 3 : 7));
+  expect(mayCampaign()).toEqual(["a", "b"]);
+  await lowered;
+  expect(mayCampaign()).toEqual(["a", "b", "c"]);
 });
