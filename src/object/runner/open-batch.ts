@@ -9,6 +9,7 @@ import {
   type Effect,
   EVENT,
   type KeyedTimer,
+  PUT_RECEIPT,
   RECEIPT,
   RETRY,
   type Receipt,
@@ -249,7 +250,7 @@ export class OpenBatch implements TransactionHost {
     const result = isObject(outcome) ? outcome.serialized : serialize(outcome, "", NO_CLASSES);
     const added = receiptOf(idempotency, now, result);
     this.#receipts.set(key, added);
-    this.addEffects([[RECEIPT, key, added]]);
+    this.addEffects([[this.#work.keepsRows ? RECEIPT : PUT_RECEIPT, key, added]]);
     return outcome;
   }
 
@@ -353,6 +354,6 @@ function invocationOf([object, , { method, given }]: KeyedTimer): Invocation {
 
 function textLengthOf(effect: Effect): number {
   if (effect[0] === EVENT) return effect[2].length;
-  if (effect[0] === RECEIPT) return effect[2][2].length;
+  if (effect[0] === RECEIPT || effect[0] === PUT_RECEIPT) return effect[2][2].length;
   return effect[0] === TIMER ? (effect[3]?.given.length ?? 0) : 0;
 }

@@ -55,7 +55,7 @@ export interface Work {
   /** By key. The batch ends before a call whose key is not in here. */
   readonly receipts: ReadonlyMap<string, Receipt | null>;
   readonly lastEvent: number;
-  /** Whether all objects are to be stored as large ones, since the store is older than small ones. */
+  /** Whether the store is older than format 4. All objects are then stored as large ones. */
   readonly keepsRows: boolean;
 }
 

@@ -2,8 +2,20 @@ import { beginStep } from "../../machine/command-clock.ts";
 import type { StateWriter } from "../../machine/state-machine.ts";
 import { appendEvents, type StoredEvent } from "./event-log.ts";
 import { deleteRows, writeRows } from "./object-rows.ts";
-import { DELETE, DISCARD, type Effect, EVENT, RECEIPT, RETRY, ROWS, TIMER, type Version } from "./protocol.ts";
-import { purgeReceipts, putReceipt } from "./receipts.ts";
+import {
+  DELETE,
+  DISCARD,
+  type Effect,
+  EVENT,
+  PUT_RECEIPT,
+  RECEIPT,
+  RETRY,
+  type Receipt,
+  ROWS,
+  TIMER,
+  type Version,
+} from "./protocol.ts";
+import { purgeReceipts, putReceipt, putReceipts } from "./receipts.ts";
 import { cancelTimers, resolveFailed, setTimer } from "./timers.ts";
 
 /** The replica reports progress after this many effects, so that a large commit does not count as stuck. */
@@ -14,6 +26,7 @@ const PURGES_PER_RECEIPT = 8;
 /** Applies the effects of a commit in order. @param now the executor's wall clock. */
 export function applyEffects(state: StateWriter, commit: Version, effects: readonly Effect[], now: number): void {
   const events: StoredEvent[] = [];
+  const added = new Map<string, Receipt>();
   let receipts = 0;
   let count = 0;
   for (const effect of effects) {
@@ -40,10 +53,15 @@ export function applyEffects(state: StateWriter, commit: Version, effects: reado
         putReceipt(state, effect[1], effect[2]);
         receipts++;
         break;
+      case PUT_RECEIPT:
+        added.set(effect[1], effect[2]);
+        receipts++;
+        break;
       default:
         throw new TypeError(`${(effect satisfies never)[0]} is not an effect of a commit`);
     }
   }
   if (events.length > 0) appendEvents(state, events, commit);
+  if (added.size > 0) putReceipts(state, added, commit);
   if (receipts > 0) purgeReceipts(state, now, receipts * PURGES_PER_RECEIPT);
 }

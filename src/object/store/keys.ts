@@ -15,6 +15,7 @@
  *     f/<object>\0<key>          the timers that have failed for good: <object>\0<key>
  *     i/<key>                    the receipt of an idempotency key
  *     x/<expires><key>           the receipts in the order in which they expire: <key>
+ *     x/<expires><commit>        the same for the receipts of one commit: [<key>, ...]. Format 3 has none
  *     turns                      the executors that wait after a conflict, if any do
  *     staged                     the commits that are being staged, if any are
  *     s/<commit>/<part>          a part of one

@@ -88,6 +88,7 @@ export const TIMER = 3;
 export const RETRY = 4;
 export const RECEIPT = 5;
 export const DISCARD = 6;
+export const PUT_RECEIPT = 7;
 
 /** A change to an object's rows, or the removal of all its rows and timers. */
 export type Change = readonly [op: 0, object: string, rows: Lines] | readonly [op: 1, object: string];
@@ -100,7 +101,8 @@ export type Effect =
   | readonly [op: 3, object: string, key: string, timer: Timer | null]
   /** Makes a timer that has failed for good due again (4), or cancels it (6). Any other one stays as it is. */
   | readonly [op: 4 | 6, object: string, key: string]
-  | readonly [op: 5, key: string, receipt: Receipt];
+  /** Stores a receipt. From format 4 on, 7 does so without reading, and with one entry in the index for the commit. */
+  | readonly [op: 5 | 7, key: string, receipt: Receipt];
 
 /**
  * Applies the effects in order, if the store has the expected version and it is this executor's turn. The result says

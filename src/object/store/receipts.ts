@@ -1,7 +1,7 @@
 import { erase } from "../../machine/erase.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { EXPIRY_PREFIX, RECEIPT_PREFIX, sortable } from "./keys.ts";
-import type { Receipt } from "./protocol.ts";
+import type { Receipt, Version } from "./protocol.ts";
 
 /** About how many characters of results an answer has. It has at least one receipt. */
 const PAGE_LENGTH = 1 << 20;
@@ -13,13 +13,27 @@ export function putReceipt(state: StateWriter, key: string, receipt: Receipt): v
   state.put(expiryKey(key, receipt), key);
 }
 
-/** Removes up to `limit` receipts that had expired before `now`. */
+/** Stores the receipts of one commit. An entry in the index that refers to a replaced one stays until it is purged. */
+export function putReceipts(state: StateWriter, receipts: ReadonlyMap<string, Receipt>, commit: Version): void {
+  let expires = 0;
+  for (const [key, receipt] of receipts) {
+    state.put(RECEIPT_PREFIX + key, receipt);
+    expires = Math.max(expires, receipt[0]);
+  }
+  state.put(EXPIRY_PREFIX + sortable(expires) + commit, [...receipts.keys()]);
+}
+
+/** Removes receipts that had expired before `now`, and stops once it has looked at `limit` of them. */
 export function purgeReceipts(state: StateWriter, now: number, limit: number): void {
   let count = 0;
-  for (const [expiry, key] of state.entries({ prefix: EXPIRY_PREFIX, to: EXPIRY_PREFIX + sortable(now) })) {
+  for (const [expiry, keys] of state.entries({ prefix: EXPIRY_PREFIX, to: EXPIRY_PREFIX + sortable(now) })) {
     erase(state, expiry);
-    erase(state, RECEIPT_PREFIX + (key as string));
-    if (++count === limit) return;
+    for (const key of [keys].flat() as string[]) {
+      const [expires = now] = (state.get(RECEIPT_PREFIX + key) as Receipt | undefined) ?? [];
+      if (expires < now) erase(state, RECEIPT_PREFIX + key);
+      count++;
+    }
+    if (count >= limit) return;
   }
 }
 

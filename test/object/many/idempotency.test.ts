@@ -39,6 +39,14 @@ test("executors that race with one key have one effect, and expired receipts are
   await cluster.store.stop();
 });
 
+test("purging an expired receipt spares the one that has replaced it", async () => {
+  await using app = await openInMemory({ Account }, { idempotencyMs: 1_000 });
+  const keyed = app.Account.get("a", KEY);
+  await keyed.add(5);
+  await app.clock.advance(1_001);
+  expect([await keyed.add(5), await keyed.add(5)]).toEqual([10, 10]);
+});
+
 test("a retry may order its properties differently, and omit undefined arguments", async () => {
   class Orders {
     count = 0;
