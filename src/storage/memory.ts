@@ -1,18 +1,18 @@
+import { PackedTable } from "./packed-table.ts";
 import type { StoreOptions } from "./store.ts";
 import { storageError } from "./tables/codec.ts";
 import { openRecords } from "./tables/opening.ts";
 import { RecordStore } from "./tables/record-store.ts";
-import {
-  type FrozenTable,
-  type KeyedRecord,
-  type KeyRange,
-  type NumberedTable,
-  PAGE_BYTES,
-  type Records,
-  type RecordWrite,
-  type Table,
+import type {
+  FrozenTable,
+  KeyedRecord,
+  KeyRange,
+  NumberedTable,
+  Records,
+  RecordWrite,
+  Table,
 } from "./tables/records.ts";
-import { lowerBound, SortedNumbers } from "./tables/sorted-numbers.ts";
+import { SortedNumbers } from "./tables/sorted-numbers.ts";
 
 /** The options of {@link MemoryStore.open}. */
 export interface MemoryStoreOptions extends StoreOptions {
@@ -51,13 +51,13 @@ export class MemoryDisk implements Records {
   latencyMs: () => number = () => 0;
   /** Called before a commit that takes time, with its duration in milliseconds. A simulator advances its clock here. */
   onDelay: (ms: number) => void = () => {};
-  readonly #tables: Readonly<Record<Table, MemoryTable>> = {
+  readonly #tables: Readonly<Record<Exclude<Table, "machine">, MemoryTable>> = {
     meta: new MemoryTable(),
     log: new MemoryTable(),
     terms: new MemoryTable(),
     snapshot: new MemoryTable(),
-    machine: new MemoryTable(),
   };
+  readonly #machine = new PackedTable();
   /** The writes that undo all unsynced commits, oldest first. */
   #undo: RecordWrite[] = [];
   readonly #failures: { readonly error: Error; readonly when: "before" | "after" }[] = [];
@@ -92,15 +92,15 @@ export class MemoryDisk implements Records {
    * @throws RangeError when there is no such record or bit.
    */
   flipBit(table: Table, key: string | number, bit: number): void {
-    const record = this.#tables[table].get(key);
+    const record = this.get(table, key);
     const byte = record?.[bit >> 3];
     if (record === undefined || byte === undefined) throw new RangeError(`no bit ${bit} in record ${key} of ${table}`);
     record[bit >> 3] = byte ^ (1 << (bit & 7));
+    this.#apply({ table, key, value: record });
   }
 
   get(table: Table, key: string | number): Uint8Array | undefined {
-    const value = this.#tables[table].get(key);
-    return value?.slice();
+    return table === "machine" ? this.#machine.get(String(key)) : this.#tables[table].get(key)?.slice();
   }
 
   floor(table: NumberedTable, key: number): number | undefined {
@@ -112,16 +112,16 @@ export class MemoryDisk implements Records {
   }
 
   page(range: KeyRange): KeyedRecord[] {
-    return pageOf(this.#tables.machine, range);
+    return this.#machine.page(range);
   }
 
   machineKeys(range: KeyRange): string[] {
-    return this.#tables.machine.keysBetween(range);
+    return this.#machine.keys(range);
   }
 
   freeze(): FrozenTable {
-    const frozen = this.#tables.machine.copy();
-    return { page: (range) => pageOf(frozen, range), release: () => {} };
+    const frozen = this.#machine.copy();
+    return { page: (range) => frozen.page(range), release: () => {} };
   }
 
   commit(writes: readonly RecordWrite[]): void {
@@ -129,9 +129,10 @@ export class MemoryDisk implements Records {
     if (ms > 0) this.onDelay(ms);
     const failure = this.#failures.shift();
     if (failure?.when === "before") throw failure.error;
-    for (const { table, key, value } of writes) {
-      if (!this.autoSync) this.#undo.push({ table, key, value: this.#tables[table].get(key) });
-      this.#apply({ table, key, value: value === undefined ? undefined : copyOf(value) });
+    for (const write of writes) {
+      const { table, key } = write;
+      if (!this.autoSync) this.#undo.push({ table, key, value: this.get(table, key) });
+      this.#apply(write);
     }
     if (this.autoSync) this.sync();
     if (failure !== undefined) throw failure.error;
@@ -141,8 +142,9 @@ export class MemoryDisk implements Records {
   async close(): Promise<void> {}
 
   #apply({ table, key, value }: RecordWrite): void {
-    if (value === undefined) this.#tables[table].delete(key);
-    else this.#tables[table].set(key, value);
+    if (table === "machine") this.#machine.set(String(key), value);
+    else if (value === undefined) this.#tables[table].delete(key);
+    else this.#tables[table].set(key, copyOf(value));
   }
 }
 
@@ -165,53 +167,22 @@ function copyOf(bytes: Uint8Array): Uint8Array {
   return copy;
 }
 
-function pageOf(table: MemoryTable, range: KeyRange): KeyedRecord[] {
-  const records: KeyedRecord[] = [];
-  let bytes = 0;
-  for (const key of table.keysBetween(range)) {
-    const value = table.get(key)?.slice();
-    if (value === undefined || bytes >= PAGE_BYTES) break;
-    records.push({ key, value });
-    bytes += value.byteLength;
-  }
-  return records;
-}
-
-/** A map that can also list its keys in order. All keys of a table are numbers, or all are strings. */
+/** A map that can also list its numeric keys in order. */
 class MemoryTable {
-  readonly #values: Map<string | number, Uint8Array>;
+  readonly #values = new Map<string | number, Uint8Array>();
   readonly #indices = new SortedNumbers();
-  /** The string keys in order. Undefined after keys were added or removed, until the order is needed again. */
-  #sorted: string[] | undefined;
-
-  constructor(values = new Map<string | number, Uint8Array>()) {
-    this.#values = values;
-  }
-
-  /** Copies a table with string keys. The values are shared, since they are replaced but never changed. */
-  copy(): MemoryTable {
-    return new MemoryTable(new Map(this.#values));
-  }
 
   get(key: string | number): Uint8Array | undefined {
     return this.#values.get(key);
   }
 
   set(key: string | number, value: Uint8Array): void {
-    if (typeof key === "string" && !this.#values.has(key)) this.#sorted = undefined;
     if (typeof key === "number") this.#indices.add(key);
     this.#values.set(key, value);
   }
 
   delete(key: string | number): void {
-    if (!this.#values.delete(key)) return;
-    if (typeof key === "number") this.#indices.delete(key);
-    else this.#sorted = undefined;
-  }
-
-  keysBetween({ from, to, limit }: KeyRange): string[] {
-    this.#sorted ??= [...this.#values.keys()].map(String).sort();
-    return this.#sorted.slice(lowerBound(this.#sorted, from), lowerBound(this.#sorted, to)).slice(0, limit);
+    if (this.#values.delete(key) && typeof key === "number") this.#indices.delete(key);
   }
 
   floor(key: number): number | undefined {

@@ -2,7 +2,7 @@ import type { Change, Version } from "./protocol.ts";
 
 /** How many characters of changes are retained, and the overhead charged for each commit and each change. */
 const MAX_LENGTH = 16 << 20;
-const OVERHEAD = 128;
+const OVERHEAD = 512;
 
 interface Commit {
   readonly version: Version;

@@ -6,13 +6,15 @@ import { Overlay } from "../../machine/overlay.ts";
 import type { StateReader } from "../../machine/state-machine.ts";
 import ObjectStore from "../../object/store/object-store.ts";
 import type { Command, Query } from "../../object/store/protocol.ts";
+import { PackedTable } from "../../storage/packed-table.ts";
 
 /** The real object store with one replica in this thread, and a session to it. Commands and answers are encoded as usual. */
 export class MemoryStore {
   /** Resolves after `stop`. */
   readonly ended: Promise<void>;
   readonly #store = new ObjectStore({ isShared: true });
-  readonly #overlay = new Overlay({ get: () => undefined, page: () => [] });
+  readonly #table = new PackedTable();
+  readonly #overlay = new Overlay(this.#table);
   readonly #wallNow: () => number;
   /** The queries that wait for the next command. */
   readonly #waiting = new Set<() => void>();
@@ -39,6 +41,8 @@ export class MemoryStore {
       (state) => this.#store.apply(decode(pack(command)) as Command, context, state),
       () => true,
     );
+    for (const [key, value] of this.#overlay.changes) this.#table.set(key, value);
+    this.#overlay.clear();
     this.#wakeAll();
     return { index: context.index, term: 1, result: result as Result };
   }
