@@ -8,6 +8,7 @@ import { type Batch, type Outcome, type Runner, RunnerLost, timerName, type Work
 import type { Cursor, KeyedTimer, Needs, View } from "../store/protocol.ts";
 import { type Call, CallQueue } from "./call-queue.ts";
 import type { Clock } from "./clock.ts";
+import { readAside } from "./local-reads.ts";
 import { notApplied, type StoreClient, type Timeouts } from "./store-client.ts";
 import { TimerWatch } from "./timer-watch.ts";
 
@@ -17,6 +18,8 @@ const BATCH_CALLS = 1_024;
 const YIELD_MS = 2;
 /** How long a local read waits in the queue before it is answered from the committed state. */
 const PEEK_MS = 20;
+/** A local read that has waited this long loads its own objects. */
+const ASIDE_MS = 100;
 /** The base length of the turn that an executor requests; twice the duration of its last attempt is added. */
 const TURN_MS = 250;
 /** The delay before retrying a failed request. */
@@ -404,9 +407,11 @@ export class Executor {
   /** Answers the local reads that are held up by a request to the cluster. */
   async #peek(): Promise<void> {
     const reads = () => this.#queue.unsettled().filter(isLocal);
-    const calls = reads();
+    let calls = reads();
     try {
       if (calls.length > 0) this.#release(calls, await this.#runner.peek(calls));
+      calls = reads().filter(({ submittedAt }) => this.#clock.now() - submittedAt >= ASIDE_MS);
+      if (calls.length > 0) this.#release(calls, await readAside(calls, this.#runner, this.#store));
     } catch (error) {
       this.#blame(error, [], calls);
     }

@@ -16,6 +16,7 @@ import {
   type Needs,
   type Query,
   RELEASE,
+  type RowPage,
   STAGE,
   STORE_FORMAT,
   type Version,
@@ -28,7 +29,7 @@ const FINISH_MS_PER_MIB = 1_000;
 const COMMAND_OVERHEAD = 192;
 const VALUE_OVERHEAD = 9;
 
-/** What an executor uses of a `Session`. It makes one request at a time. */
+/** What an executor uses of a `Session`. It has one command in flight at a time. */
 export interface Channel {
   propose(command: Command, options: { readonly timeoutMs: number }): Promise<Pick<Proposed, "result">>;
   read(query: Query, options: QueryOptions): Promise<{ readonly answer: unknown; readonly index: number }>;
@@ -83,12 +84,18 @@ export class StoreClient {
     return { ...(answer as View), index };
   }
 
-  /** Whether none of these objects exists in `version`: none does in a later one, and none has changed in between. */
+  /** Whether none of these objects exists in `version`. */
   async areAbsent(objects: readonly Cursor[], timeoutMs: number): Promise<boolean> {
+    const pages = await this.pagesOf(objects, timeoutMs);
+    return pages?.length === objects.length && pages.every(([, , rows]) => rows === "");
+  }
+
+  /** The pages of a prefix of these objects in `version`, from a local read. Undefined if one may have changed since. */
+  async pagesOf(objects: readonly Cursor[], timeoutMs: number): Promise<readonly RowPage[] | undefined> {
     const needs = { objects, receipts: [], classes: [], dueBy: undefined };
     const { pages, changes } = await this.view(needs, { consistency: "local", timeoutMs });
-    const absent = new Set(pages.flatMap(([object, , rows]) => (rows === "" ? [object] : [])));
-    return absent.size === objects.length && changes?.every(([, object]) => !absent.has(object)) === true;
+    const names = new Set(pages.map(([object]) => object));
+    return changes?.every(([, object]) => !names.has(object)) ? pages : undefined;
   }
 
   /** Notes that the executor's objects now have this version. */

@@ -3,7 +3,7 @@ import { Interruptions } from "./interruptions.ts";
 import { MethodScope } from "./method-scope.ts";
 import { ObjectCache } from "./object-cache.ts";
 import { OpenBatch, type Surroundings } from "./open-batch.ts";
-import type { Batch, Invocation, Outcome, Runner, Update, Work } from "./runner.ts";
+import type { Aside, Batch, Invocation, Outcome, Runner, Update, Work } from "./runner.ts";
 import { Warnings } from "./warnings.ts";
 
 /** The most objects that one request asks for. */
@@ -74,6 +74,14 @@ export class InstanceRunner implements Runner {
     this.#batch = undefined;
     this.cache.show("after");
     return outcomes;
+  }
+
+  runAside(calls: readonly Invocation[], pages: Update["pages"]): Aside {
+    const runner = new InstanceRunner({ ...this.#options, cacheBytes: Number.POSITIVE_INFINITY });
+    runner.update({ changes: [], pages });
+    const { outcomes, missing } = runner.run({ ...NO_WORK, calls });
+    runner.close();
+    return { outcomes, missing };
   }
 
   keep(): void {

@@ -76,6 +76,10 @@ function serve(runner: InstanceRunner, catalog: Catalog, request: RunnerRequest)
     }
     case "peek":
       return runner.peek(request[1]).map(sendOutcome);
+    case "runAside": {
+      const { outcomes, missing } = runner.runAside(request[1], request[2]);
+      return { outcomes: outcomes.map(sendOutcome), missing };
+    }
     default:
       return runner[request[0]]();
   }

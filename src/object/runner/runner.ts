@@ -79,6 +79,9 @@ export interface Batch {
   readonly warnings: readonly Warning[];
 }
 
+/** The result of `Runner.runAside`. */
+export type Aside = Pick<Batch, "outcomes" | "missing">;
+
 /** The makings of a `RaftError`, which could not cross threads. */
 export type Warning = readonly [code: RaftErrorCode, message: string];
 
@@ -107,6 +110,8 @@ export interface Runner {
    * @returns the outcomes of a prefix of them.
    */
   peek(calls: readonly Invocation[]): readonly Outcome[] | Promise<readonly Outcome[]>;
+  /** Runs reads on these pages alone, at any time. Nothing is kept, and the cache is not used. */
+  runAside(calls: readonly Invocation[], pages: View["pages"]): Aside | Promise<Aside>;
   keep(): void;
   rollBack(): void | Promise<void>;
   /** Limits how long a call may still take, since the app is stopping. */

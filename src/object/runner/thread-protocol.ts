@@ -19,7 +19,8 @@ export type RunnerRequest =
   | readonly ["describe" | "keep" | "rollBack"]
   | readonly ["update", Update]
   | readonly ["run", Work]
-  | readonly ["peek", readonly Invocation[]];
+  | readonly ["peek", readonly Invocation[]]
+  | readonly ["runAside", readonly Invocation[], Update["pages"]];
 
 /** The answer to "describe", by class name. */
 export type SentDescriptions = ReadonlyMap<

@@ -7,6 +7,7 @@ import { spawnThread } from "../../actors/threads/thread.ts";
 import { RaftError } from "../../base/errors.ts";
 import { hasThrown } from "./invoke.ts";
 import {
+  type Aside,
   type Batch,
   type Invocation,
   type Outcome,
@@ -93,6 +94,12 @@ export class ThreadRunner implements Runner {
   async peek(calls: readonly Invocation[]): Promise<readonly Outcome[]> {
     if (this.#thread === undefined) return [];
     return (await this.#request<Outcome[]>(["peek", calls.map(invocationOf)])).map(receiveOutcome);
+  }
+
+  async runAside(calls: readonly Invocation[], pages: Update["pages"]): Promise<Aside> {
+    if (this.#thread === undefined) return { outcomes: [], missing: [] };
+    const { outcomes, missing } = await this.#request<Aside>(["runAside", calls.map(invocationOf), pages]);
+    return { outcomes: outcomes.map(receiveOutcome), missing };
   }
 
   keep(): void {

@@ -1,7 +1,7 @@
 import { beginCommand, endCommand } from "../../../machine/command-clock.ts";
 import type { Catalog } from "../../../object/catalog.ts";
 import type { Call } from "../../../object/executor/call-queue.ts";
-import type { Batch, Invocation, Outcome, Work } from "../../../object/runner/runner.ts";
+import type { Aside, Batch, Invocation, Outcome, Update, Work } from "../../../object/runner/runner.ts";
 import { ROWS, SINGLETON, type Version } from "../../../object/store/protocol.ts";
 import { isObject } from "../../../object/values/format.ts";
 import { Misuse } from "../../../object/values/refusal.ts";
@@ -111,6 +111,12 @@ export class WatchedRunner extends InspectedRunner {
     );
     this.#record(calls, outcomes, false, 0);
     return outcomes;
+  }
+
+  override runAside(calls: readonly Invocation[], pages: Update["pages"]): Aside {
+    const aside = super.runAside(calls, pages);
+    this.#record(calls, aside.outcomes, false, 0);
+    return aside;
   }
 
   /** A command of the last batch's commit is being proposed. */
