@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { type EtcdOptions, moveFromEtcd, moveToEtcd } from "../hosts/index.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { isDirectory, withoutUnmounted } from "./is-directory.ts";
-import { resumedInText } from "./restore.ts";
+import { parsePeers, resumedInText } from "./restore.ts";
 import { parseWithArguments, UsageError } from "./usage.ts";
 
 const HELP = `flotilla move <directory>... --etcd <addresses> --prefix <prefix>: moves a stopped cluster to etcd
@@ -16,6 +16,7 @@ Options:
   --etcd <addresses>  the members of the etcd cluster, comma-separated: http://etcd-1:2379,http://etcd-2:2379
   --prefix <prefix>   the prefix of all keys in etcd, such as stock/
   --back              moves from etcd to the directory
+  --peers <n>         with --back: the number of peers, or their names: a,b,c (default: 3)
   --user <name>       the etcd user. The password is read from the variable ETCD_PASSWORD
   --cacert <file>     the CA certificates with which to verify etcd
   --cert <file>       the certificate of this client
@@ -31,6 +32,7 @@ export async function move(args: string[]): Promise<number> {
     etcd: { type: "string" },
     prefix: { type: "string" },
     back: { type: "boolean", default: false },
+    peers: { type: "string" },
     user: { type: "string" },
     cacert: { type: "string" },
     cert: { type: "string" },
@@ -49,6 +51,8 @@ export async function move(args: string[]): Promise<number> {
   const directory = others.length === 0 ? first : [first, ...others];
   if (values.etcd === undefined) throw new UsageError("move: --etcd is missing: the addresses of the etcd cluster");
   if (values.prefix === undefined) throw new UsageError("move: --prefix is missing: the prefix of the keys in etcd");
+  if (values.peers !== undefined && !values.back) throw new UsageError("move: --peers goes only with --back");
+  const peers = values.peers === undefined ? undefined : parsePeers(values.peers);
   const { user: username, cacert, cert, key } = values;
   const password = process.env["ETCD_PASSWORD"] ?? "";
   const etcd: EtcdOptions = {
@@ -63,7 +67,7 @@ export async function move(args: string[]): Promise<number> {
   try {
     const { signal } = interrupt;
     if (values.back) {
-      const moved = await moveFromEtcd(etcd, directory, { signal });
+      const moved = await moveFromEtcd(etcd, directory, { signal, peers });
       process.stdout.write(
         `${directory} has cluster ${moved.cluster} up to entry ${moved.lastIndex}\n${resumedInText(moved)}` +
           "start it first with the code that the hosts ran, since it replays their log\n",

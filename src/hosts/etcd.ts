@@ -18,7 +18,7 @@ export interface Etcd {
   defragment(): Promise<void>;
   /** @returns a function that cancels the watch, after which no callback runs. */
   watch(request: Fields<"WatchCreateRequest">, watcher: Watcher): () => void;
-  /** Sends subsequent requests to the next member. */
+  /** Reports a failure. Subsequent requests go to a member that answers, preferably another one. */
   nextMember(): void;
 }
 
@@ -31,6 +31,16 @@ export interface Watcher {
 
 /** The request timeout, in milliseconds. After it, the outcome of the request is indeterminate. */
 export const REQUEST_TIMEOUT_MS = 5_000;
+/**
+ * The timeout for the first attempt of a small, idempotent request. It doubles up to {@link REQUEST_TIMEOUT_MS}. etcd
+ * silently drops requests while its leader changes, which takes about this long.
+ */
+export const FIRST_TIMEOUT_MS = 1_000;
+
+/** The timeout of such an attempt, counted from 0. */
+export function timeoutOf(attempt: number): number {
+  return Math.min(REQUEST_TIMEOUT_MS, FIRST_TIMEOUT_MS * 2 ** attempt);
+}
 
 /**
  * The errors with which etcd rejects a request permanently. They are matched by message, because status codes are
@@ -69,14 +79,22 @@ export function isRefusal(error: unknown): error is EtcdError {
   return isTooLong || hasNoPassword || REFUSALS.some((kind) => is(error, kind));
 }
 
+/** Whether etcd has refused the user, which an operator can correct. */
+export function isDenied(error: unknown): boolean {
+  return is(error, "permissionDenied") || is(error, "authFailed") || is(error, "userEmpty");
+}
+
 /** The error that the app receives when etcd refuses a request. */
 export function refusalOf(error: EtcdError): RaftError {
   const code = error.message === ERRORS.noSpace[1] ? "ERR_STORAGE_FULL" : "ERR_STORAGE_FAILED";
   return new RaftError(code, `etcd has refused the request: ${error.message}`, { cause: error });
 }
 
-/** The initial and maximum retry delay, in milliseconds. It doubles with each attempt. */
-export const RETRY_MS = [20, 1_000] as const;
+/** The delay after an attempt, counted from 0, in milliseconds. */
+export function backoffOf(attempt: number): number {
+  return Math.min(1_000, 20 * 2 ** attempt);
+}
+
 /** The longest timeout for a page over a slow link, in milliseconds. */
 const MAX_PAGE_MS = 16 * REQUEST_TIMEOUT_MS;
 
@@ -85,7 +103,10 @@ export class RetryingClient {
   readonly etcd: Etcd;
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
-  readonly #retryForMs: number;
+  /** How long to keep retrying a request, in milliseconds. */
+  retryForMs: number;
+  /** Whether to retry when the user is refused too. A host that has worked waits for its role to return. */
+  outlastsDenial = false;
   /** The timeout for the next large request. */
   #largeMs = REQUEST_TIMEOUT_MS;
 
@@ -97,7 +118,7 @@ export class RetryingClient {
     this.etcd = etcd;
     this.#clock = clock;
     this.#signal = signal;
-    this.#retryForMs = retryForMs;
+    this.retryForMs = retryForMs;
   }
 
   /**
@@ -111,22 +132,23 @@ export class RetryingClient {
     request: Fields<RequestOf<Name>>,
     isLarge = false,
   ): Promise<Message<ResponseOf<Name>>> {
-    const until = this.#clock.now() + this.#retryForMs;
-    for (let waitMs: number = RETRY_MS[0]; ; waitMs = Math.min(2 * waitMs, RETRY_MS[1])) {
+    const since = this.#clock.now();
+    for (let attempt = 0; ; attempt++) {
       this.#signal.throwIfAborted();
       try {
         const began = this.#clock.now();
-        const response = await this.etcd.call(method, request, isLarge ? this.#largeMs : REQUEST_TIMEOUT_MS);
+        const response = await this.etcd.call(method, request, isLarge ? this.#largeMs : timeoutOf(attempt));
         if (isLarge) this.#allow(4 * (this.#clock.now() - began));
         return response;
       } catch (error) {
         this.#signal.throwIfAborted();
         if (!(error instanceof EtcdError)) throw error;
         if (isLarge && error.code === "DEADLINE_EXCEEDED") this.#allow(2 * this.#largeMs);
-        if (this.#clock.now() >= until || isRefusal(error)) throw error;
-        this.etcd.nextMember();
+        const isFinal = isRefusal(error) && !(this.outlastsDenial && isDenied(error));
+        if (isFinal || this.#clock.now() - since >= this.retryForMs) throw error;
+        if (!isRefusal(error)) this.etcd.nextMember();
       }
-      await this.#clock.delay(waitMs);
+      await this.#clock.delay(backoffOf(attempt));
     }
   }
 

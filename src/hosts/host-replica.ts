@@ -11,7 +11,7 @@ import type { PeerId } from "../raft/message.ts";
 import type { SnapshotInfo } from "../raft/snapshot-info.ts";
 import type { Clock } from "./clock.ts";
 import { Digests } from "./digests.ts";
-import { type Etcd, is, isRefusal, RetryingClient, refusalOf } from "./etcd.ts";
+import { type Etcd, is, isRefusal, REQUEST_TIMEOUT_MS, RetryingClient, refusalOf } from "./etcd.ts";
 import { HeadReads } from "./head-reads.ts";
 import { join, lost, type StartPoint } from "./join.ts";
 import { type Code, decodeBatch, decodeJson, type Guard, isSameCode, type Layout, type Manifest } from "./layout.ts";
@@ -120,6 +120,7 @@ export class HostReplica {
     const { etcd, clock, layout, host, replica } = options;
     this.#options = options;
     const requests = new RetryingClient(etcd, clock, this.#over.signal);
+    requests.outlastsDenial = options.cluster !== undefined;
     this.#requests = requests;
     const warned = new Set<string>();
     const warn = (message: string) => {
@@ -207,6 +208,7 @@ export class HostReplica {
         await this.#presence.requestReports().catch(() => {});
         this.#over.signal.throwIfAborted();
       },
+      onPut: (revision) => this.#reader.expect(revision),
       onProgress: options.onProgress,
       warn,
     });
@@ -243,6 +245,7 @@ export class HostReplica {
     }
     await this.#exchangeReports();
     this.#isUp = true;
+    this.#requests.outlastsDenial = true;
     this.#quota.update();
     this.#replies.addClient(APP);
     this.#replies.add(APP, { kind: "leader", term: 1, leader: id });
@@ -277,6 +280,7 @@ export class HostReplica {
     if (this.#over.signal.aborted) return;
     this.#writer.end();
     this.#isLeaving = true;
+    this.#requests.retryForMs = REQUEST_TIMEOUT_MS;
     // Without the snapshot, the next start replays the log.
     await this.#writeFinalSnapshot().catch(() => {});
     this.#stop();
@@ -298,7 +302,9 @@ export class HostReplica {
       const isNeeded = this.#snapshots.isWriting || (isLast && (this.#sizes.log > 0 || this.#reader.revision < head));
       if (!isNeeded || this.#over.signal.aborted) return;
       if (!this.#snapshots.isWriting && this.#reader.revision >= head) {
-        if (!this.#quota.snapshotFits || (await this.#writeSnapshot())) return;
+        // Without a lease, which a full etcd does not grant, the lock cannot be taken.
+        const canWrite = this.#quota.snapshotFits && this.#membership.lease !== undefined;
+        if (!canWrite || (await this.#writeSnapshot())) return;
       }
       // The manifest is in flight, or the lock is held by another host, possibly a killed one.
       await clock.delay(STOP_POLL_MS);

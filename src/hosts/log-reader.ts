@@ -54,6 +54,8 @@ export class LogReader {
   #isOver = false;
   /** The latest revision that is known to exist. */
   #expected = 0;
+  /** The revision up to which the watch has delivered. This host's own batches are read without it, and do not count. */
+  #watched = 0;
   #isLagWatched = false;
   #isCatchingUp = false;
   /** Whether nothing has arrived since another member was tried. */
@@ -82,11 +84,9 @@ export class LogReader {
    */
   put(batch: KeyValue, previous: KeyValue | undefined): void {
     if (this.#isOver) return;
+    this.expect(batch.mod_revision);
     // After a backup was restored, another batch may have the same revision.
-    if (!isSame(this.#head, previous)) {
-      this.expect(batch.mod_revision);
-      return;
-    }
+    if (!isSame(this.#head, previous)) return;
     try {
       this.#take(batch);
     } catch (error) {
@@ -108,17 +108,17 @@ export class LogReader {
     this.#watch(outline.revision);
   }
 
-  /** This revision is known to exist. If it does not arrive soon, another member is watched. */
+  /** The log has a put with this revision. If the watch does not deliver it soon, another member is watched. */
   expect(revision: number): void {
     this.#expected = Math.max(this.#expected, revision);
-    if (this.#isLagWatched || this.revision >= revision) return;
+    if (this.#isLagWatched || this.#watched >= revision) return;
     this.#isLagWatched = true;
     const { clock, requests } = this.#options;
     const before = this.#expected;
     void clock.delay(MAX_LAG_MS).then(() => {
       this.#isLagWatched = false;
-      if (this.#isOver || this.revision >= this.#expected) return;
-      if (this.revision < before && !this.#isCatchingUp && clock.now() - this.#receivedAt >= MAX_LAG_MS) {
+      if (this.#isOver || this.#watched >= this.#expected) return;
+      if (this.#watched < before && !this.#isCatchingUp && clock.now() - this.#receivedAt >= MAX_LAG_MS) {
         requests.etcd.nextMember();
         this.#endWatch();
         // Over a slow link, every watch response may exceed the lag limit, so fall back to paged reads.
@@ -149,6 +149,7 @@ export class LogReader {
   /** @param after a revision up to which everything was read. */
   #watch(after: number): void {
     if (this.#isOver) return;
+    this.#watched = Math.max(this.#watched, after);
     const { requests, layout, clock } = this.#options;
     /** Responses buffered until the history has been verified. Undefined afterwards. */
     let early: Message<"WatchResponse">[] | undefined = [];
@@ -198,6 +199,7 @@ export class LogReader {
     this.#hasLagged = false;
     try {
       for (const { kv } of events) {
+        this.#watched = Math.max(this.#watched, kv?.mod_revision ?? 0);
         if (kv === undefined || kv.mod_revision <= this.#revision || this.#isOver) continue;
         if (kv.key.startsWith(layout.hosts.key)) onHost(kv);
         else if (kv.key.startsWith(layout.log.key)) this.#takeNext(kv);

@@ -1,12 +1,14 @@
 import { EtcdError } from "../etcd/errors.ts";
 import type { Fields } from "../etcd/proto/messages.ts";
 import type { Clock } from "./clock.ts";
-import { type Etcd, is, isRefusal, RETRY_MS } from "./etcd.ts";
+import { backoffOf, type Etcd, is, isRefusal, REQUEST_TIMEOUT_MS, timeoutOf } from "./etcd.ts";
 import { encodeBatch, type Layout } from "./layout.ts";
 import type { KeyValue } from "./stored-log.ts";
 
 /** The most command bytes per put, unless a single message is larger. etcd refuses requests of 1.5 MiB. */
 const MAX_PUT_BYTES = 1 << 20;
+/** A larger put gets the full timeout from its first attempt on. */
+const SMALL_PUT_BYTES = 128 << 10;
 
 /** Commands that arrived in one message, packed. */
 export interface Commands {
@@ -30,7 +32,7 @@ export interface LogWriterOptions<Given> {
   readonly stamp: () => number;
   /** A batch was put into the log. `previous` is what the key `head` was before; undefined for the first batch. */
   readonly onPut: (batch: KeyValue, previous: KeyValue | undefined) => void;
-  /** An earlier attempt, whose response was lost, has already appended the batch. */
+  /** The log has a put that this host needs to see: a new guard, or its batch from an attempt without a response. */
   readonly onFound: (revision: number) => void;
   /** etcd has reached its quota. */
   readonly onNoSpace: () => void;
@@ -147,19 +149,23 @@ export class LogWriter<Given extends Commands> {
         { request_put: { key: put.key, value } },
         { request_put: { key: layout.head, value: Buffer.from(put.key, "latin1") } },
       ],
-      failure: [{ request_range: { key: put.key, keys_only: true } }],
+      failure: [
+        { request_range: { key: put.key, keys_only: true } },
+        { request_range: { key: layout.guard, keys_only: true } },
+      ],
     };
     const isOver = () => this.#isOver || this.#inFlight !== put;
     /** Whether an earlier attempt may still be applied, in which case a refusal is not conclusive. */
     let isIndeterminate = false;
-    for (let waitMs: number = RETRY_MS[0]; !isOver(); waitMs = Math.min(2 * waitMs, RETRY_MS[1])) {
+    for (let attempt = 0; !isOver(); attempt++) {
+      const timeoutMs = value.length > SMALL_PUT_BYTES ? REQUEST_TIMEOUT_MS : timeoutOf(attempt);
       try {
-        const { succeeded, header, responses } = await etcd.call("Txn", request);
+        const { succeeded, header, responses } = await etcd.call("Txn", request, timeoutMs);
         const found = responses[0]?.response_range?.kvs[0];
         if (succeeded) onPut({ key: put.key, value, mod_revision: header?.revision ?? 0 }, found);
         else if (found !== undefined) onFound(found.mod_revision);
         // The guard has changed. `guarded` sends the commands again when this host sees it.
-        else return;
+        else return onFound(responses[1]?.response_range?.kvs[0]?.mod_revision ?? 0);
         this.#end(put);
         return;
       } catch (error) {
@@ -177,7 +183,7 @@ export class LogWriter<Given extends Commands> {
         }
         etcd.nextMember();
       }
-      await clock.delay(waitMs);
+      await clock.delay(backoffOf(attempt));
     }
   }
 

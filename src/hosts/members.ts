@@ -11,7 +11,8 @@ import {
 } from "../etcd/proto/messages.ts";
 import { decode, encode } from "../etcd/proto/protobuf.ts";
 import { wallNow } from "../timers.ts";
-import { type Etcd, is, isRefusal, REQUEST_TIMEOUT_MS, type Watcher } from "./etcd.ts";
+import { FIRST_TIMEOUT_MS, is, isDenied, isRefusal, REQUEST_TIMEOUT_MS, type Watcher } from "./etcd.ts";
+import type { MemberLinks } from "./failover.ts";
 import type { EtcdSettings } from "./settings.ts";
 
 /** The timeout for defragmenting one member, in milliseconds. */
@@ -45,8 +46,11 @@ const SERVICES: Partial<Record<MethodName, string>> = {
 
 const NAMES = new Map<number, Code>(Object.entries(CODES).map(([name, code]) => [code, name as Code]));
 
-/** The members of an etcd cluster. Requests go to one of them, until that fails. */
-export class Members implements Etcd {
+/** The methods without which a host cannot work, so that their refusal is why its calls wait. */
+const ESSENTIAL: readonly MethodName[] = ["Range", "Txn"];
+
+/** The members of an etcd cluster, over gRPC. */
+export class Members implements MemberLinks {
   /** Called whenever the reason why requests fail changes; with undefined when they succeed again. */
   onTrouble: (error: RaftError | undefined) => void = () => {};
   readonly #grpc: typeof Grpc;
@@ -54,7 +58,7 @@ export class Members implements Etcd {
   readonly #credentials: Grpc.ChannelCredentials;
   /** By address. */
   readonly #clients = new Map<string, Grpc.Client>();
-  #at: number;
+  #isClosed = false;
   /** The last failure. A refusal is cleared by a success of the same method, any other failure by any success. */
   #trouble: { readonly text: string; readonly refused: MethodName | undefined } | undefined;
   #token: Promise<string | undefined> | undefined;
@@ -85,40 +89,50 @@ export class Members implements Etcd {
       settings.credentials === undefined
         ? grpc.credentials.createInsecure()
         : grpc.credentials.createSsl(asBuffer(rootCertificate), asBuffer(privateKey), asBuffer(certChain));
-    // Spread the hosts over the members.
-    this.#at = Math.floor(Math.random() * settings.addresses.length);
+  }
+
+  get count(): number {
+    return this.#settings.addresses.length;
   }
 
   async call<Name extends MethodName>(
+    member: number,
     name: Name,
     request: Fields<RequestOf<Name>>,
-    timeoutMs = REQUEST_TIMEOUT_MS,
+    timeoutMs: number,
   ): Promise<Message<ResponseOf<Name>>> {
-    const address = this.#address;
+    const address = this.#addressOf(member);
     try {
-      const response = await this.#withToken((token) => this.#unary(address, name, request, token, timeoutMs));
+      const response = await this.#withToken(address, (token) => this.#unary(address, name, request, token, timeoutMs));
       this.#succeeded(name);
       return response;
     } catch (error) {
-      // Other refusals are outcomes that the caller expects.
-      if (name === "Txn" || !isRefusal(error)) this.#failed(address, name, asEtcdError(error));
+      const failure = asEtcdError(error);
+      // Most refusals are outcomes that the caller expects, and a first attempt is given little time.
+      const isExpected = isRefusal(error)
+        ? name !== "Txn" && !(isDenied(error) && ESSENTIAL.includes(name))
+        : failure.code === "DEADLINE_EXCEEDED" && timeoutMs <= FIRST_TIMEOUT_MS;
+      if (!isExpected) this.#failed(address, name, failure);
       throw error;
     }
   }
 
-  async defragment(): Promise<void> {
-    let failure: unknown;
-    for (const address of this.#settings.addresses) {
-      await this.#withToken((token) => this.#unary(address, "Defragment", {}, token, DEFRAGMENT_MS)).catch((error) => {
-        failure = error;
-      });
+  async probe(member: number, timeoutMs: number): Promise<void> {
+    try {
+      await this.#unary(this.#addressOf(member), "Range", { key: "none", count_only: true }, undefined, timeoutMs);
+    } catch (error) {
+      if (!isRefusal(error)) throw error;
     }
-    if (failure !== undefined) throw failure;
   }
 
-  watch(request: Fields<"WatchCreateRequest">, watcher: Watcher): () => void {
-    const address = this.#address;
-    const token = this.#authenticated();
+  async defragment(member: number): Promise<void> {
+    const address = this.#addressOf(member);
+    await this.#withToken(address, (token) => this.#unary(address, "Defragment", {}, token, DEFRAGMENT_MS));
+  }
+
+  watch(member: number, request: Fields<"WatchCreateRequest">, watcher: Watcher): () => void {
+    const address = this.#addressOf(member);
+    const token = this.#authenticated(address);
     let end = () => {};
     let isOver = false;
     const finish = (error: unknown) => {
@@ -141,7 +155,7 @@ export class Members implements Etcd {
       }
     };
     token.then((value) => {
-      if (isOver) return;
+      if (isOver || this.#isClosed) return;
       const [serialize, deserialize] = codec("Watch");
       const metadata = this.#metadata(value);
       // Without this, a member that has lost its leader keeps the watch open and silent.
@@ -160,17 +174,14 @@ export class Members implements Etcd {
     };
   }
 
-  nextMember(): void {
-    this.#at = (this.#at + 1) % this.#settings.addresses.length;
-  }
-
   close(): void {
+    this.#isClosed = true;
     for (const client of this.#clients.values()) client.close();
     this.#clients.clear();
   }
 
-  get #address(): string {
-    return this.#settings.addresses[this.#at] ?? "";
+  #addressOf(member: number): string {
+    return this.#settings.addresses[member] as string;
   }
 
   #failed(address: string, name: MethodName, cause: EtcdError): void {
@@ -187,15 +198,18 @@ export class Members implements Etcd {
   }
 
   /** Sends a request, and retries once with a new token if etcd may have refused the old one, which changes nothing. */
-  async #withToken<Response>(request: (token: string | undefined) => Promise<Response>): Promise<Response> {
-    const token = this.#authenticated();
+  async #withToken<Response>(
+    address: string,
+    request: (token: string | undefined) => Promise<Response>,
+  ): Promise<Response> {
+    const token = this.#authenticated(address);
     const value = await token;
     try {
       return await request(value);
     } catch (error) {
       if (this.#settings.auth === undefined || !mayBeOutdated(error)) throw error;
       this.#forget(token);
-      return request(await this.#authenticated());
+      return request(await this.#authenticated(address));
     }
   }
 
@@ -206,18 +220,19 @@ export class Members implements Etcd {
   #client(address: string): Grpc.Client {
     const known = this.#clients.get(address);
     if (known !== undefined) return known;
+    if (this.#isClosed) throw new EtcdError("UNAVAILABLE", "the connection was closed");
     const client = new this.#grpc.Client(address, this.#credentials, OPTIONS);
     this.#clients.set(address, client);
     return client;
   }
 
   /** The user's token; undefined if no user is configured, or auth is disabled. */
-  #authenticated(): Promise<string | undefined> {
+  #authenticated(address: string): Promise<string | undefined> {
     const { auth } = this.#settings;
     if (auth === undefined) return Promise.resolve(undefined);
     if (this.#token === undefined) {
       const { username: name, password } = auth;
-      const login = this.#unary(this.#address, "Authenticate", { name, password }, undefined, REQUEST_TIMEOUT_MS).then(
+      const login = this.#unary(address, "Authenticate", { name, password }, undefined, REQUEST_TIMEOUT_MS).then(
         ({ token }) => token,
         (error: unknown) => {
           if (is(error, "authNotEnabled")) return undefined;
@@ -245,7 +260,7 @@ export class Members implements Etcd {
   ): Promise<Message<ResponseOf<Name>>> {
     // LeaseKeepAlive is the only streaming request. Each call opens a new stream.
     if (name === "LeaseKeepAlive")
-      return this.#keepAlive(address, request, token) as Promise<Message<ResponseOf<Name>>>;
+      return this.#keepAlive(address, request, token, timeoutMs) as Promise<Message<ResponseOf<Name>>>;
     const [serialize, deserialize] = codec(name);
     const path = `/etcdserverpb.${SERVICES[name]}/${name}`;
     return new Promise((resolve, reject) => {
@@ -269,11 +284,12 @@ export class Members implements Etcd {
     address: string,
     request: Fields<"LeaseKeepAliveRequest">,
     token: string | undefined,
+    timeoutMs: number,
   ): Promise<Message<"LeaseKeepAliveResponse">> {
     const [serialize, deserialize] = codec("LeaseKeepAlive");
     return new Promise((resolve, reject) => {
       const path = "/etcdserverpb.Lease/LeaseKeepAlive";
-      const options = { deadline: wallNow() + REQUEST_TIMEOUT_MS };
+      const options = { deadline: wallNow() + timeoutMs };
       const stream = this.#client(address).makeBidiStreamRequest(
         path,
         serialize,

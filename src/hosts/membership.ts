@@ -4,6 +4,8 @@ import { is, isRefusal, type RetryingClient } from "./etcd.ts";
 /** How long a host counts as up after its last keep-alive, in seconds. */
 const TTL_SECONDS = 10;
 const KEEP_ALIVE_MS = 3_000;
+/** Short enough for a second attempt, on another member, to come before the lease expires. */
+const TIMEOUT_MS = 2_000;
 
 /**
  * Holds a lease in etcd while this host is up.
@@ -62,7 +64,8 @@ export class Membership {
       if (this.#isOver) return;
       const ID = this.#lease;
       try {
-        const isAlive = ID !== undefined && (await this.#requests.etcd.call("LeaseKeepAlive", { ID })).TTL > 0;
+        const isAlive =
+          ID !== undefined && (await this.#requests.etcd.call("LeaseKeepAlive", { ID }, TIMEOUT_MS)).TTL > 0;
         if (!isAlive && !this.#isOver) await this.#grant();
       } catch (error) {
         // The next attempt may reach another member. A refusal, such as a revoked permission, fails the host's other

@@ -4,11 +4,13 @@ import { makeBackup } from "../actors/backup/make-backup.ts";
 import { makeCluster, type RestoreResult } from "../actors/backup/make-cluster.ts";
 import type { DirectoryLock } from "../actors/directory/directory-lock.ts";
 import { findCluster } from "../actors/directory/stored-cluster.ts";
+import { parseOptions } from "../actors/options.ts";
 import { RaftError } from "../base/errors.ts";
 import { EtcdError } from "../etcd/errors.ts";
 import { openBackup } from "../storage/backup/read-backup.ts";
 import { delay, performance, wallNow } from "../timers.ts";
 import { isRefusal, refusalOf } from "./etcd.ts";
+import { Failover } from "./failover.ts";
 import { Layout } from "./layout.ts";
 import { Members } from "./members.ts";
 import { type MoveResult, Mover } from "./move-in.ts";
@@ -59,6 +61,13 @@ export async function moveToEtcd(
   });
 }
 
+/** The options of {@link moveFromEtcd}. */
+export interface MoveFromEtcdOptions {
+  readonly signal?: AbortSignal;
+  /** The number of peers of the new cluster, or their names. Default: 3, or one for each of several directories. */
+  readonly peers?: number | readonly string[] | undefined;
+}
+
 /**
  * Creates a new cluster in an empty directory from the snapshot and the log in etcd. All hosts must have stopped or
  * died; it waits up to 13 seconds for the leases of killed hosts to expire. The data in etcd is left unchanged.
@@ -69,9 +78,10 @@ export async function moveToEtcd(
 export async function moveFromEtcd(
   etcd: EtcdOptions,
   directory: string | readonly string[],
-  { signal = new AbortController().signal }: { readonly signal?: AbortSignal } = {},
+  { signal = new AbortController().signal, peers }: MoveFromEtcdOptions = {},
 ): Promise<RestoreResult> {
-  return at(etcd, signal, (place) => makeCluster(backupOf(place), directory, undefined, signal, "move"));
+  const names = peers === undefined ? undefined : parseOptions({ peers }).peers;
+  return at(etcd, signal, (place) => makeCluster(backupOf(place), directory, names, signal, "move"));
 }
 
 /**
@@ -88,7 +98,10 @@ export async function at<Result>(
   const members = await Members.connect(settings);
   const layout = new Layout(settings.prefix);
   try {
-    return await act({ requests: new MoveRequests(members, CLOCK, signal, layout.guard), layout });
+    return await act({
+      requests: new MoveRequests(new Failover(members, CLOCK, Math.random()), CLOCK, signal, layout.guard),
+      layout,
+    });
   } catch (error) {
     // `makeCluster` wraps the errors of its source.
     const cause = error instanceof RaftError && error.code === "ERR_STORAGE_FAILED" ? error.cause : error;

@@ -7,7 +7,7 @@ import type { EtcdCredentials, EtcdSettings } from "./settings.ts";
 
 /** Where the state machine's log and snapshot are stored, and how to connect. */
 export interface EtcdOptions {
-  /** The members of the etcd cluster, such as `"https://etcd-1:2379"`. List all of them, since any may fail. */
+  /** The members of the etcd cluster, such as `"https://etcd-1:2379"`. List all of them, since any may fail. The default port is 2379. */
   readonly hosts: string | readonly string[];
   /** For TLS. Default: none, unless the addresses begin with `https`; then the certificates that Node trusts are used. */
   readonly credentials?: EtcdCredentials | undefined;
@@ -51,8 +51,8 @@ const EXPECTED_HOST = 'the address of a member, such as "https://etcd-1:2379"';
 
 const address = v.pipe(
   v.string(EXPECTED_HOST),
-  v.check((host) => urlOf(host) !== undefined, EXPECTED_HOST),
-  v.transform((host) => urlOf(host) as URL),
+  v.check((host) => memberOf(host) !== undefined, EXPECTED_HOST),
+  v.transform((host) => memberOf(host) as Member),
 );
 
 const pem = v.optional(
@@ -146,12 +146,12 @@ export function parseEtcdOptions(options: unknown): EtcdSettings {
 function settingsOf({ hosts, credentials: given, auth: user, ...others }: v.InferOutput<typeof etcd>): EtcdSettings {
   const schemes = new Set(hosts.map(({ protocol }) => protocol));
   if (schemes.size > 1) {
-    const found = hosts.map(({ protocol, host }) => `${protocol}//${host}`);
+    const found = hosts.map(({ protocol, address }) => `${protocol}//${address}`);
     throw invalidOption("etcd.hosts", "all addresses to begin with https, or none", found);
   }
   return {
     ...others,
-    addresses: hosts.map(({ hostname: name, port }) => `${name}:${port || "2379"}`),
+    addresses: hosts.map(({ address }) => address),
     credentials: given ?? (schemes.has("https:") ? {} : undefined),
     auth: user,
   };
@@ -161,13 +161,22 @@ function isTrace(value: unknown): boolean {
   return value === "applied" || value === false;
 }
 
-/** Parses a member's address, whose scheme is optional. Undefined if it is invalid. */
-function urlOf(host: string): URL | undefined {
+interface Member {
+  readonly protocol: string;
+  /** The host and the port. */
+  readonly address: string;
+}
+
+/** Parses a member's address, whose scheme and port are optional. Undefined if it is invalid. */
+function memberOf(host: string): Member | undefined {
   const text = host.trim();
   try {
     const url = new URL(/^[a-z]+:\/\//i.test(text) ? text : `http://${text}`);
     const isPlain = url.pathname === "/" && url.search === "" && url.hash === "" && url.username === "";
-    return /^https?:$/.test(url.protocol) && isPlain && url.hostname !== "" ? url : undefined;
+    if (!/^https?:$/.test(url.protocol) || !isPlain || url.hostname === "") return undefined;
+    // `URL` drops the port if it is the default of the scheme.
+    const port = url.port || /:0*(80|443)\/?$/.exec(text)?.[1] || "2379";
+    return { protocol: url.protocol, address: `${url.hostname}:${port}` };
   } catch {
     return undefined;
   }

@@ -171,7 +171,7 @@ export class Quota {
         if (!isRefusal(error)) throw error;
         warn(
           `etcd refuses to report its size (${error.message}), so only this log's own keys count against etcd.quotaBytes. ` +
-            "In etcd 3.6.0 to 3.6.11 this requires the root role",
+            "In etcd 3.5.28 to 3.5.31 and 3.6.0 to 3.6.11 this requires the root role",
         );
       });
       const { count } = await requests.etcd.call("Range", {

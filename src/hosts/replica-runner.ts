@@ -14,6 +14,9 @@ import type { HostData, HostSettings, ReplicaEvent } from "./settings.ts";
 /** How long a stopping host may make no progress on its final snapshot before its thread is killed, in milliseconds. */
 const STOP_MS = 60_000;
 
+/** A replica's data all survives, which makes V8 grow the young generation to its limit, by default 48 MB. */
+const LIMITS = { maxYoungGenerationSizeMb: 12 };
+
 /** Errors that a restart would not fix. */
 const FATAL: ReadonlySet<string> = new Set([
   "ERR_INVALID_OPTION",
@@ -75,6 +78,7 @@ export class ReplicaRunner {
     this.#restarter = new Restarter({
       id: options.name,
       restart: options.restart,
+      advice: "Its data is kept in etcd: remove the cause, call stop(), and start a new host.",
       emit: options.emit,
       isElecting: () => false,
       giveUp: (error) => this.#giveUp(error),
@@ -113,7 +117,7 @@ export class ReplicaRunner {
     };
     let worker: Worker;
     try {
-      const options = { name: `flotilla ${name}`, workerData: data, transferList: [port2] };
+      const options = { name: `flotilla ${name}`, workerData: data, transferList: [port2], resourceLimits: LIMITS };
       worker = spawnThread("hosts/replica-thread", options, this.#preloads.flags);
     } catch (cause) {
       // The system cannot start another thread, or is out of memory.

@@ -14,7 +14,8 @@ import { EMPTY_SAVE } from "../raft/effects.ts";
 import { MemoryDisk, MemoryStore } from "../storage/memory.ts";
 import { delay, nextTurn, setImmediate, wallNow } from "../timers.ts";
 import type { Clock } from "./clock.ts";
-import { isRefusal, refusalOf } from "./etcd.ts";
+import { type Etcd, isRefusal, refusalOf, timeoutOf } from "./etcd.ts";
+import { Failover } from "./failover.ts";
 import { HostReplica } from "./host-replica.ts";
 import { Layout } from "./layout.ts";
 import { Members } from "./members.ts";
@@ -49,8 +50,9 @@ async function main(
   const store = MemoryStore.open({ disk: new MemoryDisk(), identity, configuration: { voters: [name] }, born: false });
   const replica = new Replica(name, isDurable(machine) ? new DurableState(machine, store.machine) : machine, calls);
   replica.start({ applied: undefined, snapshot: undefined }, () => []);
-  const etcd = await Members.connect(settings.etcd);
-  etcd.onTrouble = (error) => emit({ kind: "trouble", error: error && errorData(error, error.code) });
+  const members = await Members.connect(settings.etcd);
+  const etcd = new Failover(members, CLOCK, Math.random());
+  members.onTrouble = (error) => emit({ kind: "trouble", error: error && errorData(error, error.code) });
   if (cluster === undefined) await reach(etcd, settings.etcd);
   const host = new HostReplica({
     id: name,
@@ -82,7 +84,7 @@ async function main(
   });
   app.once("message", () => {
     host.end().finally(() => {
-      etcd.close();
+      members.close();
       emit({ kind: "stopped" });
     });
   });
@@ -92,11 +94,11 @@ async function main(
 }
 
 /** Waits for etcd's first response, even a refusal. @throws RaftError `ERR_TIMEOUT` if none arrives in time. */
-async function reach(etcd: Members, { addresses }: EtcdSettings): Promise<void> {
+async function reach(etcd: Etcd, { addresses }: EtcdSettings): Promise<void> {
   const until = monotonicNow() + CONNECT_TIMEOUT_MS;
-  for (;;) {
+  for (let attempt = 0; ; attempt++) {
     try {
-      await etcd.call("Range", { key: "none" });
+      await etcd.call("Range", { key: "none" }, timeoutOf(attempt));
       return;
     } catch (cause) {
       if (isRefusal(cause)) return;

@@ -22,6 +22,8 @@ export interface SnapshotWriterOptions {
   readonly compacts: boolean;
   /** Resolves when the other hosts have checked this host's results. Rejects if the snapshot must not be published. */
   readonly confirm: () => Promise<void>;
+  /** A guard or a manifest was put at this revision. */
+  readonly onPut: (revision: number) => void;
   /** A chunk was written. */
   readonly onProgress: () => void;
   readonly warn: (message: string) => void;
@@ -103,14 +105,15 @@ export class SnapshotWriter {
 
   async #beginGeneration(guard: Guard, generation: number): Promise<boolean> {
     const { layout, host } = this.#options;
-    const { succeeded, responses } = await this.#change(
+    const { succeeded, header, responses } = await this.#change(
       [{ request_put: { key: layout.guard, value: encodeJson({ ...guard, by: host }) } }],
       [{ target: "MOD", result: "EQUAL", key: layout.guard, mod_revision: generation }],
       [{ request_range: { key: layout.guard } }],
     );
-    if (succeeded) return true;
     // An earlier attempt, whose response was lost, may have written the guard.
     const current = responses[0]?.response_range?.kvs[0];
+    this.#options.onPut((succeeded ? header?.revision : current?.mod_revision) ?? 0);
+    if (succeeded) return true;
     if (current === undefined || current.mod_revision === generation) return false;
     return decodeJson<Guard>(current.key, current.value).by === host;
   }
@@ -147,6 +150,7 @@ export class SnapshotWriter {
     await confirm();
     const { succeeded } = await this.#change([{ request_put: { key: layout.manifest, value: encodeJson(manifest) } }]);
     if (!succeeded) return false;
+    this.#options.onPut(this.#lockPut);
     await this.#change([
       { request_delete_range: layout.batches(0, generation) },
       { request_delete_range: layout.chunks(0, generation) },

@@ -3,7 +3,8 @@ import { EtcdError, refusal } from "../../src/etcd/errors.ts";
 import type { EtcdCommand, EtcdQuery } from "../../src/etcd/machine.ts";
 import type { Fields, Message, MethodName, RequestOf, ResponseOf } from "../../src/etcd/proto/messages.ts";
 import { encode } from "../../src/etcd/proto/protobuf.ts";
-import type { Etcd, Watcher } from "../../src/hosts/etcd.ts";
+import { type Etcd, isRefusal, type Watcher } from "../../src/hosts/etcd.ts";
+import { Failover, type MemberLinks } from "../../src/hosts/failover.ts";
 import { Peer } from "../etcd/peer.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
@@ -48,6 +49,10 @@ export class ModelEtcd {
   quotaBytes = Number.POSITIVE_INFINITY;
   /** The methods that need a role that the hosts do not have. */
   forbidden: readonly MethodName[] = [];
+  /** The members that accept connections and requests, and never answer. */
+  silent: readonly number[] = [];
+  /** The member that has got the last transaction. */
+  lastWrittenAt = 0;
   /** The speed of the link to the hosts. */
   bytesPerMs = Number.POSITIVE_INFINITY;
   /** How many watches were begun, and how often the alarm NOSPACE was raised. */
@@ -74,18 +79,17 @@ export class ModelEtcd {
 
   /** What a host uses. `cutOff` keeps it from all members. */
   client(): Etcd & { cutOff(isCutOff: boolean): void } {
-    let member = Math.floor(this.#random() * MEMBERS);
     let isCutOff = false;
     const unreachable = () => new EtcdError("UNAVAILABLE", "connect ECONNREFUSED");
-    return {
-      cutOff: (isNow) => {
-        isCutOff = isNow;
-      },
-      call: async (method, request, timeoutMs = TIMEOUT_MS) => {
-        if (isCutOff) throw unreachable();
-        return this.#call(member, method, request, timeoutMs);
-      },
-      watch: (request, watcher) => {
+    const call: MemberLinks["call"] = async (member, method, request, timeoutMs) => {
+      if (isCutOff) throw unreachable();
+      if (method === "Txn") this.lastWrittenAt = member;
+      return this.#call(member, method, request, timeoutMs);
+    };
+    const links: MemberLinks = {
+      count: MEMBERS,
+      call,
+      watch: (member, request, watcher) => {
         this.counts.watches++;
         if (isCutOff || this.#random() < this.troubles.refuseWatch) {
           this.#time.after(1, () => watcher.onEnd(unreachable()));
@@ -99,14 +103,17 @@ export class ModelEtcd {
         });
         return () => this.#watches.delete(watch);
       },
-      defragment: async () => {
-        if (isCutOff) throw unreachable();
-        await this.#call(member, "Defragment", {}, TIMEOUT_MS);
+      probe: async (member, timeoutMs) => {
+        await call(member, "Range", { key: "none" }, timeoutMs).catch(
+          (error) => isRefusal(error) || Promise.reject(error),
+        );
       },
-      nextMember: () => {
-        member = (member + 1) % MEMBERS;
-      },
+      defragment: async (member) => void (await call(member, "Defragment", {}, TIMEOUT_MS)),
     };
+    const cutOff = (isNow: boolean) => {
+      isCutOff = isNow;
+    };
+    return Object.assign(new Failover(links, this.#time.clock(), this.#random()), { cutOff });
   }
 
   /** Compacts the history again and again, as `--auto-compaction-retention` does. */
@@ -122,6 +129,11 @@ export class ModelEtcd {
   disarm(): void {
     this.#execute("Defragment", {});
     this.#execute("Alarm", { action: "DEACTIVATE" });
+  }
+
+  /** The members that have watches. */
+  get watched(): number[] {
+    return Array.from(this.#watches, ({ member }) => member);
   }
 
   /** Breaks all watches. */
@@ -166,6 +178,7 @@ export class ModelEtcd {
   /** Does something at a member: after a while, and not while it stands still. */
   #later(member: number, act: () => void): void {
     const { now } = this.#time;
+    if (this.silent.includes(member)) return void this.#time.after(1_000, () => this.#later(member, act));
     if (this.#random() < this.troubles.pause) this.#pausedUntil[member] = now + this.#random() * 10_000;
     const wait = Math.max(0, (this.#pausedUntil[member] ?? 0) - now);
     this.#time.after(wait + this.#delay(), act);

@@ -56,6 +56,18 @@ describe("a move from etcd", () => {
     return Supervisor.start({ directory, machine });
   }
 
+  it("creates the peers that are asked for", async () => {
+    const etcd = newPrefix();
+    const host = await Host.start({ etcd, machine });
+    await host.propose("a", PATIENT);
+    const expected = await stamps(host);
+    await host.stop();
+    const directory = newDirectory();
+    expect((await moveFromEtcd(etcd, directory, { peers: 1 })).peers).toEqual(["p1"]);
+    await using supervisor = await Supervisor.start({ directory, machine, peers: 1 });
+    expect(await stamps(supervisor)).toEqual(expected);
+  });
+
   it.each(["no state", "a state"])("replays the log after %s as the hosts saw it", async (kind) => {
     const etcd = newPrefix();
     if (kind === "a state") {

@@ -40,6 +40,60 @@ describe("a host", () => {
   const text = (host: SimHost): Promise<Outcome> => settled(host.query({ op: "get", key: "text" }));
   const refused = { refused: expect.any(String) };
 
+  it.each([1, 2, 3, 4, 5, 6])("loses one timeout to a silent member, and notices its watch (seed %i)", async (seed) => {
+    etcd = new ModelEtcd(time, seededRandom(seed));
+    const host = await start();
+    await append(host, "a");
+    etcd.silent = etcd.watched;
+    const began = time.now;
+    await Promise.all([append(host, "b"), text(host)]);
+    expect(time.now - began).toBeLessThan(1_500);
+    // Snapshots become due, and their guards arrive only through a watch.
+    for (let count = 0; count < 100; count++) {
+      await append(host, "c".repeat(100));
+      expect(etcd.silent).not.toContain(etcd.lastWrittenAt);
+      await time.pass(200);
+    }
+    expect(time.now - began).toBeLessThan(100 * 200 + 8_000);
+    expect(etcd.watched).not.toContain(etcd.silent[0]);
+    expect(host.failure).toBeUndefined();
+  });
+
+  it("replaces a watch that is never created", async () => {
+    const [one, other] = [await start(), await start()] as const;
+    etcd.silent = [0, 1, 2];
+    etcd.breakWatches();
+    await time.pass(3_000);
+    etcd.silent = etcd.watched.slice(0, 1);
+    await time.pass(10_000);
+    expect(etcd.watched).not.toContain(etcd.silent[0]);
+    await append(one, "a");
+    expect(await text(other)).toEqual({ result: "a" });
+  });
+
+  it.each([0, 5, 10, 20, 40])("stops although etcd falls silent %i ms later", async (ms) => {
+    const host = await start();
+    await append(host, "a");
+    time.after(ms, () => {
+      etcd.silent = [0, 1, 2];
+    });
+    await settled(host.stop(), 40_000);
+    etcd.silent = [];
+    expect(await text(await start())).toEqual({ result: "a" });
+  });
+
+  it("waits for a role that is missing for a minute", async () => {
+    const host = await start();
+    await append(host, "a");
+    etcd.forbidden = ["Range", "Txn", "Put"];
+    const answer = host.query({ op: "get", key: "text" });
+    await time.pass(60_000);
+    etcd.forbidden = [];
+    expect(await settled(answer)).toEqual({ result: "a" });
+    await append(host, "b");
+    expect(host.failure).toBeUndefined();
+  });
+
   it("refuses a prefix that holds something else, and leaves it as it is", async () => {
     etcd.change("Put", { key: `${PREFIX}other`, value: Buffer.from("x") });
     const { failure } = await start();

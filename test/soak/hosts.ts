@@ -42,7 +42,7 @@ interface Run {
 }
 
 /**
- * Runs hosts on a real etcd with auth, short tokens, auto-compaction and a small quota. Each round has a minute of load
+ * Runs hosts on a real etcd with auth, short tokens, auto-compaction and a small quota. Each round freezes each member, then has a minute of load
  * with deploys, kills and pauses, and every other round an idle minute after that. The history must be linearizable, and
  * no host may fail. With `--compact` the hosts are root and compact; otherwise they have only the permission for their prefix.
  */
@@ -109,6 +109,7 @@ async function playRounds(run: Run, until: number, { minutes, seed, dist }: Time
     const history = new History<testing.KeyValueInput, unknown>();
     const loads = [clients.run(history, prefix), addBallast(run)];
     try {
+      await freezeEach(run);
       await disturb(run, Math.min(phaseMs, left()));
       await allUp(run);
     } finally {
@@ -161,6 +162,19 @@ async function disturb(run: Run, ms: number): Promise<void> {
     const [name, act] = pick(run, Object.entries(kinds));
     count(run, name);
     await act();
+  }
+}
+
+/** Stops each member with SIGSTOP. Meanwhile every host must write and read through the other two. */
+async function freezeEach(run: Run): Promise<void> {
+  await allUp(run);
+  for (let member = 0; member < MEMBERS; member++) {
+    run.etcd.pause(member);
+    try {
+      await checkFresh(run, run.processes);
+    } finally {
+      run.etcd.resume(member);
+    }
   }
 }
 

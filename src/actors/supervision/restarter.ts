@@ -22,6 +22,8 @@ export interface RestarterOptions {
   readonly id: PeerId;
   /** If false, a peer that has died stays down. */
   readonly restart: RestartSettings | false;
+  /** What to do after too many exits. Default: advice for a peer. */
+  readonly advice?: string;
   /** Whether the other peers are electing a leader now. */
   readonly isElecting: () => boolean;
   /** Starts the thread. */
@@ -54,9 +56,9 @@ export class Restarter {
 
   /** Forgets all earlier crashes. Called when the peer is started manually. */
   renew(): void {
-    const { id, restart } = this.#options;
+    const { id, restart, advice } = this.#options;
     this.cancel();
-    this.#policy = restart === false ? undefined : new RestartPolicy(id, restart);
+    this.#policy = restart === false ? undefined : new RestartPolicy(id, restart, advice);
   }
 
   /** Cancels a scheduled restart. */
@@ -177,11 +179,13 @@ type RestartDecision =
 
 /** After this many consecutive crashes in the same call, the state machine is considered the cause. */
 const MAX_DEATHS_IN_CALL = 3;
+const PEER_ADVICE = "Its store is kept: remove the cause, and start the peer with start().";
 
 /** Decides whether and when one peer is restarted. A manual `start()` gives the peer a fresh policy. */
 export class RestartPolicy {
   readonly #peer: PeerId;
   readonly #options: RestartSettings;
+  readonly #advice: string;
   /** The times of the exits within the last period, in ascending order. */
   #exits: number[] = [];
   /** The number of exits since the peer last ran for a whole period. */
@@ -192,7 +196,8 @@ export class RestartPolicy {
   #lastCall = "";
   #deathsInCall = 0;
 
-  constructor(peer: PeerId, options: RestartSettings) {
+  constructor(peer: PeerId, options: RestartSettings, advice = PEER_ADVICE) {
+    this.#advice = advice;
     this.#peer = peer;
     this.#options = options;
   }
@@ -218,7 +223,7 @@ export class RestartPolicy {
     if (this.#exits.length > intensity) {
       return this.#giveUp(
         `died ${this.#exits.length} times within ${periodMs} ms, and no more than ${intensity} are allowed. ` +
-          "Its store is kept: remove the cause, and start the peer with start().",
+          this.#advice,
         reason,
       );
     }

@@ -27,5 +27,7 @@ export function spawnThread(
   const url = (module === "peer/peer" ? peer?.url : bundleOf(path)) ?? ownModule(path);
   const loader = loaderForThreads();
   const program = loader === undefined ? url : asModule(`${loader} await import(${JSON.stringify(url.href)});`);
-  return new Worker(program, { ...options, workerData: peer?.data ?? options.workerData, ...onlyWith(flags) });
+  const own = onlyWith(flags);
+  const resourceLimits = { ...options.resourceLimits, ...own.resourceLimits };
+  return new Worker(program, { ...options, workerData: peer?.data ?? options.workerData, ...own, resourceLimits });
 }

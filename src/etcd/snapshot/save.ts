@@ -16,7 +16,7 @@ import { BoltWriter } from "./bolt-writer.ts";
 import { FINISHED_COMPACTION, revisionKey, SCHEDULED_COMPACTION } from "./etcd-layout.ts";
 import { withTemporaryFile } from "./temporary-file.ts";
 
-/* Snapshots in etcd's own storage format, from which `etcdctl snapshot restore` can create an etcd cluster. */
+/* Snapshots in etcd's own storage format, from which `etcdutl snapshot restore` can create an etcd cluster. */
 
 /** The size of the chunks sent to a client, in bytes. */
 const BLOB_BYTES = 64 << 10;
