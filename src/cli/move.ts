@@ -70,6 +70,7 @@ export async function move(args: string[]): Promise<number> {
       const moved = await moveFromEtcd(etcd, directory, { signal, peers });
       process.stdout.write(
         `${directory} has cluster ${moved.cluster} up to entry ${moved.lastIndex}\n${resumedInText(moved)}` +
+          (peers === undefined ? "" : `open it with the option peers: ${JSON.stringify(peers)}\n`) +
           "start it first with the code that the hosts ran, since it replays their log\n",
       );
     } else {

@@ -1,14 +1,14 @@
 import { EtcdError } from "../etcd/errors.ts";
 import type { Fields } from "../etcd/proto/messages.ts";
 import type { Clock } from "./clock.ts";
-import { backoffOf, type Etcd, is, isRefusal, REQUEST_TIMEOUT_MS, timeoutOf } from "./etcd.ts";
+import { backoffOf, type Etcd, is, isRefusal, timeoutOf } from "./etcd.ts";
 import { encodeBatch, type Layout } from "./layout.ts";
 import type { KeyValue } from "./stored-log.ts";
 
 /** The most command bytes per put, unless a single message is larger. etcd refuses requests of 1.5 MiB. */
 const MAX_PUT_BYTES = 1 << 20;
-/** A larger put gets the full timeout from its first attempt on. */
-const SMALL_PUT_BYTES = 128 << 10;
+/** The timeout of a put is longer by the time that it takes at this rate. */
+const BYTES_PER_MS = 1_000;
 
 /** Commands that arrived in one message, packed. */
 export interface Commands {
@@ -158,7 +158,7 @@ export class LogWriter<Given extends Commands> {
     /** Whether an earlier attempt may still be applied, in which case a refusal is not conclusive. */
     let isIndeterminate = false;
     for (let attempt = 0; !isOver(); attempt++) {
-      const timeoutMs = value.length > SMALL_PUT_BYTES ? REQUEST_TIMEOUT_MS : timeoutOf(attempt);
+      const timeoutMs = timeoutOf(attempt) + Math.floor(value.length / BYTES_PER_MS);
       try {
         const { succeeded, header, responses } = await etcd.call("Txn", request, timeoutMs);
         const found = responses[0]?.response_range?.kvs[0];

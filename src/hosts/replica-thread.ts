@@ -94,11 +94,11 @@ async function main(
 }
 
 /** Waits for etcd's first response, even a refusal. @throws RaftError `ERR_TIMEOUT` if none arrives in time. */
-async function reach(etcd: Etcd, { addresses }: EtcdSettings): Promise<void> {
+async function reach(etcd: Etcd, { addresses, prefix }: EtcdSettings): Promise<void> {
   const until = monotonicNow() + CONNECT_TIMEOUT_MS;
   for (let attempt = 0; ; attempt++) {
     try {
-      await etcd.call("Range", { key: "none" }, timeoutOf(attempt));
+      await etcd.call("Range", { key: new Layout(prefix).guard }, timeoutOf(attempt));
       return;
     } catch (cause) {
       if (isRefusal(cause)) return;

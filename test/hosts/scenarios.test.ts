@@ -46,8 +46,8 @@ describe("a host", () => {
     await append(host, "a");
     etcd.silent = etcd.watched;
     const began = time.now;
-    await Promise.all([append(host, "b"), text(host)]);
-    expect(time.now - began).toBeLessThan(1_500);
+    await Promise.all([settled(host.propose({ op: "put", key: "large", value: "b".repeat(300_000) })), text(host)]);
+    expect(time.now - began).toBeLessThan(2_000);
     // Snapshots become due, and their guards arrive only through a watch.
     for (let count = 0; count < 100; count++) {
       await append(host, "c".repeat(100));
