@@ -37,6 +37,13 @@ export class SortedKeys {
     if (block.length === 0) this.#blocks.splice(number, 1);
   }
 
+  /** The greatest key that is less than `key`. */
+  before(key: string): string | undefined {
+    const number = this.#blockOf(key);
+    const block = this.#blocks[number] ?? [];
+    return block[lowerBound(block, key) - 1] ?? this.#blocks[number - 1]?.at(-1);
+  }
+
   /** The keys from `from` on, in order. The set must not change while they are read. */
   *from(from: string): Generator<string> {
     for (let number = this.#blockOf(from); number < this.#blocks.length; number++) {

@@ -26,9 +26,14 @@ export interface StateTable {
   get(key: string): Uint8Array | undefined;
   /**
    * The first `limit` records from the key `from` on and before `to`. There are fewer only if no more follow, or if the
-   * records are large.
+   * records are large. With `reverse`, the last ones, in descending order.
    */
-  page(range: { readonly from: string; readonly to: string; readonly limit: number }): readonly {
+  page(range: {
+    readonly from: string;
+    readonly to: string;
+    readonly limit: number;
+    readonly reverse?: boolean;
+  }): readonly {
     readonly key: string;
     readonly value: Uint8Array;
   }[];
@@ -204,11 +209,12 @@ export class Overlay {
   }
 
   /** Merges the records of the table with the changes. A change hides the record that it replaces. */
-  *#entries({ prefix = "", from = "", to }: StateRange = {}): Generator<readonly [string, unknown]> {
+  *#entries({ prefix = "", from = "", to, reverse }: StateRange = {}): Generator<readonly [string, unknown]> {
     this.settle();
     const end = smaller(to ?? AFTER_ALL_KEYS, endOf(prefix));
-    const records = new Records(this.#table, end);
     let next = from > prefix ? from : prefix;
+    if (reverse) return yield* this.#descending(next, end);
+    const records = new Records(this.#table, end);
     for (;;) {
       const record = records.at(next);
       const key = smaller(record?.key ?? AFTER_ALL_KEYS, this.#changedFrom(next) ?? AFTER_ALL_KEYS);
@@ -217,6 +223,24 @@ export class Overlay {
       if (bytes !== undefined) yield [key, decodeWithin(bytes, 0, bytes.length, this.#isBorrowed)];
       // The smallest string after `key`.
       next = `${key}\0`;
+    }
+  }
+
+  *#descending(from: string, to: string): Generator<readonly [string, unknown]> {
+    let page: ReturnType<StateTable["page"]> | undefined;
+    for (let [end, at, limit] = [to, 0, MIN_PAGE]; end > from; ) {
+      if (page === undefined || (at > 0 && at === page.length)) {
+        page = this.#table.page({ from, to: end, limit, reverse: true });
+        [at, limit] = [0, Math.min(2 * limit, MAX_PAGE)];
+      }
+      const record = page[at];
+      const changed = this.sortedKeys.before(end);
+      const key = changed === undefined || (record !== undefined && record.key > changed) ? record?.key : changed;
+      if (key === undefined || key < from) return;
+      if (key === record?.key) at++;
+      const bytes = this.#changes.has(key) ? this.#changes.get(key) : record?.value;
+      if (bytes !== undefined) yield [key, decodeWithin(bytes, 0, bytes.length, this.#isBorrowed)];
+      end = key;
     }
   }
 
@@ -263,7 +287,7 @@ class Records {
 export const AFTER_ALL_KEYS = "\uffff".repeat(MAX_KEY_BYTES / 3 + 1);
 
 /** The smallest string after all that begin with `prefix`. */
-function endOf(prefix: string): string {
+export function endOf(prefix: string): string {
   for (let length = prefix.length; length > 0; length--) {
     const unit = prefix.charCodeAt(length - 1);
     if (unit < 0xffff) return prefix.slice(0, length - 1) + String.fromCharCode(unit + 1);

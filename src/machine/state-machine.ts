@@ -98,8 +98,8 @@ export interface StateReader {
    */
   get(key: string): unknown;
   /**
-   * Iterates over keys and values in order. If a command writes while it iterates, it sees the writes to keys after the
-   * one that it has reached.
+   * Iterates over keys and values in order. If a command writes while it iterates, it sees the writes to the keys that it has not
+   * reached yet.
    * @param range the keys to read. Default: all.
    */
   entries(range?: StateRange): Iterable<readonly [key: string, value: unknown]>;
@@ -113,6 +113,8 @@ export interface StateRange {
   readonly from?: string | undefined;
   /** Only keys before this one. */
   readonly to?: string | undefined;
+  /** Whether to read the keys from the last to the first. Default false. */
+  readonly reverse?: boolean | undefined;
 }
 
 /** Reads and changes a durable state for one command. Writes throw after `apply` has returned. */

@@ -66,7 +66,7 @@ export class PackedTable {
   page(range: KeyRange): KeyedRecord[] {
     const records: KeyedRecord[] = [];
     let bytes = 0;
-    for (const [key, text] of this.#between(range)) {
+    for (const [key, text] of range.reverse ? this.#descending(range) : this.#between(range)) {
       records.push({ key, value: bytesOf(text) });
       bytes += text.length;
       if (bytes >= PAGE_BYTES) break;
@@ -85,6 +85,18 @@ export class PackedTable {
       for (let at = lowerBound(keys, from); at < keys.length; at++) {
         const key = keys[at] as string;
         if (key >= to || count++ >= limit) return;
+        yield [key, values[at] as string];
+      }
+    }
+  }
+
+  *#descending({ from, to, limit }: KeyRange): Generator<readonly [key: string, text: string]> {
+    let count = 0;
+    for (let number = Math.min(this.#blockOf(to), this.#blocks.length - 1); number >= 0; number--) {
+      const { keys, values } = this.#blocks[number] as Block;
+      for (let at = lowerBound(keys, to) - 1; at >= 0; at--) {
+        const key = keys[at] as string;
+        if (key < from || count++ >= limit) return;
         yield [key, values[at] as string];
       }
     }

@@ -216,9 +216,9 @@ function isSettled(result: unknown): boolean {
 /** The part of a table whose keys start with `prefix`, with the prefix stripped. */
 function within(table: Pick<StateTable, "page">, prefix: string): Pick<StateTable, "page"> {
   return {
-    page: ({ from, to, limit }) =>
+    page: ({ from, to, ...others }) =>
       table
-        .page({ from: prefix + from, to: prefix + to, limit })
+        .page({ from: prefix + from, to: prefix + to, ...others })
         .map(({ key, value }) => ({ key: key.slice(prefix.length), value })),
   };
 }

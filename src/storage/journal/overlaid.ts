@@ -1,3 +1,4 @@
+import { invariant } from "../../base/errors.ts";
 import {
   type FrozenTable,
   type KeyedRecord,
@@ -162,12 +163,10 @@ export class OverlaidRecords implements ReadableRecords {
 }
 
 /** Reads a page of `machine` as if `changes` had been applied. */
-function mergedPage(
-  base: Pick<FrozenTable, "page">,
-  changes: MachineChanges,
-  { from, to, limit }: KeyRange,
-): KeyedRecord[] {
-  if (changes.size === 0) return base.page({ from, to, limit });
+function mergedPage(base: Pick<FrozenTable, "page">, changes: MachineChanges, range: KeyRange): KeyedRecord[] {
+  if (changes.size === 0) return base.page(range);
+  const { from, to, limit, reverse } = range;
+  invariant(!reverse, () => "the journal of an earlier version is read in reverse");
   const merged: KeyedRecord[] = [];
   let bytes = 0;
   const pending = changes.between(from, to);

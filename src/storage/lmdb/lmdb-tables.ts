@@ -74,10 +74,13 @@ export function placesIn(table: Tables["places"], transaction?: Transaction): [k
 /** Reads a page of `machine`, as of `transaction` if there is one; see `FrozenTable.page`. */
 export function pageOf(
   table: Tables["machine"],
-  { from, to, limit }: KeyRange,
+  { from, to, limit, reverse }: KeyRange,
   transaction?: Transaction,
 ): KeyedRecord[] {
-  const range = { start: keyBytes(from), end: keyBytes(to), limit, ...(transaction && { transaction }) };
+  const bounds = reverse
+    ? { start: keyBytes(to), end: keyBytes(from), reverse, exclusiveStart: true, inclusiveEnd: true }
+    : { start: keyBytes(from), end: keyBytes(to) };
+  const range = { ...bounds, limit, ...(transaction && { transaction }) };
   const records: KeyedRecord[] = [];
   let bytes = 0;
   for (const { key, value } of table.getRange(range)) {

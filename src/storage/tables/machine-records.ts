@@ -39,8 +39,8 @@ export function recordAt(records: Pick<ReadableRecords, "get">, side: Side, key:
 }
 
 /** Reads a page of one side. @param table the current table, or a frozen one. */
-export function pageOf(table: Pick<FrozenTable, "page">, side: Side, { from, to, limit }: KeyRange): KeyedRecord[] {
-  const found = table.page({ from: side + from, to: side + to, limit });
+export function pageOf(table: Pick<FrozenTable, "page">, side: Side, { from, to, ...others }: KeyRange): KeyedRecord[] {
+  const found = table.page({ from: side + from, to: side + to, ...others });
   return found.map(({ key, value }) => ({ key: key.slice(side.length), value: unseal(key, value) }));
 }
 

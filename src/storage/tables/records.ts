@@ -41,6 +41,8 @@ export interface KeyRange {
   readonly to: string;
   /** The maximum number of records to return. */
   readonly limit: number;
+  /** Whether `page` returns the last records, in descending order. Default false. */
+  readonly reverse?: boolean | undefined;
 }
 
 /** The approximate maximum size of the values that `page` returns. */
