@@ -37,6 +37,19 @@ export class Account {
   }
 }
 
+/** A seat that was sold. */
+export class Ticket {
+  static readonly indexes = { byCustomer: ["customer", "soldAt"] } as const;
+  show = "";
+  seat = "";
+  customer = "";
+  soldAt = new Date(0);
+
+  issue(show: string, seat: string, customer: string): void {
+    Object.assign(this, { show, seat, customer, soldAt: new Date() });
+  }
+}
+
 export class Show {
   static readonly reads = ["taken"] as const;
   private seats = new Map<string, Seat>();
@@ -62,6 +75,7 @@ export class Show {
     if (held?.state !== "held" || held.customer !== customer) throw refusal(409, `${customer} does not hold ${seat}`);
     this.seats.set(seat, { state: "sold", customer });
     unschedule(this, seat);
+    objectOf(Ticket, `${idOf(this)}/${seat}`).issue(idOf(this), seat, customer);
     emit({ seat, state: "sold", customer } satisfies SeatEvent);
     return { balance: objectOf(Account, customer).pay("box-office", PRICE) };
   }

@@ -6,11 +6,12 @@
 //   curl localhost:3000/accounts/ada/deposit --json '{"amount":100}' -H 'Idempotency-Key: 1'
 //   curl localhost:3000/shows/hamlet/hold --json '{"seat":"A7","customer":"ada"}'
 //   curl localhost:3000/shows/hamlet/buy --json '{"seat":"A7","customer":"ada"}' -H 'Idempotency-Key: 2'
+//   curl localhost:3000/accounts/ada/tickets
 import cluster from "node:cluster";
 import { Readable } from "node:stream";
 import Fastify, { type FastifyRequest } from "fastify";
 import { open, RaftError } from "flotilla";
-import { Account, type SeatEvent, Show } from "./booking-classes.ts";
+import { Account, type SeatEvent, Show, Ticket } from "./booking-classes.ts";
 
 const WORKERS = 3;
 const [port = 3000, holdMs = 600_000] = process.argv.slice(2).map(Number);
@@ -57,7 +58,7 @@ function superviseWorkers(): void {
 async function serve(): Promise<void> {
   const stopped = new Promise((resolve) => process.on("SIGINT", resolve).on("SIGTERM", resolve));
   // The first worker owns the directory and the others attach to it. When the owner ends, one of them takes over.
-  const app = await open({ Account, Show }, { directory: "booking-data", attach: true });
+  const app = await open({ Account, Show, Ticket }, { directory: "booking-data", attach: true });
 
   // One worker at a time runs this. An event may come again after a crash, so give its eventId to the mail service.
   await app.consume<SeatEvent>("tickets", ({ id, event, eventId }) => {
@@ -76,6 +77,10 @@ async function serve(): Promise<void> {
     reply.send(error);
   });
   server.get<Route>("/accounts/:id", (request) => account(request).balance());
+  // A customer's tickets, newest first. The next page is at ?after= and the answer's `next`.
+  server.get<Route & { Querystring: { after?: string } }>("/accounts/:id/tickets", ({ params, query }) =>
+    app.Ticket.find("byCustomer", { where: [params.id], reverse: true, limit: 20, after: query.after }),
+  );
   server.post<Route<{ amount: number }>>("/accounts/:id/deposit", body({ amount: AMOUNT }), (request) =>
     account(request).deposit(request.body.amount),
   );

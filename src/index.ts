@@ -72,6 +72,8 @@ export type { AddressedEvent, ObjectEvent, ObjectEventsOptions } from "./object/
 export type { ObjectCallOptions, ObjectReadOptions } from "./object/executor/call-queue.ts";
 export type { ObjectHandle } from "./object/handle.ts";
 export { deleteObject, emit, idOf, objectOf, type ScheduleOptions, schedule, unschedule } from "./object/in-methods.ts";
+export type { CountOptions, FindOptions, Found, IndexPage, IndexValue } from "./object/indexes/types.ts";
+export type { MigrationResult } from "./object/migrate-all.ts";
 export type { AllObjects, Objects } from "./object/objects.ts";
 export { type OpenOnHostsOptions, type OpenOptions, open } from "./object/open.ts";
 export { type ReplicateOnHostsOptions, type ReplicateOptions, replicate } from "./object/replicate.ts";

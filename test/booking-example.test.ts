@@ -93,6 +93,8 @@ test("the booking example sells a seat once, also if the request is repeated aft
   expect(await call("/shows/hamlet/buy", ada, "second")).toEqual([200, { balance: 60 }]);
   expect(await call("/accounts/ada")).toEqual([200, 60]);
   expect(await call("/accounts/box-office")).toEqual([200, 40]);
+  expect(await call("/accounts/ada/tickets")).toMatchObject([200, { items: [{ id: "hamlet/A7", fields: ada }] }]);
+  expect(await call("/accounts/ada/tickets?after=x")).toEqual(refused(400, "after"));
   const later = await watch("/shows/hamlet/live");
   await vi.waitFor(() => expect(later).toEqual([{ A7: "sold" }]), PATIENCE);
   await pressCtrlC();

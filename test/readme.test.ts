@@ -60,6 +60,7 @@ test.each([
   ["guides/state-machines.md", ["counter-machine.ts", "inventory-machine.ts", "ledger-machine.ts"]],
   ["guides/objects.md", ["quickstart.ts"]],
   ["guides/many-objects.md", ["many-objects.ts", "rate-limiter.ts", "job-queue.ts", "fenced-lock.ts"]],
+  ["guides/indexes.md", ["chat.ts"]],
   ["guides/checking.md", ["check-history.ts"]],
   ["guides/recording.md", ["recording.ts"]],
   ["guides/key-value.md", ["key-value.ts"]],

@@ -37,6 +37,10 @@ export type RaftErrorCode =
   | "ERR_LIMIT_EXCEEDED"
   /** The idempotency key was used for the same method of the same object, with other arguments. */
   | "ERR_IDEMPOTENCY_CONFLICT"
+  /** A call would give two objects the same key in a unique index. */
+  | "ERR_DUPLICATE_KEY"
+  /** An index is still being built, or some objects have duplicate or invalid keys. */
+  | "ERR_INDEX_UNAVAILABLE"
   /** An option is misspelt or out of range; the message quotes it. */
   | "ERR_INVALID_OPTION"
   /** The cluster has no peer of this name. */

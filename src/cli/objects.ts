@@ -6,14 +6,16 @@ import { nameOf, SINGLETON } from "../object/store/protocol.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { isDirectory } from "./is-directory.ts";
 import { jsonOf, printable } from "./objects/printable.ts";
+import { QUERY_OPTIONS, type QueryValues, showQuery } from "./objects/query.ts";
 import { showIds, showObject, showOverview } from "./objects/show.ts";
 import { exportTo, importFrom } from "./objects/transfer.ts";
 import { parsePeers } from "./restore.ts";
 import { parseWithArguments, UsageError } from "./usage.ts";
 
-const HELP = `flotilla objects <directory>: shows the classes, timers and consumers of open() or replicate()
+const HELP = `flotilla objects <directory>: shows the classes, indexes, timers and consumers of open() or replicate()
 flotilla objects <directory> <class>: lists the ids of a class; "" shows the object of replicate()
 flotilla objects <directory> <class> <id>: shows the fields and timers of an object
+flotilla objects <directory> <class> --index <name>: shows a page of an index
 
 It needs none of the app's code. The cluster may be running: its stores are only read.
 The output holds everything that was acknowledged before the command began. As with a backup, it may also hold calls that
@@ -29,6 +31,16 @@ Options:
   --peers <n>      with --import: the number of peers, or their names: a,b,c (default: those of the old cluster)
   --help           this text
 
+Options with --index. A value is JSON, a date such as 2026-01-31T12:00Z, a bigint such as 5n, or else a string:
+  --where <value>  fixes the next leading field; may be repeated
+  --from <value>, --to <value>, --prefix <text>
+                   bound the field after those; --to is exclusive
+  --reverse        begins with the highest key
+  --limit <n>      the most objects (default: 100)
+  --after <cursor> continues after a page
+  --select <field> shows only this field; may be repeated
+  --count          prints only the number of objects
+
 Exit codes: 0 success, 1 it failed and nothing was imported, 2 wrong usage, 130 interrupted.
 `;
 
@@ -41,6 +53,7 @@ export async function objects(args: string[]): Promise<number> {
     overwrite: { type: "boolean" },
     import: { type: "string" },
     peers: { type: "string" },
+    ...QUERY_OPTIONS,
     help: { type: "boolean" },
   });
   if (values.help) {
@@ -57,7 +70,7 @@ export async function objects(args: string[]): Promise<number> {
   try {
     if (values.import !== undefined) await importFrom(directory, values.import, peers, signal);
     else if (values.export !== undefined) await exportTo(directories, values.export, values.overwrite === true, signal);
-    else await show(directories, address, values.json === true, signal);
+    else await show(directories, address, values, signal);
     return 0;
   } catch (error) {
     // A message may quote the data.
@@ -84,6 +97,9 @@ function checkUsage(values: Readonly<Record<string, unknown>>, [className, id, .
   if (has("directory") && has("import")) refuse("--import creates one directory, so it takes no --directory");
   if (has("peers") && !has("import")) refuse("--peers needs --import");
   if (values["export"] === "" || values["import"] === "") refuse('expected a file or "-", got ""');
+  const stray = Object.keys(QUERY_OPTIONS).find(has);
+  if (stray !== undefined && !has("index")) refuse(`--${stray} needs --index`);
+  if (has("index") && (!className || id !== undefined)) refuse("--index needs a class, and takes no id");
   if (className === undefined) return;
   if (has("export") || has("import")) refuse("an export holds all classes; filter its lines to get some");
   if (className === SINGLETON ? id : !CLASS_NAME.test(className)) {
@@ -91,17 +107,24 @@ function checkUsage(values: Readonly<Record<string, unknown>>, [className, id, .
   }
 }
 
-function viewOf(stored: StoredObjects, [className, id]: readonly string[], isJson: boolean): AsyncIterable<string> {
+function viewOf(stored: StoredObjects, [className, id]: readonly string[], values: QueryValues): AsyncIterable<string> {
+  const isJson = values.json === true;
   if (className === undefined) return showOverview(stored, isJson);
+  if (values.index !== undefined) return showQuery(stored, className, values);
   if (id === undefined && className !== SINGLETON) return showIds(stored, className, isJson);
   return showObject(stored, nameOf(className, id ?? ""), isJson);
 }
 
 /** Prints after it has read, so that a pager holds no read transaction, and a damaged store leaves no partial output. */
-async function show(directories: readonly string[], address: readonly string[], isJson: boolean, signal: AbortSignal) {
+async function show(
+  directories: readonly string[],
+  address: readonly string[],
+  values: QueryValues,
+  signal: AbortSignal,
+) {
   const pieces = await readObjects(directories, signal, async (stored) => {
     const read: string[] = [];
-    for await (const piece of viewOf(stored, address, isJson)) read.push(piece);
+    for await (const piece of viewOf(stored, address, values)) read.push(piece);
     return read;
   });
   await pipeline(pieces, process.stdout, { signal, end: false });

@@ -24,7 +24,7 @@ export function readCatalog(given: unknown, isMany: boolean): Catalog {
     if (names.has(Class)) throw refusal(`${names.get(Class)} and ${name} are the same class; derive a class for each`);
     names.set(Class, name);
   }
-  return new Map(entries.map(([name, Class]) => [name, readClass(Class)]));
+  return new Map(entries.map(([name, Class]) => [name, readClass(Class, true)]));
 }
 
 function refusal(problem: string): RaftError {

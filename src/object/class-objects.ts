@@ -2,16 +2,33 @@ import { RaftError } from "../base/errors.ts";
 import type { ObjectEvent, ObjectEventsOptions } from "./events/read-events.ts";
 import type { Subscriptions } from "./events/subscriptions.ts";
 import type { ObjectCallOptions, ObjectReadOptions } from "./executor/call-queue.ts";
-import { checkName, MAX_ID_BYTES, quote } from "./limits.ts";
+import { countAll, findPage } from "./indexes/queries.ts";
+import type {
+  CountOptions,
+  FieldsOf,
+  FindOptions,
+  Found,
+  IndexName,
+  IndexPage,
+  KeyOf,
+  Leading,
+  NextOf,
+} from "./indexes/types.ts";
+import { askIndex, removeIndex } from "./indexes/upkeep.ts";
+import { checkName, MAX_ID_BYTES, MAX_NAME_BYTES, quote } from "./limits.ts";
+import { type MigrationResult, migrateAll } from "./migrate-all.ts";
 import { callBuiltin, checkOptionNames, stubMaker } from "./remote.ts";
 import type { Description } from "./runner/runner.ts";
 import type { Served } from "./serve.ts";
+import { decodeFields, parseWhole } from "./state/whole.ts";
 import { idIn, nameOf, type Query } from "./store/protocol.ts";
 import { readTimers, type TimerInfo } from "./timer-info.ts";
 import type { EventOf, Methods, ReadName, Replicable } from "./types.ts";
 
 const MAX_PAGE = 1_000;
 const LIST_OPTIONS = ["prefix", "after", "limit", "timeoutMs", "signal", "consistency"];
+const COUNT_OPTIONS = ["where", "from", "to", "prefix", "timeoutMs", "signal", "consistency"];
+const FIND_OPTIONS = [...COUNT_OPTIONS, "reverse", "limit", "after", "select"];
 
 /** The options of {@link ClassObjects.list}. */
 export interface ListOptions extends Omit<ObjectReadOptions, "idempotencyKey"> {
@@ -104,6 +121,82 @@ export class ClassObjects<Class extends Replicable> {
   }
 
   /**
+   * A page of the objects in an index, in the order of their keys and then of their ids. It is one state of all objects,
+   * which reflects all calls that have resolved before, and runs none of the class's code. While the index is being built
+   * it waits for up to `timeoutMs`, by default 5 seconds.
+   * @throws RaftError `ERR_INDEX_UNAVAILABLE` if the build takes longer, or objects have duplicate or invalid keys;
+   * `ERR_LIMIT_EXCEEDED` if the fields of one object have more than 2 Mi characters; `ERR_INVALID_OPTION`; and as
+   * `Session.query` does.
+   */
+  find<
+    Name extends IndexName<Class>,
+    const Where extends Leading<KeyOf<Class, Name>> | readonly [] = readonly [],
+    Selected extends keyof FieldsOf<Class> = keyof FieldsOf<Class>,
+  >(
+    index: Name,
+    options?: FindOptions<Where, NextOf<KeyOf<Class, Name>, Where>, Selected>,
+  ): Promise<IndexPage<Pick<FieldsOf<Class>, Selected>>> {
+    return this.#find(index, options as FindOptions);
+  }
+
+  /**
+   * The items of all pages of {@link find}, for `for await`. Each page is a state of its own, so an object whose key
+   * changes meanwhile may be missed, or appear twice.
+   */
+  async *findAll<
+    Name extends IndexName<Class>,
+    const Where extends Leading<KeyOf<Class, Name>> | readonly [] = readonly [],
+    Selected extends keyof FieldsOf<Class> = keyof FieldsOf<Class>,
+  >(
+    index: Name,
+    options?: FindOptions<Where, NextOf<KeyOf<Class, Name>, Where>, Selected>,
+  ): AsyncGenerator<Found<Pick<FieldsOf<Class>, Selected>>, void, undefined> {
+    for (let query = options as FindOptions; ; ) {
+      const { items, next } = await this.#find<Pick<FieldsOf<Class>, Selected>>(index, query);
+      yield* items;
+      if (next === undefined) return;
+      query = { ...query, after: next };
+    }
+  }
+
+  /**
+   * How many objects a query has in one state. Its time grows with that number.
+   * @throws RaftError as {@link find} does.
+   */
+  async count<
+    Name extends IndexName<Class>,
+    const Where extends Leading<KeyOf<Class, Name>> | readonly [] = readonly [],
+  >(index: Name, options: CountOptions<Where, NextOf<KeyOf<Class, Name>, Where>> = {}): Promise<number> {
+    checkOptionNames(options, COUNT_OPTIONS);
+    return countAll(askIndex(this.#served, waitOptionsOf(options)), this.#name, index, options as CountOptions);
+  }
+
+  /**
+   * Removes an index from the cluster. Its space is freed in the background. A release that declares it builds it again
+   * when it starts.
+   * @returns whether it existed.
+   * @throws RaftError `ERR_INVALID_OPTION`, also if the class declares it; the errors of `Session`.
+   */
+  async dropIndex(name: string): Promise<boolean> {
+    checkName("index", name, MAX_NAME_BYTES);
+    if (this.#description.indexes.some((index) => index.name === name)) {
+      const message = `${this.#name} declares the index ${name}: remove it from \`static indexes\` first`;
+      throw new RaftError("ERR_INVALID_OPTION", message);
+    }
+    return removeIndex(this.#served, this.#name, name);
+  }
+
+  /**
+   * Loads every object, so that its migration and its new fields are stored, and indexes see them. Calls go on meanwhile,
+   * and the `logger` is told of its progress. If it is interrupted, call it again.
+   * @throws RaftError as a call does.
+   */
+  async migrateAll(options: Pick<ObjectCallOptions, "signal"> = {}): Promise<MigrationResult> {
+    checkOptionNames(options, ["signal"]);
+    return migrateAll(this.#served, this.#name, options.signal);
+  }
+
+  /**
    * The events of one object as they are committed, exactly once and in order. Without `after` it begins with those of
    * the calls that are made after this one, so subscribe first and then read the state. The iteration ends when the
    * signal is aborted.
@@ -126,7 +219,32 @@ export class ClassObjects<Class extends Replicable> {
     return readTimers(this.#served, this.#objectOf(id));
   }
 
+  get #description(): Description {
+    return this.#served.descriptions.get(this.#name) as Description;
+  }
+
+  async #find<Fields>(index: string, options: FindOptions = {}): Promise<IndexPage<Fields>> {
+    checkOptionNames(options, FIND_OPTIONS);
+    const { select } = options;
+    const page = await findPage(askIndex(this.#served, waitOptionsOf(options)), this.#name, index, options);
+    const items = page.items.map(([id, text]) => {
+      const whole = parseWhole(text);
+      const entries = select && Object.entries(whole.fields).filter(([name]) => select.includes(name));
+      const fields = entries === undefined ? whole.fields : Object.fromEntries(entries);
+      return { id, fields: decodeFields({ ...whole, fields }, fields, this.#description.classes) as Fields };
+    });
+    return { items, next: page.next };
+  }
+
   #objectOf(id: string): string {
     return nameOf(this.#name, checkName("id", id, MAX_ID_BYTES));
   }
+}
+
+function waitOptionsOf({ timeoutMs, signal, consistency }: Omit<ObjectReadOptions, "idempotencyKey">) {
+  return {
+    ...(timeoutMs !== undefined && { timeoutMs }),
+    ...(signal && { signal }),
+    ...(consistency && { consistency }),
+  };
 }

@@ -48,6 +48,7 @@ export class Forwarder {
         propose: (command, options = {}) => this.#propose(command, options),
       },
       isAlone: () => group.served?.isAlone() === true,
+      refresh: () => group.served?.refresh(),
       consumers: new Map(),
     };
   }

@@ -17,6 +17,12 @@ export const MAX_DEPTH = 64;
 export const MAX_INTERRUPTIONS = 2_048;
 /** The arguments of a scheduled call, in bytes. */
 export const MAX_TIMER_BYTES = 1 << 20;
+/** How many indexes a class may declare, how many fields each may have, and the length of a key in bytes. */
+export const MAX_INDEXES = 32;
+export const MAX_INDEX_FIELDS = 8;
+export const MAX_INDEX_KEY_BYTES = 640;
+/** The fields of one object in a page of an index, in characters. A replica reads them without a pause. */
+export const MAX_FOUND_LENGTH = 2 << 20;
 
 /** A class name is an identifier, so it has no slash. */
 export const CLASS_NAME = /^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u;

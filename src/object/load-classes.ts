@@ -55,9 +55,9 @@ export async function loadClasses(
 
 export function describe(catalog: Catalog): ReadonlyMap<string, Description> {
   return new Map(
-    Array.from(catalog, ([name, { methods, reads, classes }]) => [
+    Array.from(catalog, ([name, { methods, reads, classes, indexes }]) => [
       name,
-      { methods: [...methods.keys()], reads, classes },
+      { methods: [...methods.keys()], reads, classes, indexes },
     ]),
   );
 }

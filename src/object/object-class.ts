@@ -1,5 +1,6 @@
 import { inspect } from "node:util";
 import { RaftError } from "../base/errors.ts";
+import { type IndexDefinition, readIndexes } from "./indexes/definition.ts";
 import { privateFieldOf } from "./private-fields.ts";
 import { Classes } from "./values/classes.ts";
 import { CheckedCodec, type ClassCodec } from "./values/codec.ts";
@@ -20,15 +21,19 @@ export interface ObjectClass {
   readonly reads: readonly string[];
   /** The classes in `static classes`. */
   readonly classes: Classes;
+  readonly indexes: readonly IndexDefinition[];
   readonly Class: Constructor;
 }
 
 /** Methods that no app can call. */
 const NOT_REMOTE = ["constructor", "migrate"];
 
-/** @throws RaftError `ERR_MACHINE_MODULE` for a class that cannot be replicated. */
-export function readClass(given: unknown): ObjectClass {
-  const Class = given as Constructor & { reads?: unknown; version?: unknown; classes?: unknown };
+/**
+ * @param hasIndexes whether `static indexes` counts, which it does for `open`.
+ * @throws RaftError `ERR_MACHINE_MODULE` for a class that cannot be replicated.
+ */
+export function readClass(given: unknown, hasIndexes = false): ObjectClass {
+  const Class = given as Constructor & { reads?: unknown; version?: unknown; classes?: unknown; indexes?: unknown };
   const { reads = [], version = 0, classes = {} } = Class;
   const name = Class.name || "the class";
   const refuse = (problem: string) => new RaftError("ERR_MACHINE_MODULE", `${name} cannot be replicated: ${problem}`);
@@ -42,7 +47,13 @@ export function readClass(given: unknown): ObjectClass {
   }
   const problem = hiddenStateOf(Class);
   if (problem !== undefined) throw refuse(problem);
-  return { name, version: version as number, methods, reads, classes: readClasses(classes, refuse), Class };
+  let indexes: readonly IndexDefinition[];
+  try {
+    indexes = hasIndexes ? readIndexes(Class.indexes ?? {}) : [];
+  } catch (error) {
+    throw refuse((error as Error).message);
+  }
+  return { name, version: version as number, methods, reads, indexes, classes: readClasses(classes, refuse), Class };
 }
 
 /** Validates `static classes`: an array or an object, whose entries are classes or have the form of `ClassCodec`. */

@@ -1,14 +1,16 @@
 import { randomBytes } from "node:crypto";
 import type { Session } from "../actors/client/session.ts";
 import type { Engine } from "../actors/engine.ts";
-import { type Logger, logWarning } from "../actors/logger.ts";
+import { type Logger, logText, logWarning } from "../actors/logger.ts";
 import type { ParsedOptions } from "../actors/options.ts";
 import { RaftError } from "../base/errors.ts";
+import { emptyContext } from "./async-context.ts";
 import type { ConsumerHost, EventConsumer } from "./events/consumer.ts";
 import type { EventSource } from "./events/read-events.ts";
 import { type Clock, REAL_CLOCK } from "./executor/clock.ts";
 import { Executor, OPEN_MS } from "./executor/executor.ts";
 import { StoreClient } from "./executor/store-client.ts";
+import { defineIndexes, finishIndexes, type IndexHost } from "./indexes/upkeep.ts";
 import { quote } from "./limits.ts";
 import type { LoadedClasses } from "./load-classes.ts";
 import type { ObjectSettings } from "./options.ts";
@@ -36,11 +38,13 @@ export interface Backend {
 }
 
 /** Objects that serve calls. */
-export interface Served extends Target, ConsumerHost {
+export interface Served extends Target, ConsumerHost, IndexHost {
   readonly session: Backend["session"];
   readonly backend: Backend;
   /** The consumers that run in this process, by name. */
   readonly consumers: Map<string, EventConsumer>;
+  /** Aborts `stopping`. */
+  readonly stop: () => void;
 }
 
 export function backendOf(engine: Engine, isAlone?: () => boolean): Backend {
@@ -69,10 +73,15 @@ export async function serve(
     onWarning: warn,
     trouble: () => session.trouble,
   });
+  const stopping = new AbortController();
   const served: Served = {
     ...{ executor, descriptions, maxCommandBytes, idempotencyMs, session, backend, warn },
     isAlone: () => isAlone?.() === true,
     consumers: new Map(),
+    stopping: stopping.signal,
+    stop: () => stopping.abort(),
+    inform: (message) => logger && logText(logger, "info", message),
+    refresh: () => executor.refresh(),
   };
   void backend.ended.then(() => {
     // Only a failure has a cause. The engine has told the logger; an app with nothing but timers would never learn of it.
@@ -82,7 +91,9 @@ export async function serve(
   });
   try {
     await checkKind(served);
+    const indexes = descriptions.has(SINGLETON) ? [] : await defineIndexes(served);
     await executor.open();
+    void emptyContext().runInAsyncScope(() => finishIndexes(served, indexes));
     if (descriptions.has(SINGLETON)) await callBuiltin(served, "create", SINGLETON, { patienceMs: OPEN_MS });
     return served;
   } catch (error) {
@@ -98,7 +109,8 @@ export async function stopServing(served: Served, reason: string): Promise<void>
 }
 
 /** Consumers stop first, since their handlers may make calls. */
-async function stopExecutor({ executor, consumers }: Served, reason: RaftError): Promise<void> {
+async function stopExecutor({ executor, consumers, stop }: Served, reason: RaftError): Promise<void> {
+  stop();
   if (consumers.size > 0) await Promise.all(Array.from(consumers.values(), (consumer) => consumer.stop()));
   await executor.stop(reason);
 }

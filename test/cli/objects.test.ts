@@ -303,3 +303,22 @@ test("directories that have moved are read with --directory, and the errors say 
   expect(await outputOf([...all, "--export", "-"])).toContain('"count":1');
   expect(await objects([...all, "--import", "-"])).toMatchObject({ code: 2, err: advice });
 });
+
+test("lists the indexes, and queries them", async () => {
+  class Order {
+    static indexes = { byStatus: ["status", "at"] };
+    set(fields: object) {
+      Object.assign(this, fields);
+    }
+  }
+  const directory = inFolder("data");
+  await using app = await open({ Order }, { directory, peers: 1 });
+  for (const day of [1, 2, 3]) await app.Order.get(`o${day}`).set({ status: "paid", at: new Date(`2026-01-0${day}`) });
+  expect(await outputOf([directory])).toContain("Order byStatus (status, at)");
+  const query = [directory, "Order", "--index", "byStatus", "--where", "paid", "--from", "2026-01-02"];
+  expect(await outputOf([...query, "--count"])).toBe("2\n");
+  expect(await outputOf([...query, "--reverse", "--select", "status"])).toBe(
+    'o3\t{"status":"paid"}\no2\t{"status":"paid"}\n',
+  );
+  expect(await objects([directory, "Order", "--count"])).toMatchObject({ code: 2 });
+});

@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import { consumersOf, objectLines, positionsOf, timerLines } from "../../object/data/export.ts";
+import { consumersOf, indexesOf, objectLines, positionsOf, timerLines } from "../../object/data/export.ts";
 import type { TimerLine } from "../../object/data/lines.ts";
 import { STAND_INS } from "../../object/data/stand-ins.ts";
 import type { StoredObjects } from "../../object/data/stored-objects.ts";
@@ -15,7 +15,7 @@ const NAMES_PER_PAGE = 2_048;
 const MAX_FAILED = 20;
 const IN_FULL = { depth: null, maxArrayLength: null, maxStringLength: null, breakLength: 100 };
 
-/** The classes, timers and consumers. */
+/** The classes, indexes, timers and consumers. */
 export async function* showOverview(stored: StoredObjects, isJson: boolean): AsyncGenerator<string> {
   const counts = new Map<string, { class: string; objects: number; pendingTimers: number; failedTimers: number }>();
   const of = (name: string) => {
@@ -32,13 +32,26 @@ export async function* showOverview(stored: StoredObjects, isJson: boolean): Asy
   const { lastEvent } = await positionsOf(stored);
   const consumers = await consumersOf(stored);
   const classes = [...counts.values()];
-  if (isJson) return yield `${jsonOf({ classes, failed, lastEvent, consumers })}\n`;
+  const indexes = (await indexesOf(stored)).map(({ class: of, name, fields, unique, phase, problems }) => {
+    return { class: of, name, fields, unique, isBuilt: phase === "ready", problems };
+  });
+  if (isJson)
+    return yield `${jsonOf({ classes, ...(indexes.length > 0 && { indexes }), failed, lastEvent, consumers })}\n`;
   if (classes.length === 0) yield "no objects\n";
   else {
     const rows = classes.map((row) => [row.class || '""', row.objects, row.pendingTimers, row.failedTimers]);
     yield table(["class", "objects", "pending timers", "failed timers"], rows);
   }
   if (counts.has(SINGLETON)) yield '\nThis is the object of replicate(). To see it, give "" as the class.\n';
+  if (indexes.length > 0) yield "\nindexes:\n";
+  for (const { class: of, name, fields, unique, isBuilt, problems } of indexes) {
+    const facts = [
+      unique && "unique",
+      !isBuilt && "being built",
+      problems > 0 && `duplicate or invalid keys: ${problems}`,
+    ];
+    yield `  ${printable([`${of} ${name} (${fields.join(", ")})`, ...facts.filter(Boolean)].join(", "))}\n`;
+  }
   if (failed.length > 0) yield `\nfailed timers${failed.length === MAX_FAILED ? ` (the first ${MAX_FAILED})` : ""}:\n`;
   for (const { class: name, id, key, error } of failed) {
     yield `  ${printable(name)} ${jsonOf(id)}, timer ${jsonOf(key)}: ${printable(error ?? "")}\n`;

@@ -1,3 +1,4 @@
+import { readIndex } from "../indexes/definition.ts";
 import { CLASS_NAME, checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES, quote } from "../limits.ts";
 import { isObject, type Json } from "../values/format.ts";
 import { isRecord, mapReferences } from "../values/references.ts";
@@ -20,14 +21,15 @@ const shared = optional(["an array of objects", (value) => Array.isArray(value) 
 const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
   "flotilla-objects": {
     format: [
-      `1 or ${EXPORT_FORMAT}, which this version of flotilla reads`,
-      (value) => value === 1 || value === EXPORT_FORMAT,
+      `1 to ${EXPORT_FORMAT}, which this version of flotilla reads`,
+      (value) => isCount(value) && (value as number) >= 1 && (value as number) <= EXPORT_FORMAT,
     ],
     peers: TEXTS,
     began: optional(TEXTS),
     lastEvent: COUNT,
     gaps: optional(["pairs of positions in ascending order", areGaps]),
   },
+  index: { class: TEXT, name: TEXT, fields: TEXTS, unique: ["true or false", (value) => typeof value === "boolean"] },
   object: { ...ADDRESS, version: COUNT, fields: ["an object", isRecord], declared: TEXTS, shared },
   timer: {
     ...{ ...ADDRESS, key: TEXT, method: TEXT, arguments: ["an array", Array.isArray], shared, at: TIME, order: COUNT },
@@ -69,10 +71,11 @@ function checkNames(line: Line): void {
   if ("key" in line) checkName("key", line.key, MAX_KEY_BYTES);
   if ("eventId" in line) checkName("eventId", line.eventId, MAX_KEY_BYTES);
   if ("name" in line) checkName("name", line.name, MAX_NAME_BYTES);
-  if (!("class" in line) || (line.class === "" && line.id === "")) return;
+  if (!("class" in line) || (line.class === "" && "id" in line && line.id === "")) return;
   if (!CLASS_NAME.test(line.class)) throw new Error(`class: expected an identifier, got ${quote(line.class)}`);
   checkName("class", line.class, MAX_NAME_BYTES);
-  checkName("id", line.id, MAX_ID_BYTES);
+  if (line.type === "index") readIndex(line.name, { fields: line.fields, unique: line.unique });
+  else checkName("id", line.id, MAX_ID_BYTES);
 }
 
 function checkValues(values: readonly Json[], { shared = [] }: Sharing, lowestId: number): void {

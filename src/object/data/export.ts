@@ -1,7 +1,7 @@
 import { identityAt } from "../events/identity.ts";
 import { RECEIPT_PREFIX, ROW_PREFIX, TIMER_PREFIX } from "../store/keys.ts";
 import { type Gap, positionOf } from "../store/positions.ts";
-import type { Consumer, EventPage, Receipt } from "../store/protocol.ts";
+import type { Consumer, EventPage, Head, Receipt, StoredIndex } from "../store/protocol.ts";
 import type { StoredTimer } from "../store/timers.ts";
 import type { Json } from "../values/format.ts";
 import { EXPORT_FORMAT, type Line, type ObjectLine, type TimerLine } from "./lines.ts";
@@ -13,6 +13,9 @@ export async function* exportLines(stored: StoredObjects): AsyncGenerator<Line> 
   const { peers, began } = stored;
   const { lastEvent, gaps } = await positionsOf(stored);
   yield { type: "flotilla-objects", format: EXPORT_FORMAT, peers, began, lastEvent, ...(gaps.length > 0 && { gaps }) };
+  for (const { class: className, name, fields, unique } of await indexesOf(stored)) {
+    yield { type: "index", class: className, name, fields, unique };
+  }
   yield* objectLines(stored);
   yield* timerLines(stored);
   for await (const page of stored.records(RECEIPT_PREFIX)) {
@@ -42,6 +45,11 @@ export async function positionsOf(
 ): Promise<{ last: number; lastEvent: number; gaps: readonly Gap[] }> {
   const { last, gaps = [] } = await stored.ask<EventPage>({ ask: "events", after: undefined });
   return { last, lastEvent: positionOf(gaps, last), gaps };
+}
+
+export async function indexesOf(stored: StoredObjects): Promise<StoredIndex[]> {
+  const { indexes = [] } = await stored.ask<Head>({ ask: "head", classes: [] });
+  return indexes.filter(({ phase }) => phase !== "dropping");
 }
 
 /** The lines of all objects, or of one. */

@@ -3,9 +3,10 @@ import type { StateRecord } from "../../machine/offers.ts";
 import { quote } from "../limits.ts";
 import type { KeptEvents, StoredEvent } from "../store/event-log.ts";
 import type { History } from "../store/history.ts";
+import { newIndex } from "../store/indexes.ts";
 import * as keys from "../store/keys.ts";
 import { type Gap, numberOf, positionOf } from "../store/positions.ts";
-import { type Consumer, forEachLine, nameOf, type Receipt, SINGLETON } from "../store/protocol.ts";
+import { type Consumer, forEachLine, nameOf, type Receipt, SINGLETON, type StoredIndex } from "../store/protocol.ts";
 import { expiryKey } from "../store/receipts.ts";
 import { indexKey, type StoredTimer } from "../store/timers.ts";
 import type { Json } from "../values/format.ts";
@@ -14,6 +15,7 @@ import type {
   ConsumerLine,
   EventLine,
   HeaderLine,
+  IndexLine,
   Line,
   ObjectLine,
   ReceiptLine,
@@ -30,6 +32,7 @@ export class LineRecords {
   /** A key for each object, timer, receipt, event id and consumer so far. */
   readonly #seen = new Set<string>();
   readonly #consumers: Consumer[] = [];
+  readonly #indexes: StoredIndex[] = [];
   #events: KeptEvents | undefined;
   #lastTimer: number | undefined;
   #isSingleton: boolean | undefined;
@@ -47,6 +50,8 @@ export class LineRecords {
   add(line: Line): StateRecord[] {
     if (this.hasEnded) throw new Error('it follows the line {"type":"end"}, which must be the last');
     switch (line.type) {
+      case "index":
+        return this.#index(line);
       case "object":
         return this.#object(line);
       case "timer":
@@ -62,6 +67,12 @@ export class LineRecords {
       default:
         throw new Error("a second header: import one export at a time");
     }
+  }
+
+  #index({ class: className, name, fields, unique }: IndexLine): StateRecord[] {
+    this.#once(`${keys.INDEXES}/${className}/${name}`, () => `the index ${name} of ${className}`);
+    this.#indexes.push(newIndex(this.#indexes, className, { name, fields, unique }));
+    return [];
   }
 
   #object(line: ObjectLine): StateRecord[] {
@@ -141,6 +152,7 @@ export class LineRecords {
       [keys.VERSION, randomBytes(9).toString("base64url")],
       [keys.EVENTS, kept],
       [keys.HISTORY, ["", this.#gaps] satisfies History],
+      [keys.INDEXES, this.#indexes.length > 0 ? this.#indexes : undefined],
       [keys.TIMERS, this.#lastTimer],
       [keys.CONSUMERS, this.#consumers.length > 0 ? this.#consumers : undefined],
     ];

@@ -1,10 +1,11 @@
+import type { IndexDefinition } from "../indexes/definition.ts";
 import type { Gap } from "../store/positions.ts";
 import type { Json } from "../values/format.ts";
 
 // The lines of an export. docs/guides/object-data.md describes them to users. This is a stored format: add, never change.
 
-/** Format 1 lacks `gaps` and `eventId`, and is otherwise the same. */
-export const EXPORT_FORMAT = 2;
+/** Format 2 lacks indexes, and format 1 also `gaps` and `eventId`. They are otherwise the same. */
+export const EXPORT_FORMAT = 3;
 
 /** The first line. */
 export interface HeaderLine {
@@ -79,9 +80,15 @@ export interface ConsumerLine {
   readonly position: number;
 }
 
+/** The definition of an index. Its entries are built when the app starts. */
+export interface IndexLine extends IndexDefinition {
+  readonly type: "index";
+  readonly class: string;
+}
+
 /** The last line. An export without it is truncated. */
 export interface EndLine {
   readonly type: "end";
 }
 
-export type Line = HeaderLine | ObjectLine | TimerLine | ReceiptLine | EventLine | ConsumerLine | EndLine;
+export type Line = HeaderLine | IndexLine | ObjectLine | TimerLine | ReceiptLine | EventLine | ConsumerLine | EndLine;

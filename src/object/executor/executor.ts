@@ -42,7 +42,7 @@ const TRANSIENT: ReadonlySet<RaftErrorCode> = new Set([
   "ERR_SESSION_EXPIRED",
 ]);
 
-const NOT_RUN: Batch = { outcomes: [], effects: [], missing: [], assumed: [], warnings: [] };
+const NOT_RUN: Batch = { outcomes: [], effects: [], missing: [], assumed: [], assumedKeys: [], warnings: [] };
 const NOTHING_READ: Pick<Work, "timers" | "dueBy" | "receipts"> = { timers: [], dueBy: 0, receipts: new Map() };
 
 /**
@@ -109,6 +109,7 @@ export class Executor {
   #wake: (() => void) | undefined;
   #cancelPeek: (() => void) | undefined;
   #yieldedAt = 0;
+  #isOutdated = false;
   /** Why no more calls are accepted. */
   #stopReason: RaftError | undefined;
   #stopped: Promise<void> | undefined;
@@ -142,6 +143,11 @@ export class Executor {
     this.#queue.add(call);
     this.#wake?.();
     if (isLocal(call)) this.#peekSoon();
+  }
+
+  /** Makes the next cycle read the store, whose version another command than a commit may have changed. */
+  refresh(): void {
+    this.#isOutdated = true;
   }
 
   /** Rejects further calls with this error. Resolves once the earlier calls are settled and the runner is closed. */
@@ -210,14 +216,26 @@ export class Executor {
     if (this.#stopReason !== undefined && queue.isEmpty) return;
 
     const taken = queue.take(BATCH_CALLS, freshness === "check-after" ? queue.last : this.#current);
-    const { nextId: id, lastEvent, keepsRows } = this.#store;
+    const { nextId: id, lastEvent, keepsRows, indexes, holders } = this.#store;
     const { crashed, mayChain } = this.#timers;
     const began = this.#clock.now();
     const { timers, dueBy, receipts } = read;
-    const work = { id, timers, dueBy, mayChain, crashed, calls: taken, receipts, lastEvent, keepsRows };
+    const work = {
+      id,
+      timers,
+      dueBy,
+      mayChain,
+      crashed,
+      calls: taken,
+      receipts,
+      lastEvent,
+      keepsRows,
+      indexes,
+      holders,
+    };
     const ran = await this.#paused(() => this.#run(work, taken));
     const timeouts = this.#timeoutsOf(taken, read.timers.length > 0);
-    const batch = ran.assumed.length === 0 ? ran : await this.#checkAssumptions(ran, timeouts);
+    const batch = ran.assumed.length + ran.assumedKeys.length === 0 ? ran : await this.#checkAssumptions(ran, timeouts);
     const calls = taken.slice(0, batch.outcomes.length);
     this.#missing = batch.missing;
     queue.putBack(calls.length);
@@ -229,6 +247,10 @@ export class Executor {
 
   #freshness(): Freshness {
     const { isAlone } = this.#options;
+    if (this.#isOutdated) {
+      this.#isOutdated = false;
+      return "read-first";
+    }
     if (isAlone !== undefined) return this.#standing === "clear" && isAlone() ? "certain" : "read-first";
     return this.#queue.waiting.every((call) => call.isRead && !isLocal(call)) ? "read-first" : "check-after";
   }
@@ -283,17 +305,20 @@ export class Executor {
     }
   }
 
-  /** @returns the batch if the objects that it took for absent were so. Otherwise it is rolled back, and they are missing. */
+  /** @returns the batch if its assumptions hold. Otherwise it is rolled back, and the next one knows better. */
   async #checkAssumptions(batch: Batch, timeouts: Timeouts): Promise<Batch> {
-    const objects = batch.assumed.map((object): Cursor => [object, ""]);
-    let areAbsent = false;
+    const { assumed, assumedKeys, effects } = batch;
+    const objects = assumed.map((object): Cursor => [object, ""]);
+    let areTrue = false;
     try {
-      areAbsent = await this.#store.areAbsent(objects, timeouts.timeoutMs());
+      const areAbsent = objects.length === 0 || (await this.#store.areAbsent(objects, timeouts.timeoutMs()));
+      // If the store has a later version, the commit has a conflict, which gives this executor a turn.
+      areTrue = areAbsent && ((await this.#store.areFree(assumedKeys, timeouts)) ?? effects.length > 0);
     } finally {
-      if (!areAbsent) await this.#runner.rollBack();
-      else if (batch.effects.length === 0) this.#runner.keep();
+      if (!areTrue) await this.#runner.rollBack();
+      else if (effects.length === 0) this.#runner.keep();
     }
-    return areAbsent ? batch : { ...NOT_RUN, missing: objects };
+    return areTrue ? batch : { ...NOT_RUN, missing: objects };
   }
 
   /** Follows what others have committed. If this executor is queued, it keeps following until it has the turn. */

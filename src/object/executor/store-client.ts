@@ -13,12 +13,14 @@ import {
   EVENT,
   FINISH,
   type Head,
+  type Holders,
   type Needs,
   type Query,
   RELEASE,
   type RowPage,
   STAGE,
   STORE_FORMAT,
+  type StoredIndex,
   type Version,
   type View,
 } from "../store/protocol.ts";
@@ -28,6 +30,9 @@ const FINISH_MS_PER_MIB = 1_000;
 /** Upper bounds in bytes: the encoding overhead of a command, and a number or the header of another value. */
 const COMMAND_OVERHEAD = 192;
 const VALUE_OVERHEAD = 9;
+/** How many entries one request looks up. They fit into it at any length. */
+const KEYS_PER_REQUEST = 1_024;
+const NO_HOLDERS: ReadonlyMap<string, string> = new Map();
 
 /** What an executor uses of a `Session`. It has one command in flight at a time. */
 export interface Channel {
@@ -58,6 +63,10 @@ export class StoreClient {
   lastEvent = 0;
   /** See `Work.keepsRows`. */
   keepsRows = false;
+  /** See `Work.indexes`. */
+  indexes: readonly StoredIndex[] = [];
+  /** The entries that `areFree` has found, and in which version. */
+  #found = { version: ABSENT, holders: new Map<string, string>() };
 
   /** @param commandBytes the size of the largest command. */
   constructor(channel: Channel, id: string, commandBytes: number) {
@@ -69,6 +78,29 @@ export class StoreClient {
   /** The id of the next commit. */
   get nextId(): Version {
     return `${this.id}.${(this.#commits + 1).toString(36)}`;
+  }
+
+  /** See `Work.holders`. */
+  get holders(): ReadonlyMap<string, string> {
+    return this.#found.version === this.version ? this.#found.holders : NO_HOLDERS;
+  }
+
+  /**
+   * Whether `version` has none of these entries of unique indexes. Those that it has are added to `holders`.
+   * @returns undefined if the store has a later version.
+   */
+  async areFree(keys: readonly string[], timeouts: Timeouts): Promise<boolean | undefined> {
+    if (this.#found.version !== this.version) this.#found = { version: this.version, holders: new Map() };
+    const { holders } = this.#found;
+    const { size } = holders;
+    for (let from = 0; from < keys.length; from += KEYS_PER_REQUEST) {
+      const query = { ask: "holders", keys: keys.slice(from, from + KEYS_PER_REQUEST) } as const;
+      const read = await this.#channel.read(query, { consistency: "local", timeoutMs: timeouts.timeoutMs() });
+      const { version, ids } = read.answer as Holders;
+      if (version !== this.version) return undefined;
+      for (const [at, id] of ids.entries()) if (id !== null) holders.set(query.keys[at] as string, id);
+    }
+    return holders.size === size;
   }
 
   async head(classes: readonly string[], options: QueryOptions): Promise<Head> {
@@ -99,7 +131,8 @@ export class StoreClient {
   }
 
   /** Notes that the executor's objects now have this version. */
-  moveTo({ format, version, lastEvent, toBegin }: Head): void {
+  moveTo({ format, version, lastEvent, toBegin, indexes = [] }: Head): void {
+    this.indexes = indexes.filter(({ phase }) => phase !== "dropping");
     this.keepsRows = format === undefined;
     this.#toBegin = toBegin;
     this.version = version;

@@ -38,9 +38,9 @@ export async function describeModule(
     throw new RaftError("ERR_MACHINE_MODULE", message, { cause });
   }
   return new Map(
-    Array.from(sent, ([name, { methods, reads }]) => [
+    Array.from(sent, ([name, { methods, reads, indexes }]) => [
       name,
-      { methods, reads, classes: catalog?.get(name)?.classes ?? new Classes() },
+      { methods, reads, indexes, classes: catalog?.get(name)?.classes ?? new Classes() },
     ]),
   );
 }

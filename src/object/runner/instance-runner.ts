@@ -11,7 +11,7 @@ const MAX_MISSING = 1_024;
 
 export const NO_WORK: Work = {
   ...{ id: "", timers: [], dueBy: 0, mayChain: false, crashed: new Map() },
-  ...{ calls: [], receipts: new Map(), lastEvent: 0, keepsRows: false },
+  ...{ calls: [], receipts: new Map(), lastEvent: 0, keepsRows: false, indexes: [], holders: new Map() },
 };
 
 /** The options of an {@link InstanceRunner}. */
@@ -58,13 +58,21 @@ export class InstanceRunner implements Runner {
     const forTimers = batch.runTimers();
     const forCalls = batch.runCalls(outcomes);
     const { effects, assumed } = batch;
+    const assumedKeys = batch.indexes?.assumed ?? [];
     this.#batch = undefined;
     this.#mayEvict = outcomes.length > 0 || !this.#interruptions.isStuck;
     this.cache.seal(effects, work.keepsRows);
-    if (effects.length + assumed.length === 0) this.keep();
+    if (effects.length + assumed.length + assumedKeys.length === 0) this.keep();
     this.#areTimersFirst = !this.#areTimersFirst;
     const missing = this.#areTimersFirst ? forTimers.concat(forCalls) : forCalls.concat(forTimers);
-    return { outcomes, effects, assumed, missing: missing.slice(0, MAX_MISSING), warnings: this.#warnings.take() };
+    return {
+      outcomes,
+      effects,
+      assumed,
+      assumedKeys,
+      missing: missing.slice(0, MAX_MISSING),
+      warnings: this.#warnings.take(),
+    };
   }
 
   peek(calls: readonly Invocation[]): readonly Outcome[] {

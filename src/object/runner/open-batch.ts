@@ -19,6 +19,7 @@ import { PAGE_TIMERS } from "../store/timers.ts";
 import { NO_CLASSES } from "../values/classes.ts";
 import { serialize } from "../values/copy.ts";
 import { isObject } from "../values/format.ts";
+import { BatchIndexes } from "./batch-indexes.ts";
 import type { CachedObject } from "./cached-object.ts";
 import { type DueTimer, DueTimers } from "./due-timers.ts";
 import { type Interruptions, type Lane, siteOf } from "./interruptions.ts";
@@ -61,6 +62,7 @@ export class OpenBatch implements TransactionHost {
   readonly warnings: Warnings;
   readonly argument: unknown;
   readonly isPeeking: boolean;
+  readonly indexes: BatchIndexes | undefined;
   readonly effects: Effect[] = [];
   /** See `Batch.assumed`. */
   readonly assumed: string[] = [];
@@ -103,6 +105,7 @@ export class OpenBatch implements TransactionHost {
     this.#interruptions = interruptions;
     interruptions?.begin();
     this.#work = work;
+    this.indexes = work.indexes.length > 0 ? new BatchIndexes(work) : undefined;
     this.#surroundings = surroundings;
     this.#scope = scope;
     this.#began = surroundings.now();
@@ -300,8 +303,14 @@ export class OpenBatch implements TransactionHost {
         return undefined;
       case "exists":
         return transaction.use(object).exists;
-      case "delete":
-        return transaction.delete(object);
+      case "load":
+        transaction.load(object);
+        return undefined;
+      case "delete": {
+        const existed = transaction.delete(object);
+        transaction.checkKeys();
+        return existed;
+      }
       case "cancel":
         transaction.effects.push([TIMER, object, key as string, null]);
         return undefined;
@@ -324,7 +333,7 @@ export class OpenBatch implements TransactionHost {
     let probes = this.transaction.reach > 1 && !this.#interruptions?.madeUp(this.#lane).size ? FRUITLESS_PROBES : 0;
     for (const [at, call] of later.entries()) {
       const { object: name, method, given, isBuiltin } = call;
-      if (isBuiltin && method !== "exists" && method !== "delete") continue;
+      if (isBuiltin && method !== "exists" && method !== "delete" && method !== "load") continue;
       const object = this.cache.use(name);
       if (object.next !== null) missing.add(object);
       else if (probes > 0 && !isBuiltin && !this.#isFull(2)) {

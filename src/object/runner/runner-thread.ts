@@ -63,9 +63,9 @@ function serve(runner: InstanceRunner, catalog: Catalog, request: RunnerRequest)
   switch (request[0]) {
     case "describe":
       return new Map(
-        Array.from(catalog, ([name, { methods, reads, classes }]) => [
+        Array.from(catalog, ([name, { methods, reads, classes, indexes }]) => [
           name,
-          { methods: [...methods.keys()], reads, hasClasses: classes.size > 0 },
+          { methods: [...methods.keys()], reads, indexes, hasClasses: classes.size > 0 },
         ]),
       ) satisfies SentDescriptions;
     case "update":

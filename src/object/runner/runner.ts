@@ -1,17 +1,19 @@
 import type { AsyncResource } from "node:async_hooks";
 import type { RaftError, RaftErrorCode } from "../../base/errors.ts";
 import type { Idempotency } from "../idempotency.ts";
-import type { Cursor, Effect, KeyedTimer, Receipt, View } from "../store/protocol.ts";
+import type { IndexDefinition } from "../indexes/definition.ts";
+import type { Cursor, Effect, KeyedTimer, Receipt, StoredIndex, View } from "../store/protocol.ts";
 import type { Classes } from "../values/classes.ts";
 
 /**
  * The operations that are ordered with calls, but run no method:
  * - `create` stores the object as its constructor makes it, unless it exists.
+ * - `load` migrates the object, if it exists and needs that.
  * - `exists` and `delete` result in whether it exists, or existed.
  * - `cancel` takes the key of one of its timers, and `retry` and `discard` that of one which has failed for good.
  * - `position` results in the position of the latest event.
  */
-export type Builtin = "create" | "exists" | "delete" | "cancel" | "retry" | "discard" | "position";
+export type Builtin = "create" | "load" | "exists" | "delete" | "cancel" | "retry" | "discard" | "position";
 
 /** A call of a method. */
 export interface Invocation {
@@ -57,6 +59,10 @@ export interface Work {
   readonly lastEvent: number;
   /** Whether the store is older than format 4. All objects are then stored as large ones. */
   readonly keepsRows: boolean;
+  /** The indexes whose keys are to be checked. */
+  readonly indexes: readonly StoredIndex[];
+  /** Entries of unique indexes that are known to exist, with the ids of their objects. */
+  readonly holders: ReadonlyMap<string, string>;
 }
 
 export function timerName(object: string, key: string): string {
@@ -75,6 +81,8 @@ export interface Batch {
   readonly missing: readonly Cursor[];
   /** The objects that it has taken for absent without loading them. If one exists, the batch must be rolled back. */
   readonly assumed: readonly string[];
+  /** The same for entries of unique indexes that it has taken for free. */
+  readonly assumedKeys: readonly string[];
   /** What the logger is to be told. */
   readonly warnings: readonly Warning[];
 }
@@ -90,6 +98,7 @@ export interface Description {
   readonly methods: readonly string[];
   readonly reads: readonly string[];
   readonly classes: Classes;
+  readonly indexes: readonly IndexDefinition[];
 }
 
 /** What a runner takes from a view of the store. */

@@ -1,4 +1,4 @@
-import type { Invocation, Update, Work } from "./runner.ts";
+import type { Description, Invocation, Update, Work } from "./runner.ts";
 import type { SentThrown } from "./thrown.ts";
 
 /** What the thread of a module is started with. */
@@ -23,10 +23,7 @@ export type RunnerRequest =
   | readonly ["runAside", readonly Invocation[], Update["pages"]];
 
 /** The answer to "describe", by class name. */
-export type SentDescriptions = ReadonlyMap<
-  string,
-  { readonly methods: readonly string[]; readonly reads: readonly string[]; readonly hasClasses: boolean }
->;
+export type SentDescriptions = ReadonlyMap<string, Omit<Description, "classes"> & { readonly hasClasses: boolean }>;
 
 /** In a result, what a call has thrown is a `SentThrown`. */
 export type RunnerReply =

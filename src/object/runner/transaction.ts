@@ -4,6 +4,7 @@ import { AFTER_RETURN, READ_ONLY, type State } from "../state/state.ts";
 import { classIn, DELETE, type Effect, EVENT, idIn, SINGLETON, TIMER } from "../store/protocol.ts";
 import { serialize } from "../values/copy.ts";
 import { Misuse } from "../values/refusal.ts";
+import type { BatchIndexes, Places } from "./batch-indexes.ts";
 import type { CachedObject, Loader } from "./cached-object.ts";
 import { argumentsOf, invoke, outcomeOf } from "./invoke.ts";
 import type { ObjectCache } from "./object-cache.ts";
@@ -21,6 +22,8 @@ export interface TransactionHost {
   readonly argument: unknown;
   /** Whether only the committed state may be seen, and nothing may be added to the batch. */
   readonly isPeeking: boolean;
+  /** Undefined if the store has no indexes. */
+  readonly indexes: BatchIndexes | undefined;
   /** Runs the user's code, unless some is running already. */
   enter<Result>(code: () => Result): Result;
   /** May make an object that is not loaded an absent one; see interruptions.ts. */
@@ -54,6 +57,8 @@ export class Transaction {
   /** What the whole call fails with, whatever its methods catch. */
   #abort: Error | undefined;
   #isProbing = false;
+  /** The objects with indexes that it may have changed, and where they were before. */
+  #placed: Map<CachedObject, Places> | undefined;
   /** What the call has emitted, scheduled and deleted. */
   effects: Effect[] = [];
   /** The objects that it needs loaded. If there are any, it has had no effect. */
@@ -109,11 +114,17 @@ export class Transaction {
       if (outer !== undefined) return this.#reenter(outer, frame, given);
       const outcome = object.exists ? this.#callExisting(frame, given) : this.#callAbsent(frame, given);
       if (frame.isDeleting) this.delete(name);
+      if (frames.length === 0) this.checkKeys();
       return outcome;
     } catch (thrown) {
       this.#undo(effects, undoable, thrown);
       throw thrown;
     }
+  }
+
+  /** Ends the outermost call. @throws as `BatchIndexes.accept` does. */
+  checkKeys(): void {
+    if (this.#placed !== undefined && !this.#isProbing) this.#host.indexes?.accept(this.#placed);
   }
 
   /** Stores an object as its constructor makes it, unless it exists. */
@@ -135,6 +146,7 @@ export class Transaction {
     const { exists } = object;
     const running = this.#frames.find((frame) => frame.object === object);
     if (running === undefined) {
+      this.#notePlaces(object);
       object.inBatch = "replaced";
       this.#undoLog.push(object.clear());
       this.effects.push([DELETE, name]);
@@ -213,9 +225,10 @@ export class Transaction {
     // Calls must not go on encoding a small object that has grown, even within one batch.
     if (object.isOutgrown && !this.#host.isPeeking) this.#undoLog.push(object.enlarge());
     const state = object.state as State;
-    // Nothing can fail after the outermost method, so it needs no savepoint.
-    if (frame.read !== undefined || (this.#frames.length === 0 && !this.#isProbing))
-      return this.#transact(state, frame, given);
+    // Only a key can fail after the outermost method, so without indexes that needs no savepoint.
+    const isFinal = this.#frames.length === 0 && !this.#isProbing && this.#host.indexes === undefined;
+    if (frame.read !== undefined || isFinal) return this.#transact(state, frame, given);
+    this.#notePlaces(object);
     const mark = state.mark();
     const outcome = this.#transact(state, frame, given);
     this.#undoLog.push(() => state.rewind(mark));
@@ -231,6 +244,7 @@ export class Transaction {
       object.inBatch = inBatch;
     };
     this.#undoLog.push(discard);
+    if (frame.read === undefined) this.#notePlaces(object);
     const initial = this.#instantiateAbsent(object);
     const state = object.state as State;
     const mark = state.mark();
@@ -241,6 +255,14 @@ export class Transaction {
     if (isWritten) this.effects.splice(length, 0, ...initial);
     else discard();
     return outcome;
+  }
+
+  /** Precedes each change of an object. */
+  #notePlaces(object: CachedObject): void {
+    const places = this.#placed?.has(object) ? undefined : this.#host.indexes?.placesOf(object);
+    if (places === undefined) return;
+    this.#placed ??= new Map();
+    this.#placed.set(object, places);
   }
 
   /** @returns the constructor's effects. */
@@ -257,7 +279,11 @@ export class Transaction {
   /** Instantiates an existing object. A migration that this needs stands, even if the call fails. */
   #ready(object: CachedObject): void {
     if (object.failure !== undefined) throw this.abort(object.failure);
-    if (!object.isAdopted) this.#host.addEffects(this.#instantiate(object));
+    if (!object.isAdopted) {
+      this.#host.addEffects(this.#instantiate(object));
+      this.#host.indexes?.loaded(object);
+      this.#placed?.delete(object);
+    }
     if (object.inBatch === "no" && !this.#host.isPeeking) object.inBatch = "changed";
   }
 

@@ -99,6 +99,13 @@ export class Pages {
   }
 }
 
+/** The whole text of a stored row. @param read returns the stored text of a page. */
+export function withPages(key: string, text: string, read: (key: string) => string): string {
+  if (!text.startsWith(LIST)) return text;
+  const numbers = text.slice(LIST.length).split(",");
+  return numbers.map((number) => read(pageKey(key, Number(number))).slice(PAGE.length)).join("");
+}
+
 function pageKey(row: string, number: number): string {
   return `${PAGE_PREFIX}${row}/${number}`;
 }

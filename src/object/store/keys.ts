@@ -1,5 +1,5 @@
 /*
- * The keys of the object store, format 4. The name of an object contains no NUL.
+ * The keys of the object store, format 5. The name of an object contains no NUL.
  *
  *     format                     1 after a snapshot of that format was imported; 2 from the first command of a later one on
  *     v/                         the version
@@ -16,6 +16,10 @@
  *     i/<key>                    the receipt of an idempotency key
  *     x/<expires><key>           the receipts in the order in which they expire: <key>
  *     x/<expires><commit>        the same for the receipts of one commit: [<key>, ...]. Format 3 has none
+ *     indexes                    the `StoredIndex`es, if there are any. Format 4 has none
+ *     k/<index>/e<key><id>       an entry of an index: <id>. An exclusive key is not followed by the id
+ *     k/<index>/p!<id>           an object whose key is invalid: [id, why]
+ *     k/<index>/p=<key><id>      an object whose exclusive key another one has: [id, key]
  *     turns                      the executors that wait after a conflict, if any do
  *     staged                     the commits that are being staged, if any are
  *     s/<commit>/<part>          a part of one
@@ -32,6 +36,9 @@ export const TIMERS = "timers";
 export const FAILED_PREFIX = "f/";
 export const RECEIPT_PREFIX = "i/";
 export const EXPIRY_PREFIX = "x/";
+export const INDEXES = "indexes";
+export const INVALID = "!";
+export const DUPLICATE = "=";
 export const TURNS = "turns";
 export const STAGED = "staged";
 
@@ -47,6 +54,19 @@ export function eventKey(number: number): string {
 /** The key prefix of the timers of a class that will be due. */
 export function duePrefix(className: string): string {
   return `d/${className}/`;
+}
+
+/** The key prefix of all records of an index. */
+export function indexPrefix(index: number): string {
+  return `k/${index}/`;
+}
+
+export function entryPrefix(index: number): string {
+  return `${indexPrefix(index)}e`;
+}
+
+export function problemPrefix(index: number): string {
+  return `${indexPrefix(index)}p`;
 }
 
 export function partKey(commit: string, part: number): string {

@@ -100,11 +100,15 @@ function readPage(state: StateReader, object: string, from: string): RowPage {
 /** The names of the objects that begin with `prefix`. It reads one row of each, and seeks past the others. */
 export function listObjects(state: StateReader, prefix: string, after: string | undefined, limit: number): string[] {
   const objects: string[] = [];
-  for (let last = after; objects.length < limit; objects.push(last)) {
+  for (let isLarge = true; isLarge && objects.length < limit; ) {
+    const last = objects.at(-1) ?? after;
     const from = last === undefined ? "" : `${ROW_PREFIX}${last}\x01`;
-    const [first] = state.entries({ prefix: ROW_PREFIX + prefix, from });
-    if (first === undefined) break;
-    last = first[0].slice(ROW_PREFIX.length, first[0].indexOf("\0"));
+    isLarge = false;
+    for (const [key] of state.entries({ prefix: ROW_PREFIX + prefix, from })) {
+      const end = key.indexOf("\0");
+      isLarge = key.slice(end + 1) !== WHOLE_KEY;
+      if (objects.push(key.slice(ROW_PREFIX.length, end)) === limit || isLarge) break;
+    }
   }
   return objects;
 }

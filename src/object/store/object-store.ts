@@ -10,6 +10,8 @@ import { DueFloors } from "./due-floors.ts";
 import { applyEffects } from "./effects.ts";
 import { keptIn, readEventPage } from "./event-log.ts";
 import { beginHistory, historyToBegin } from "./history.ts";
+import { count, find } from "./index-reads.ts";
+import { advanceIndexes, defineIndex, dropIndex, type EntryChange, IndexUpdate, indexesIn } from "./indexes.ts";
 import { FORMAT, VERSION } from "./keys.ts";
 import { areSmallWrites, listObjects, readPages, writeSmall } from "./object-rows.ts";
 import {
@@ -21,11 +23,16 @@ import {
   type Command,
   type Commit,
   type Consumer,
+  DEFINE_INDEX,
   DELETE,
+  DROP_INDEX,
   type Effect,
   EVENT,
   FINISH,
   type Head,
+  type Holders,
+  INDEX_STEP,
+  type IndexCommand,
   type Needs,
   type Query,
   RELEASE,
@@ -34,6 +41,7 @@ import {
   type SingleCommit,
   STAGE,
   STORE_FORMAT,
+  type StoredIndex,
   type Version,
   type View,
   WHOLE_KEY,
@@ -53,16 +61,19 @@ export interface ObjectStoreOptions {
   readonly format?: number;
 }
 
+type Result = boolean | Consumer | null | readonly StoredIndex[];
+
 /**
- * The state machine behind replicated objects: their rows of text, timers, events and receipts. One version covers all
+ * The state machine behind replicated objects: their rows of text, indexes, timers, events and receipts. One version covers all
  * of it, so commits are serial. It runs no application code.
  */
-export default class ObjectStore implements DurableStateMachine<Command, boolean | Consumer | null, Query> {
+export default class ObjectStore implements DurableStateMachine<Command, Result, Query> {
   readonly durable = true;
   /** In format 1 this number was the `version` of the user's class, so it must exceed all of those. */
   readonly version: number;
   readonly #isShared: boolean;
-  #recent = new RecentChanges();
+  #recent = new RecentChanges(rowLength);
+  #recentEntries = new RecentChanges(keyLength);
   #floors = new DueFloors();
 
   constructor({ isShared, format = STORE_FORMAT }: ObjectStoreOptions = { isShared: false }) {
@@ -71,7 +82,8 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
   }
 
   opened(): void {
-    this.#recent = new RecentChanges();
+    this.#recent = new RecentChanges(rowLength);
+    this.#recentEntries = new RecentChanges(keyLength);
     this.#floors = new DueFloors();
   }
 
@@ -81,7 +93,7 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
   }
 
   /**
-   * A state of format 2 or 3 is valid as it is, also an empty one from before the first command. So is an imported one. Any
+   * A state from format 2 on is valid as it is, also an empty one from before the first command. So is an imported one. Any
    * other belongs to another state machine.
    */
   migrate(from: number, state: StateReader): void {
@@ -89,7 +101,7 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
       throw new Error("it is not that of a replicated object");
   }
 
-  apply(command: Command, { index, time }: ApplyContext, state: StateWriter): boolean | Consumer | null {
+  apply(command: Command, { index, time }: ApplyContext, state: StateWriter): Result {
     if (state.get(FORMAT) !== 2) {
       if (typeof command?.[0] !== "number")
         throw new CannotApply(`${NEEDS_REPLAY} from entry ${index} on. ${SEE_MANUAL}`);
@@ -118,6 +130,13 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
       case BEGIN:
         beginHistory(state, command, keptIn(state)[1]);
         return true;
+      case DEFINE_INDEX:
+      case DROP_INDEX:
+        this.#changeIndexes(command, state);
+        return indexesIn(state);
+      case INDEX_STEP:
+        advanceIndexes(state);
+        return indexesIn(state);
       default:
         throw new TypeError(`${inspect(command)} is not a command of the object store: call the object's methods`);
     }
@@ -142,6 +161,16 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
         return readRecords(state, query.prefix, query.from);
       case "consumers":
         return consumersIn(state);
+      case "holders": {
+        const ids = query.keys.map((key) => (state.get(key) as string | undefined) ?? null);
+        return { version: versionOf(state), ids } satisfies Holders;
+      }
+      case "find":
+        return find(state, query);
+      case "count": {
+        const version = versionOf(state);
+        return count(state, query, version, (since) => this.#recentEntries.between(since, version));
+      }
       default:
         throw new TypeError(`${inspect(query)} is not a query of the object store: call the object's methods`);
     }
@@ -150,7 +179,14 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
   #head(state: StateReader, classes: readonly string[]): Head {
     const version = versionOf(state);
     const due = nextDue(state, classes, this.#floors.of(version));
-    const head = { format: STORE_FORMAT, version, nextDue: due, lastEvent: keptIn(state)[1] };
+    const indexes = indexesIn(state);
+    const head = {
+      format: STORE_FORMAT,
+      version,
+      nextDue: due,
+      lastEvent: keptIn(state)[1],
+      ...(indexes.length > 0 && { indexes }),
+    };
     const toBegin = historyToBegin(state);
     return toBegin === undefined ? head : { ...head, toBegin };
   }
@@ -170,14 +206,32 @@ export default class ObjectStore implements DurableStateMachine<Command, boolean
   #commit(command: Commit | SingleCommit, time: number, state: StateWriter): boolean {
     const [, executor, id, turnMs, expected, now, effects] = command[0] === COMMIT ? command : widened(command, time);
     if (!takeTurn(state, [executor, turnMs], versionOf(state) === expected, time)) return false;
-    const isSmall = areSmallWrites(effects);
+    const indexes = indexesIn(state);
+    const update = indexes.length === 0 ? undefined : new IndexUpdate(state, indexes, effects);
+    const isSmall = update?.isEmpty !== false && areSmallWrites(effects);
     if (!isSmall) applyEffects(state, id, effects, now);
+    if (update !== undefined) this.#recentEntries.add(expected, id, update.finish());
     state.put(VERSION, id);
     this.#floors.follow(expected, id, effects, now);
     if (this.#isShared) this.#recent.add(expected, id, effects.filter(isChange));
     if (isSmall) defer(state, (later) => writeSmall(later, effects));
     return true;
   }
+
+  #changeIndexes(command: Exclude<IndexCommand, { 0: typeof INDEX_STEP }>, state: StateWriter): void {
+    if (command[0] === DEFINE_INDEX) defineIndex(state, command[2], command[3]);
+    else dropIndex(state, command[2], command[3]);
+    this.#recent.add(versionOf(state), command[1], []);
+    state.put(VERSION, command[1]);
+  }
+}
+
+function rowLength([, , rows = ""]: Change): number {
+  return rows.length;
+}
+
+function keyLength([key]: EntryChange): number {
+  return key.length;
 }
 
 function versionOf(state: StateReader): Version {

@@ -1,3 +1,4 @@
+import type { IndexDefinition } from "../indexes/definition.ts";
 import type { Gap } from "./positions.ts";
 
 // The commands and queries of the object store. Commands are arrays that begin with a number, which distinguishes them
@@ -14,8 +15,9 @@ export const REMOVED = "!";
 /** The key of the only row of a small object. */
 export const WHOLE_KEY = "";
 
-/** The format of the store. Format 4 has added small objects. */
-export const STORE_FORMAT = 4;
+/** The format of the store. Format 4 has added small objects, and 5 indexes. */
+export const STORE_FORMAT = 5;
+export const INDEX_FORMAT = 5;
 
 export function lineOf(key: string, text: string): Lines {
   return `${key}\t${text}\n`;
@@ -153,7 +155,29 @@ export type Consume = readonly [op: 5, action: "register" | "claim" | "release" 
 /** Begins a history before the commit with this id; see history.ts. `now` is the executor's wall clock. */
 export type Begin = readonly [op: 6, executor: string, id: Version, now: number, restore: string];
 
-export type Command = Commit | SingleCommit | Stage | Finish | Release | Consume | Begin;
+/** An index, and how far it is. */
+export interface StoredIndex extends IndexDefinition {
+  readonly class: string;
+  readonly id: number;
+  readonly phase: "building" | "ready" | "dropping";
+  /** During the build: the last object that it has passed, or empty. */
+  readonly last: string;
+  /** How many objects the build has passed. */
+  readonly visited: number;
+  /** How many objects have a duplicate or invalid key. */
+  readonly problems: number;
+}
+
+/**
+ * Defines or drops an index, or takes a step of a build or a removal. The result is all indexes afterwards. The first two
+ * give the store a new version, so that executors check their calls against the new definitions.
+ */
+export type IndexCommand =
+  | readonly [op: 7, id: Version, className: string, definition: IndexDefinition]
+  | readonly [op: 8, id: Version, className: string, name: string]
+  | readonly [op: 9];
+
+export type Command = Commit | SingleCommit | Stage | Finish | Release | Consume | Begin | IndexCommand;
 
 export const SINGLE_COMMIT = 0;
 export const STAGE = 1;
@@ -162,6 +186,9 @@ export const RELEASE = 3;
 export const COMMIT = 4;
 export const CONSUME = 5;
 export const BEGIN = 6;
+export const DEFINE_INDEX = 7;
+export const DROP_INDEX = 8;
+export const INDEX_STEP = 9;
 
 /** An executor that has lost a conflict, and how long the others wait for it, in milliseconds. */
 export type Turn = readonly [executor: string, ms: number];
@@ -194,7 +221,67 @@ export type Query =
   /** Answered with the next keys and values of keys.ts, in order; with none after the last. */
   | { readonly ask: "records"; readonly prefix: string; readonly from: string }
   /** Answered with all {@link Consumer}s. */
-  | { readonly ask: "consumers" };
+  | { readonly ask: "consumers" }
+  /** Answered with {@link Holders}. */
+  | { readonly ask: "holders"; readonly keys: readonly string[] }
+  | FindQuery
+  | CountQuery;
+
+/** For each of the requested entries of unique indexes, the id of its object, or null. */
+export interface Holders {
+  readonly version: Version;
+  readonly ids: readonly (string | null)[];
+}
+
+/** The keys of an index from `from` up to, but not including, `to`; see indexes/key.ts. */
+export interface IndexRange {
+  readonly class: string;
+  readonly index: string;
+  /** How many fields the bounds have. */
+  readonly depth: number;
+  readonly from: string;
+  readonly to: string;
+}
+
+/** Answered with a {@link FoundPage} or an {@link IndexRefusal}. */
+export interface FindQuery extends IndexRange {
+  readonly ask: "find";
+  readonly reverse: boolean;
+  readonly limit: number;
+  readonly select: readonly string[] | undefined;
+}
+
+export interface FoundPage {
+  /** The texts are those of state/whole.ts, and have at least the selected fields. */
+  readonly items: readonly (readonly [id: string, text: string])[];
+  /** The key of the last item; undefined if none follows. */
+  readonly last: string | undefined;
+}
+
+/** Answered with a {@link CountStep} or an {@link IndexRefusal}. */
+export interface CountQuery extends IndexRange {
+  readonly ask: "count";
+  readonly before: CountStep | undefined;
+}
+
+/** The number of entries before the key `next` in a version. `next` is undefined at the end of the range. */
+export interface CountStep {
+  readonly version: Version;
+  readonly count: number;
+  readonly next: string | undefined;
+}
+
+/** Why a query of an index has no answer. `progress` changes with each step of any build. */
+export type IndexRefusal =
+  | { readonly refusal: "unknown"; readonly names: readonly string[] }
+  | { readonly refusal: "too deep"; readonly fields: readonly string[] }
+  | { readonly refusal: "too large"; readonly id: string }
+  | { readonly refusal: "building"; readonly visited: number; readonly progress: number }
+  | {
+      readonly refusal: "faulty";
+      readonly count: number;
+      readonly examples: readonly { readonly id: string; readonly problem?: string; readonly other?: string }[];
+    };
 
 /** Where the store stands. */
 export interface Head {
@@ -207,6 +294,8 @@ export interface Head {
   readonly lastEvent: number;
   /** Present if a {@link Begin} with this restore must precede the next event. A store of format 2 never asks for one. */
   readonly toBegin?: string;
+  /** Absent if there are none. */
+  readonly indexes?: readonly StoredIndex[];
 }
 
 /** Rows of an object. `next` is the row at which the following page begins; null after the last one. */

@@ -1,26 +1,31 @@
-import type { Change, Version } from "./protocol.ts";
+import type { Version } from "./protocol.ts";
 
 /** How many characters of changes are retained, and the overhead charged for each commit and each change. */
 const MAX_LENGTH = 16 << 20;
 const OVERHEAD = 512;
 
-interface Commit {
+interface Commit<Change> {
   readonly version: Version;
   readonly changes: readonly Change[];
   readonly length: number;
 }
 
 /**
- * The latest commits, from which an executor catches up with what others have written. It is a cache in a replica's
- * memory: an executor that is further behind loads its objects again.
+ * The latest commits, from which an executor catches up with what others have written, and a count with the entries of an
+ * index. It is a cache in a replica's memory: a reader that is further behind begins again.
  */
-export class RecentChanges {
+export class RecentChanges<Change> {
   /** By the version that the commit replaced, oldest first. */
-  readonly #commits = new Map<Version, Commit>();
+  readonly #commits = new Map<Version, Commit<Change>>();
+  readonly #lengthOf: (change: Change) => number;
   #length = 0;
 
+  constructor(lengthOf: (change: Change) => number) {
+    this.#lengthOf = lengthOf;
+  }
+
   add(replaced: Version, version: Version, changes: readonly Change[]): void {
-    const length = changes.reduce((sum, [, , rows = ""]) => sum + rows.length + OVERHEAD, OVERHEAD);
+    const length = changes.reduce((sum, change) => sum + this.#lengthOf(change) + OVERHEAD, OVERHEAD);
     this.#commits.set(replaced, { version, changes, length });
     this.#length += length;
     if (this.#length <= MAX_LENGTH) return;

@@ -191,7 +191,7 @@ export class App {
     return {
       read: (query, options) => channel.read(query, options),
       propose: (command, options) => {
-        if (command[0] !== RELEASE) this.#runner.committing(command[2]);
+        if (command[0] !== RELEASE) this.#runner.committing(command[2] as string);
         onCommand();
         return channel.propose(command, options);
       },

@@ -1,0 +1,102 @@
+import { types } from "node:util";
+import { isWellFormed } from "../../machine/well-formed.ts";
+import { MAX_INDEX_KEY_BYTES } from "../limits.ts";
+import type { IndexDefinition } from "./definition.ts";
+
+/*
+ * The values of an index's fields as one text, which sorts as they do. No value's text is a prefix of another's.
+ * This is a stored format.
+ *
+ *     a                  null
+ *     b, c               false, true
+ *     d<16 hex>          a number: its IEEE 754 bits, with all of them flipped if it is negative, and else its sign
+ *     e<3 hex><hex>      a negative bigint: the number of its digits and the digits, both complemented
+ *     f<3 hex><hex>      any other bigint
+ *     g<16 hex>          a date, as its number
+ *     s<text>\0          a string. \0 and \1 are written as \1\1 and \1\2
+ */
+
+const NULL = "a";
+const MAX_DIGITS = 0xfff;
+const bits = new DataView(new ArrayBuffer(8));
+
+/** Where an object belongs in an index. */
+export interface Placement {
+  /** Empty if there is a problem. */
+  readonly key: string;
+  /** Whether no other object may have this key. */
+  readonly isExclusive: boolean;
+  /** Why its values cannot be a key. */
+  readonly problem?: string;
+  readonly isTooLong?: boolean;
+}
+
+/** Places an object. @returns undefined if it lacks the first field. A later one that it lacks counts as null. */
+export function placementOf(
+  { fields, unique }: IndexDefinition,
+  valueAt: (path: string) => unknown,
+): Placement | undefined {
+  let key = "";
+  let isExclusive = unique;
+  for (const path of fields) {
+    const value = valueAt(path);
+    if (value === undefined && key === "") return undefined;
+    const text = encodeValue(value ?? null);
+    if (text === undefined) return { key: "", isExclusive: false, problem: `${path} is ${describe(value)}` };
+    key += text;
+    isExclusive &&= text !== NULL;
+    if (isTooLong(key)) {
+      const problem = `${path} makes the key ${Buffer.byteLength(key)} bytes long, and the limit is ${MAX_INDEX_KEY_BYTES}`;
+      return { key: "", isExclusive: false, problem, isTooLong: true };
+    }
+  }
+  return { key, isExclusive };
+}
+
+export function isSamePlacement(one: Placement | undefined, other: Placement | undefined): boolean {
+  return one?.key === other?.key && one?.problem === other?.problem;
+}
+
+export function isTooLong(key: string): boolean {
+  return key.length * 3 > MAX_INDEX_KEY_BYTES && Buffer.byteLength(key) > MAX_INDEX_KEY_BYTES;
+}
+
+/** Undefined for a value that cannot be a key. */
+export function encodeValue(value: unknown): string | undefined {
+  if (typeof value === "string") return isWellFormed(value) ? `${encodePrefix(value)}\0` : undefined;
+  if (typeof value === "number") return encodeNumber("d", value);
+  if (typeof value === "boolean") return value ? "c" : "b";
+  if (typeof value === "bigint") return encodeBigint(value);
+  if (value === null) return NULL;
+  return types.isDate(value) ? encodeNumber("g", Date.prototype.getTime.call(value)) : undefined;
+}
+
+/** How the texts of all strings with this prefix begin. */
+export function encodePrefix(prefix: string): string {
+  return `s${prefix.replaceAll("\x01", "\x01\x02").replaceAll("\0", "\x01\x01")}`;
+}
+
+function encodeNumber(tag: string, value: number): string | undefined {
+  if (Number.isNaN(value)) return undefined;
+  // The sum turns -0 into 0.
+  bits.setFloat64(0, value + 0);
+  const [high, low] = [bits.getUint32(0), bits.getUint32(4)];
+  return value < 0 ? tag + hexOf(~high) + hexOf(~low) : tag + hexOf(high ^ (1 << 31)) + hexOf(low);
+}
+
+function hexOf(word: number): string {
+  return (word >>> 0).toString(16).padStart(8, "0");
+}
+
+function encodeBigint(value: bigint): string {
+  const digits = (value < 0n ? -value : value).toString(16);
+  // A longer one is refused for its length.
+  const text = Math.min(digits.length, MAX_DIGITS).toString(16).padStart(3, "0") + digits;
+  return value < 0n ? `e${text.replace(/./g, (digit) => (15 - Number.parseInt(digit, 16)).toString(16))}` : `f${text}`;
+}
+
+function describe(value: unknown): string {
+  if (typeof value === "string") return "a string with a lone surrogate";
+  if (typeof value === "number") return "NaN";
+  return types.isDate(value) ? "an invalid date" : "an object, or is within an instance that has `encode`";
+}

@@ -1,0 +1,149 @@
+import { crc32 } from "node:zlib";
+import { RaftError } from "../../base/errors.ts";
+import { endOf } from "../../machine/overlay.ts";
+import { isWellFormed } from "../../machine/well-formed.ts";
+import { MAX_FOUND_LENGTH, MAX_ID_BYTES, MAX_INDEX_KEY_BYTES, quote } from "../limits.ts";
+import type { CountQuery, CountStep, FindQuery, FoundPage, IndexRange, IndexRefusal } from "../store/protocol.ts";
+import { encodePrefix, encodeValue, isTooLong } from "./key.ts";
+import type { CountOptions, FindOptions } from "./types.ts";
+
+// Turns the options of a query into requests to the store, for an app and for the command line.
+
+const MAX_PAGE = 1_000;
+const DEFAULT_PAGE = 100;
+/** A text after every key. */
+const AFTER_ALL = "z";
+const CHECK_LENGTH = 8;
+const VALUE = "a string, a number, a bigint, a boolean, a date or null";
+
+/** Sends a request to the store. */
+export type AskIndex = (query: FindQuery | CountQuery) => Promise<FoundPage | CountStep | IndexRefusal>;
+
+/**
+ * Reads one page. Its items have texts of state/whole.ts.
+ * @throws RaftError `ERR_INVALID_OPTION`, `ERR_LIMIT_EXCEEDED`, `ERR_INDEX_UNAVAILABLE`; what `ask` throws.
+ */
+export async function findPage(ask: AskIndex, className: string, index: string, options: FindOptions) {
+  const { reverse = false, limit = DEFAULT_PAGE, after, select, where = [] } = options;
+  if (typeof reverse !== "boolean") throw invalid("reverse", "true or false", reverse);
+  if (!(Number.isInteger(limit) && limit >= 1 && limit <= MAX_PAGE)) {
+    throw invalid("limit", `a whole number from 1 to ${MAX_PAGE}`, limit);
+  }
+  if (select !== undefined && !(Array.isArray(select) && select.every((name) => typeof name === "string"))) {
+    throw invalid("select", "the names of fields", select);
+  }
+  const range = rangeOf(className, index, options);
+  const subject = JSON.stringify([className, index, where.map(encodeValue), reverse]);
+  let { from, to } = range;
+  if (after !== undefined && after !== "") {
+    const last = readCursor(after, subject);
+    if (reverse && last < to) to = last;
+    else if (!reverse && last >= from) from = `${last}\0`;
+  }
+  const answer = await ask({ ask: "find", ...range, from, to, reverse, limit, select });
+  const { items, last } = unlessRefused(answer, range) as FoundPage;
+  return { items, next: last === undefined ? undefined : cursorOf(last, subject) };
+}
+
+/** @throws as {@link findPage} does. */
+export async function countAll(
+  ask: AskIndex,
+  className: string,
+  index: string,
+  options: CountOptions,
+): Promise<number> {
+  const range = rangeOf(className, index, options);
+  for (let step: CountStep | undefined; ; ) {
+    step = unlessRefused(await ask({ ask: "count", ...range, before: step }), range) as CountStep;
+    if (step.next === undefined) return step.count;
+  }
+}
+
+/** The error for a request that the store has refused. */
+export function refusalError(refusal: IndexRefusal, className: string, index: string): RaftError {
+  const title = `the index ${index} of ${className}`;
+  switch (refusal.refusal) {
+    case "unknown":
+      return invalid("index", `one that ${className} has (${refusal.names.join(", ") || "none"})`, index);
+    case "too deep": {
+      const message = `${title} has only the fields ${refusal.fields.join(", ")}, but the query needs more`;
+      return new RaftError("ERR_INVALID_OPTION", `${message}: from, to and prefix apply to the field after \`where\``);
+    }
+    case "too large": {
+      const message = `the fields of ${className} ${quote(refusal.id)} have more than ${MAX_FOUND_LENGTH} characters`;
+      return new RaftError(
+        "ERR_LIMIT_EXCEEDED",
+        `${message}, which is too much for a page: leave out the large ones with \`select\``,
+      );
+    }
+    case "building": {
+      const message = `${title} is still being built, and has ${refusal.visited} objects so far`;
+      return new RaftError(
+        "ERR_INDEX_UNAVAILABLE",
+        `${message}: keep the app running, and try again or raise timeoutMs`,
+      );
+    }
+    case "faulty": {
+      const { count, examples } = refusal;
+      const lines = examples.map(
+        ({ id, problem, other }) => `${quote(id)}: ${problem ?? `has the key of ${quote(other)}`}`,
+      );
+      const message = `${title} answers no queries until ${count === 1 ? "1 object is" : `${count} objects are`} changed or deleted`;
+      return new RaftError(
+        "ERR_INDEX_UNAVAILABLE",
+        `${message}. ${lines.join("; ")}${count > lines.length ? "; and more" : ""}`,
+      );
+    }
+  }
+}
+
+function unlessRefused<Answer extends object>(answer: Answer | IndexRefusal, range: IndexRange): Answer {
+  if ("refusal" in answer) throw refusalError(answer, range.class, range.index);
+  return answer;
+}
+
+function rangeOf(className: string, index: string, { where = [], from, to, prefix }: CountOptions): IndexRange {
+  if (typeof index !== "string" || !isWellFormed(index)) throw invalid("index", "the name of an index", index);
+  if (!Array.isArray(where)) throw invalid("where", 'the values of the leading fields, such as ["paid"]', where);
+  if (prefix !== undefined && !(typeof prefix === "string" && isWellFormed(prefix))) {
+    throw invalid("prefix", "a string without lone surrogates", prefix);
+  }
+  const fixed = Array.from(where, (value) => encoded("where", value)).join("");
+  const start = fixed + (prefix === undefined ? "" : encodePrefix(prefix));
+  const lower = [start, ...(from === undefined ? [] : [fixed + encoded("from", from)])];
+  const upper = [start === "" ? AFTER_ALL : endOf(start), ...(to === undefined ? [] : [fixed + encoded("to", to)])];
+  if ([...lower, ...upper].some(isTooLong)) {
+    throw new RaftError(
+      "ERR_LIMIT_EXCEEDED",
+      `the values of the query are longer than a key may be: ${MAX_INDEX_KEY_BYTES} bytes`,
+    );
+  }
+  const depth = where.length + ([from, to, prefix].some((bound) => bound !== undefined) ? 1 : 0);
+  return { class: className, index, depth, from: lower.sort().at(-1) as string, to: upper.sort()[0] as string };
+}
+
+function encoded(option: string, value: unknown): string {
+  const text = encodeValue(value);
+  if (text === undefined) throw invalid(option, VALUE, value);
+  return text;
+}
+
+/** The key of the last item, after a checksum of it and the query. */
+function cursorOf(key: string, subject: string): string {
+  return (
+    crc32(subject + key)
+      .toString(16)
+      .padStart(CHECK_LENGTH, "0") + Buffer.from(key).toString("base64url")
+  );
+}
+
+function readCursor(cursor: unknown, subject: string): string {
+  const bytes = Buffer.from(typeof cursor === "string" ? cursor.slice(CHECK_LENGTH) : "", "base64url");
+  const key = bytes.toString();
+  if (bytes.length <= MAX_INDEX_KEY_BYTES + MAX_ID_BYTES && cursorOf(key, subject) === cursor) return key;
+  throw invalid("after", "the `next` of a page with the same index, where and reverse", cursor);
+}
+
+function invalid(name: string, expected: string, value: unknown): RaftError {
+  return new RaftError("ERR_INVALID_OPTION", `${name}: expected ${expected}, got ${quote(value)}`);
+}

@@ -1,0 +1,140 @@
+import { randomBytes } from "node:crypto";
+import { DEFAULT_OPTIONS } from "../../actors/client/call.ts";
+import type { QueryOptions } from "../../actors/client/call-options.ts";
+import type { Session } from "../../actors/client/session.ts";
+import { RaftError } from "../../base/errors.ts";
+import { delay, nextTurn, performance } from "../../timers.ts";
+import { OPEN_MS } from "../executor/executor.ts";
+import type { Description } from "../runner/runner.ts";
+import { findIndex } from "../store/indexes.ts";
+import {
+  DEFINE_INDEX,
+  DROP_INDEX,
+  type Head,
+  INDEX_FORMAT,
+  INDEX_STEP,
+  type IndexCommand,
+  type IndexRefusal,
+  type Query,
+  type StoredIndex,
+} from "../store/protocol.ts";
+import { isSameIndex } from "./definition.ts";
+import { type AskIndex, findPage } from "./queries.ts";
+
+// Defines, builds and removes the indexes of a process. The steps are commands, so any process can continue them.
+
+/** How often progress is logged, how often a waiting query asks again, and the pause after a failed step. */
+const PROGRESS_MS = 2_000;
+const POLL_MS = 20;
+const RETRY_MS = 200;
+
+/** What the upkeep needs of the objects. */
+export interface IndexHost {
+  readonly session: Pick<Session, "read" | "propose">;
+  readonly descriptions: ReadonlyMap<string, Description>;
+  /** Aborted when the objects stop. */
+  readonly stopping: AbortSignal;
+  /** Tells the logger of progress. */
+  readonly inform: (message: string) => void;
+  readonly warn: (error: RaftError) => void;
+  /** See `Executor.refresh`. */
+  readonly refresh: () => void;
+}
+
+/**
+ * Stores the indexes that the classes declare, unless the store has them.
+ * @returns all stored indexes.
+ * @throws RaftError `ERR_MACHINE_MODULE` if one is stored with another definition; the errors of `Session`.
+ */
+export async function defineIndexes({ session, descriptions }: IndexHost): Promise<readonly StoredIndex[]> {
+  const options = { timeoutMs: OPEN_MS };
+  const query: Query = { ask: "head", classes: [] };
+  const { format = 0, indexes = [] } = (await session.read<Head>(query, options)).answer;
+  let all = indexes;
+  for (const [className, { indexes: declared }] of descriptions) {
+    for (const definition of declared) {
+      if (format < INDEX_FORMAT) throw new RaftError("ERR_MACHINE_MODULE", OLD_OWNER);
+      if (findIndex(all, className, definition.name) === undefined) {
+        all = await send(session, [DEFINE_INDEX, newVersion(), className, definition], options);
+      }
+      const stored = findIndex(all, className, definition.name) as StoredIndex;
+      if (isSameIndex(stored, definition)) continue;
+      const problem = `the index ${stored.name} of ${className} is stored as ${JSON.stringify({ fields: stored.fields, unique: stored.unique })}`;
+      const advice = `give the new definition another name, and remove the old one with dropIndex(${JSON.stringify(stored.name)})`;
+      throw new RaftError("ERR_MACHINE_MODULE", `${problem}: ${advice}`);
+    }
+  }
+  return all;
+}
+
+const OLD_OWNER =
+  "the process that owns the directory has an earlier flotilla, which has no indexes: upgrade flotilla in one deploy, and add indexes in the next";
+
+/** Removes an index. Its entries are deleted in the background. @returns whether it existed. */
+export async function removeIndex(host: IndexHost, className: string, name: string): Promise<boolean> {
+  const { indexes = [] } = (await host.session.read<Head>({ ask: "head", classes: [] } satisfies Query)).answer;
+  if (findIndex(indexes, className, name) === undefined) return false;
+  const all = await send(host.session, [DROP_INDEX, newVersion(), className, name]);
+  host.refresh();
+  void finishIndexes(host, all);
+  return true;
+}
+
+/** Takes steps until every index is built or removed, or the objects stop. It logs progress and problems, and never rejects. */
+export async function finishIndexes(host: IndexHost, indexes: readonly StoredIndex[]): Promise<void> {
+  const { session, stopping: signal, inform, warn } = host;
+  let all = indexes;
+  let reportedAt = Number.NEGATIVE_INFINITY;
+  while (!signal.aborted && all.some(({ phase }) => phase !== "ready")) {
+    const before = all.find(({ phase }) => phase === "building");
+    if (before !== undefined && performance.now() - reportedAt >= PROGRESS_MS) {
+      inform(`building the index ${before.name} of ${before.class}: ${before.visited} objects so far`);
+      reportedAt = performance.now();
+    }
+    try {
+      all = await send(session, [INDEX_STEP], { signal });
+      await nextTurn();
+    } catch {
+      await delay(RETRY_MS, undefined, { signal }).catch(() => {});
+    }
+    const after = all.find(({ id }) => id === before?.id);
+    if (after?.phase === "ready")
+      inform(`the index ${after.name} of ${after.class} is built from ${after.visited} objects`);
+  }
+  for (const { class: className, name, problems } of all) {
+    if (problems === 0 || signal.aborted) continue;
+    await findPage(askIndex(host, { signal }), className, name, { limit: 1, select: [] }).catch(
+      (error: RaftError) => error.code === "ERR_INDEX_UNAVAILABLE" && warn(error),
+    );
+  }
+}
+
+/** Sends the requests of one query. While the index is being built it waits, for up to the query's `timeoutMs`. */
+export function askIndex({ session }: IndexHost, options: Omit<QueryOptions, "client">): AskIndex {
+  const until = performance.now() + (options.timeoutMs ?? DEFAULT_OPTIONS.timeoutMs);
+  return async (query) => {
+    for (let progress = -1; ; await delay(POLL_MS)) {
+      const { answer } = await session.read<Awaited<ReturnType<AskIndex>>>(query, options);
+      if (!isBuilding(answer) || performance.now() + POLL_MS >= until) return answer;
+      // The process that began the build may have died.
+      if (answer.progress === progress) await send(session, [INDEX_STEP]).catch(() => {});
+      progress = answer.progress;
+    }
+  };
+}
+
+function isBuilding(answer: object): answer is IndexRefusal & { refusal: "building" } {
+  return "refusal" in answer && answer.refusal === "building";
+}
+
+async function send(
+  session: IndexHost["session"],
+  command: IndexCommand,
+  options = {},
+): Promise<readonly StoredIndex[]> {
+  return (await session.propose<StoredIndex[]>(command, options)).result;
+}
+
+function newVersion(): string {
+  return randomBytes(9).toString("base64url");
+}

@@ -1,0 +1,124 @@
+import { RaftError } from "../../base/errors.ts";
+import { isSamePlacement, type Placement, placementOf } from "../indexes/key.ts";
+import { quote } from "../limits.ts";
+import { entryPrefix } from "../store/keys.ts";
+import { classIn, idIn, nameOf, type StoredIndex } from "../store/protocol.ts";
+import type { Classes } from "../values/classes.ts";
+import { isObject } from "../values/format.ts";
+import { Misuse } from "../values/refusal.ts";
+import type { CachedObject } from "./cached-object.ts";
+import type { Work } from "./runner.ts";
+
+/** An object's place in each index of its class. */
+export type Places = readonly (Placement | undefined)[];
+
+const KEYS = "a key may be a string, a number, a bigint, a boolean, a date or null";
+
+/**
+ * Checks the keys that the calls of one batch give their objects. The store maintains the entries; see store/indexes.ts.
+ * An exclusive key whose holder in the store is not known is assumed to be free, which the executor checks afterwards.
+ */
+export class BatchIndexes {
+  /** See `Batch.assumedKeys`. */
+  readonly assumed: string[] = [];
+  readonly #byClass = new Map<string, StoredIndex[]>();
+  readonly #holders: Work["holders"];
+  /** The exclusive keys of each object that the batch has placed. They override what the store says of it. */
+  readonly #keys = new Map<string, readonly string[]>();
+  /** The object that the batch has last given each exclusive key. */
+  readonly #claims = new Map<string, string>();
+
+  constructor({ indexes, holders }: Work) {
+    this.#holders = holders;
+    for (const index of indexes) this.#byClass.set(index.class, [...(this.#byClass.get(index.class) ?? []), index]);
+  }
+
+  /** Where an object is now. Undefined if its class has no indexes. None of its methods may be running. */
+  placesOf({ name, state, class: { classes } }: CachedObject): Places | undefined {
+    const read = (path: string) => valueAt(state?.instance, path, classes);
+    return this.#byClass.get(classIn(name))?.map((index) => placementOf(index, read));
+  }
+
+  /** Notes the keys of an object that was loaded, and perhaps migrated. A migration stands, whatever its keys are. */
+  loaded(object: CachedObject): void {
+    const places = this.placesOf(object);
+    if (places !== undefined) this.#record(object.name, this.#exclusiveKeys(object.name, places));
+  }
+
+  /**
+   * Accepts the keys that a call has left. Only those that it has changed are checked.
+   * @param before the objects that it may have changed, and where they were.
+   * @throws TypeError for an invalid key; RaftError `ERR_LIMIT_EXCEEDED`, `ERR_DUPLICATE_KEY`. Nothing is noted then.
+   */
+  accept(before: ReadonlyMap<CachedObject, Places>): void {
+    const keys = new Map<string, readonly string[]>();
+    const claims: (readonly [CachedObject, StoredIndex, key: string])[] = [];
+    for (const [object, old] of before) {
+      // Its deletion was undone, and no method has run on it.
+      if (object.exists && object.state === undefined) continue;
+      const places = this.placesOf(object) as Places;
+      keys.set(object.name, this.#exclusiveKeys(object.name, places));
+      for (const [at, index] of this.#indexesOf(object.name).entries()) {
+        const place = places[at];
+        if (place === undefined || isSamePlacement(place, old[at])) continue;
+        if (place.problem !== undefined) throw invalidKey(object, index, place);
+        if (place.isExclusive) claims.push([object, index, entryPrefix(index.id) + place.key]);
+      }
+    }
+    const claimed = new Map<string, string>();
+    for (const [object, index, key] of claims) {
+      const stored = this.#holders.get(key);
+      const candidates = [
+        claimed.get(key),
+        this.#claims.get(key),
+        stored === undefined ? stored : nameOf(index.class, stored),
+      ];
+      const holds = (name: string) => (keys.get(name) ?? this.#keys.get(name))?.includes(key) !== false;
+      const other = candidates.find((name) => name !== undefined && name !== object.name && holds(name));
+      if (other !== undefined) throw duplicateKey(object, index, other);
+      claimed.set(key, object.name);
+    }
+    for (const key of claimed.keys()) if (!this.#holders.has(key)) this.assumed.push(key);
+    for (const [name, own] of keys) this.#record(name, own);
+  }
+
+  #record(name: string, keys: readonly string[]): void {
+    this.#keys.set(name, keys);
+    for (const key of keys) this.#claims.set(key, name);
+  }
+
+  #exclusiveKeys(name: string, places: Places): string[] {
+    const keys: string[] = [];
+    for (const [at, { id }] of this.#indexesOf(name).entries()) {
+      if (places[at]?.isExclusive) keys.push(entryPrefix(id) + places[at].key);
+    }
+    return keys;
+  }
+
+  #indexesOf(object: string): readonly StoredIndex[] {
+    return this.#byClass.get(classIn(object)) ?? [];
+  }
+}
+
+/** The value at a path, as `StoredObject.valueAt` finds it once the instance is stored. */
+function valueAt(instance: object | undefined, path: string, classes: Classes): unknown {
+  let value: unknown = instance;
+  for (const step of path.split(".")) {
+    if (!isObject(value) || ArrayBuffer.isView(value)) return undefined;
+    if (value !== instance && classes.hasCodecs && classes.codecOf(value, true) !== undefined) return value;
+    value = Object.prototype.propertyIsEnumerable.call(value, step) ? Reflect.get(value, step) : undefined;
+  }
+  return value;
+}
+
+function invalidKey({ title }: CachedObject, { name }: StoredIndex, { problem, isTooLong }: Placement): Error {
+  const message = `${title} does not fit the index ${name}: ${problem}`;
+  if (isTooLong)
+    return new RaftError("ERR_LIMIT_EXCEEDED", `${message}; index a hash or a prefix in a field of its own`);
+  return new Misuse(`${message}; ${KEYS}`);
+}
+
+function duplicateKey({ title }: CachedObject, { name, fields }: StoredIndex, other: string): RaftError {
+  const message = `${title} would have the same ${fields.join(" and ")} as ${classIn(other)} ${quote(idIn(other))}`;
+  return new RaftError("ERR_DUPLICATE_KEY", `${message}, which the unique index ${name} does not allow`);
+}

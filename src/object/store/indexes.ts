@@ -1,0 +1,212 @@
+import { beginStep } from "../../machine/command-clock.ts";
+import { erase } from "../../machine/erase.ts";
+import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
+import type { IndexDefinition } from "../indexes/definition.ts";
+import { isSamePlacement, type Placement, placementOf } from "../indexes/key.ts";
+import { DUPLICATE, entryPrefix, INDEXES, INVALID, indexPrefix, problemPrefix } from "./keys.ts";
+import { listObjects } from "./object-rows.ts";
+import { classIn, DELETE, type Effect, idIn, nameOf, ROWS, type StoredIndex } from "./protocol.ts";
+import { StoredObject } from "./stored-object.ts";
+
+/*
+ * The replicas derive the entries of an index from the rows, so it is right whichever code has written them.
+ *
+ * Invariant: each object that an index covers, and that has its first field, has exactly one entry or one problem. An
+ * exclusive key has an entry for one of its objects, and a problem for each other. Executors refuse calls that would
+ * cause problems, so these come from older data and from migrations.
+ */
+
+/** How many objects one step of a build places, and how many records one step of a removal deletes. */
+const STEP = 512;
+
+/** An entry that a commit has added (1) or removed (-1). */
+export type EntryChange = readonly [key: string, count: 1 | -1];
+
+/** All indexes, including those that are being removed. */
+export function indexesIn(state: StateReader): readonly StoredIndex[] {
+  return (state.get(INDEXES) as StoredIndex[] | undefined) ?? [];
+}
+
+/** An index whose build has not begun. */
+export function newIndex(others: readonly StoredIndex[], className: string, definition: IndexDefinition): StoredIndex {
+  const id = Math.max(0, ...others.map((index) => index.id)) + 1;
+  return { ...definition, class: className, id, phase: "building", last: "", visited: 0, problems: 0 };
+}
+
+/** Adds an index unless its name is taken. A class with few objects is built at once. */
+export function defineIndex(state: StateWriter, className: string, definition: IndexDefinition): void {
+  const all = indexesIn(state);
+  if (findIndex(all, className, definition.name) !== undefined) return;
+  saveIndexes(state, [...all, build(state, newIndex(all, className, definition))]);
+}
+
+/** Frees the name of an index. Later steps delete its records. */
+export function dropIndex(state: StateWriter, className: string, name: string): void {
+  const all = indexesIn(state);
+  const dropped = findIndex(all, className, name);
+  saveIndexes(
+    state,
+    all.map((index) => (index === dropped ? { ...index, phase: "dropping" } : index)),
+  );
+}
+
+/** Takes one bounded step of a build or, if there is none, of a removal. */
+export function advanceIndexes(state: StateWriter): void {
+  const all = indexesIn(state);
+  const index = all.find(({ phase }) => phase === "building") ?? all.find(({ phase }) => phase === "dropping");
+  if (index === undefined) return;
+  const after = index.phase === "building" ? [build(state, index)] : sweep(state, index) ? [] : [index];
+  saveIndexes(
+    state,
+    all.flatMap((other) => (other === index ? after : [other])),
+  );
+}
+
+export function findIndex(all: readonly StoredIndex[], className: string, name: string): StoredIndex | undefined {
+  return all.find((index) => index.class === className && index.name === name && index.phase !== "dropping");
+}
+
+/** Updates the indexes for one commit. Create it before the effects are applied, and call `finish` afterwards. */
+export class IndexUpdate {
+  readonly #state: StateWriter;
+  readonly #all: readonly StoredIndex[];
+  /** By object, its place before the commit in each index that covers it. */
+  readonly #before = new Map<string, (readonly [StoredIndex, Placement | undefined])[]>();
+
+  constructor(state: StateWriter, all: readonly StoredIndex[], effects: readonly Effect[]) {
+    this.#state = state;
+    this.#all = all;
+    for (const [op, object] of effects) {
+      if ((op !== ROWS && op !== DELETE) || this.#before.has(object)) continue;
+      const covering = all.filter((index) => covers(index, object));
+      if (covering.length === 0) continue;
+      beginStep();
+      const { valueAt } = new StoredObject(state, object);
+      this.#before.set(
+        object,
+        covering.map((index) => [index, placementOf(index, valueAt)]),
+      );
+    }
+  }
+
+  get isEmpty(): boolean {
+    return this.#before.size === 0;
+  }
+
+  finish(): EntryChange[] {
+    const writers = new Map(this.#all.map((index) => [index, new IndexWriter(this.#state, index)]));
+    const additions: (readonly [IndexWriter, id: string, Placement])[] = [];
+    for (const [object, places] of this.#before) {
+      beginStep();
+      const { valueAt } = new StoredObject(this.#state, object);
+      for (const [index, before] of places) {
+        const after = placementOf(index, valueAt);
+        if (isSamePlacement(before, after)) continue;
+        const writer = writers.get(index) as IndexWriter;
+        if (before !== undefined) writer.remove(idIn(object), before);
+        if (after !== undefined) additions.push([writer, idIn(object), after]);
+      }
+    }
+    // After all removals, since objects may swap keys.
+    for (const [writer, id, placement] of additions) writer.add(id, placement);
+    if ([...writers].some(([index, { problems }]) => problems !== index.problems)) {
+      saveIndexes(
+        this.#state,
+        Array.from(writers, ([index, { problems }]) => ({ ...index, problems })),
+      );
+    }
+    return [...writers.values()].flatMap(({ changes }) => changes);
+  }
+}
+
+/** Changes the entries and problems of one index. */
+class IndexWriter {
+  readonly changes: EntryChange[] = [];
+  problems: number;
+  readonly #state: StateWriter;
+  readonly #entries: string;
+  readonly #problems: string;
+
+  constructor(state: StateWriter, index: StoredIndex) {
+    this.#state = state;
+    this.#entries = entryPrefix(index.id);
+    this.#problems = problemPrefix(index.id);
+    this.problems = index.problems;
+  }
+
+  add(id: string, { key, isExclusive, problem }: Placement): void {
+    const entry = this.#entries + (isExclusive ? key : key + id);
+    if (problem !== undefined) this.#addProblem(INVALID + id, [id, problem]);
+    else if (isExclusive && this.#state.get(entry) !== undefined) this.#addProblem(DUPLICATE + key + id, [id, key]);
+    else {
+      this.#state.put(entry, id);
+      this.changes.push([entry, 1]);
+    }
+  }
+
+  remove(id: string, { key, isExclusive, problem }: Placement): void {
+    const entry = this.#entries + (isExclusive ? key : key + id);
+    const mayBeShared = isExclusive && this.problems > 0;
+    if (problem !== undefined) this.#removeProblem(INVALID + id);
+    else if (mayBeShared && this.#state.get(entry) !== id) this.#removeProblem(DUPLICATE + key + id);
+    else {
+      erase(this.#state, entry);
+      this.changes.push([entry, -1]);
+      if (mayBeShared) this.#passOn(key);
+    }
+  }
+
+  /** Gives a free key to the first of the objects that share it. */
+  #passOn(key: string): void {
+    const [first] = this.#state.entries({ prefix: this.#problems + DUPLICATE + key });
+    if (first === undefined) return;
+    const [id] = first[1] as [string];
+    this.#removeProblem(DUPLICATE + key + id);
+    this.add(id, { key, isExclusive: true });
+  }
+
+  #addProblem(key: string, problem: readonly [id: string, detail: string]): void {
+    this.#state.put(this.#problems + key, problem);
+    this.problems++;
+  }
+
+  #removeProblem(key: string): void {
+    erase(this.#state, this.#problems + key);
+    this.problems--;
+  }
+}
+
+/** A build goes through the objects in order, so commits maintain only those that it has passed. */
+function covers(index: StoredIndex, object: string): boolean {
+  if (index.phase === "dropping" || index.class !== classIn(object)) return false;
+  return index.phase === "ready" || object <= index.last;
+}
+
+/** Places the next objects. */
+function build(state: StateWriter, index: StoredIndex): StoredIndex {
+  const objects = listObjects(state, nameOf(index.class, ""), index.last || undefined, STEP);
+  const writer = new IndexWriter(state, index);
+  for (const object of objects) {
+    beginStep();
+    const placement = placementOf(index, new StoredObject(state, object).valueAt);
+    if (placement !== undefined) writer.add(idIn(object), placement);
+  }
+  const progress = { visited: index.visited + objects.length, problems: writer.problems };
+  if (objects.length < STEP) return { ...index, ...progress, phase: "ready", last: "" };
+  return { ...index, ...progress, last: objects.at(-1) as string };
+}
+
+/** Deletes the next records. @returns whether none is left. */
+function sweep(state: StateWriter, { id }: StoredIndex): boolean {
+  let count = 0;
+  for (const [key] of state.entries({ prefix: indexPrefix(id) })) {
+    if (count++ === STEP) return false;
+    erase(state, key);
+  }
+  return true;
+}
+
+function saveIndexes(state: StateWriter, all: readonly StoredIndex[]): void {
+  if (all.length > 0) state.put(INDEXES, all);
+  else state.delete(INDEXES);
+}

@@ -1,0 +1,133 @@
+import type { StateReader } from "../../machine/state-machine.ts";
+import { joinRows } from "../state/join-rows.ts";
+import { withPages } from "../state/pages.ts";
+import { FIELD_PREFIX, INSTANCE_ID, NODE_PREFIX, ROOT_KEY, type Shape } from "../state/rows.ts";
+import { parseWhole, stringifyWhole, type Whole } from "../state/whole.ts";
+import { ENCODED, isObject, isTagged, type Json, type Tagged } from "../values/format.ts";
+import { isRecord, mapReferences } from "../values/references.ts";
+import { rowPrefix } from "./keys.ts";
+import { WHOLE_KEY } from "./protocol.ts";
+
+/** Stands for any value that is neither a primitive nor a date. */
+const OPAQUE = {};
+const INSTANCE: Tagged = { $: "ref", of: INSTANCE_ID };
+/** The kinds whose `of` has their properties. */
+const CONTAINERS: readonly string[] = ["Object", "dictionary", "instance", "sparse", "Array"];
+
+/** Reads the fields of an object from the store, without the user's code. Of a large one it reads only the rows it needs. */
+export class StoredObject {
+  readonly #state: StateReader;
+  readonly #name: string;
+  /** The text of a small object. */
+  readonly #text: string | undefined;
+  #whole: Whole | undefined;
+  #shape: Shape | undefined;
+
+  constructor(state: StateReader, name: string) {
+    this.#state = state;
+    this.#name = name;
+    this.#text = state.get(rowPrefix(name) + WHOLE_KEY) as string | undefined;
+  }
+
+  /** The primitive or the date at a path, an empty object for any other value, or undefined. See also `valueAt` of a runner. */
+  readonly valueAt = (path: string): unknown => {
+    let json: Json = INSTANCE;
+    for (const step of path.split(".")) {
+      const tagged = tagOf(json);
+      if (tagged?.$ === "ref" && tagged.of === INSTANCE_ID) json = this.#field(step);
+      else if (tagged?.class?.endsWith(ENCODED)) return OPAQUE;
+      else if (tagged === undefined) json = propertyOf(json, step);
+      else json = CONTAINERS.includes(tagged.$) ? propertyOf(tagged.of, step) : undefined;
+      const found = tagOf(json);
+      if (found?.$ === "ref" && found.of !== INSTANCE_ID) json = this.#node(found.of as number);
+    }
+    return leafOf(json);
+  };
+
+  /**
+   * A text of state/whole.ts that has at least these fields, or all.
+   * @returns undefined if their rows have more than `maxLength` characters.
+   */
+  textOf(names: readonly string[] | undefined, maxLength: number): string | undefined {
+    if (this.#text !== undefined) return this.#text;
+    const shape = this.#rootRow();
+    const fields = shape.fields.filter(([name]) => names?.includes(name) !== false);
+    const rows = new Map([[ROOT_KEY, JSON.stringify({ ...shape, fields })]]);
+    const prefix = rowPrefix(this.#name);
+    const keys = new Set(fields.map(([, id]) => FIELD_PREFIX + id));
+    let length = 0;
+    const add = (key: string, text: string): Json => {
+      const json: Json = JSON.parse(text);
+      rows.set(key, text);
+      length += text.length + ROW_LENGTH;
+      mapReferences(json, (id) => id !== INSTANCE_ID && keys.add(NODE_PREFIX + id));
+      return json;
+    };
+    // The loop also visits the keys that it adds.
+    for (const key of keys) {
+      const json = add(key, this.#row(key) as string);
+      const isTable = isRecord(json) && json.$ === "table";
+      const entries = isTable ? this.#state.entries({ prefix: `${prefix}${key.slice(NODE_PREFIX.length)}.` }) : [];
+      for (const [stored, text] of entries) {
+        const entry = stored.slice(prefix.length);
+        add(entry, this.#joined(entry, text as string));
+        if (length > maxLength) break;
+      }
+      if (length > maxLength) return undefined;
+    }
+    const sorted = [...rows].sort(([one], [other]) => (one < other ? -1 : 1));
+    return stringifyWhole(joinRows(sorted, this.#name));
+  }
+
+  #field(name: string): Json {
+    if (this.#text !== undefined) return propertyOf(this.#small().fields, name);
+    const field = this.#rootRow().fields.find(([other]) => other === name);
+    return field && JSON.parse(this.#row(FIELD_PREFIX + field[1]) as string);
+  }
+
+  #node(id: number): Json {
+    return this.#text === undefined
+      ? JSON.parse(this.#row(NODE_PREFIX + id) as string)
+      : this.#small().shared?.[id - 1];
+  }
+
+  #small(): Whole {
+    this.#whole ??= parseWhole(this.#text as string);
+    return this.#whole;
+  }
+
+  /** An absent object has no fields. */
+  #rootRow(): Shape {
+    this.#shape ??= JSON.parse(this.#row(ROOT_KEY) ?? '{"version":0,"fields":[],"declared":[]}') as Shape;
+    return this.#shape;
+  }
+
+  #row(key: string): string | undefined {
+    const text = this.#state.get(rowPrefix(this.#name) + key) as string | undefined;
+    return text && this.#joined(key, text);
+  }
+
+  #joined(key: string, text: string): string {
+    return withPages(key, text, (page) => this.#state.get(rowPrefix(this.#name) + page) as string);
+  }
+}
+
+/** What a row counts besides its text: reading it costs as much as this many characters. */
+const ROW_LENGTH = 64;
+
+function tagOf(json: Json): Tagged | undefined {
+  return isObject(json) && isTagged(json) ? json : undefined;
+}
+
+function propertyOf(json: Json, name: string): Json {
+  return isObject(json) && Object.prototype.propertyIsEnumerable.call(json, name) ? Reflect.get(json, name) : undefined;
+}
+
+function leafOf(json: Json): unknown {
+  if (!isObject(json)) return json;
+  const { $: kind, of } = tagOf(json) ?? {};
+  if (kind === "undefined") return undefined;
+  if (kind === "number") return Number(of);
+  if (kind === "bigint") return BigInt(of as string);
+  return kind === "Date" ? new Date((of as number | null) ?? Number.NaN) : OPAQUE;
+}
