@@ -14,7 +14,7 @@ const STATUSES = ["new", "paid", "sent", "done"];
 const OUTSTANDING = 64;
 const TURN_MS = 500;
 /** The first turns warm up. */
-const TURNS = { warming: 2, measured: 4 };
+const TURNS = { warming: 4, measured: 4 };
 
 class Order {
   static indexes = { byStatus: ["status", "changedAt"], byTotal: ["total"] } as const;
@@ -33,6 +33,8 @@ class Order {
 /** The same operations for both. `at` chooses an object. */
 type Subject = Record<"page of 50" | "write of two keys" | "write of no key", (at: number) => Promise<unknown>>;
 
+/** Stands for the time. */
+let changes = 0;
 const random = (below: number) => Math.floor(Math.random() * below);
 const anyStatus = () => STATUSES[random(STATUSES.length)] as string;
 
@@ -59,8 +61,8 @@ function sqlite(folder: string): Subject {
     return committed;
   };
   return {
-    "page of 50": async () => page.all(anyStatus(), random(1e9)),
-    "write of two keys": (at) => write(() => change.run(`o${at}`, anyStatus(), random(1e9), random(1e6))),
+    "page of 50": async () => page.all(anyStatus(), random(changes)),
+    "write of two keys": (at) => write(() => change.run(`o${at}`, anyStatus(), ++changes, random(1e6))),
     "write of no key": (at) => write(() => view.run(`o${at}`)),
   };
 }
@@ -77,14 +79,16 @@ async function callsIn(ms: number, call: () => Promise<unknown>): Promise<{ call
 
 async function compare(objects: number, folder: string): Promise<void> {
   await using app = await open({ Order }, { directory: join(folder, "flotilla") });
-  const order = (at: number) => app.Order.get(`o${at}`, { timeoutMs: 60_000 });
+  const order = (at: number) => app.Order.get(`o${at}`);
   const ours: Subject = {
-    "page of 50": () => app.Order.find("byStatus", { where: [anyStatus()], to: random(1e9), reverse: true, limit: 50 }),
-    "write of two keys": (at) => order(at).change(anyStatus(), random(1e9), random(1e6)),
+    "page of 50": () =>
+      app.Order.find("byStatus", { where: [anyStatus()], to: random(changes), reverse: true, limit: 50 }),
+    "write of two keys": (at) => order(at).change(anyStatus(), ++changes, random(1e6)),
     "write of no key": (at) => order(at).view(),
   };
   const subjects = [ours, sqlite(folder)];
   for (const subject of subjects) {
+    changes = 0;
     let next = 0;
     const fill = async () => {
       while (next < objects) await subject["write of two keys"](next++);

@@ -9,8 +9,8 @@ export interface IndexDefinition {
   readonly unique: boolean;
 }
 
-/** A path is names between dots, without white space at their ends, control characters or lone surrogates. */
-const STEP = /^(?!\s)[^.\p{Cc}\p{Cs}]{1,256}(?<!\s)$/u;
+/** A name in a path. `items[0]` and `-createdAt` are refused, since they would find nothing. */
+const STEP = /^(?![\s-])[^.[\p{Cc}\p{Cs}]{1,256}(?<!\s)$/u;
 
 /** Validates `static indexes`. @throws Error, which says what is wrong. */
 export function readIndexes(given: unknown): IndexDefinition[] {
@@ -32,7 +32,7 @@ export function readIndex(name: string, given: unknown): IndexDefinition {
   if (isList && fields.every(isPath) && typeof unique === "boolean" && Object.keys(others).length === 0) {
     return { name, fields: [...fields], unique };
   }
-  const expected = `1 to ${MAX_INDEX_FIELDS} paths such as ["status", "address.city"], or { fields, unique }`;
+  const expected = `1 to ${MAX_INDEX_FIELDS} paths such as ["status", "address.city", "items.0"], or { fields, unique }`;
   throw new Error(`indexes: ${name}: expected ${expected}, got ${quote(given)}`);
 }
 

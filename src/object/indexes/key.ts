@@ -18,6 +18,8 @@ import type { IndexDefinition } from "./definition.ts";
 
 const NULL = "a";
 const MAX_DIGITS = 0xfff;
+/** The digits of each byte. `toString(16)` of whole words was a sixth of a replica's work. */
+const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
 const bits = new DataView(new ArrayBuffer(8));
 
 /** Where an object belongs in an index. */
@@ -53,6 +55,11 @@ export function placementOf(
   return { key, isExclusive };
 }
 
+/** The names in a path. Most paths have one, and `split` is slow. */
+export function stepsOf(path: string): readonly string[] {
+  return path.includes(".") ? path.split(".") : [path];
+}
+
 export function isSamePlacement(one: Placement | undefined, other: Placement | undefined): boolean {
   return one?.key === other?.key && one?.problem === other?.problem;
 }
@@ -85,7 +92,7 @@ function encodeNumber(tag: string, value: number): string | undefined {
 }
 
 function hexOf(word: number): string {
-  return (word >>> 0).toString(16).padStart(8, "0");
+  return `${HEX[word >>> 24]}${HEX[(word >>> 16) & 0xff]}${HEX[(word >>> 8) & 0xff]}${HEX[word & 0xff]}`;
 }
 
 function encodeBigint(value: bigint): string {

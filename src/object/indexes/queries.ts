@@ -14,7 +14,7 @@ const DEFAULT_PAGE = 100;
 /** A text after every key. */
 const AFTER_ALL = "z";
 const CHECK_LENGTH = 8;
-const VALUE = "a string, a number, a bigint, a boolean, a date or null";
+const VALUE = "a string without lone surrogates, a number other than NaN, a bigint, a boolean, a valid date or null";
 
 /** Sends a request to the store. */
 export type AskIndex = (query: FindQuery | CountQuery) => Promise<FoundPage | CountStep | IndexRefusal>;
@@ -60,7 +60,7 @@ export async function countAll(
 }
 
 /** The error for a request that the store has refused. */
-export function refusalError(refusal: IndexRefusal, className: string, index: string): RaftError {
+function refusalError(refusal: IndexRefusal, className: string, index: string): RaftError {
   const title = `the index ${index} of ${className}`;
   switch (refusal.refusal) {
     case "unknown":
@@ -80,7 +80,7 @@ export function refusalError(refusal: IndexRefusal, className: string, index: st
       const message = `${title} is still being built, and has ${refusal.visited} objects so far`;
       return new RaftError(
         "ERR_INDEX_UNAVAILABLE",
-        `${message}: keep the app running, and try again or raise timeoutMs`,
+        `${message}. The build goes on while an app has the data open: try again later`,
       );
     }
     case "faulty": {

@@ -1,5 +1,5 @@
 import { RaftError } from "../../base/errors.ts";
-import { isSamePlacement, type Placement, placementOf } from "../indexes/key.ts";
+import { isSamePlacement, type Placement, placementOf, stepsOf } from "../indexes/key.ts";
 import { quote } from "../limits.ts";
 import { entryPrefix } from "../store/keys.ts";
 import { classIn, idIn, nameOf, type StoredIndex } from "../store/protocol.ts";
@@ -103,10 +103,10 @@ export class BatchIndexes {
 /** The value at a path, as `StoredObject.valueAt` finds it once the instance is stored. */
 function valueAt(instance: object | undefined, path: string, classes: Classes): unknown {
   let value: unknown = instance;
-  for (const step of path.split(".")) {
+  for (const step of stepsOf(path)) {
     if (!isObject(value) || ArrayBuffer.isView(value)) return undefined;
     if (value !== instance && classes.hasCodecs && classes.codecOf(value, true) !== undefined) return value;
-    value = Object.prototype.propertyIsEnumerable.call(value, step) ? Reflect.get(value, step) : undefined;
+    value = Object.hasOwn(value, step) ? Reflect.get(value, step) : undefined;
   }
   return value;
 }

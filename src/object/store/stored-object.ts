@@ -1,4 +1,5 @@
 import type { StateReader } from "../../machine/state-machine.ts";
+import { stepsOf } from "../indexes/key.ts";
 import { joinRows } from "../state/join-rows.ts";
 import { withPages } from "../state/pages.ts";
 import { FIELD_PREFIX, INSTANCE_ID, NODE_PREFIX, ROOT_KEY, type Shape } from "../state/rows.ts";
@@ -32,11 +33,12 @@ export class StoredObject {
   /** The primitive or the date at a path, an empty object for any other value, or undefined. See also `valueAt` of a runner. */
   readonly valueAt = (path: string): unknown => {
     let json: Json = INSTANCE;
-    for (const step of path.split(".")) {
+    for (const step of stepsOf(path)) {
       const tagged = tagOf(json);
       if (tagged?.$ === "ref" && tagged.of === INSTANCE_ID) json = this.#field(step);
       else if (tagged?.class?.endsWith(ENCODED)) return OPAQUE;
       else if (tagged === undefined) json = propertyOf(json, step);
+      else if (tagged.$ === "sparse" && step === "length") json = tagged.length;
       else json = CONTAINERS.includes(tagged.$) ? propertyOf(tagged.of, step) : undefined;
       const found = tagOf(json);
       if (found?.$ === "ref" && found.of !== INSTANCE_ID) json = this.#node(found.of as number);
@@ -60,14 +62,15 @@ export class StoredObject {
       const json: Json = JSON.parse(text);
       rows.set(key, text);
       length += text.length + ROW_LENGTH;
-      mapReferences(json, (id) => id !== INSTANCE_ID && keys.add(NODE_PREFIX + id));
+      if (!isTable(json)) mapReferences(json, (id) => id !== INSTANCE_ID && keys.add(NODE_PREFIX + id));
       return json;
     };
     // The loop also visits the keys that it adds.
     for (const key of keys) {
       const json = add(key, this.#row(key) as string);
-      const isTable = isRecord(json) && json.$ === "table";
-      const entries = isTable ? this.#state.entries({ prefix: `${prefix}${key.slice(NODE_PREFIX.length)}.` }) : [];
+      const entries = isTable(json)
+        ? this.#state.entries({ prefix: `${prefix}${key.slice(NODE_PREFIX.length)}.` })
+        : [];
       for (const [stored, text] of entries) {
         const entry = stored.slice(prefix.length);
         add(entry, this.#joined(entry, text as string));
@@ -115,12 +118,16 @@ export class StoredObject {
 /** What a row counts besides its text: reading it costs as much as this many characters. */
 const ROW_LENGTH = 64;
 
+function isTable(json: Json): boolean {
+  return isRecord(json) && json.$ === "table";
+}
+
 function tagOf(json: Json): Tagged | undefined {
   return isObject(json) && isTagged(json) ? json : undefined;
 }
 
 function propertyOf(json: Json, name: string): Json {
-  return isObject(json) && Object.prototype.propertyIsEnumerable.call(json, name) ? Reflect.get(json, name) : undefined;
+  return isObject(json) && Object.hasOwn(json, name) ? Reflect.get(json, name) : undefined;
 }
 
 function leafOf(json: Json): unknown {

@@ -6,7 +6,7 @@ import { all } from "./classes.ts";
 
 // Every query is compared with filtering and sorting a plain copy of all objects.
 
-type Fields = { a?: unknown; b?: unknown; u?: unknown; nested?: { c?: unknown }; pad?: string };
+type Fields = { a?: unknown; b?: unknown; u?: unknown; nested?: { c?: unknown }; pad?: string; items?: unknown };
 type Write = readonly [id: string, fields: Fields];
 
 const INDEXES = { ab: ["a", "b"], c: ["nested.c"], u: { fields: ["u"], unique: true } };
@@ -43,6 +43,10 @@ const fields = fc.record(
     b: field,
     u: fc.constantFrom(null, undefined, 0, 2, "a"),
     nested: fc.record({ c: field }),
+    items: fc.constantFrom(0, 2, 300).chain((size) => {
+      const items = Array.from({ length: size }, (_, at) => ({ at }));
+      return fc.constantFrom<unknown>(new Set(items), { map: new Map(items.map((item) => [item.at, item])), items });
+    }),
     pad: fc.constantFrom("", "x".repeat(3_000), "y".repeat(9_000)),
   },
   { requiredKeys: [] },

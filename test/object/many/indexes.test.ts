@@ -104,6 +104,23 @@ test("a page has the selected fields of an object that is too large for it", asy
   ]);
 });
 
+test("a path reaches the elements and the length of an array", async () => {
+  class Cart extends Plain {
+    static indexes = { bySize: { fields: ["items.length", "items.0"], unique: true } } as const;
+  }
+  await using app = await openInMemory({ Cart });
+  await app.Cart.get("a").set({ items: ["x", "y"] });
+  await app.Cart.get("b").set({ items: Object.assign(["x"], { length: 5 }) });
+  await expect(app.Cart.get("c").set({ items: ["x", "z"] })).rejects.toMatchObject({ code: "ERR_DUPLICATE_KEY" });
+  expect(idsOf(await app.Cart.find("bySize", { from: 3 }))).toEqual(["b"]);
+  expect(await app.Cart.count("bySize", { where: [2, "x"] })).toBe(1);
+});
+
+test.each([["items[0]"], ["-total"], [""], ["a..b"], [5]])("the path %o is refused", async (path) => {
+  const Cart = Object.assign(class extends Plain {}, { indexes: { by: [path] } });
+  await expect(openInMemory({ Cart })).rejects.toMatchObject({ code: "ERR_MACHINE_MODULE" });
+});
+
 describe("on existing data", () => {
   test("problems are reported, calls continue, and the index answers once they are fixed", async () => {
     const cluster = new MemoryCluster();
