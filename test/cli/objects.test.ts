@@ -210,7 +210,7 @@ const withValue = (value: unknown) => fileOf(objectLine({ fields: { value } }), 
 test.each([
   ["line 1: the export is empty", Buffer.alloc(0)],
   ["line 1: expected the header", Buffer.from(objectLine())],
-  ["line 1: format: expected 1 or 2", Buffer.from(HEADER.replace(":1,", ":3,"))],
+  ["line 1: format: expected 1 to ", Buffer.from(HEADER.replace(":1,", ":99,"))],
   ["line 1: gaps: expected pairs", Buffer.from(HEADER.replace(":0}", ':9,"gaps":[[1,5],[4,8]]}'))],
   ["line 1: gaps: one begins at 1", Buffer.from(HEADER.replace(":0}", ':0,"gaps":[[1,5]]}'))],
   ["line 1: lastEvent: 3 lies in one of the gaps", Buffer.from(HEADER.replace(":0}", ':3,"gaps":[[1,5]]}'))],
