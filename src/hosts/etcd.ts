@@ -137,7 +137,9 @@ export class RetryingClient {
       this.#signal.throwIfAborted();
       try {
         const began = this.#clock.now();
-        const response = await this.etcd.call(method, request, isLarge ? this.#largeMs : timeoutOf(attempt));
+        const leftMs = Math.max(FIRST_TIMEOUT_MS, since + this.retryForMs - began);
+        const timeoutMs = isLarge ? this.#largeMs : Math.min(timeoutOf(attempt), leftMs);
+        const response = await this.etcd.call(method, request, timeoutMs);
         if (isLarge) this.#allow(4 * (this.#clock.now() - began));
         return response;
       } catch (error) {
