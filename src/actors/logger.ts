@@ -6,8 +6,8 @@ import type { ClusterEvent } from "./shared/protocol.ts";
  * Receives log lines; see `SupervisorOptions.logger`. Each message is self-contained, and `fields` has the same facts
  * as structured data, with errors as objects.
  *
- * `console` and the loggers of winston and log4js fit this interface. Pino expects the fields first;
- * docs/guides/operations.md shows an adapter.
+ * `console` and the loggers of winston and log4js fit this interface. A logger of pino is recognized, and gets the
+ * fields first, with an error as `err`.
  */
 export interface Logger {
   debug(message: string, fields?: object): void;
@@ -15,6 +15,9 @@ export interface Logger {
   warn(message: string, fields?: object): void;
   error(message: string, fields?: object): void;
 }
+
+/** Each logger of pino has this public symbol. */
+const PINO = Symbol.for("pino.serializers");
 
 interface Line {
   readonly level: keyof Logger;
@@ -45,12 +48,18 @@ export function logText(logger: Logger, level: keyof Logger, message: string): v
 /** An error thrown by the logger is rethrown as an uncaught exception, so that it does not interrupt the caller. */
 function log(logger: Logger, { level, message }: Line, fields: object): void {
   try {
-    logger[level](message, fields);
+    if (PINO in logger) Reflect.apply(logger[level], logger, [forPino(fields), message]);
+    else logger[level](message, fields);
   } catch (error) {
     queueMicrotask(() => {
       throw error;
     });
   }
+}
+
+/** By default pino serializes an error only under the name `err`. */
+function forPino({ error, ...others }: { readonly error?: unknown }): object {
+  return error === undefined ? others : { ...others, err: error };
 }
 
 function toLine(event: ClusterEvent): Line | undefined {
