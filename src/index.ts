@@ -78,6 +78,7 @@ export type { AllObjects, Objects } from "./object/objects.ts";
 export { type OpenOnHostsOptions, type OpenOptions, open } from "./object/open.ts";
 export { type ReplicateOnHostsOptions, type ReplicateOptions, replicate } from "./object/replicate.ts";
 export type { Replicated, ReplicatedObject, ReplicatedOnHosts, ReplicatedShared } from "./object/replicated.ts";
+export { PermanentError, type RetryPolicy } from "./object/retry.ts";
 export type { TimerAddress, TimerInfo } from "./object/timer-info.ts";
 export type { UpgradeOptions } from "./object/upgrade/options.ts";
 export type { ClassCodec } from "./object/values/codec.ts";

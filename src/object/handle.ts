@@ -6,11 +6,12 @@ import {
   RunningConsumer,
   sendConsume,
 } from "./events/consumer.ts";
+import { numberAt } from "./events/read-events.ts";
 import type { HandleTarget } from "./forwarder.ts";
 import { checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES, quote } from "./limits.ts";
 import { callBuiltin } from "./remote.ts";
 import { stopServing } from "./serve.ts";
-import { type Consumer, nameOf, SINGLETON } from "./store/protocol.ts";
+import { type Consumer, type EventPage, nameOf, type Query, SINGLETON } from "./store/protocol.ts";
 import { readTimers, type TimerAddress, type TimerInfo } from "./timer-info.ts";
 
 const LEASE_MS = 5_000;
@@ -30,7 +31,7 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
    * once, in order, and one at a time. Its position is stored in the cluster. Of all processes that run a consumer of
    * this name, one delivers at a time.
    *
-   * A new consumer starts at the oldest retained event. From then on no event is dropped before it has handled it, so
+   * A new consumer starts at the oldest retained event, or with `from: "now"` after the latest. From then on no event is dropped before it has handled it, so
    * call {@link removeConsumer} when you retire one.
    *
    * If this thread has opened the directory several times, it replaces a consumer of this name in another handle.
@@ -43,14 +44,16 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
     handler: EventHandler<Consumed>,
     options: ConsumeOptions = {},
   ): Promise<EventConsumer> {
-    const { leaseMs = LEASE_MS } = options;
+    const { leaseMs = LEASE_MS, from = "oldest" } = options;
     const served = this.#served;
     if (typeof handler !== "function") throw invalid("handler", "a function", handler);
     if (!(typeof leaseMs === "number" && leaseMs >= 100 && leaseMs < 2 ** 31)) {
       throw invalid("leaseMs", "a number of milliseconds, 100 or more", leaseMs);
     }
     const all = this.#allConsumers;
-    const registered = (await sendConsume(served.session, "register", "", named(name))) as Consumer;
+    if (from !== "oldest" && from !== "now") throw invalid("from", '"oldest" or "now"', from);
+    const registered = await sendConsume(served.session, from === "now" ? "join" : "register", "", named(name));
+    if (registered === null) throw invalid("from", '"oldest" while an earlier flotilla owns the directory', from);
     if (this.#stopped !== undefined) throw new RaftError("ERR_STOPPED", STOPPED);
     if (served.consumers.has(name))
       throw invalid("name", "that of a consumer which this handle does not run yet", name);
@@ -76,6 +79,25 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
   async removeConsumer(name: string): Promise<boolean> {
     await this.#allConsumers.get(name)?.stop();
     return (await sendConsume(this.#served.session, "remove", "", named(name))) !== null;
+  }
+
+  /**
+   * Moves a consumer past an event that it cannot handle, in whichever process it runs. The warnings of the `logger` name
+   * the position. A consumer stores its own position every quarter of `leaseMs`.
+   * @returns false, and changes nothing, unless that event is the next one after the consumer's stored position.
+   * @throws RaftError `ERR_INVALID_OPTION`, also for an unknown consumer; `ERR_UNKNOWN_POSITION`; the errors of `Session`.
+   */
+  async skipEvent(name: string, position: number): Promise<boolean> {
+    const { session } = this.#served;
+    if (!(Number.isSafeInteger(position) && position >= 1)) throw invalid("position", "that of an event", position);
+    const { answer: all } = await session.read<Consumer[]>({ ask: "consumers" } satisfies Query);
+    const before = all.find((consumer) => consumer.name === name);
+    if (before === undefined)
+      throw invalid("name", `that of a consumer (${all.map((one) => one.name).join(", ") || "none"})`, name);
+    const { answer: page } = await session.read<EventPage>({ ask: "events", after: undefined } satisfies Query);
+    const number = numberAt(page, position);
+    if (before.position !== number - 1) return false;
+    return (await sendConsume(session, "skip", "", before))?.position === number;
   }
 
   /**

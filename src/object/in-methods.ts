@@ -1,10 +1,11 @@
 import { perThread, type Scope } from "./per-thread.ts";
+import type { RetryPolicy } from "./retry.ts";
 import type { ArgumentsOf, InnerMethods, Members, MethodName, Replicable } from "./types.ts";
 import { Misuse } from "./values/refusal.ts";
 
 // The functions that methods import. They act on the running call, so any function that a method calls may use them.
 
-/** When a scheduled call runs. It needs one of `in` and `at`, or `every`, or both. */
+/** When a scheduled call runs. It needs one of `in` and `at`, or `every`, or both; or else `cron`. */
 export interface ScheduleOptions {
   /** The delay, in milliseconds. */
   readonly in?: number | undefined;
@@ -15,11 +16,20 @@ export interface ScheduleOptions {
   readonly at?: Date | number | undefined;
   /** Repeats the call at this interval, in milliseconds. Without `in` and `at`, the first call is one interval away. */
   readonly every?: number | undefined;
-  /** Whether all intervals that have passed, as during downtime, get one call instead of one each. Default false. */
+  /**
+   * Repeats the call at the times of a cron expression: minute, hour, day, month and weekday, or with the second before
+   * those. A time that daylight saving skips runs when the clock jumps, and a fixed time that it repeats runs once.
+   */
+  readonly cron?: string | undefined;
+  /** The IANA time zone of `cron`, such as "Europe/Paris". Default "UTC". */
+  readonly timeZone?: string | undefined;
+  /** What follows when the method throws. Default: ten attempts, after 1, 2, 4 … seconds. */
+  readonly retry?: RetryPolicy | undefined;
+  /** Whether all occurrences that have passed, as during downtime, get one call instead of one each. Default false. */
   readonly skipMissed?: boolean | undefined;
   /**
    * Names the timer among those of its object, in up to 256 bytes. It replaces an earlier timer with this key.
-   * Default: with `every` the method's name, otherwise a new key.
+   * Default: with `every` or `cron` the method's name, otherwise a new key.
    */
   readonly key?: string | undefined;
 }

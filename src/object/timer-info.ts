@@ -19,6 +19,9 @@ export interface TimerInfo extends TimerAddress {
   readonly due: Date | undefined;
   /** Its interval in milliseconds, if it repeats. */
   readonly every: number | undefined;
+  /** Its cron expression and time zone, if it has them. */
+  readonly cron?: string | undefined;
+  readonly timeZone?: string | undefined;
   /** How many attempts have failed in a row. */
   readonly failures: number;
   /** What the last of them threw, as text. */
@@ -33,10 +36,21 @@ export async function* readTimers(
   for (let from: string | undefined = ""; from !== undefined; ) {
     const query: Query = { ask: "timers", object, from };
     const { answer }: { answer: TimerPage } = await session.read<TimerPage>(query);
-    for (const [name, key, { method, given, due, everyMs, failures = 0, error }] of answer.timers) {
+    for (const [name, key, { method, given, due, everyMs, cron, timeZone, failures = 0, error }] of answer.timers) {
       const args = deserialize(given, descriptions.get(classIn(name))?.classes ?? NO_CLASSES) as unknown[];
       const date = due === null ? undefined : new Date(due);
-      yield { class: classIn(name), id: idIn(name), key, method, args, due: date, every: everyMs, failures, error };
+      yield {
+        class: classIn(name),
+        id: idIn(name),
+        key,
+        method,
+        args,
+        due: date,
+        every: everyMs,
+        ...(cron !== undefined && { cron, timeZone }),
+        failures,
+        error,
+      };
     }
     from = answer.next;
   }

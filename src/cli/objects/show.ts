@@ -95,9 +95,11 @@ async function* objectNames(stored: StoredObjects, prefix: string): AsyncGenerat
   }
 }
 
-function timerInText({ key, method, arguments: values, shared, due, everyMs, failures, error }: TimerLine): string {
+function timerInText(timer: TimerLine): string {
+  const { key, method, arguments: values, shared, due, everyMs, cron, timeZone, failures, error } = timer;
   const facts = [due === null ? "failed for good" : `due ${inspect(new Date(due))}`];
   if (everyMs !== undefined) facts.push(`every ${everyMs} ms`);
+  if (cron !== undefined) facts.push(`cron ${jsonOf(cron)} in ${printable(timeZone ?? "UTC")}`);
   if (failures) facts.push(`failed attempts: ${failures}`);
   const call = `${printable(method)}(${(values as Json[]).map(inText).join(", ")})`;
   const cause = error === undefined ? "" : `  last error: ${printable(error)}\n`;

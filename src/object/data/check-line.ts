@@ -1,8 +1,10 @@
+import { nextOccurrence } from "../cron.ts";
 import { readIndex } from "../indexes/definition.ts";
 import { CLASS_NAME, checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES, quote } from "../limits.ts";
+import { readRetryPolicy } from "../retry.ts";
 import { isObject, type Json } from "../values/format.ts";
 import { isRecord, mapReferences } from "../values/references.ts";
-import { EXPORT_FORMAT, type Line, type Sharing } from "./lines.ts";
+import { EXPORT_FORMAT, type Line, type Sharing, type TimerLine } from "./lines.ts";
 
 type Rule = readonly [expected: string, test: (value: Json) => boolean];
 
@@ -35,6 +37,7 @@ const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
     ...{ ...ADDRESS, key: TEXT, method: TEXT, arguments: ["an array", Array.isArray], shared, at: TIME, order: COUNT },
     due: ["whole milliseconds since 1970, or null", (value) => value === null || isCount(value)],
     everyMs: optional(["a number above 0", (value) => Number.isFinite(value) && (value as number) > 0]),
+    ...{ cron: optional(TEXT), timeZone: optional(TEXT), retry: optional(VALUE), failingSince: optional(TIME) },
     skipsMissed: optional(["true or false", (value) => typeof value === "boolean"]),
     failures: optional(COUNT),
     error: optional(TEXT),
@@ -60,11 +63,17 @@ export function checkLine(json: Json): Line {
   if (unknown !== undefined) throw new Error(`a line of the type ${type} has no property ${quote(unknown)}`);
   const line = json as unknown as Line;
   checkNames(line);
+  if (line.type === "timer") checkRules(line);
   if (line.type === "object") checkValues(Object.values(line.fields), line, 0);
   else if (line.type === "timer") checkValues([line.arguments], line, 1);
   else if (line.type === "receipt") checkValues([line.result], line, 1);
   else if (line.type === "event") checkValues([line.event], line, 1);
   return line;
+}
+
+function checkRules({ cron, timeZone = "UTC", retry }: TimerLine): void {
+  if (cron !== undefined) nextOccurrence({ cron, timeZone }, 0);
+  if (retry !== undefined) readRetryPolicy(retry);
 }
 
 function checkNames(line: Line): void {

@@ -1,10 +1,11 @@
 import type { IndexDefinition } from "../indexes/definition.ts";
+import type { RetryPolicy } from "../retry.ts";
 import type { Gap } from "../store/positions.ts";
 import type { Json } from "../values/format.ts";
 
 // The lines of an export. docs/guides/object-data.md describes them to users. This is a stored format: add, never change.
 
-/** Format 2 lacks indexes, and format 1 also `gaps` and `eventId`. They are otherwise the same. */
+/** Format 2 lacks indexes, cron and retry policies, and format 1 also `gaps` and `eventId`. They are otherwise the same. */
 export const EXPORT_FORMAT = 3;
 
 /** The first line. */
@@ -51,6 +52,10 @@ export interface TimerLine extends Address, Sharing {
   /** Orders the timers that are due at the same time. */
   readonly order: number;
   readonly everyMs?: number;
+  readonly cron?: string;
+  readonly timeZone?: string;
+  readonly retry?: RetryPolicy;
+  readonly failingSince?: number;
   readonly skipsMissed?: boolean;
   readonly failures?: number;
   readonly error?: string;

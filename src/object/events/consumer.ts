@@ -29,6 +29,8 @@ export interface ConsumeOptions {
    * Give all processes the same value. Default 5,000.
    */
   readonly leaseMs?: number | undefined;
+  /** Where a new consumer starts: at the oldest retained event, or after the latest. An existing one continues. Default "oldest". */
+  readonly from?: "oldest" | "now" | undefined;
 }
 
 /** A consumer in this process; see `consume`. */

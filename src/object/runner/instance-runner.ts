@@ -43,6 +43,7 @@ export class InstanceRunner implements Runner {
         return batch().transaction;
       },
       times: () => batch().times(),
+      hasOldStore: () => batch().hasOldStore,
       newKey: () => batch().newKey(),
     });
   }

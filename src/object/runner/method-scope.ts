@@ -3,7 +3,7 @@ import type { Catalog } from "../catalog.ts";
 import { checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_TIMER_BYTES, quote } from "../limits.ts";
 import type { ObjectClass } from "../object-class.ts";
 import { perThread, type Scope } from "../per-thread.ts";
-import { classIn, idIn, nameOf, SINGLETON, TIMER } from "../store/protocol.ts";
+import { classIn, idIn, isRecentTimer, nameOf, SINGLETON, TIMER } from "../store/protocol.ts";
 import type { Replicable } from "../types.ts";
 import { PROBED } from "../values/classes.ts";
 import { serialize, serializeSized } from "../values/copy.ts";
@@ -12,6 +12,9 @@ import { Misuse, STUB_NAME } from "../values/refusal.ts";
 import { isCopied, resultOf } from "./invoke.ts";
 import { planTimer, type Times } from "./timer-rules.ts";
 import type { Transaction } from "./transaction.ts";
+
+const OLD_OWNER =
+  "schedule: the process that owns the directory has an earlier flotilla, without `cron` and `retry`: upgrade it first";
 
 interface Stub {
   [STUB_NAME]: string;
@@ -36,6 +39,8 @@ export interface ScopeHost {
   /** The running call. */
   readonly transaction: Transaction;
   times(): Times;
+  /** Whether executors that know neither cron nor retry policies may run the timers. */
+  hasOldStore(): boolean;
   /** A key that no timer has had. */
   newKey(): string;
 }
@@ -84,6 +89,7 @@ export class MethodScope implements Scope {
       throw new RaftError("ERR_LIMIT_EXCEEDED", `${message}: keep the data in a field, and pass its key`);
     }
     const [key = host.newKey(), timer] = planTimer(when, method, text, host.times());
+    if (isRecentTimer(timer) && host.hasOldStore()) throw new RaftError("ERR_MACHINE_MODULE", OLD_OWNER);
     host.transaction.add([TIMER, object, key, timer], "schedules a call");
     return key;
   }

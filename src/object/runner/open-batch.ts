@@ -150,6 +150,11 @@ export class OpenBatch implements TransactionHost {
     return { now, due: this.#due ?? now };
   }
 
+  /** See `Work.keepsRows`. */
+  get hasOldStore(): boolean {
+    return this.#work.keepsRows;
+  }
+
   newKey(): string {
     return `${this.#work.id}.${(++this.#keys).toString(36)}`;
   }
@@ -223,7 +228,7 @@ export class OpenBatch implements TransactionHost {
     const hasFailed = hasThrown(outcome);
     // Its successor precedes the method's own effects, so that the method can replace or cancel it.
     if (queue.isCurrent(next)) {
-      const after = hasThrown(outcome) ? afterFailure(timer, outcome.thrown, now) : successorOf(timer, now);
+      const after = hasThrown(outcome) ? afterFailure(next.timer, outcome.thrown, now) : successorOf(timer, now);
       this.addEffects([[TIMER, object, key, after]]);
     }
     if (!hasFailed) this.#keepEffects();

@@ -1,20 +1,29 @@
 import { inspect, types } from "node:util";
 import { RaftError } from "../../base/errors.ts";
+import { type CronRule, nextOccurrence } from "../cron.ts";
 import type { ScheduleOptions } from "../in-methods.ts";
 import { checkName, MAX_KEY_BYTES, quote } from "../limits.ts";
-import type { Timer } from "../store/protocol.ts";
+import { isPermanent, nextAttempt, readRetryPolicy } from "../retry.ts";
+import type { KeyedTimer, Timer } from "../store/protocol.ts";
 import { isObject } from "../values/format.ts";
 
-/** A timer that throws is attempted this many times. The delay doubles from a second, so they span 8.5 minutes. */
-const MAX_ATTEMPTS = 10;
-const FIRST_RETRY_MS = 1_000;
-/** The longest delay of a timer that waits for other code. */
+/** The shortest and the longest delay of a timer that waits for other code. */
+const MIN_WAIT_MS = 1_000;
 const MAX_WAIT_MS = 60_000;
 /** How many characters of an error are stored. */
 const ERROR_LENGTH = 2_000;
 /** The latest time that a `Date` can hold. */
 const MAX_TIME = 8.64e15;
-const OPTIONS: readonly string[] = ["in", "at", "every", "skipMissed", "key"] satisfies (keyof ScheduleOptions)[];
+const OPTIONS: readonly string[] = [
+  "in",
+  "at",
+  "every",
+  "cron",
+  "timeZone",
+  "skipMissed",
+  "key",
+  "retry",
+] satisfies (keyof ScheduleOptions)[];
 
 /** When a timer is set, in milliseconds since 1970. */
 export interface Times {
@@ -29,17 +38,36 @@ export interface Times {
  */
 export function planTimer(when: unknown, method: string, given: string, times: Times): [string | undefined, Timer] {
   const options: ScheduleOptions = isObject(when) ? when : {};
-  const {
-    in: delay,
-    at: time,
-    every: everyMs,
-    skipMissed = false,
-    key = everyMs === undefined ? undefined : method,
-  } = options;
   const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name));
   if (unknown !== undefined) throw invalid("when", `only ${OPTIONS.join(", ")}`, unknown);
+  const { every, cron, skipMissed = false, retry, key = (every ?? cron) === undefined ? undefined : method } = options;
+  if (typeof skipMissed !== "boolean") throw invalid("skipMissed", "true or false", skipMissed);
+  const timing = cron === undefined ? planDelay(options, when, times) : planCron(options, cron, times.now);
+  const repeats = (every ?? cron) !== undefined && { skipsMissed: skipMissed };
+  const policy = retry !== undefined && { retry: asOption(() => readRetryPolicy(retry)) };
+  return [
+    key === undefined ? key : checkName("schedule: key", key, MAX_KEY_BYTES),
+    { method, given, ...timing, ...repeats, ...policy },
+  ];
+}
+
+function planCron(
+  options: ScheduleOptions,
+  cron: string,
+  now: number,
+): Pick<Timer, "at" | "due" | "cron" | "timeZone"> {
+  const { in: delay, at, every, timeZone = "UTC" } = options;
+  if ((delay ?? at ?? every) !== undefined) throw invalid("when", "`cron` without `in`, `at` and `every`", options);
+  const first = asOption(() => nextOccurrence({ cron, timeZone }, now));
+  if (first === undefined) throw invalid("cron", "an expression that matches a time in the future", cron);
+  return { ...dueAt(first), cron, timeZone };
+}
+
+function planDelay(options: ScheduleOptions, when: unknown, times: Times): Pick<Timer, "at" | "due" | "everyMs"> {
+  const { in: delay, at: time, every: everyMs, timeZone } = options;
+  if (timeZone !== undefined) throw invalid("when", "`timeZone` only with `cron`", when);
   if ((delay ?? time ?? everyMs) === undefined || (delay !== undefined && time !== undefined)) {
-    throw invalid("when", "either `in` or `at`, or `every`, such as { in: 1_000 }", when);
+    throw invalid("when", "either `in` or `at`, or `every` or `cron`, such as { in: 1_000 }", when);
   }
   if (delay !== undefined && !isTime(delay)) throw invalid("in", "a number of milliseconds", delay);
   if (everyMs !== undefined && !(isTime(everyMs) && everyMs >= 1)) {
@@ -47,13 +75,16 @@ export function planTimer(when: unknown, method: string, given: string, times: T
   }
   const start = types.isDate(time) ? time.getTime() : time;
   if (start !== undefined && !isTime(start)) throw invalid("at", "a Date, or milliseconds since 1970", time);
-  if (typeof skipMissed !== "boolean") throw invalid("skipMissed", "true or false", skipMissed);
   const first = start ?? times.now + Math.max(0, delay ?? everyMs ?? 0);
-  const repeats = everyMs !== undefined && { everyMs, skipsMissed: skipMissed };
-  return [
-    key === undefined ? key : checkName("schedule: key", key, MAX_KEY_BYTES),
-    { method, given, ...firstOccurrence(first, everyMs, times), ...repeats },
-  ];
+  return { ...firstOccurrence(first, everyMs, times), ...(everyMs !== undefined && { everyMs }) };
+}
+
+function asOption<Result>(read: () => Result): Result {
+  try {
+    return read();
+  } catch (error) {
+    throw new RaftError("ERR_INVALID_OPTION", `schedule: ${(error as Error).message}`);
+  }
 }
 
 /**
@@ -67,33 +98,46 @@ function firstOccurrence(time: number, everyMs: number | undefined, { now, due }
 }
 
 /** What replaces a timer that has run: its next occurrence, or null. */
-export function successorOf({ method, given, at, everyMs, skipsMissed = false }: Timer, now: number): Timer | null {
+export function successorOf(timer: Timer, now: number): Timer | null {
+  const { method, given, at, everyMs, cron, timeZone = "UTC", retry, skipsMissed = false } = timer;
+  const kept = { method, given, skipsMissed, ...(retry && { retry }) };
+  if (cron !== undefined)
+    return nextOfCron({ ...kept, at, due: null, cron, timeZone }, skipsMissed ? Math.max(at, now) : at);
   if (everyMs === undefined) return null;
   const intervals = skipsMissed ? Math.max(0, Math.floor((now - at) / everyMs)) + 1 : 1;
-  return { method, given, ...dueAt(at + intervals * everyMs), everyMs, skipsMissed };
+  return { ...kept, ...dueAt(at + intervals * everyMs), everyMs };
+}
+
+/** A process whose Node lacks the time zone leaves the timer among the failed ones. */
+function nextOfCron(failed: Timer & CronRule, after: number): Timer | null {
+  try {
+    const next = nextOccurrence(failed, after);
+    return next === undefined ? null : { ...failed, ...dueAt(next) };
+  } catch (error) {
+    return { ...failed, error: `it has run, but its next time is unknown: ${(error as Error).message}` };
+  }
 }
 
 /**
  * What replaces a timer whose method has thrown. If this process's code cannot run it, as during a deployment or after
  * a rollback, that is no attempt: it waits for other code, for a quarter of the time that it is overdue.
  */
-export function afterFailure(timer: Timer, thrown: unknown, now: number): Timer {
+export function afterFailure([object, key, timer]: KeyedTimer, thrown: unknown, now: number): Timer {
   // The round trip through UTF-8 replaces lone surrogates, which cannot be stored.
   const error = Buffer.from(describe(thrown).slice(0, ERROR_LENGTH)).toString();
   if (thrown instanceof RaftError && thrown.code === "ERR_MACHINE_MODULE") {
     return {
       ...timer,
       error,
-      due: now + Math.ceil(Math.min(MAX_WAIT_MS, Math.max(FIRST_RETRY_MS, (now - timer.at) / 4))),
+      due: now + Math.ceil(Math.min(MAX_WAIT_MS, Math.max(MIN_WAIT_MS, (now - timer.at) / 4))),
     };
   }
   const failures = (timer.failures ?? 0) + 1;
-  return {
-    ...timer,
-    error,
-    failures,
-    due: failures < MAX_ATTEMPTS ? now + FIRST_RETRY_MS * 2 ** (failures - 1) : null,
-  };
+  const since = failures === 1 ? now : (timer.failingSince ?? now);
+  const due = isPermanent(thrown)
+    ? null
+    : nextAttempt(timer.retry, { count: failures, since, subject: object + key }, now);
+  return { ...timer, error, failures, due, ...(timer.retry && { failingSince: since }) };
 }
 
 function describe(thrown: unknown): string {

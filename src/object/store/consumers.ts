@@ -10,14 +10,18 @@ export function consumersIn(state: StateReader): readonly Consumer[] {
 }
 
 /**
- * @param oldest the position at which a new consumer starts.
+ * @param kept the numbers of the first and the last event. A new consumer starts before the first or, if it joins, after the last.
  * @returns the consumer afterwards, or as it was before its removal; null if there is none.
  */
-export function changeConsumer(state: StateWriter, command: Consume, oldest: number): Consumer | null {
+export function changeConsumer(
+  state: StateWriter,
+  command: Consume,
+  kept: readonly [first: number, last: number, ...unknown[]],
+): Consumer | null {
   const [, action, , { name }] = command;
   const all = consumersIn(state);
   const before = all.find((consumer) => consumer.name === name);
-  const after = before === undefined ? created(command, oldest) : changed(before, command);
+  const after = before === undefined ? created(command, kept[0], kept[1]) : changed(before, command);
   const others = all.filter((consumer) => consumer !== before);
   if (after !== undefined) state.put(CONSUMERS, [...others, after]);
   else if (others.length > 0) state.put(CONSUMERS, others);
@@ -25,12 +29,17 @@ export function changeConsumer(state: StateWriter, command: Consume, oldest: num
   return (action === "remove" ? before : after) ?? null;
 }
 
-function created([, action, , { name }]: Consume, position: number): Consumer | undefined {
-  return action === "register" ? { name, position, holder: "", beat: 0 } : undefined;
+function created([, action, , { name }]: Consume, first: number, last: number): Consumer | undefined {
+  if (action !== "register" && action !== "join") return undefined;
+  return { name, position: action === "join" ? last : first - 1, holder: "", beat: 0 };
 }
 
 function changed(stored: Consumer, [, action, by, seen]: Consume): Consumer | undefined {
   if (action === "remove") return undefined;
+  // Ending the lease makes its holder read the new position.
+  if (action === "skip" && stored.position === seen.position) {
+    return { name: stored.name, position: stored.position + 1, holder: "", beat: stored.beat + 1 };
+  }
   const isHolder = stored.holder === by;
   const isCurrent = stored.beat === seen.beat;
   const isAllowed =

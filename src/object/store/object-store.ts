@@ -33,6 +33,7 @@ import {
   type Holders,
   INDEX_STEP,
   type IndexCommand,
+  isRecentTimer,
   type Needs,
   type Query,
   RELEASE,
@@ -126,7 +127,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
         return true;
       }
       case CONSUME:
-        return changeConsumer(state, command, keptIn(state)[0] - 1);
+        return changeConsumer(state, command, keptIn(state));
       case BEGIN:
         beginHistory(state, command, keptIn(state)[1]);
         return true;
@@ -146,7 +147,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
     switch (query.ask) {
       case "view": {
         const view = this.#view(query.since, query, state);
-        if (query.format === undefined) refuseSmallObjects(view);
+        if (query.format === undefined) refuseRecentFormats(view);
         return view;
       }
       case "head":
@@ -238,9 +239,10 @@ function versionOf(state: StateReader): Version {
   return (state.get(VERSION) as Version | undefined) ?? ABSENT;
 }
 
-/** An executor before format 4 cannot read them. */
-function refuseSmallObjects({ pages, changes = [] }: View): void {
-  if (![...pages, ...changes].some(([, , rows = ""]) => rows.startsWith(`${WHOLE_KEY}\t`))) return;
+/** An executor before format 4 cannot read small objects, nor run timers with cron or a retry policy. */
+function refuseRecentFormats({ pages, changes = [], timers }: View): void {
+  const hasSmall = [...pages, ...changes].some(([, , rows = ""]) => rows.startsWith(`${WHOLE_KEY}\t`));
+  if (!hasSmall && !timers.some(([, , timer]) => isRecentTimer(timer))) return;
   throw new Error(
     `a newer version of flotilla has stored objects in format ${STORE_FORMAT}, which this process cannot read: upgrade it`,
   );

@@ -1,4 +1,5 @@
 import type { IndexDefinition } from "../indexes/definition.ts";
+import type { RetryPolicy } from "../retry.ts";
 import type { Gap } from "./positions.ts";
 
 // The commands and queries of the object store. Commands are arrays that begin with a number, which distinguishes them
@@ -15,7 +16,7 @@ export const REMOVED = "!";
 /** The key of the only row of a small object. */
 export const WHOLE_KEY = "";
 
-/** The format of the store. Format 4 has added small objects, and 5 indexes. */
+/** The format of the store. Format 4 has added small objects, and 5 indexes, cron and retry policies. */
 export const STORE_FORMAT = 5;
 export const INDEX_FORMAT = 5;
 
@@ -68,11 +69,22 @@ export interface Timer {
   /** The time of its next attempt; null once it has failed for good. */
   readonly due: number | null;
   readonly everyMs?: number;
+  /** Instead of `everyMs`; see cron.ts. */
+  readonly cron?: string;
+  readonly timeZone?: string;
+  readonly retry?: RetryPolicy;
+  /** With `retry`: when the first of `failures` happened. */
+  readonly failingSince?: number;
   /** Whether it runs only once for all intervals that have passed. */
   readonly skipsMissed?: boolean;
   /** How many attempts have failed in a row, and the error of the last one. */
   readonly failures?: number;
   readonly error?: string;
+}
+
+/** Whether an executor before format 4 would run it wrongly. */
+export function isRecentTimer({ cron, retry }: Timer): boolean {
+  return (cron ?? retry) !== undefined;
 }
 
 export type KeyedTimer = readonly [object: string, key: string, timer: Timer];
@@ -150,7 +162,12 @@ export interface Consumer {
 }
 
 /** Changes a consumer; see consumers.ts. `seen` is the record as the sender last saw it, with its own position. */
-export type Consume = readonly [op: 5, action: "register" | "claim" | "release" | "remove", by: string, seen: Consumer];
+export type Consume = readonly [
+  op: 5,
+  action: "register" | "join" | "claim" | "release" | "skip" | "remove",
+  by: string,
+  seen: Consumer,
+];
 
 /** Begins a history before the commit with this id; see history.ts. `now` is the executor's wall clock. */
 export type Begin = readonly [op: 6, executor: string, id: Version, now: number, restore: string];

@@ -174,3 +174,23 @@ test("a handler that hangs is reported at doubling intervals", async () => {
   );
   await app.stop();
 });
+
+test("a consumer can start from now, and be moved past an event that it cannot handle", async () => {
+  const cluster = new MemoryCluster();
+  const [app, operator] = [await cluster.openMany({ Account }), await cluster.openMany({ Account })];
+  await addMany(app, 2);
+  const seen: number[] = [];
+  const handler = ({ position }: { position: number }) => {
+    if (position === 4) throw new Error("poison");
+    seen.push(position);
+  };
+  await app.consume("mail", handler, { from: "now", leaseMs: 200 });
+  await addMany(app, 3);
+  expect(await operator.skipEvent("mail", 5)).toBe(false);
+  await until(async () => expect(await operator.skipEvent("mail", 4)).toBe(true));
+  await until(() => expect(seen).toEqual([3, 5]));
+  expect(await operator.skipEvent("mail", 4)).toBe(false);
+  await expect(operator.skipEvent("post", 4)).rejects.toThrow("that of a consumer (mail), got 'post'");
+  await app.stop();
+  await cluster.store.stop();
+});
