@@ -71,7 +71,18 @@ export type { ConsumeOptions, EventConsumer, EventHandler } from "./object/event
 export type { AddressedEvent, ObjectEvent, ObjectEventsOptions } from "./object/events/read-events.ts";
 export type { ObjectCallOptions, ObjectReadOptions } from "./object/executor/call-queue.ts";
 export type { ObjectHandle } from "./object/handle.ts";
-export { deleteObject, emit, idOf, objectOf, type ScheduleOptions, schedule, unschedule } from "./object/in-methods.ts";
+export {
+  cancelTask,
+  deleteObject,
+  type EnqueueOptions,
+  emit,
+  enqueue,
+  idOf,
+  objectOf,
+  type ScheduleOptions,
+  schedule,
+  unschedule,
+} from "./object/in-methods.ts";
 export type { CountOptions, FindOptions, Found, IndexPage, IndexValue } from "./object/indexes/types.ts";
 export type { MigrationResult } from "./object/migrate-all.ts";
 export type { AllObjects, Objects } from "./object/objects.ts";
@@ -79,7 +90,14 @@ export { type OpenOnHostsOptions, type OpenOptions, open } from "./object/open.t
 export { type ReplicateOnHostsOptions, type ReplicateOptions, replicate } from "./object/replicate.ts";
 export type { Replicated, ReplicatedObject, ReplicatedOnHosts, ReplicatedShared } from "./object/replicated.ts";
 export { PermanentError, type RetryPolicy } from "./object/retry.ts";
+export type { TaskError } from "./object/store/protocol.ts";
+export type { TaskContext, TaskHandler } from "./object/tasks/attempt.ts";
+export type { TaskOptions } from "./object/tasks/plan-task.ts";
+export type { FailedTask } from "./object/tasks/task-info.ts";
+export type { Queues } from "./object/tasks/types.ts";
+export type { TaskWorker, WorkOptions } from "./object/tasks/worker.ts";
 export type { TimerAddress, TimerInfo } from "./object/timer-info.ts";
+export type { ObjectDiagnostic } from "./object/tracing.ts";
 export type { UpgradeOptions } from "./object/upgrade/options.ts";
 export type { ClassCodec } from "./object/values/codec.ts";
 export type { MessageType, PeerId } from "./raft/message.ts";

@@ -45,6 +45,7 @@ describe("the example", () => {
   test.each([
     ["backup.ts", /^5 peers say hello\n$/],
     ["chat.ts", /^hello 999 hello 949\n1000 messages with 8890 characters\n$/],
+    ["tasks.ts", /^paid with receipt for 4000\n$/],
     ["many-objects.ts", /^ada has 70 left\n$/],
     ["check-history.ts", /^120 calls: ok\n$/],
     ["recording.ts", /^every step of every peer was as Raft demands\n$/],

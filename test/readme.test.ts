@@ -61,6 +61,7 @@ test.each([
   ["guides/objects.md", ["quickstart.ts"]],
   ["guides/many-objects.md", ["many-objects.ts", "rate-limiter.ts", "job-queue.ts", "fenced-lock.ts"]],
   ["guides/indexes.md", ["chat.ts"]],
+  ["guides/tasks.md", ["tasks.ts"]],
   ["guides/checking.md", ["check-history.ts"]],
   ["guides/recording.md", ["recording.ts"]],
   ["guides/key-value.md", ["key-value.ts"]],
@@ -84,7 +85,7 @@ test.each(PAGES)("all files that %s links to or names exist", async (page) => {
 });
 
 test("all metrics that the pages name exist", async () => {
-  const source = await read("src/actors/metrics.ts");
+  const source = (await read("src/actors/metrics.ts")) + (await read("src/object/metrics.ts"));
   for (const page of PAGES) {
     for (const [name] of (await read(page)).matchAll(/flotilla_\w+/g)) expect(source).toContain(`"${name}"`);
   }

@@ -12,7 +12,7 @@ import { exportTo, importFrom } from "./objects/transfer.ts";
 import { parsePeers } from "./restore.ts";
 import { parseWithArguments, UsageError } from "./usage.ts";
 
-const HELP = `flotilla objects <directory>: shows the classes, indexes, timers and consumers of open() or replicate()
+const HELP = `flotilla objects <directory>: shows the classes, indexes, timers, queues and consumers of open() or replicate()
 flotilla objects <directory> <class>: lists the ids of a class; "" shows the object of replicate()
 flotilla objects <directory> <class> <id>: shows the fields and timers of an object
 flotilla objects <directory> <class> --index <name>: shows a page of an index

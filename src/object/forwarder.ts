@@ -8,7 +8,7 @@ import type { Limits, Request } from "./held-requests.ts";
 import { type Evaluation, type ReloadGroup, stopConsumers } from "./hot-reload.ts";
 import { quote } from "./limits.ts";
 import type { Served } from "./serve.ts";
-import { classIn } from "./store/protocol.ts";
+import { classIn, QUEUE_MARK } from "./store/protocol.ts";
 
 /** What a handle uses. Only objects that a later `open` or `replicate` can replace have a forwarder. */
 export interface HandleTarget extends Served {
@@ -48,6 +48,7 @@ export class Forwarder {
         propose: (command, options = {}) => this.#propose(command, options),
       },
       isAlone: () => group.served?.isAlone() === true,
+      tally: () => (group.served ?? own).tally(),
       refresh: () => group.served?.refresh(),
       consumers: new Map(),
     };
@@ -157,7 +158,7 @@ export class Forwarder {
 /** A call as the newest classes take it. @throws RaftError `ERR_MACHINE_MODULE` if they cannot. */
 function adapted(call: Call, { descriptions }: Served): Call {
   const { object, method, isBuiltin, options } = call;
-  if (isBuiltin && method === "position") return call;
+  if (isBuiltin && (method === "position" || object.startsWith(QUEUE_MARK))) return call;
   const name = classIn(object);
   const description = descriptions.get(name);
   if (description === undefined) throw outdated(name === "" ? "is an open()" : `has no class ${name}`);

@@ -1,3 +1,4 @@
+import type { Metric } from "../actors/metrics.ts";
 import { RaftError } from "../base/errors.ts";
 import {
   type ConsumeOptions,
@@ -7,12 +8,28 @@ import {
   sendConsume,
 } from "./events/consumer.ts";
 import { numberAt } from "./events/read-events.ts";
+import type { ObjectCallOptions } from "./executor/call-queue.ts";
 import type { HandleTarget } from "./forwarder.ts";
 import { checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES, quote } from "./limits.ts";
-import { callBuiltin } from "./remote.ts";
+import { objectMetrics } from "./metrics.ts";
+import { callBuiltin, callEnqueue } from "./remote.ts";
 import { stopServing } from "./serve.ts";
-import { type Consumer, type EventPage, nameOf, type Query, SINGLETON } from "./store/protocol.ts";
+import {
+  type Consumer,
+  type EventPage,
+  type Head,
+  nameOf,
+  type Query,
+  SINGLETON,
+  TASK_FORMAT,
+} from "./store/protocol.ts";
+import type { TaskHandler } from "./tasks/attempt.ts";
+import { checkQueue, noTasks, planTask, type TaskOptions } from "./tasks/plan-task.ts";
+import { type FailedTask, readFailedTasks } from "./tasks/task-info.ts";
+import type { InputOf, QueueName, ResultOf } from "./tasks/types.ts";
+import { parseWorkOptions, RunningWorker, type TaskWorker, type WorkOptions } from "./tasks/worker.ts";
 import { readTimers, type TimerAddress, type TimerInfo } from "./timer-info.ts";
+import { NO_CLASSES } from "./values/classes.ts";
 
 const LEASE_MS = 5_000;
 
@@ -63,12 +80,7 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
       // It has stored a later position.
       return this.consume(name, handler, options);
     }
-    const consumer = new RunningConsumer(served, registered, handler, leaseMs);
-    for (const consumers of [served.consumers, all]) {
-      consumers.set(name, consumer);
-      void consumer.ended.then(() => consumers.delete(name));
-    }
-    return consumer;
+    return this.#add(name, new RunningConsumer(served, registered, handler, leaseMs));
   }
 
   /**
@@ -101,6 +113,71 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
   }
 
   /**
+   * Adds a task to a queue; see `enqueue`, which does so within a transaction. It is ordered with calls, and takes their options.
+   * @returns the task's key, once it is committed.
+   * @throws RaftError as a call does; TypeError for an input that cannot be copied.
+   */
+  async enqueue<Queue extends QueueName>(
+    queue: Queue,
+    input: InputOf<Queue>,
+    options: TaskOptions & ObjectCallOptions = {},
+  ): Promise<string> {
+    const plan = planTask(input, options, ["idempotencyKey", "timeoutMs", "signal"], NO_CLASSES);
+    return callEnqueue(this.#served, checkQueue(queue), JSON.stringify(plan), [input], options);
+  }
+
+  /**
+   * Runs the tasks of a queue in this process, concurrently and at least once each. Any number of processes may do so.
+   * If this thread has opened the directory several times, it replaces the queue's worker in another handle.
+   * @throws RaftError `ERR_INVALID_OPTION`, also if this handle works on the queue already; the errors of `Session`.
+   */
+  async work<Queue extends QueueName, Input = InputOf<Queue>>(
+    queue: Queue,
+    handler: TaskHandler<Input, ResultOf<Queue>>,
+    options: WorkOptions = {},
+  ): Promise<TaskWorker> {
+    const served = this.#served;
+    const name = `\0${checkQueue(queue)}`;
+    const settings = parseWorkOptions(options);
+    if (typeof handler !== "function") throw invalid("handler", "a function", handler);
+    const { format = 0 } = (await served.session.read<Head>({ ask: "head", classes: [] } satisfies Query)).answer;
+    if (format < TASK_FORMAT) throw noTasks();
+    while (!served.consumers.has(name) && this.#allConsumers.has(name)) await this.#allConsumers.get(name)?.stop();
+    if (this.#stopped !== undefined) throw new RaftError("ERR_STOPPED", STOPPED);
+    if (served.consumers.has(name)) throw invalid("queue", "one on which this handle does not work yet", queue);
+    return this.#add(name, new RunningWorker(served, served.backend.clock, queue, handler, settings));
+  }
+
+  /**
+   * The tasks without `onFailure` whose last attempt has failed. They stay until they are retried or cancelled.
+   * @throws RaftError as `Session.query` does.
+   */
+  failedTasks(): AsyncGenerator<FailedTask, void, undefined> {
+    return readFailedTasks(this.#served);
+  }
+
+  /**
+   * Gives one of the {@link failedTasks} a new series of attempts, at the end of its group. Other tasks are left as they are.
+   * @throws RaftError as a call does.
+   */
+  async retryTask(queue: string, key: string): Promise<void> {
+    await callBuiltin(this.#served, "retry task", checkQueue(queue), {}, [checkName("key", key, MAX_KEY_BYTES)]);
+  }
+
+  /**
+   * Removes a pending or failed task, if it exists; see `cancelTask`.
+   * @throws RaftError as a call does.
+   */
+  async cancelTask(queue: string, key: string): Promise<void> {
+    await callBuiltin(this.#served, "cancel task", checkQueue(queue), {}, [checkName("key", key, MAX_KEY_BYTES)]);
+  }
+
+  /** This process's calls, conflicts and cache, and the backlogs of timers, tasks and consumers; see `Supervisor.metrics`. */
+  metrics(): Promise<readonly Metric[]> {
+    return objectMetrics(this.#served);
+  }
+
+  /**
    * The timers that have thrown in all their attempts. They stay until they are retried, cancelled or replaced.
    * @throws RaftError as `Session.query` does.
    */
@@ -125,7 +202,7 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Stops the consumers, finishes the calls already made, then stops the cluster or host. Idempotent: later calls
+   * Stops the consumers and workers, finishes the calls already made, then stops the cluster or host. Idempotent: later calls
    * return the same promise.
    *
    * If this thread has opened the directory several times, the newest handle stops them all. An earlier one ends only
@@ -144,6 +221,15 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
   /** Includes those of the other handles of the directory. */
   get #allConsumers(): Map<string, EventConsumer> {
     return (this.#served.forwarder ?? this.#served).consumers;
+  }
+
+  /** Registers a consumer or a worker until it has ended. */
+  #add<Running extends EventConsumer & { readonly ended: Promise<void> }>(name: string, running: Running): Running {
+    for (const consumers of [this.#served.consumers, this.#allConsumers]) {
+      consumers.set(name, running);
+      void running.ended.then(() => consumers.delete(name));
+    }
+    return running;
   }
 
   #changeTimer(action: "retry" | "cancel" | "discard", { class: name, id, key }: TimerAddress): Promise<void> {

@@ -1,5 +1,7 @@
 import { perThread, type Scope } from "./per-thread.ts";
 import type { RetryPolicy } from "./retry.ts";
+import type { TaskOptions } from "./tasks/plan-task.ts";
+import type { InputOf, QueueName } from "./tasks/types.ts";
 import type { ArgumentsOf, InnerMethods, Members, MethodName, Replicable } from "./types.ts";
 import { Misuse } from "./values/refusal.ts";
 
@@ -103,6 +105,39 @@ export function unschedule(object: object, key: string): void {
  */
 export function deleteObject(object: object): void {
   scopeOf("deleteObject").deleteObject(object);
+}
+
+/** The options of `enqueue` within a method. A callback is `this` or a result of `objectOf`, a method, and further arguments. */
+export interface EnqueueOptions extends TaskOptions {
+  /** Called exactly once, with the handler's result and then the further arguments, unless its object was deleted. */
+  readonly onSuccess?: readonly [object: object, method: string, ...others: unknown[]] | undefined;
+  /** Called in the same way with a `TaskError` after the last attempt. Without it, the task stays among the `failedTasks()`. */
+  readonly onFailure?: readonly [object: object, method: string, ...others: unknown[]] | undefined;
+}
+
+/**
+ * Wherever `schedule` works: adds a task to a queue, as a part of the running transaction. A handler that was given to
+ * `work` runs it at least once, outside any transaction.
+ * @param queue a name of up to 64 bytes, without a slash.
+ * @param input is copied, and may take up to 1 MiB.
+ * @returns the task's key.
+ * @throws as `schedule` does.
+ */
+export function enqueue<Queue extends QueueName>(
+  queue: Queue,
+  input: InputOf<Queue>,
+  options: EnqueueOptions = {},
+): string {
+  return scopeOf("enqueue").enqueue(queue, input, options);
+}
+
+/**
+ * Wherever `schedule` works: removes a task, if it exists. No callback follows, unless the task has ended already. If its
+ * handler is running, its signal is aborted within a third of `leaseMs`.
+ * @throws as `unschedule` does.
+ */
+export function cancelTask(queue: QueueName, key: string): void {
+  scopeOf("cancelTask").cancelTask(queue, key);
 }
 
 function scopeOf(name: string): Scope {

@@ -45,9 +45,22 @@ export type Objects<Classes extends ClassesByName> = AllObjects<AnyEventOf<Class
 /** The names that any result of `open` may have besides the methods of {@link AllObjects}. */
 const RESERVED: readonly string[] = ["then", "supervisor", "cluster", "host", "clock"];
 
+/** Stored classes may have these names, which were free in earlier versions. Such a class hides the method. */
+const YIELDING: readonly string[] = [
+  "enqueue",
+  "work",
+  "failedTasks",
+  "retryTask",
+  "cancelTask",
+  "skipEvent",
+  "metrics",
+];
+
 /** @throws RaftError `ERR_MACHINE_MODULE` if the name of a class is taken. */
 export function checkClassNames(names: readonly string[]): void {
-  const taken = names.find((name) => name in AllObjects.prototype || RESERVED.includes(name));
+  const taken = names.find(
+    (name) => (name in AllObjects.prototype && !YIELDING.includes(name)) || RESERVED.includes(name),
+  );
   if (taken === undefined) return;
   const message = `classes: the result of open() needs the name ${taken} for itself; list the class under another one`;
   throw new RaftError("ERR_MACHINE_MODULE", message);

@@ -10,6 +10,8 @@ export interface Scope {
   idOf(target: object): string;
   schedule(target: object, method: string, when: unknown, given: readonly unknown[]): string;
   unschedule(target: object, key: string): void;
+  enqueue(queue: string, input: unknown, options: object): string;
+  cancelTask(queue: string, key: string): void;
   deleteObject(target: object): void;
 }
 

@@ -6,7 +6,8 @@ import { idempotencyOf, receiptKeyOf } from "./idempotency.ts";
 import { quote } from "./limits.ts";
 import { isCopied } from "./runner/invoke.ts";
 import type { Builtin, Description, Invocation } from "./runner/runner.ts";
-import { SINGLETON } from "./store/protocol.ts";
+import { classIn, idIn, SINGLETON } from "./store/protocol.ts";
+import { isTraced, tracePromise } from "./tracing.ts";
 import { type Classes, NO_CLASSES } from "./values/classes.ts";
 import { serializeSized } from "./values/copy.ts";
 import { isObject } from "./values/format.ts";
@@ -88,7 +89,7 @@ export function callBuiltin<Result>(
 
 function callerOf(target: Target, { reads, classes }: Description, method: string) {
   const isRead = reads.includes(method);
-  return (object: string, options: ObjectReadOptions, values: readonly unknown[]) =>
+  const call = (object: string, options: ObjectReadOptions, values: readonly unknown[]) =>
     new Promise((resolve, reject) => {
       if (options !== NO_OPTIONS) checkOptions(options);
       const { given, bytes } = copyArguments(method, values, classes, target.maxCommandBytes);
@@ -100,6 +101,32 @@ function callerOf(target: Target, { reads, classes }: Description, method: strin
       const invocation = { object, method, isBuiltin: false, given, isRead, idempotency };
       target.executor.submit(callOf(invocation, options, classes, bytes, resolve, reject));
     });
+  const traced: typeof call = (object, options, values) =>
+    tracePromise({ kind: "call", class: classIn(object), id: idIn(object), method }, () =>
+      call(object, options, values),
+    );
+  return (object: string, options: ObjectReadOptions, values: readonly unknown[]) =>
+    (isTraced() ? traced : call)(object, options, values);
+}
+
+/** Submits a task of the app. @param plan see the builtin `enqueue`. @param values what its idempotency key stands for. */
+export function callEnqueue(
+  target: Target,
+  object: string,
+  plan: string,
+  values: readonly unknown[],
+  options: ObjectReadOptions,
+): Promise<string> {
+  return new Promise<unknown>((resolve, reject) => {
+    checkOptions(options);
+    const { idempotencyKey: key } = options;
+    const idempotency =
+      key === undefined
+        ? undefined
+        : idempotencyOf(receiptKeyOf(object, "enqueue", key), values, NO_CLASSES, target.idempotencyMs);
+    const invocation = { object, method: "enqueue", isBuiltin: true, given: [plan], isRead: false, idempotency };
+    target.executor.submit(callOf(invocation, options, NO_CLASSES, plan.length, resolve, reject));
+  }) as Promise<string>;
 }
 
 function callOf(

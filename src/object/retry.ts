@@ -20,7 +20,7 @@ export interface RetryPolicy {
 
 const PERMANENT = Symbol.for("flotilla.PermanentError");
 
-/** An error that another attempt would meet again. A timer whose method throws it fails for good at once. */
+/** An error that another attempt would meet again. A timer or a task that throws it fails for good at once. */
 export class PermanentError extends Error {
   override name = "PermanentError";
 }
@@ -62,7 +62,8 @@ export interface Failures {
 }
 
 /**
- * When the next attempt is due, in milliseconds since 1970; null if none follows.
+ * When the next attempt is due, in milliseconds since 1970; null if none follows. The store uses this for tasks, so its results
+ * must never change.
  * @param policy without one there are ten attempts without jitter, which span 8.5 minutes.
  */
 export function nextAttempt(

@@ -8,7 +8,7 @@ import { emptyContext } from "./async-context.ts";
 import type { ConsumerHost, EventConsumer } from "./events/consumer.ts";
 import type { EventSource } from "./events/read-events.ts";
 import { type Clock, REAL_CLOCK } from "./executor/clock.ts";
-import { Executor, OPEN_MS } from "./executor/executor.ts";
+import { Executor, OPEN_MS, type Tally } from "./executor/executor.ts";
 import { StoreClient } from "./executor/store-client.ts";
 import { defineIndexes, finishIndexes, type IndexHost } from "./indexes/upkeep.ts";
 import { quote } from "./limits.ts";
@@ -41,8 +41,9 @@ export interface Backend {
 export interface Served extends Target, ConsumerHost, IndexHost {
   readonly session: Backend["session"];
   readonly backend: Backend;
-  /** The consumers that run in this process, by name. */
+  /** The consumers that run in this process, by name, and the workers, by NUL and their queue. */
   readonly consumers: Map<string, EventConsumer>;
+  readonly tally: () => Tally;
   /** Aborts `stopping`. */
   readonly stop: () => void;
 }
@@ -81,6 +82,7 @@ export async function serve(
     stopping: stopping.signal,
     stop: () => stopping.abort(),
     inform: (message) => logger && logText(logger, "info", message),
+    tally: () => executor.tally,
     refresh: () => executor.refresh(),
   };
   void backend.ended.then(() => {

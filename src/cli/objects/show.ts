@@ -3,7 +3,7 @@ import { consumersOf, indexesOf, objectLines, positionsOf, timerLines } from "..
 import type { TimerLine } from "../../object/data/lines.ts";
 import { STAND_INS } from "../../object/data/stand-ins.ts";
 import type { StoredObjects } from "../../object/data/stored-objects.ts";
-import { classIn, idIn, nameOf, SINGLETON } from "../../object/store/protocol.ts";
+import { type Backlog, classIn, idIn, nameOf, queueIn, SINGLETON } from "../../object/store/protocol.ts";
 import { Decoder } from "../../object/values/decoder.ts";
 import type { Json } from "../../object/values/format.ts";
 import { jsonOf, printable } from "./printable.ts";
@@ -35,8 +35,10 @@ export async function* showOverview(stored: StoredObjects, isJson: boolean): Asy
   const indexes = (await indexesOf(stored)).map(({ class: of, name, fields, unique, phase, problems }) => {
     return { class: of, name, fields, unique, isBuilt: phase === "ready", problems };
   });
+  const backlog = await stored.ask<Backlog>({ ask: "backlog" });
+  const queues = backlog.queues.map(({ object, pending, failed }) => ({ queue: queueIn(object), pending, failed }));
   if (isJson)
-    return yield `${jsonOf({ classes, ...(indexes.length > 0 && { indexes }), failed, lastEvent, consumers })}\n`;
+    return yield `${jsonOf({ classes, ...(indexes.length > 0 && { indexes }), ...(queues.length > 0 && { queues }), failed, lastEvent, consumers })}\n`;
   if (classes.length === 0) yield "no objects\n";
   else {
     const rows = classes.map((row) => [row.class || '""', row.objects, row.pendingTimers, row.failedTimers]);
@@ -56,6 +58,7 @@ export async function* showOverview(stored: StoredObjects, isJson: boolean): Asy
   for (const { class: name, id, key, error } of failed) {
     yield `  ${printable(name)} ${jsonOf(id)}, timer ${jsonOf(key)}: ${printable(error ?? "")}\n`;
   }
+  if (queues.length > 0) yield `\n${table(["queue", "pending tasks", "failed tasks"], queues.map(Object.values))}`;
   yield `\nlast event: ${lastEvent}\n`;
   if (consumers.length > 0) yield `\n${table(["consumer", "position", "lag"], consumers.map(Object.values))}`;
 }

@@ -111,8 +111,7 @@ class Progress {
   }
 
   add({ type }: Line): void {
-    const count = this.#counts.get(type);
-    if (count !== undefined) this.#counts.set(type, count + 1);
+    if (this.#counts.has(type) || type === "task") this.#counts.set(type, (this.#counts.get(type) ?? 0) + 1);
     if (wallNow() - this.#reportedAt >= PROGRESS_MS) this.#report("so far");
   }
 

@@ -2,9 +2,10 @@ import { nextOccurrence } from "../cron.ts";
 import { readIndex } from "../indexes/definition.ts";
 import { CLASS_NAME, checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES, quote } from "../limits.ts";
 import { readRetryPolicy } from "../retry.ts";
+import { checkQueue } from "../tasks/plan-task.ts";
 import { isObject, type Json } from "../values/format.ts";
 import { isRecord, mapReferences } from "../values/references.ts";
-import { EXPORT_FORMAT, type Line, type Sharing, type TimerLine } from "./lines.ts";
+import { type Address, EXPORT_FORMAT, type Line, type Sharing, type TaskLine, type TimerLine } from "./lines.ts";
 
 type Rule = readonly [expected: string, test: (value: Json) => boolean];
 
@@ -16,8 +17,21 @@ const TEXTS: Rule = ["an array of strings", (value) => Array.isArray(value) && v
 const COUNT: Rule = ["an integer, 0 or more", isCount];
 const TIME: Rule = ["milliseconds since 1970", (value) => Number.isFinite(value)];
 const VALUE: Rule = ["a value", (value) => value !== undefined];
+const TRUE: Rule = ["true", (value) => value === true];
+const DUE: Rule = ["whole milliseconds since 1970, or null", (value) => value === null || isCount(value)];
 const ADDRESS = { class: TEXT, id: TEXT };
 const shared = optional(["an array of objects", (value) => Array.isArray(value) && value.every(hasIdentity)]);
+const CALLBACK_RULES = {
+  ...ADDRESS,
+  method: TEXT,
+  arguments: ["an array", Array.isArray] as Rule,
+  shared,
+  isDropped: optional(TRUE),
+};
+const CALLBACK = optional([
+  "an object with class, id, method and arguments",
+  (value) => isRecord(value) && Object.entries(CALLBACK_RULES).every(([name, [, test]]) => test(value[name])),
+]);
 
 /** The properties of each type of line. Any other is refused, since it may be misspelt. */
 const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
@@ -35,12 +49,17 @@ const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
   object: { ...ADDRESS, version: COUNT, fields: ["an object", isRecord], declared: TEXTS, shared },
   timer: {
     ...{ ...ADDRESS, key: TEXT, method: TEXT, arguments: ["an array", Array.isArray], shared, at: TIME, order: COUNT },
-    due: ["whole milliseconds since 1970, or null", (value) => value === null || isCount(value)],
+    due: DUE,
     everyMs: optional(["a number above 0", (value) => Number.isFinite(value) && (value as number) > 0]),
     ...{ cron: optional(TEXT), timeZone: optional(TEXT), retry: optional(VALUE), failingSince: optional(TIME) },
     skipsMissed: optional(["true or false", (value) => typeof value === "boolean"]),
     failures: optional(COUNT),
     error: optional(TEXT),
+  },
+  task: {
+    ...{ queue: TEXT, key: TEXT, input: VALUE, shared, at: TIME, due: DUE, order: COUNT, origin: optional(TEXT) },
+    ...{ group: optional(TEXT), isBlocked: optional(TRUE), onSuccess: CALLBACK, onFailure: CALLBACK },
+    ...{ retry: optional(VALUE), failures: optional(COUNT), failingSince: optional(TIME), error: optional(TEXT) },
   },
   receipt: { key: TEXT, expires: COUNT, fingerprint: TEXT, result: VALUE, shared },
   event: { ...ADDRESS, position: COUNT, eventId: optional(TEXT), event: VALUE, shared },
@@ -64,6 +83,7 @@ export function checkLine(json: Json): Line {
   const line = json as unknown as Line;
   checkNames(line);
   if (line.type === "timer") checkRules(line);
+  else if (line.type === "task") checkTask(line);
   if (line.type === "object") checkValues(Object.values(line.fields), line, 0);
   else if (line.type === "timer") checkValues([line.arguments], line, 1);
   else if (line.type === "receipt") checkValues([line.result], line, 1);
@@ -76,7 +96,19 @@ function checkRules({ cron, timeZone = "UTC", retry }: TimerLine): void {
   if (retry !== undefined) readRetryPolicy(retry);
 }
 
-function checkNames(line: Line): void {
+function checkTask(line: TaskLine): void {
+  checkQueue(line.queue);
+  checkValues([line.input], line, 1);
+  if (line.retry !== undefined) readRetryPolicy(line.retry);
+  if (line.group !== undefined || line.isBlocked) checkName("group", line.group, MAX_KEY_BYTES);
+  for (const callback of [line.onSuccess, line.onFailure]) {
+    if (callback === undefined) continue;
+    checkNames({ type: "callback", class: callback.class, id: callback.id });
+    checkValues([callback.arguments], callback, 1);
+  }
+}
+
+function checkNames(line: Line | (Address & { readonly type: "callback" })): void {
   if ("key" in line) checkName("key", line.key, MAX_KEY_BYTES);
   if ("eventId" in line) checkName("eventId", line.eventId, MAX_KEY_BYTES);
   if ("name" in line) checkName("name", line.name, MAX_NAME_BYTES);

@@ -1,10 +1,28 @@
+import type { StateRecord } from "../../machine/offers.ts";
 import { identityAt } from "../events/identity.ts";
-import { RECEIPT_PREFIX, ROW_PREFIX, TIMER_PREFIX } from "../store/keys.ts";
+import { callbackKey, RECEIPT_PREFIX, ROW_PREFIX, TIMER_PREFIX } from "../store/keys.ts";
 import { type Gap, positionOf } from "../store/positions.ts";
-import type { Consumer, EventPage, Head, Receipt, StoredIndex } from "../store/protocol.ts";
+import {
+  type Callback,
+  type Consumer,
+  type EventPage,
+  type Head,
+  QUEUE_MARK,
+  queueIn,
+  type Receipt,
+  type StoredIndex,
+  type Task,
+} from "../store/protocol.ts";
 import type { StoredTimer } from "../store/timers.ts";
 import type { Json } from "../values/format.ts";
-import { EXPORT_FORMAT, type Line, type ObjectLine, type TimerLine } from "./lines.ts";
+import {
+  type CallbackLine,
+  EXPORT_FORMAT,
+  type Line,
+  type ObjectLine,
+  type TaskLine,
+  type TimerLine,
+} from "./lines.ts";
 import { addressOf, lineOfRows } from "./object-line.ts";
 import type { StoredObjects } from "./stored-objects.ts";
 
@@ -18,6 +36,7 @@ export async function* exportLines(stored: StoredObjects): AsyncGenerator<Line> 
   }
   yield* objectLines(stored);
   yield* timerLines(stored);
+  yield* taskLines(stored);
   for await (const page of stored.records(RECEIPT_PREFIX)) {
     for (const [key, receipt] of page) {
       const [expires, literal, text, fingerprint = literal] = receipt as Receipt;
@@ -75,6 +94,7 @@ export async function* timerLines(stored: StoredObjects, only?: string): AsyncGe
   for await (const page of stored.records(prefixOf(TIMER_PREFIX, only))) {
     for (const [name, stored] of page) {
       const [object, key] = splitKey(TIMER_PREFIX, name);
+      if (object.startsWith(QUEUE_MARK)) continue;
       const [order, { method, given, at, due, ...rest }] = stored as StoredTimer;
       const [values, sharing] = parseCopy(given);
       yield {
@@ -89,6 +109,37 @@ export async function* timerLines(stored: StoredObjects, only?: string): AsyncGe
         order,
         ...rest,
       };
+    }
+  }
+}
+
+async function* taskLines(stored: StoredObjects): AsyncGenerator<TaskLine> {
+  const lineOf = async ([object, method, others]: Callback, key: string): Promise<CallbackLine> => {
+    const [values, sharing] = parseCopy(others);
+    const marker = callbackKey(object, key);
+    const [first] = await stored.ask<StateRecord[]>({ ask: "records", prefix: marker, from: "" });
+    return {
+      ...addressOf(object),
+      method,
+      arguments: values,
+      ...sharing,
+      ...(first?.[0] !== marker && { isDropped: true }),
+    };
+  };
+  for await (const page of stored.records(TIMER_PREFIX + QUEUE_MARK)) {
+    for (const [name, record] of page) {
+      const [object, key] = splitKey(TIMER_PREFIX, name);
+      const [order, { method: _method, given, lease, onSuccess, onFailure, ...rest }] = record as readonly [
+        number,
+        Task,
+      ];
+      const [input, sharing] = parseCopy(given);
+      yield {
+        ...{ type: "task", queue: queueIn(object), key, input, ...sharing, order, ...rest },
+        ...(lease !== undefined && { due: rest.at }),
+        ...(onSuccess && { onSuccess: await lineOf(onSuccess, key) }),
+        ...(onFailure && { onFailure: await lineOf(onFailure, key) }),
+      } as TaskLine;
     }
   }
 }

@@ -6,12 +6,24 @@ import type { History } from "../store/history.ts";
 import { newIndex } from "../store/indexes.ts";
 import * as keys from "../store/keys.ts";
 import { type Gap, numberOf, positionOf } from "../store/positions.ts";
-import { type Consumer, forEachLine, nameOf, type Receipt, SINGLETON, type StoredIndex } from "../store/protocol.ts";
+import {
+  type Callback,
+  type Consumer,
+  forEachLine,
+  nameOf,
+  type QueueSizes,
+  queueObject,
+  type Receipt,
+  SINGLETON,
+  type StoredIndex,
+  type Task,
+} from "../store/protocol.ts";
 import { expiryKey } from "../store/receipts.ts";
 import { indexKey, type StoredTimer } from "../store/timers.ts";
 import type { Json } from "../values/format.ts";
 import type {
   Address,
+  CallbackLine,
   ConsumerLine,
   EventLine,
   HeaderLine,
@@ -20,6 +32,7 @@ import type {
   ObjectLine,
   ReceiptLine,
   Sharing,
+  TaskLine,
   TimerLine,
 } from "./lines.ts";
 import { rowsOfLine } from "./object-line.ts";
@@ -33,6 +46,9 @@ export class LineRecords {
   readonly #seen = new Set<string>();
   readonly #consumers: Consumer[] = [];
   readonly #indexes: StoredIndex[] = [];
+  readonly #queues = new Map<string, { pending: number; failed: number }>();
+  /** The groups that have waiting tasks, by the key that their head adds to `#seen`. */
+  readonly #blocked = new Map<string, string>();
   #events: KeptEvents | undefined;
   #lastTimer: number | undefined;
   #isSingleton: boolean | undefined;
@@ -56,6 +72,8 @@ export class LineRecords {
         return this.#object(line);
       case "timer":
         return this.#timer(line);
+      case "task":
+        return this.#task(line);
       case "receipt":
         return this.#receipt(line);
       case "event":
@@ -103,6 +121,46 @@ export class LineRecords {
     ];
   }
 
+  #task(line: TaskLine): StateRecord[] {
+    const { type: _type, shared: _shared, queue, key, order, input, onSuccess, onFailure, ...rest } = line;
+    const callbackOf = (one: CallbackLine): Callback => [
+      nameOf(one.class, one.id),
+      one.method,
+      copyText(one.arguments, one),
+    ];
+    const task: Task = {
+      ...{ ...rest, method: "", given: copyText(input, line) },
+      ...(onSuccess && { onSuccess: callbackOf(onSuccess) }),
+      ...(onFailure && { onFailure: callbackOf(onFailure) }),
+    };
+    const object = queueObject(queue);
+    const name = `${object}\0${key}`;
+    const index = indexKey(object, name, [order, task]);
+    this.#once(keys.TIMER_PREFIX + name, () => `the task ${quote(key)}`);
+    this.#once(index, () => `a task with the order ${order}`);
+    this.#lastTimer = Math.max(this.#lastTimer ?? 0, order);
+    const sizes = this.#queues.get(object) ?? { pending: 0, failed: 0 };
+    sizes[task.due === null ? "failed" : "pending"]++;
+    this.#queues.set(object, sizes);
+    const targets = [onSuccess, onFailure].flatMap((one) =>
+      one === undefined || one.isDropped ? [] : [nameOf(one.class, one.id)],
+    );
+    const markers = [...new Set(targets)].map((target) => keys.callbackKey(target, key));
+    if (task.group !== undefined && task.due !== null) {
+      const head = keys.groupKey(object, task.group);
+      if (task.isBlocked) this.#blocked.set(head, task.group);
+      else {
+        this.#once(head, () => `a task of the group ${quote(task.group)} without isBlocked`);
+        markers.push(head);
+      }
+    }
+    return [
+      [keys.TIMER_PREFIX + name, [order, task]],
+      [index, name],
+      ...markers.map((marker): StateRecord => [marker, 0]),
+    ];
+  }
+
   #receipt(line: ReceiptLine): StateRecord[] {
     const { key, expires, fingerprint, result } = line;
     const receipt: Receipt = [expires, fingerprint, copyText(result, line)];
@@ -147,7 +205,13 @@ export class LineRecords {
       const [found, expected] = [kept[1], this.#lastEvent].map((number) => positionOf(this.#gaps, number));
       throw new Error(`the events end at position ${found}, but lastEvent in the header is ${expected}`);
     }
+    for (const [head, group] of this.#blocked) {
+      if (!this.#seen.has(head))
+        throw new Error(`all tasks of the group ${quote(group)} have isBlocked: remove it from the first`);
+    }
+    const queues = Array.from(this.#queues, ([object, { pending, failed }]): QueueSizes => [object, pending, failed]);
     const records: StateRecord[] = [
+      [keys.QUEUES, queues.length > 0 ? queues : undefined],
       [keys.FORMAT, 2],
       [keys.VERSION, randomBytes(9).toString("base64url")],
       [keys.EVENTS, kept],

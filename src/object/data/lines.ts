@@ -5,8 +5,8 @@ import type { Json } from "../values/format.ts";
 
 // The lines of an export. docs/guides/object-data.md describes them to users. This is a stored format: add, never change.
 
-/** Format 2 lacks indexes, cron and retry policies, and format 1 also `gaps` and `eventId`. They are otherwise the same. */
-export const EXPORT_FORMAT = 3;
+/** Format 3 lacks tasks, format 2 also indexes, cron and retry policies, and format 1 also `gaps` and `eventId`. They are otherwise the same. */
+export const EXPORT_FORMAT = 4;
 
 /** The first line. */
 export interface HeaderLine {
@@ -61,6 +61,29 @@ export interface TimerLine extends Address, Sharing {
   readonly error?: string;
 }
 
+/** See `Task`. An attempt that is running is left out, so the task is simply due. */
+export interface TaskLine
+  extends Sharing,
+    Pick<TimerLine, "key" | "at" | "due" | "order" | "retry" | "failures" | "failingSince" | "error"> {
+  readonly type: "task";
+  readonly queue: string;
+  readonly input: Json;
+  readonly origin?: string;
+  readonly group?: string;
+  /** Whether it waits for an earlier task of its group, which must be in the export too. */
+  readonly isBlocked?: true;
+  readonly onSuccess?: CallbackLine;
+  readonly onFailure?: CallbackLine;
+}
+
+/** See `Callback`. */
+export interface CallbackLine extends Address, Sharing {
+  readonly method: string;
+  readonly arguments: Json;
+  /** Whether its object was deleted, so that it is not called. */
+  readonly isDropped?: true;
+}
+
 /** See `Receipt`. */
 export interface ReceiptLine extends Sharing {
   readonly type: "receipt";
@@ -96,4 +119,13 @@ export interface EndLine {
   readonly type: "end";
 }
 
-export type Line = HeaderLine | IndexLine | ObjectLine | TimerLine | ReceiptLine | EventLine | ConsumerLine | EndLine;
+export type Line =
+  | HeaderLine
+  | IndexLine
+  | ObjectLine
+  | TimerLine
+  | TaskLine
+  | ReceiptLine
+  | EventLine
+  | ConsumerLine
+  | EndLine;

@@ -69,6 +69,8 @@ export class CallQueue {
   #onEmpty: (() => void) | undefined;
   /** The number of the last call. */
   last = 0;
+  /** How many calls have resolved, and how many have rejected. */
+  readonly settled = { ok: 0, failed: 0 };
 
   constructor(clock: Clock, maxBytes: number, trouble: () => Trouble = () => undefined) {
     this.#trouble = trouble;
@@ -133,11 +135,15 @@ export class CallQueue {
   }
 
   resolve(call: Call, result: unknown): void {
-    if (this.#settle(call)) call.resolve(result);
+    if (!this.#settle(call)) return;
+    this.settled.ok++;
+    call.resolve(result);
   }
 
   reject(call: Call, error: unknown): void {
-    if (this.#settle(call)) call.reject(error);
+    if (!this.#settle(call)) return;
+    this.settled.failed++;
+    call.reject(error);
   }
 
   /** Rejects a call with the error of a request to the cluster, which had its own timeout. */

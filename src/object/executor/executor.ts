@@ -42,7 +42,15 @@ const TRANSIENT: ReadonlySet<RaftErrorCode> = new Set([
   "ERR_SESSION_EXPIRED",
 ]);
 
-const NOT_RUN: Batch = { outcomes: [], effects: [], missing: [], assumed: [], assumedKeys: [], warnings: [] };
+const NOT_RUN: Batch = {
+  outcomes: [],
+  effects: [],
+  missing: [],
+  assumed: [],
+  assumedKeys: [],
+  evictions: 0,
+  warnings: [],
+};
 const NOTHING_READ: Pick<Work, "timers" | "dueBy" | "receipts"> = { timers: [], dueBy: 0, receipts: new Map() };
 
 /**
@@ -61,6 +69,9 @@ type Standing = "clear" | "queued" | "indeterminate";
  *   changes nothing, a linearizable read does.
  */
 type Freshness = "certain" | "read-first" | "check-after";
+
+/** What an executor has counted: calls by their outcome, conflicts, and objects that were loaded and evicted. */
+export type Tally = Readonly<Record<"ok" | "failed" | "conflicts" | "loads" | "evictions", number>>;
 
 /** The dependencies and limits of an {@link Executor}. */
 export interface ExecutorOptions {
@@ -109,7 +120,10 @@ export class Executor {
   #wake: (() => void) | undefined;
   #cancelPeek: (() => void) | undefined;
   #yieldedAt = 0;
-  #isOutdated = false;
+  /** How often `refresh` was called, and how many of those calls a read has followed. */
+  #refreshes = 0;
+  #refreshed = 0;
+  readonly #counts = { conflicts: 0, loads: 0, evictions: 0 };
   /** Why no more calls are accepted. */
   #stopReason: RaftError | undefined;
   #stopped: Promise<void> | undefined;
@@ -145,9 +159,14 @@ export class Executor {
     if (isLocal(call)) this.#peekSoon();
   }
 
-  /** Makes the next cycle read the store, whose version another command than a commit may have changed. */
+  /** Makes the next cycle read the store, in which another command than a commit has changed the version or set a timer. */
   refresh(): void {
-    this.#isOutdated = true;
+    this.#refreshes++;
+    this.#wake?.();
+  }
+
+  get tally(): Tally {
+    return { ...this.#queue.settled, ...this.#counts };
   }
 
   /** Rejects further calls with this error. Resolves once the earlier calls are settled and the runner is closed. */
@@ -171,7 +190,8 @@ export class Executor {
   }
 
   get #isIdle(): boolean {
-    return this.#queue.isEmpty && this.#dueBy === undefined;
+    const isOutdated = this.#refreshed < this.#refreshes && this.#stopReason === undefined;
+    return this.#queue.isEmpty && this.#dueBy === undefined && !isOutdated;
   }
 
   async #serve(): Promise<void> {
@@ -212,7 +232,9 @@ export class Executor {
   async #cycle(): Promise<void> {
     const queue = this.#queue;
     const freshness = this.#freshness();
+    const refreshes = this.#refreshes;
     const read = await this.#read(freshness);
+    this.#refreshed = refreshes;
     if (this.#stopReason !== undefined && queue.isEmpty) return;
 
     const taken = queue.take(BATCH_CALLS, freshness === "check-after" ? queue.last : this.#current);
@@ -247,10 +269,7 @@ export class Executor {
 
   #freshness(): Freshness {
     const { isAlone } = this.#options;
-    if (this.#isOutdated) {
-      this.#isOutdated = false;
-      return "read-first";
-    }
+    if (this.#refreshed < this.#refreshes) return "read-first";
     if (isAlone !== undefined) return this.#standing === "clear" && isAlone() ? "certain" : "read-first";
     return this.#queue.waiting.every((call) => call.isRead && !isLocal(call)) ? "read-first" : "check-after";
   }
@@ -265,7 +284,7 @@ export class Executor {
       if (dueBy === undefined && objects.length + keys.length === 0) return NOTHING_READ;
     }
     const consistency = freshness === "read-first" && !queue.isEmpty ? "linearizable" : "local";
-    const timeouts = this.#timeoutsOf(queue.waiting, dueBy !== undefined);
+    const timeouts = this.#timeoutsOf(queue.waiting, dueBy !== undefined || this.#refreshed < this.#refreshes);
     const { timers, receipts } = await this.#catchUp(needs, consistency, timeouts);
     return {
       timers,
@@ -297,6 +316,7 @@ export class Executor {
         () => `${calls.length} calls have ${batch.outcomes.length} outcomes`,
       );
       this.#losses = 0;
+      this.#counts.evictions += batch.evictions;
       for (const [code, message] of batch.warnings) this.#options.onWarning?.(new RaftError(code, message));
       return batch;
     } catch (error) {
@@ -348,6 +368,7 @@ export class Executor {
   async #follow(view: View): Promise<void> {
     this.#store.moveTo(view);
     this.#timers.read(view);
+    for (const [, , rows, next] of view.pages) if (rows !== "" && next === null) this.#counts.loads++;
     if (view.changes?.length !== 0 || view.pages.length > 0) await this.#paused(() => this.#runner.update(view));
   }
 
@@ -399,7 +420,10 @@ export class Executor {
       if (isApplied) this.#runner.keep();
       else await this.#runner.rollBack();
     }
-    if (!isApplied) return false;
+    if (!isApplied) {
+      this.#counts.conflicts++;
+      return false;
+    }
     this.#current = last;
     this.#timers.committed(effects);
     return true;
@@ -421,6 +445,7 @@ export class Executor {
       if (!this.#isIdle) await new Promise<void>((resolve) => this.#clock.after(RETRY_MS, resolve));
     } else {
       queue.rejectWaiting(error instanceof RaftError ? notApplied(error) : error);
+      this.#refreshed = this.#refreshes;
       this.#timers.postpone();
     }
   }

@@ -44,6 +44,7 @@ export class InstanceRunner implements Runner {
       },
       times: () => batch().times(),
       hasOldStore: () => batch().hasOldStore,
+      checkTasks: (effect) => batch().checkTasks(effect),
       newKey: () => batch().newKey(),
     });
   }
@@ -73,6 +74,7 @@ export class InstanceRunner implements Runner {
       assumedKeys,
       missing: missing.slice(0, MAX_MISSING),
       warnings: this.#warnings.take(),
+      evictions: this.cache.takeEvictions(),
     };
   }
 

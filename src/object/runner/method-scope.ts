@@ -1,9 +1,21 @@
 import { RaftError } from "../../base/errors.ts";
 import type { Catalog } from "../catalog.ts";
+import type { EnqueueOptions } from "../in-methods.ts";
 import { checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_TIMER_BYTES, quote } from "../limits.ts";
 import type { ObjectClass } from "../object-class.ts";
 import { perThread, type Scope } from "../per-thread.ts";
-import { classIn, idIn, isRecentTimer, nameOf, SINGLETON, TIMER } from "../store/protocol.ts";
+import {
+  type Callback,
+  classIn,
+  type Effect,
+  idIn,
+  isRecentTimer,
+  nameOf,
+  SINGLETON,
+  TASK,
+  TIMER,
+} from "../store/protocol.ts";
+import { checkQueue, limitedText, planTask, taskOf } from "../tasks/plan-task.ts";
 import type { Replicable } from "../types.ts";
 import { PROBED } from "../values/classes.ts";
 import { serialize, serializeSized } from "../values/copy.ts";
@@ -41,6 +53,8 @@ export interface ScopeHost {
   times(): Times;
   /** Whether executors that know neither cron nor retry policies may run the timers. */
   hasOldStore(): boolean;
+  /** @returns the effect. @throws RaftError `ERR_MACHINE_MODULE` if the store is older than tasks. */
+  checkTasks(effect: Effect): Effect;
   /** A key that no timer has had. */
   newKey(): string;
 }
@@ -100,6 +114,37 @@ export class MethodScope implements Scope {
       [TIMER, object, checkName("unschedule: key", key, MAX_KEY_BYTES), null],
       "cancels a timer",
     );
+  }
+
+  enqueue(queue: string, input: unknown, options: EnqueueOptions): string {
+    const host = this.#host;
+    const object = checkQueue(queue);
+    const { name, class: loaded } = host.transaction.frame.object;
+    const plan = planTask(input, options, ["onSuccess", "onFailure"], loaded.classes);
+    const { onSuccess, onFailure } = options;
+    const task = {
+      ...taskOf(plan, host.times().now),
+      ...(loaded.classes.size > 0 && { origin: classIn(name) }),
+      ...(onSuccess !== undefined && { onSuccess: this.#callbackOf("onSuccess", onSuccess) }),
+      ...(onFailure !== undefined && { onFailure: this.#callbackOf("onFailure", onFailure) }),
+    };
+    const key = host.newKey();
+    host.transaction.add(host.checkTasks([TASK, object, key, task]), "enqueues a task");
+    return key;
+  }
+
+  cancelTask(queue: string, key: string): void {
+    const effect = [TASK, checkQueue(queue), checkName("cancelTask: key", key, MAX_KEY_BYTES), null] as const;
+    this.#host.transaction.add(this.#host.checkTasks(effect), "cancels a task");
+  }
+
+  #callbackOf(option: string, given: unknown): Callback {
+    if (!Array.isArray(given)) throw new Misuse(`enqueue: ${option}: expected [this, "method"], got ${quote(given)}`);
+    const [target, method, ...others] = given;
+    const object = this.#nameOf(target, `enqueue: ${option}`);
+    const { name, methods, classes } = this.#catalog.get(classIn(object)) as ObjectClass;
+    if (!methods.has(method)) throw new Misuse(`enqueue: ${option}: ${name} has no method ${quote(method)}`);
+    return [object, method, limitedText(others, option, classes)];
   }
 
   deleteObject(target: object): void {

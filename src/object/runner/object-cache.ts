@@ -35,6 +35,7 @@ export class ObjectCache {
   /** Objects that were recently evicted, with their bytes, and the total of those that were needed again. */
   readonly #evicted = new Map<string, number>();
   #reloadedBytes = 0;
+  #evictions = 0;
 
   constructor(catalog: Catalog, maxBytes: number, warnings: Warnings) {
     this.#warnings = warnings;
@@ -96,6 +97,13 @@ export class ObjectCache {
     this.#batch++;
   }
 
+  /** How many objects were evicted since the last call. */
+  takeEvictions(): number {
+    const evictions = this.#evictions;
+    this.#evictions = 0;
+    return evictions;
+  }
+
   clear(): void {
     for (const object of this.#objects.values()) this.#drop(object);
     this.#used = [];
@@ -149,6 +157,7 @@ export class ObjectCache {
   }
 
   #noteEviction({ name, charged }: CachedObject): void {
+    this.#evictions++;
     if (this.#evicted.size >= MAX_EVICTED) this.#evicted.clear();
     this.#evicted.set(name, charged);
     const oversized = this.#oversized;

@@ -5,17 +5,23 @@ import { MAX_INTERRUPTIONS } from "../limits.ts";
 import { perThread, type Scope } from "../per-thread.ts";
 import {
   type Cursor,
+  classIn,
   DISCARD,
   type Effect,
   EVENT,
+  idIn,
   type KeyedTimer,
   PUT_RECEIPT,
   RECEIPT,
   RETRY,
+  RETRY_TASK,
   type Receipt,
+  TASK,
   TIMER,
 } from "../store/protocol.ts";
 import { PAGE_TIMERS } from "../store/timers.ts";
+import { noTasks, taskOf } from "../tasks/plan-task.ts";
+import { traceSync } from "../tracing.ts";
 import { NO_CLASSES } from "../values/classes.ts";
 import { serialize } from "../values/copy.ts";
 import { isObject } from "../values/format.ts";
@@ -155,6 +161,12 @@ export class OpenBatch implements TransactionHost {
     return this.#work.keepsRows;
   }
 
+  /** See `ScopeHost.checkTasks`. */
+  checkTasks(effect: Effect): Effect {
+    if (this.hasOldStore) throw noTasks();
+    return effect;
+  }
+
   newKey(): string {
     return `${this.#work.id}.${(++this.#keys).toString(36)}`;
   }
@@ -221,7 +233,7 @@ export class OpenBatch implements TransactionHost {
     const now = this.#surroundings.wallNow();
     if (outcome === undefined && queue.isCurrent(next)) {
       this.#due = next.due;
-      outcome = this.#attempt(call, callMethod);
+      outcome = this.#attempt(call, callTimer);
       this.#due = undefined;
     }
     if (outcome === STALLED) return false;
@@ -323,6 +335,17 @@ export class OpenBatch implements TransactionHost {
       case "discard":
         transaction.effects.push([method === "retry" ? RETRY : DISCARD, object, key as string]);
         return undefined;
+      case "enqueue": {
+        const [task, own] = [taskOf(JSON.parse(key as string), this.times().now), this.newKey()];
+        transaction.effects.push(this.checkTasks([TASK, object, own, task]));
+        return own;
+      }
+      case "cancel task":
+        transaction.effects.push(this.checkTasks([TASK, object, key as string, null]));
+        return undefined;
+      case "retry task":
+        transaction.effects.push(this.checkTasks([RETRY_TASK, object, key as string]));
+        return undefined;
       case "position":
         return this.#work.lastEvent + this.#events;
     }
@@ -358,6 +381,13 @@ function callMethod(transaction: Transaction, { object, method, given }: Invocat
   return transaction.call(object, method, given);
 }
 
+function callTimer(transaction: Transaction, call: Invocation): Outcome {
+  const { object, method } = call;
+  return traceSync({ kind: "timer", class: classIn(object), id: idIn(object), method }, () =>
+    callMethod(transaction, call),
+  );
+}
+
 function load(transaction: Transaction, { object }: Invocation): Outcome {
   return void transaction.load(object);
 }
@@ -369,5 +399,5 @@ function invocationOf([object, , { method, given }]: KeyedTimer): Invocation {
 function textLengthOf(effect: Effect): number {
   if (effect[0] === EVENT) return effect[2].length;
   if (effect[0] === RECEIPT || effect[0] === PUT_RECEIPT) return effect[2][2].length;
-  return effect[0] === TIMER ? (effect[3]?.given.length ?? 0) : 0;
+  return effect[0] === TIMER || effect[0] === TASK ? (effect[3]?.given.length ?? 0) : 0;
 }

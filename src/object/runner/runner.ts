@@ -11,9 +11,21 @@ import type { Classes } from "../values/classes.ts";
  * - `load` migrates the object, if it exists and needs that.
  * - `exists` and `delete` result in whether it exists, or existed.
  * - `cancel` takes the key of one of its timers, and `retry` and `discard` that of one which has failed for good.
+ * - `enqueue` takes a `TaskPlan` as JSON, and results in the task's key. `cancel task` and `retry task` take that key.
  * - `position` results in the position of the latest event.
  */
-export type Builtin = "create" | "load" | "exists" | "delete" | "cancel" | "retry" | "discard" | "position";
+export type Builtin =
+  | "create"
+  | "load"
+  | "exists"
+  | "delete"
+  | "cancel"
+  | "retry"
+  | "discard"
+  | "enqueue"
+  | "cancel task"
+  | "retry task"
+  | "position";
 
 /** A call of a method. */
 export interface Invocation {
@@ -83,6 +95,8 @@ export interface Batch {
   readonly assumed: readonly string[];
   /** The same for entries of unique indexes that it has taken for free. */
   readonly assumedKeys: readonly string[];
+  /** How many objects were evicted since the batch before. */
+  readonly evictions: number;
   /** What the logger is to be told. */
   readonly warnings: readonly Warning[];
 }

@@ -1,7 +1,8 @@
 import { invariant, RaftError } from "../../base/errors.ts";
 import { MAX_DEPTH, MAX_REACH } from "../limits.ts";
 import { AFTER_RETURN, READ_ONLY, type State } from "../state/state.ts";
-import { classIn, DELETE, type Effect, EVENT, idIn, SINGLETON, TIMER } from "../store/protocol.ts";
+import { classIn, DELETE, type Effect, EVENT, idIn, SINGLETON, TASK, TIMER } from "../store/protocol.ts";
+import { callbacksOf } from "../store/tasks.ts";
 import { serialize } from "../values/copy.ts";
 import { Misuse } from "../values/refusal.ts";
 import type { BatchIndexes, Places } from "./batch-indexes.ts";
@@ -408,5 +409,6 @@ export class Transaction {
 
 /** Whether an effect makes an absent object a stored one. Cancelling a timer does not. */
 function creates(effect: Effect, { name }: CachedObject): boolean {
+  if (effect[0] === TASK) return effect[3] !== null && callbacksOf(effect[3]).some(([target]) => target === name);
   return effect[1] === name && !(effect[0] === TIMER && effect[3] === null);
 }

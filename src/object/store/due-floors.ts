@@ -28,10 +28,14 @@ export class DueFloors {
     if (floors.size === 0) return;
     for (const effect of effects) {
       const due = effect[0] === TIMER ? effect[3]?.due : effect[0] === RETRY ? now : undefined;
-      if (due == null) continue;
-      const className = classIn(effect[1]);
-      const position = sortable(due);
-      if (position < (floors.get(className) ?? "")) floors.set(className, position);
+      if (due != null) lowerFloor(floors, effect[1], due);
     }
   }
+}
+
+/** Follows a timer that is set for an object. */
+export function lowerFloor(floors: Floors, object: string, due: number): void {
+  const className = classIn(object);
+  const position = sortable(due);
+  if (position < (floors.get(className) ?? "")) floors.set(className, position);
 }

@@ -1,5 +1,6 @@
 import { beginStep } from "../../machine/command-clock.ts";
 import type { StateWriter } from "../../machine/state-machine.ts";
+import type { Floors } from "./due-floors.ts";
 import { appendEvents, type StoredEvent } from "./event-log.ts";
 import { deleteRows, writeRows } from "./object-rows.ts";
 import {
@@ -10,13 +11,16 @@ import {
   PUT_RECEIPT,
   RECEIPT,
   RETRY,
+  RETRY_TASK,
   type Receipt,
   ROWS,
+  TASK,
   TIMER,
   type Version,
 } from "./protocol.ts";
 import { purgeReceipts, putReceipt, putReceipts } from "./receipts.ts";
-import { cancelTimers, resolveFailed, setTimer } from "./timers.ts";
+import { Tasks } from "./tasks.ts";
+import { cancelCallbacks, cancelTimers, resolveFailed, setTimer } from "./timers.ts";
 
 /** The replica reports progress after this many effects, so that a large commit does not count as stuck. */
 const EFFECTS_PER_STEP = 1_024;
@@ -24,7 +28,14 @@ const EFFECTS_PER_STEP = 1_024;
 const PURGES_PER_RECEIPT = 8;
 
 /** Applies the effects of a commit in order. @param now the executor's wall clock. */
-export function applyEffects(state: StateWriter, commit: Version, effects: readonly Effect[], now: number): void {
+export function applyEffects(
+  state: StateWriter,
+  commit: Version,
+  effects: readonly Effect[],
+  now: number,
+  floors: Floors,
+): void {
+  const tasks = new Tasks(state, floors);
   const events: StoredEvent[] = [];
   const added = new Map<string, Receipt>();
   let receipts = 0;
@@ -38,6 +49,7 @@ export function applyEffects(state: StateWriter, commit: Version, effects: reado
       case DELETE:
         deleteRows(state, effect[1]);
         cancelTimers(state, effect[1]);
+        cancelCallbacks(state, effect[1]);
         break;
       case EVENT:
         events.push([effect[1], effect[2]]);
@@ -57,10 +69,18 @@ export function applyEffects(state: StateWriter, commit: Version, effects: reado
         added.set(effect[1], effect[2]);
         receipts++;
         break;
+      case TASK:
+        if (effect[3] === null) tasks.cancel(effect[1], effect[2]);
+        else tasks.enqueue(effect[1], effect[2], effect[3]);
+        break;
+      case RETRY_TASK:
+        tasks.retry(effect[1], effect[2], now);
+        break;
       default:
         throw new TypeError(`${(effect satisfies never)[0]} is not an effect of a commit`);
     }
   }
+  tasks.finish();
   if (events.length > 0) appendEvents(state, events, commit);
   if (added.size > 0) putReceipts(state, added, commit);
   if (receipts > 0) purgeReceipts(state, now, receipts * PURGES_PER_RECEIPT);

@@ -1,5 +1,5 @@
 /*
- * The keys of the object store, format 5. The name of an object contains no NUL.
+ * The keys of the object store, format 6. The name of an object contains no NUL.
  *
  *     format                     1 after a snapshot of that format was imported; 2 from the first command of a later one on
  *     v/                         the version
@@ -13,6 +13,11 @@
  *     timers                     the number of the latest timer. It orders those that are due at the same time
  *     d/<class>/<due><number>    the timers of a class in the order in which they are due: <object>\0<key>
  *     f/<object>\0<key>          the timers that have failed for good: <object>\0<key>
+ *     g/<queue>\0<key>           the same for tasks, which are timers of the pseudo-object <queue>. Format 5 has none
+ *     h/<queue>\0<group>         a group that has a pending task
+ *     w/<queue>\0<group>\0<n>    the tasks that wait for the head of their group, in order: <queue>\0<key>
+ *     c/<object>\0<key>          a task that is to call this object back
+ *     queues                     the `QueueSizes`, if there are any tasks
  *     i/<key>                    the receipt of an idempotency key
  *     x/<expires><key>           the receipts in the order in which they expire: <key>
  *     x/<expires><commit>        the same for the receipts of one commit: [<key>, ...]. Format 3 has none
@@ -34,6 +39,10 @@ export const CONSUMERS = "consumers";
 export const TIMER_PREFIX = "t/";
 export const TIMERS = "timers";
 export const FAILED_PREFIX = "f/";
+export const FAILED_TASK_PREFIX = "g/";
+export const CALLBACK_PREFIX = "c/";
+export const DUE_PREFIX = "d/";
+export const QUEUES = "queues";
 export const RECEIPT_PREFIX = "i/";
 export const EXPIRY_PREFIX = "x/";
 export const INDEXES = "indexes";
@@ -53,7 +62,7 @@ export function eventKey(number: number): string {
 
 /** The key prefix of the timers of a class that will be due. */
 export function duePrefix(className: string): string {
-  return `d/${className}/`;
+  return `${DUE_PREFIX}${className}/`;
 }
 
 /** The key prefix of all records of an index. */
@@ -67,6 +76,18 @@ export function entryPrefix(index: number): string {
 
 export function problemPrefix(index: number): string {
   return `${indexPrefix(index)}p`;
+}
+
+export function callbackKey(object: string, key: string): string {
+  return `${CALLBACK_PREFIX}${object}\0${key}`;
+}
+
+export function groupKey(queue: string, group: string): string {
+  return `h/${queue}\0${group}`;
+}
+
+export function waitingPrefix(queue: string, group: string): string {
+  return `w/${queue}\0${group}\0`;
 }
 
 export function partKey(commit: string, part: number): string {

@@ -5,6 +5,7 @@ import { defer } from "../../machine/defer.ts";
 import { IMPORT_SNAPSHOT, OBJECT_VERSIONS, type SnapshotImport } from "../../machine/offers.ts";
 import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { NEEDS_IMPORT, NEEDS_REPLAY, SEE_MANUAL } from "../upgrade/refusals.ts";
+import { readBacklog } from "./backlog.ts";
 import { changeConsumer, consumersIn } from "./consumers.ts";
 import { DueFloors } from "./due-floors.ts";
 import { applyEffects } from "./effects.ts";
@@ -12,7 +13,7 @@ import { keptIn, readEventPage } from "./event-log.ts";
 import { beginHistory, historyToBegin } from "./history.ts";
 import { count, find } from "./index-reads.ts";
 import { advanceIndexes, defineIndex, dropIndex, type EntryChange, IndexUpdate, indexesIn } from "./indexes.ts";
-import { FORMAT, VERSION } from "./keys.ts";
+import { FAILED_TASK_PREFIX, FORMAT, VERSION } from "./keys.ts";
 import { areSmallWrites, listObjects, readPages, writeSmall } from "./object-rows.ts";
 import {
   ABSENT,
@@ -28,6 +29,8 @@ import {
   DROP_INDEX,
   type Effect,
   EVENT,
+  EXCHANGE,
+  type Exchanged,
   FINISH,
   type Head,
   type Holders,
@@ -51,6 +54,7 @@ import { readReceipts } from "./receipts.ts";
 import { RecentChanges } from "./recent-changes.ts";
 import { readRecords } from "./records.ts";
 import { dropStaged, stage, takeStaged } from "./staging.ts";
+import { Tasks } from "./tasks.ts";
 import { dueTimers, listTimers, nextDue } from "./timers.ts";
 import { currentTurn, leaveQueue, takeTurn } from "./turns.ts";
 
@@ -62,10 +66,10 @@ export interface ObjectStoreOptions {
   readonly format?: number;
 }
 
-type Result = boolean | Consumer | null | readonly StoredIndex[];
+type Result = boolean | Consumer | null | readonly StoredIndex[] | Exchanged;
 
 /**
- * The state machine behind replicated objects: their rows of text, indexes, timers, events and receipts. One version covers all
+ * The state machine behind replicated objects: their rows of text, indexes, timers, tasks, events and receipts. One version covers all
  * of it, so commits are serial. It runs no application code.
  */
 export default class ObjectStore implements DurableStateMachine<Command, Result, Query> {
@@ -131,6 +135,12 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       case BEGIN:
         beginHistory(state, command, keptIn(state)[1]);
         return true;
+      case EXCHANGE: {
+        const tasks = new Tasks(state, this.#floors.of(versionOf(state)));
+        const exchanged = tasks.exchange(command);
+        tasks.finish();
+        return exchanged;
+      }
       case DEFINE_INDEX:
       case DROP_INDEX:
         this.#changeIndexes(command, state);
@@ -162,6 +172,10 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
         return readRecords(state, query.prefix, query.from);
       case "consumers":
         return consumersIn(state);
+      case "failed tasks":
+        return listTimers(state, undefined, query.from, FAILED_TASK_PREFIX);
+      case "backlog":
+        return readBacklog(state, this.#floors.of(versionOf(state)));
       case "holders": {
         const ids = query.keys.map((key) => (state.get(key) as string | undefined) ?? null);
         return { version: versionOf(state), ids } satisfies Holders;
@@ -210,7 +224,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
     const indexes = indexesIn(state);
     const update = indexes.length === 0 ? undefined : new IndexUpdate(state, indexes, effects);
     const isSmall = update?.isEmpty !== false && areSmallWrites(effects);
-    if (!isSmall) applyEffects(state, id, effects, now);
+    if (!isSmall) applyEffects(state, id, effects, now, this.#floors.of(expected));
     if (update !== undefined) this.#recentEntries.add(expected, id, update.finish());
     state.put(VERSION, id);
     this.#floors.follow(expected, id, effects, now);

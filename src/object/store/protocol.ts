@@ -16,8 +16,9 @@ export const REMOVED = "!";
 /** The key of the only row of a small object. */
 export const WHOLE_KEY = "";
 
-/** The format of the store. Format 4 has added small objects, and 5 indexes, cron and retry policies. */
-export const STORE_FORMAT = 5;
+/** The format of the store. Format 4 has added small objects, and 5 indexes, cron and retry policies, and 6 tasks. */
+export const STORE_FORMAT = 6;
+export const TASK_FORMAT = 6;
 export const INDEX_FORMAT = 5;
 
 export function lineOf(key: string, text: string): Lines {
@@ -87,6 +88,82 @@ export function isRecentTimer({ cron, retry }: Timer): boolean {
   return (cron ?? retry) !== undefined;
 }
 
+/** The object that gets a task's result or error, its method, and the serialized list of further arguments. */
+export type Callback = readonly [object: string, method: string, others: string];
+
+/** A timer of a queue; see tasks.ts. `given` is its serialized input, and `method` is empty. */
+export interface Task extends Timer {
+  /** The class whose `static classes` the input may use. */
+  readonly origin?: string;
+  readonly group?: string;
+  /** Whether an earlier task of its group is pending. */
+  readonly isBlocked?: true;
+  /** Names the running attempt. `due` is then the end of its lease. */
+  readonly lease?: string;
+  readonly onSuccess?: Callback;
+  readonly onFailure?: Callback;
+}
+
+/** What `onFailure` gets: the name and the message of the last attempt's error. */
+export interface TaskError {
+  readonly name: string;
+  readonly message: string;
+}
+
+/** Begins the class name of a queue's pseudo-object. No identifier does. */
+export const QUEUE_MARK = "#";
+
+export function queueObject(queue: string): string {
+  return `${QUEUE_MARK}${queue}/`;
+}
+
+export function queueIn(object: string): string {
+  return object.slice(QUEUE_MARK.length, -1);
+}
+
+export type QueueSizes = readonly [object: string, pending: number, failed: number];
+
+/** What has become of an attempt. A result is a serialized list of one argument. */
+export type Report =
+  | readonly [key: string, lease: string, state: "running" | "released"]
+  | readonly [key: string, lease: string, state: "succeeded", result: string]
+  | readonly [key: string, lease: string, state: "failed" | "failed for good", error: TaskError];
+
+/** A worker reports, and asks for up to `wanted` tasks under this lease. `now` is its wall clock. */
+export type Exchange = readonly [
+  op: 10,
+  queue: string,
+  now: number,
+  lease: string,
+  leaseMs: number,
+  reports: readonly Report[],
+  wanted: number,
+];
+
+/** The result of an {@link Exchange}. */
+export interface Exchanged {
+  readonly leased: readonly (readonly [key: string, task: Task])[];
+  /** The keys of the reports that were ignored. */
+  readonly lost: readonly string[];
+  /** Whether further tasks may be due. */
+  readonly hasMore: boolean;
+  /** Whether it has set a timer of an object. */
+  readonly hasCalledBack: boolean;
+}
+
+/** What waits in the store. A due time is that of the first timer or task; null if there is none. */
+export interface Backlog {
+  readonly nextDue: number | null;
+  readonly failedTimers: number;
+  readonly consumers: readonly (readonly [name: string, lag: number])[];
+  readonly queues: readonly {
+    readonly object: string;
+    readonly pending: number;
+    readonly failed: number;
+    readonly nextDue: number | null;
+  }[];
+}
+
 export type KeyedTimer = readonly [object: string, key: string, timer: Timer];
 
 /**
@@ -103,6 +180,8 @@ export const RETRY = 4;
 export const RECEIPT = 5;
 export const DISCARD = 6;
 export const PUT_RECEIPT = 7;
+export const TASK = 8;
+export const RETRY_TASK = 9;
 
 /** A change to an object's rows, or the removal of all its rows and timers. */
 export type Change = readonly [op: 0, object: string, rows: Lines] | readonly [op: 1, object: string];
@@ -115,6 +194,9 @@ export type Effect =
   | readonly [op: 3, object: string, key: string, timer: Timer | null]
   /** Makes a timer that has failed for good due again (4), or cancels it (6). Any other one stays as it is. */
   | readonly [op: 4 | 6, object: string, key: string]
+  /** Enqueues or, with null, cancels a task (8), or retries one that has failed for good (9). */
+  | readonly [op: 8, object: string, key: string, task: Task | null]
+  | readonly [op: 9, object: string, key: string]
   /** Stores a receipt. From format 4 on, 7 does so without reading, and with one entry in the index for the commit. */
   | readonly [op: 5 | 7, key: string, receipt: Receipt];
 
@@ -194,7 +276,7 @@ export type IndexCommand =
   | readonly [op: 8, id: Version, className: string, name: string]
   | readonly [op: 9];
 
-export type Command = Commit | SingleCommit | Stage | Finish | Release | Consume | Begin | IndexCommand;
+export type Command = Commit | SingleCommit | Stage | Finish | Release | Consume | Begin | IndexCommand | Exchange;
 
 export const SINGLE_COMMIT = 0;
 export const STAGE = 1;
@@ -206,6 +288,7 @@ export const BEGIN = 6;
 export const DEFINE_INDEX = 7;
 export const DROP_INDEX = 8;
 export const INDEX_STEP = 9;
+export const EXCHANGE = 10;
 
 /** An executor that has lost a conflict, and how long the others wait for it, in milliseconds. */
 export type Turn = readonly [executor: string, ms: number];
@@ -239,6 +322,10 @@ export type Query =
   | { readonly ask: "records"; readonly prefix: string; readonly from: string }
   /** Answered with all {@link Consumer}s. */
   | { readonly ask: "consumers" }
+  /** Answered with a {@link TimerPage}. */
+  | { readonly ask: "failed tasks"; readonly from: string }
+  /** Answered with a {@link Backlog}. */
+  | { readonly ask: "backlog" }
   /** Answered with {@link Holders}. */
   | { readonly ask: "holders"; readonly keys: readonly string[] }
   | FindQuery

@@ -2,8 +2,18 @@ import { beginStep } from "../../machine/command-clock.ts";
 import { erase } from "../../machine/erase.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import type { Floors } from "./due-floors.ts";
-import { duePrefix, FAILED_PREFIX, sortable, TIMER_PREFIX, TIMERS } from "./keys.ts";
-import { classIn, type KeyedTimer, type Timer, type TimerPage } from "./protocol.ts";
+import {
+  callbackKey,
+  DUE_PREFIX,
+  duePrefix,
+  FAILED_PREFIX,
+  FAILED_TASK_PREFIX,
+  sortable,
+  TIMER_PREFIX,
+  TIMERS,
+  waitingPrefix,
+} from "./keys.ts";
+import { classIn, type KeyedTimer, QUEUE_MARK, type Task, type Timer, type TimerPage } from "./protocol.ts";
 
 // Each timer is stored under its object and key, and has one entry in an index: by due time, or among the failed ones.
 // An executor therefore sets and cancels timers without reading them, and holds only those that are due.
@@ -11,6 +21,8 @@ import { classIn, type KeyedTimer, type Timer, type TimerPage } from "./protocol
 /** The limits of one answer: timers, and characters of their arguments. It has at least one timer. */
 export const PAGE_TIMERS = 500;
 const PAGE_LENGTH = 256 << 10;
+/** Counting the failed timers reads them, so it stops here. */
+export const MAX_COUNTED_TIMERS = 1_000;
 /** A position after every entry of an index. */
 const AFTER_ALL = "~";
 
@@ -38,6 +50,14 @@ export function resolveFailed(state: StateWriter, object: string, key: string, d
   if (stored?.[1].due === null) setTimer(state, object, key, due === null ? null : { ...stored[1], due, failures: 0 });
 }
 
+/** Keeps the tasks that name an object from calling it back. */
+export function cancelCallbacks(state: StateWriter, object: string): void {
+  for (const [key] of state.entries({ prefix: callbackKey(object, "") })) {
+    beginStep();
+    erase(state, key);
+  }
+}
+
 export function cancelTimers(state: StateWriter, object: string): void {
   const prefix = `${TIMER_PREFIX}${object}\0`;
   for (const [key] of state.entries({ prefix })) {
@@ -55,8 +75,14 @@ export function nextDue(state: StateReader, classes: readonly string[], floors: 
 }
 
 /** The first timers of these classes that are due by `time`, earliest first. */
-export function dueTimers(state: StateReader, classes: readonly string[], floors: Floors, time: number): KeyedTimer[] {
-  return readTimers(state, dueNames(state, classes, floors, time, PAGE_TIMERS)).timers;
+export function dueTimers(
+  state: StateReader,
+  classes: readonly string[],
+  floors: Floors,
+  time: number,
+  limit = PAGE_TIMERS,
+): KeyedTimer[] {
+  return readTimers(state, dueNames(state, classes, floors, time, limit)).timers;
 }
 
 /** Whether more timers may be due than these, which `dueTimers` has returned. */
@@ -64,14 +90,37 @@ export function isFullPage(timers: readonly KeyedTimer[]): boolean {
   return timers.length >= PAGE_TIMERS || timers.reduce((sum, [, , { given }]) => sum + given.length, 0) >= PAGE_LENGTH;
 }
 
-/** The timers of an object in the order of their keys or, without an object, those that have failed for good. */
-export function listTimers(state: StateReader, object: string | undefined, from: string): TimerPage {
-  const index = object === undefined ? FAILED_PREFIX : TIMER_PREFIX;
+/** The timers of an object in the order of their keys or, without an object, those under the prefix `failed`. */
+export function listTimers(
+  state: StateReader,
+  object: string | undefined,
+  from: string,
+  failed = FAILED_PREFIX,
+): TimerPage {
+  const index = object === undefined ? failed : TIMER_PREFIX;
   const prefix = object === undefined ? index : `${index}${object}\0`;
   function* names(): Generator<string> {
     for (const [key] of state.entries({ prefix, from: index + from })) yield key.slice(index.length);
   }
   return readTimers(state, names());
+}
+
+/** The classes that have timers which will be due, without the queues. */
+export function classesWithTimers(state: StateReader): string[] {
+  const classes: string[] = [];
+  for (let from = ""; ; ) {
+    const [first] = state.entries({ prefix: DUE_PREFIX, from });
+    if (first === undefined) return classes.filter((name) => !name.startsWith(QUEUE_MARK));
+    const className = classIn(first[0].slice(DUE_PREFIX.length));
+    classes.push(className);
+    from = duePrefix(className) + AFTER_ALL;
+  }
+}
+
+export function countFailed(state: StateReader): number {
+  let count = 0;
+  for (const _ of state.entries({ prefix: FAILED_PREFIX })) if (++count === MAX_COUNTED_TIMERS) break;
+  return count;
 }
 
 function readTimers(state: StateReader, names: Iterable<string>): { timers: KeyedTimer[]; next: string | undefined } {
@@ -118,6 +167,8 @@ function timerNamed(state: StateReader, name: string): KeyedTimer {
 }
 
 /** The key of a timer in its index. @param name its object, NUL and its key. */
-export function indexKey(object: string, name: string, [number, { due }]: StoredTimer): string {
-  return due === null ? FAILED_PREFIX + name : duePrefix(classIn(object)) + sortable(due) + sortable(number);
+export function indexKey(object: string, name: string, [number, timer]: StoredTimer): string {
+  const { due, group = "", isBlocked } = timer as Task;
+  if (due === null) return (object.startsWith(QUEUE_MARK) ? FAILED_TASK_PREFIX : FAILED_PREFIX) + name;
+  return (isBlocked ? waitingPrefix(object, group) : duePrefix(classIn(object)) + sortable(due)) + sortable(number);
 }

@@ -13,8 +13,8 @@ export class MemoryStore {
   /** Resolves after `stop`. */
   readonly ended: Promise<void>;
   readonly #store = new ObjectStore({ isShared: true });
-  readonly #table = new PackedTable();
-  readonly #overlay = new Overlay(this.#table);
+  readonly #table: PackedTable;
+  readonly #overlay: Overlay;
   readonly #wallNow: () => number;
   /** The queries that wait for the next command. */
   readonly #waiting = new Set<() => void>();
@@ -22,7 +22,10 @@ export class MemoryStore {
   #isStopped = false;
   #end = () => {};
 
-  constructor(wallNow: () => number) {
+  /** @param from a store whose data is copied. */
+  constructor(wallNow: () => number, from?: MemoryStore) {
+    this.#table = from === undefined ? new PackedTable() : from.#table.copy();
+    this.#overlay = new Overlay(this.#table);
     this.#wallNow = wallNow;
     this.ended = new Promise((resolve) => {
       this.#end = resolve;

@@ -10,14 +10,20 @@ import { type ManyObjectOptions, parseObjectOptions } from "../../object/options
 import { callBuiltin } from "../../object/remote.ts";
 import { InstanceRunner } from "../../object/runner/instance-runner.ts";
 import { serve } from "../../object/serve.ts";
-import { SINGLETON } from "../../object/store/protocol.ts";
+import { consumersIn } from "../../object/store/consumers.ts";
+import { keptIn } from "../../object/store/event-log.ts";
+import { classIn, queueObject, SINGLETON } from "../../object/store/protocol.ts";
 import { nextDue } from "../../object/store/timers.ts";
+import { RunningWorker } from "../../object/tasks/worker.ts";
 import type { ClassesByName, Openable } from "../../object/types.ts";
-import { clearTimeout, setTimeout, wallNow } from "../../timers.ts";
+import { clearTimeout, delay, setTimeout, wallNow } from "../../timers.ts";
 import { MemoryStore } from "./memory-store.ts";
 
 /** A timer that keeps scheduling itself for the same moment would never let `advance` end. */
 const MAX_ROUNDS_AT_ONE_TIME = 10_000;
+
+/** The store behind each clock. */
+const stores = new WeakMap<TestClock, MemoryStore>();
 
 /** The options of {@link openInMemory}. */
 export interface InMemoryOptions
@@ -25,6 +31,11 @@ export interface InMemoryOptions
     Pick<OpenOptions, "logger" | "maxCommandBytes"> {
   /** Where the clock starts, as a date or in milliseconds since 1970. Default: the present. */
   readonly now?: Date | number | undefined;
+  /**
+   * An earlier result of `openInMemory`. This one begins with a copy of its data and at its time, as after a deploy of other
+   * classes. Stop that one first. Default: no data.
+   */
+  readonly from?: { readonly clock: TestClock } | undefined;
 }
 
 /** The time of objects in memory. It stands still until the test advances it. */
@@ -33,10 +44,17 @@ export interface TestClock {
   now(): number;
   /**
    * Finishes the calls made so far, and moves the clock forward. It stops at each timer on the way, and runs it.
+   * So it does at each task of a queue that has a worker, and it first waits for the handlers that are running.
    * @param ms a whole number of milliseconds. With 0 it runs the timers that are due.
    * @throws RaftError `ERR_INVALID_OPTION`, `ERR_STOPPED`; RangeError if timers keep scheduling each other without delay.
    */
   advance(ms: number): Promise<void>;
+  /**
+   * Resolves when nothing is left to do at the present time: no call, no due timer, no due or running task of a queue that
+   * has a worker, and no event for a running consumer. A consumer that keeps failing is never idle.
+   * @throws as `advance` does.
+   */
+  idle(): Promise<void>;
 }
 
 /**
@@ -46,11 +64,12 @@ export interface TestClock {
  */
 export async function openInMemory<Classes extends ClassesByName & Openable<Classes>>(
   classes: Classes,
-  { now: start = wallNow(), logger, maxCommandBytes, ...options }: InMemoryOptions = {},
+  { from, now: start = from?.clock.now() ?? wallNow(), logger, maxCommandBytes, ...options }: InMemoryOptions = {},
 ): Promise<Objects<Classes> & { readonly clock: TestClock }> {
   let time = types.isDate(start) ? start.getTime() : start;
   if (!(Number.isSafeInteger(time) && time >= 0))
     throw invalidOption("now", "a Date, or milliseconds since 1970", start);
+  if (from !== undefined && !stores.has(from.clock)) throw invalidOption("from", "a result of openInMemory", from);
   const now = () => time;
   const settings = { ...parseOptions({ logger, maxCommandBytes }), ...parseObjectOptions(options) };
   const catalog = readCatalog(classes, true);
@@ -64,25 +83,34 @@ export async function openInMemory<Classes extends ClassesByName & Openable<Clas
     wallNow: now,
     enter,
   });
-  const store = new MemoryStore(now);
+  const store = new MemoryStore(now, from && stores.get(from.clock));
   const clock: Clock = { ...REAL_CLOCK, wallNow: now, after: afterUnreferenced };
   const backend = { session: store, clock, isAlone: () => true, ended: store.ended, stop: () => store.stop() };
   const served = await serve(backend, { runner, descriptions: describe(catalog) }, settings);
 
   /** Each cycle of the executor runs due timers before its calls, so a call both wakes it and waits for it. */
   const cycle = () => callBuiltin(served, "position", SINGLETON);
+  const workers = () => [...served.consumers.values()].filter((one) => one instanceof RunningWorker);
+  const firstDue = () =>
+    nextDue(store.state, [...catalog.keys(), ...workers().map(({ queue }) => classIn(queueObject(queue)))]);
   const advance = async (ms: number) => {
     await cycle();
     const end = time + ms;
     for (let rounds = 0; ; rounds++) {
-      const due = nextDue(store.state, [...catalog.keys()]);
+      while (workers().some(({ isBusy }) => isBusy)) await delay(0);
+      const due = firstDue();
       if (due === null || due > end) break;
       if (due > time) [time, rounds] = [due, 0];
       if (rounds > MAX_ROUNDS_AT_ONE_TIME) throw new RangeError("timers keep scheduling each other without a delay");
+      for (const worker of workers()) worker.nudge();
       await cycle();
     }
     time = end;
   };
+  const hasEvents = () =>
+    consumersIn(store.state).some(
+      ({ name, position }) => served.consumers.has(name) && position < keptIn(store.state)[1],
+    );
   let advancing: Promise<unknown> = Promise.resolve();
   const testClock: TestClock = {
     now,
@@ -93,13 +121,20 @@ export async function openInMemory<Classes extends ClassesByName & Openable<Clas
       advancing = advanced.catch(() => {});
       return advanced;
     },
+    async idle() {
+      for (await testClock.advance(0); hasEvents() || (firstDue() ?? Number.POSITIVE_INFINITY) <= time; ) {
+        await delay(0);
+        await testClock.advance(0);
+      }
+    },
   };
+  stores.set(testClock, store);
   return objectsOf(served, { clock: testClock });
 }
 
 /** A test that forgets `stop()` still ends. */
 function afterUnreferenced(ms: number, task: () => void): () => void {
-  const timer = setTimeout(task, Math.max(1, Math.min(ms, 60_000))).unref();
+  const timer = setTimeout(task, Math.max(1, Math.min(ms, 2 ** 31 - 1))).unref();
   return () => clearTimeout(timer);
 }
 

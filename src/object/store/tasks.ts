@@ -1,0 +1,214 @@
+import { beginStep } from "../../machine/command-clock.ts";
+import { erase } from "../../machine/erase.ts";
+import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
+import { nextAttempt } from "../retry.ts";
+import type { Json } from "../values/format.ts";
+import { mapReferences } from "../values/references.ts";
+import { type Floors, lowerFloor } from "./due-floors.ts";
+import { callbackKey, groupKey, QUEUES, TIMER_PREFIX, waitingPrefix } from "./keys.ts";
+import {
+  type Callback,
+  classIn,
+  type Exchange,
+  type Exchanged,
+  type QueueSizes,
+  queueObject,
+  type Report,
+  type Task,
+  type TaskError,
+  type Timer,
+} from "./protocol.ts";
+import { dueTimers, type StoredTimer, setTimer } from "./timers.ts";
+
+/*
+ * A task is a timer of its queue's pseudo-object, which no executor runs. A worker leases it by moving its due time to the
+ * end of the lease, so a task whose worker has died becomes due again by itself.
+ *
+ * Invariants:
+ * - A report counts only if it names the task's present lease, and that has not expired.
+ * - The command that ends a task also sets the timer of its callback, so the callback runs exactly once.
+ * - Of the pending tasks of a group, exactly one is its head. Only the head is in the index of due timers.
+ */
+
+const EXPIRED: TaskError = {
+  name: "Error",
+  message: "its lease has expired: the process has died, was cut off, or has blocked its event loop",
+};
+
+export function queuesIn(state: StateReader): readonly QueueSizes[] {
+  return (state.get(QUEUES) as QueueSizes[] | undefined) ?? [];
+}
+
+/** Changes tasks for one command. Call `finish` afterwards. */
+export class Tasks {
+  readonly #state: StateWriter;
+  readonly #floors: Floors;
+  /** By pseudo-object, how many pending and failed tasks were added. */
+  readonly #added = new Map<string, { pending: number; failed: number }>();
+  #hasCalledBack = false;
+
+  constructor(state: StateWriter, floors: Floors) {
+    this.#state = state;
+    this.#floors = floors;
+  }
+
+  /** Adds a task at the end of its group. */
+  enqueue(object: string, key: string, task: Task): void {
+    for (const [target] of callbacksOf(task)) this.#state.put(callbackKey(target, key), 0);
+    this.#admit(object, key, task);
+  }
+
+  /** Removes a task, if it exists. No callback runs. */
+  cancel(object: string, key: string): void {
+    const task = this.#get(object, key);
+    if (task !== undefined) this.#remove(object, key, task);
+  }
+
+  /** Gives a task that has failed for good a new series of attempts. */
+  retry(object: string, key: string, now: number): void {
+    const task = this.#get(object, key);
+    if (task?.due !== null) return;
+    this.#count(object).failed--;
+    this.#admit(object, key, { ...task, due: now, failures: 0 });
+  }
+
+  /** Takes a worker's reports, and then leases it the tasks that are due. */
+  exchange([, queue, now, lease, leaseMs, reports, wanted]: Exchange): Exchanged {
+    const object = queueObject(queue);
+    const lost: string[] = [];
+    for (const report of reports) {
+      beginStep();
+      const [key, held] = report;
+      const task = this.#get(object, key);
+      if (task?.lease === held && now < (task.due as number)) this.#take(object, task, report, now, leaseMs);
+      else lost.push(key);
+    }
+    const leased: [key: string, task: Task][] = [];
+    const due = wanted === 0 ? [] : dueTimers(this.#state, [classIn(object)], this.#floors, now, wanted);
+    for (const [, key, timer] of due) {
+      const task = timer as Task;
+      if (task.lease !== undefined) this.#fail(object, key, task, EXPIRED, false, now);
+      else {
+        this.#set(object, key, { ...task, lease, due: now + leaseMs });
+        leased.push([key, task]);
+      }
+    }
+    return { leased, lost, hasMore: due.length > 0, hasCalledBack: this.#hasCalledBack };
+  }
+
+  finish(): void {
+    if (this.#added.size === 0) return;
+    const sizes = new Map(queuesIn(this.#state).map(([object, ...counts]) => [object, counts]));
+    for (const [object, added] of this.#added) {
+      const [pending, failed] = sizes.get(object) ?? [0, 0];
+      sizes.set(object, [pending + added.pending, failed + added.failed]);
+    }
+    const all = [...sizes].flatMap(([object, [pending, failed]]) =>
+      pending + failed > 0 ? [[object, pending, failed]] : [],
+    );
+    if (all.length > 0) this.#state.put(QUEUES, all);
+    else erase(this.#state, QUEUES);
+  }
+
+  #take(object: string, task: Task, report: Report, now: number, leaseMs: number): void {
+    const [key] = report;
+    const { lease: _lease, ...free } = task;
+    switch (report[2]) {
+      case "running":
+        this.#set(object, key, { ...task, due: now + leaseMs });
+        break;
+      case "released":
+        this.#set(object, key, { ...free, due: now });
+        break;
+      case "succeeded":
+        this.#callBack(key, task.onSuccess, report[3], now);
+        this.#remove(object, key, task);
+        break;
+      default:
+        this.#fail(object, key, task, report[3], report[2] === "failed for good", now);
+    }
+  }
+
+  /** A task whose final error reaches a callback is over. Any other is kept among the failed ones. */
+  #fail(object: string, key: string, task: Task, error: TaskError, isPermanent: boolean, now: number): void {
+    const { lease: _lease, ...free } = task;
+    const failures = (task.failures ?? 0) + 1;
+    const since = failures === 1 ? now : (task.failingSince ?? now);
+    const due = isPermanent ? null : nextAttempt(task.retry ?? {}, { count: failures, since, subject: key }, now);
+    if (due === null && task.onFailure !== undefined) {
+      this.#callBack(key, task.onFailure, JSON.stringify([[error]]), now);
+      this.#remove(object, key, task);
+      return;
+    }
+    this.#set(object, key, { ...free, due, failures, failingSince: since, error: `${error.name}: ${error.message}` });
+    if (due !== null) return;
+    this.#leave(object, task);
+    this.#count(object).failed++;
+  }
+
+  /** @param first the serialized list of the first argument. */
+  #callBack(key: string, callback: Callback | undefined, first: string, now: number): void {
+    if (callback === undefined) return;
+    const [target, method, others] = callback;
+    // Deleting the object has removed the marker.
+    if (this.#state.get(callbackKey(target, key)) === undefined) return;
+    this.#set(target, key, { method, given: joinArguments(first, others), at: now, due: now });
+    this.#hasCalledBack = true;
+  }
+
+  #admit(object: string, key: string, task: Task): void {
+    const head = task.group === undefined ? undefined : groupKey(object, task.group);
+    const isBlocked = head !== undefined && this.#state.get(head) !== undefined;
+    if (head !== undefined && !isBlocked) this.#state.put(head, 0);
+    this.#set(object, key, isBlocked ? { ...task, isBlocked } : task);
+    this.#count(object).pending++;
+  }
+
+  #remove(object: string, key: string, task: Task): void {
+    for (const [target] of callbacksOf(task)) erase(this.#state, callbackKey(target, key));
+    setTimer(this.#state, object, key, null);
+    if (task.due === null) this.#count(object).failed--;
+    else this.#leave(object, task);
+  }
+
+  /** A task is no longer pending. If it was the head of a group, the next one becomes that. */
+  #leave(object: string, { group, isBlocked }: Task): void {
+    this.#count(object).pending--;
+    if (group === undefined || isBlocked) return;
+    const [next] = this.#state.entries({ prefix: waitingPrefix(object, group) });
+    if (next === undefined) erase(this.#state, groupKey(object, group));
+    else {
+      const key = (next[1] as string).slice(object.length + 1);
+      const { isBlocked: _isBlocked, ...head } = this.#get(object, key) as Task;
+      this.#set(object, key, head);
+    }
+  }
+
+  #get(object: string, key: string): Task | undefined {
+    return (this.#state.get(`${TIMER_PREFIX}${object}\0${key}`) as StoredTimer | undefined)?.[1];
+  }
+
+  #set(object: string, key: string, timer: Timer | Task): void {
+    setTimer(this.#state, object, key, timer);
+    if (timer.due !== null) lowerFloor(this.#floors, object, timer.due);
+  }
+
+  #count(object: string): { pending: number; failed: number } {
+    const counts = this.#added.get(object) ?? { pending: 0, failed: 0 };
+    this.#added.set(object, counts);
+    return counts;
+  }
+}
+
+export function callbacksOf({ onSuccess, onFailure }: Task): Callback[] {
+  return [onSuccess, onFailure].filter((callback) => callback !== undefined);
+}
+
+/** Joins two serialized lists of arguments; see values/copy.ts. */
+function joinArguments(first: string, others: string): string {
+  if (others === "[[]]") return first;
+  const [head, ...shared]: [Json[], ...Json[]] = JSON.parse(first);
+  const shifted = mapReferences(JSON.parse(others), (id) => ({ $: "ref", of: id + shared.length }));
+  const [tail, ...more] = shifted as [Json[], ...Json[]];
+  return JSON.stringify([[...head, ...tail], ...shared, ...more]);
+}

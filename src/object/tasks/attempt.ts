@@ -1,0 +1,139 @@
+import { inspect, types } from "node:util";
+import { RaftError } from "../../base/errors.ts";
+import type { Clock } from "../executor/clock.ts";
+import { isPermanent, PermanentError } from "../retry.ts";
+import type { Description } from "../runner/runner.ts";
+import { classIn, type Report, type Task, type TaskError } from "../store/protocol.ts";
+import { tracePromise } from "../tracing.ts";
+import { NO_CLASSES } from "../values/classes.ts";
+import { deserialize, serialize } from "../values/copy.ts";
+
+/** The largest result, in bytes as it is stored. With others it must fit into one command. */
+const MAX_RESULT_BYTES = 256 << 10;
+/** How many characters of an error are stored. */
+const ERROR_LENGTH = 2_000;
+
+/** What a handler is told of its task. */
+export interface TaskContext {
+  /** Names the task: the same in each attempt, and never that of another task. Use it as an idempotency key. */
+  readonly key: string;
+  /** 1 for the first attempt. */
+  readonly attempt: number;
+  /** Aborted when the attempt no longer counts: it has timed out, has lost its lease, or its worker has stopped. */
+  readonly signal: AbortSignal;
+}
+
+/** Does the work of a task. What it returns or resolves with is copied to `onSuccess`. */
+export type TaskHandler<Input = unknown, Result = unknown> = (
+  input: Input,
+  context: TaskContext,
+) => Result | PromiseLike<Result>;
+
+/** What an attempt needs of its worker. */
+export interface AttemptHost {
+  readonly queue: string;
+  readonly handler: TaskHandler<never>;
+  readonly timeoutMs: number;
+  readonly clock: Clock;
+  readonly descriptions: ReadonlyMap<string, Description>;
+  /** Called once, unless the attempt was abandoned. */
+  readonly onEnd: (attempt: Attempt, report: Report, thrown?: unknown) => void;
+}
+
+/** One call of a handler, under one lease. */
+export class Attempt {
+  readonly key: string;
+  readonly lease: string;
+  readonly number: number;
+  readonly #host: AttemptHost;
+  readonly #task: Task;
+  readonly #controller = new AbortController();
+  readonly #cancelTimeout: () => void;
+  #isOver = false;
+
+  constructor(host: AttemptHost, key: string, lease: string, task: Task) {
+    this.#host = host;
+    this.key = key;
+    this.lease = lease;
+    this.#task = task;
+    this.number = (task.failures ?? 0) + 1;
+    this.#cancelTimeout = host.clock.after(host.timeoutMs, () => {
+      const error = new RaftError("ERR_TIMEOUT", `the attempt has not ended within timeoutMs, ${host.timeoutMs} ms`);
+      this.#fail(error);
+      this.#controller.abort(error);
+    });
+  }
+
+  /** It never rejects. */
+  async run(): Promise<void> {
+    const { queue, handler } = this.#host;
+    const { key, number: attempt } = this;
+    const controller = this.#controller;
+    // A signal is created only when it is first read, which takes longer than an empty task.
+    const context = {
+      key,
+      attempt,
+      get signal() {
+        return controller.signal;
+      },
+    };
+    try {
+      const input = deserialize(this.#task.given, this.#classesOf(this.#task.origin));
+      const result = await tracePromise({ kind: "task", queue, key, attempt }, async () =>
+        handler(input as never, context),
+      );
+      this.#end([key, this.lease, "succeeded", this.#textOf(result)]);
+    } catch (thrown) {
+      this.#fail(thrown);
+    }
+  }
+
+  /** Ends it without a report. */
+  abandon(reason: RaftError): void {
+    this.#isOver = true;
+    this.#cancelTimeout();
+    this.#controller.abort(reason);
+  }
+
+  #fail(thrown: unknown): void {
+    this.#end([this.key, this.lease, isPermanent(thrown) ? "failed for good" : "failed", errorOf(thrown)], thrown);
+  }
+
+  #end(report: Report, thrown?: unknown): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#cancelTimeout();
+    this.#host.onEnd(this, report, thrown);
+  }
+
+  /** @throws PermanentError, since repeating the work would not help. */
+  #textOf(result: unknown): string {
+    const [target] = this.#task.onSuccess ?? [];
+    if (target === undefined) return "";
+    try {
+      const text = serialize([result], "result", this.#classesOf(classIn(target)));
+      if (Buffer.byteLength(text) <= MAX_RESULT_BYTES) return text;
+      throw new RangeError(`it has ${Buffer.byteLength(text)} bytes, and the limit is ${MAX_RESULT_BYTES}`);
+    } catch (cause) {
+      throw new PermanentError(
+        `the handler has succeeded, but its result cannot be stored: ${(cause as Error).message}`,
+      );
+    }
+  }
+
+  #classesOf(className: string | undefined) {
+    return (className === undefined ? undefined : this.#host.descriptions.get(className)?.classes) ?? NO_CLASSES;
+  }
+}
+
+function errorOf(thrown: unknown): TaskError {
+  // The round trip through UTF-8 replaces lone surrogates, which cannot be stored.
+  const stored = (text: unknown) => Buffer.from(String(text).slice(0, ERROR_LENGTH)).toString();
+  try {
+    if (thrown instanceof Error || types.isNativeError(thrown))
+      return { name: stored(thrown.name), message: stored(thrown.message) };
+    return { name: "Error", message: stored(typeof thrown === "string" ? thrown : inspect(thrown)) };
+  } catch {
+    return { name: "Error", message: "an error that cannot be printed" };
+  }
+}

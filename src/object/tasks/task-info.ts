@@ -1,0 +1,30 @@
+import type { Served } from "../serve.ts";
+import { type Query, queueIn, type Task, type TimerPage } from "../store/protocol.ts";
+import { NO_CLASSES } from "../values/classes.ts";
+import { deserialize } from "../values/copy.ts";
+
+/** A task that has failed for good. */
+export interface FailedTask {
+  readonly queue: string;
+  readonly key: string;
+  readonly input: unknown;
+  readonly group: string | undefined;
+  /** How many attempts have failed. */
+  readonly failures: number;
+  /** The error of the last one, as text. */
+  readonly error: string;
+}
+
+/** The failed tasks of all queues. Each page is read linearizably. */
+export async function* readFailedTasks({ session, descriptions }: Served): AsyncGenerator<FailedTask, void, undefined> {
+  for (let from: string | undefined = ""; from !== undefined; ) {
+    const query: Query = { ask: "failed tasks", from };
+    const { answer }: { answer: TimerPage } = await session.read<TimerPage>(query);
+    for (const [object, key, timer] of answer.timers) {
+      const { given, origin, group, failures = 0, error = "" } = timer as Task;
+      const classes = origin === undefined ? undefined : descriptions.get(origin)?.classes;
+      yield { queue: queueIn(object), key, input: deserialize(given, classes ?? NO_CLASSES), group, failures, error };
+    }
+    from = answer.next;
+  }
+}

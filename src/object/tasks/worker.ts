@@ -1,0 +1,286 @@
+import { randomBytes } from "node:crypto";
+import * as v from "valibot";
+import type { Session } from "../../actors/client/session.ts";
+import { parseStrictly } from "../../actors/parse-strictly.ts";
+import { RaftError } from "../../base/errors.ts";
+import { emptyContext } from "../async-context.ts";
+import { POLL_TIMEOUT_MS } from "../events/read-events.ts";
+import type { Clock } from "../executor/clock.ts";
+import { quote } from "../limits.ts";
+import type { Description } from "../runner/runner.ts";
+import {
+  classIn,
+  EXCHANGE,
+  type Exchange,
+  type Exchanged,
+  type Head,
+  type Query,
+  queueObject,
+  type Report,
+} from "../store/protocol.ts";
+import { PAGE_TIMERS } from "../store/timers.ts";
+import { Attempt, type AttemptHost, type TaskHandler } from "./attempt.ts";
+
+/** The pause after a request has failed, and the longest sleep before a task, in milliseconds. */
+const RETRY_MS = 100;
+const RECHECK_MS = 1_000;
+/** About how many bytes of reports one command has, and what a report counts besides its text. */
+const REPORT_BYTES = 512 << 10;
+const REPORT_OVERHEAD = 128;
+/** How long a stopping worker tries to store its last reports, in milliseconds. */
+const FAREWELL_MS = 5_000;
+
+/** The options of `work`. */
+export interface WorkOptions {
+  /** How many handlers run at a time in this process, from 1 to 10,000. Default 10. */
+  readonly concurrency?: number | undefined;
+  /** After how many milliseconds an attempt fails, and its `signal` is aborted. Default 60,000. */
+  readonly timeoutMs?: number | undefined;
+  /** After how many milliseconds without a sign of life from this process an attempt fails, 100 or more. Default 10,000. */
+  readonly leaseMs?: number | undefined;
+  /** For how many milliseconds `stop()` lets running handlers finish. Default 5,000. */
+  readonly stopMs?: number | undefined;
+}
+
+/** A worker in this process; see `work`. */
+export interface TaskWorker extends AsyncDisposable {
+  /**
+   * Takes no more tasks, and waits up to `stopMs` for the running handlers. Then it aborts their signals, and returns their
+   * tasks to the queue, which does not count as an attempt.
+   */
+  stop(): Promise<void>;
+}
+
+const whole = (least: number, most: number, fallback: number) => {
+  const expected = `a whole number from ${least} to ${most}`;
+  return v.optional(
+    v.pipe(v.number(expected), v.integer(expected), v.minValue(least, expected), v.maxValue(most, expected)),
+    fallback,
+  );
+};
+const MAX_MS = 2 ** 31 - 1;
+const schema = v.strictObject({
+  concurrency: whole(1, 10_000, 10),
+  timeoutMs: whole(1, MAX_MS, 60_000),
+  leaseMs: whole(100, MAX_MS, 10_000),
+  stopMs: whole(0, MAX_MS, 5_000),
+});
+
+type WorkSettings = v.InferOutput<typeof schema>;
+
+/** @throws RaftError `ERR_INVALID_OPTION` */
+export function parseWorkOptions(options: WorkOptions): WorkSettings {
+  return parseStrictly(schema, { "": Object.keys(schema.entries) }, options);
+}
+
+/** What a worker needs of its objects. */
+export interface WorkerHost {
+  readonly session: Pick<Session, "read" | "propose">;
+  readonly descriptions: ReadonlyMap<string, Description>;
+  readonly warn: (error: RaftError) => void;
+  /** See `Executor.refresh`. */
+  readonly refresh: () => void;
+}
+
+/**
+ * Runs the tasks of one queue; see store/tasks.ts. One command at a time reports the attempts that have ended, renews the
+ * leases of the others, and leases further tasks. A report can be sent twice, since it names its lease. While the queue
+ * has nothing due, a long poll watches it, so an idle worker writes nothing.
+ */
+export class RunningWorker implements TaskWorker {
+  /** Resolves when it has stopped. */
+  readonly ended: Promise<void>;
+  readonly #host: WorkerHost;
+  readonly #clock: Clock;
+  readonly #settings: WorkSettings;
+  readonly #attemptHost: AttemptHost;
+  readonly #id = randomBytes(9).toString("base64url");
+  readonly #over = new AbortController();
+  /** By key. */
+  readonly #running = new Map<string, Attempt>();
+  #reports: Report[] = [];
+  #commands = 0;
+  /** When the first task is due as far as this worker knows, on the wall clock. */
+  #nextDue = 0;
+  /** When the leases must be renewed, and when a stopping worker gives up its handlers, on the monotonic clock. */
+  #renewAt = Number.POSITIVE_INFINITY;
+  #stopAt = Number.POSITIVE_INFINITY;
+  #isWatching = false;
+  #isExchanging = false;
+  #wake = () => {};
+
+  constructor(host: WorkerHost, clock: Clock, queue: string, handler: TaskHandler<never>, settings: WorkSettings) {
+    this.#host = host;
+    this.#clock = clock;
+    this.#settings = settings;
+    const { descriptions } = host;
+    const onEnd: AttemptHost["onEnd"] = (...ended) => this.#onEnd(...ended);
+    this.#attemptHost = { queue, handler, clock, descriptions, onEnd, timeoutMs: settings.timeoutMs };
+    this.ended = emptyContext().runInAsyncScope(() => this.#run());
+  }
+
+  get queue(): string {
+    return this.#attemptHost.queue;
+  }
+
+  /** Whether handlers are running, or their outcomes are not yet stored. */
+  get isBusy(): boolean {
+    return this.#isExchanging || this.#running.size + this.#reports.length > 0;
+  }
+
+  /** Makes it look for tasks now, as after a jump of the clock. */
+  nudge(): void {
+    this.#nextDue = 0;
+    this.#wake();
+  }
+
+  stop(): Promise<void> {
+    this.#stopAt = Math.min(this.#stopAt, this.#clock.now() + this.#settings.stopMs);
+    this.#wake();
+    return this.ended;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  get #isStopping(): boolean {
+    return Number.isFinite(this.#stopAt);
+  }
+
+  get #room(): number {
+    return this.#isStopping ? 0 : Math.min(PAGE_TIMERS, this.#settings.concurrency - this.#running.size);
+  }
+
+  async #run(): Promise<void> {
+    const clock = this.#clock;
+    while (!this.#isStopping || this.isBusy) {
+      if (clock.now() >= this.#stopAt) this.#releaseAll();
+      if (clock.now() >= this.#stopAt + FAREWELL_MS) break;
+      const mustRenew = this.#running.size > 0 && clock.now() >= this.#renewAt;
+      const mayLease = this.#room > 0 && this.#nextDue <= clock.wallNow();
+      if (this.#reports.length === 0 && !mustRenew && !mayLease) await this.#sleep();
+      else if (!(await this.#tryExchange(mustRenew))) break;
+    }
+    this.#releaseAll();
+    this.#over.abort();
+  }
+
+  /** @returns false if the cluster has stopped. */
+  async #tryExchange(mustRenew: boolean): Promise<boolean> {
+    this.#isExchanging = true;
+    try {
+      await this.#exchange(mustRenew);
+      // Handlers that end at once share the next command.
+      await this.#clock.nextIteration();
+    } catch (error) {
+      if ((error as RaftError).code === "ERR_STOPPED") return false;
+      await new Promise<void>((resolve) => this.#clock.after(RETRY_MS, resolve));
+    } finally {
+      this.#isExchanging = false;
+    }
+    return true;
+  }
+
+  async #exchange(mustRenew: boolean): Promise<void> {
+    const { leaseMs } = this.#settings;
+    const sentAt = this.#clock.now();
+    const ended = this.#reports.slice(0, fittingCount(this.#reports));
+    const renewed = mustRenew ? [...this.#running.values()] : [];
+    const reports = [...renewed.map(({ key, lease }): Report => [key, lease, "running"]), ...ended];
+    const lease = `${this.#id}.${(++this.#commands).toString(36)}`;
+    const wanted = this.#room;
+    const command: Exchange = [EXCHANGE, this.queue, this.#clock.wallNow(), lease, leaseMs, reports, wanted];
+    const { result } = await this.#host.session.propose<Exchanged>(command);
+    this.#reports.splice(0, ended.length);
+    if (mustRenew || this.#running.size === 0) this.#renewAt = sentAt + leaseMs / 3;
+    if (wanted > 0) this.#nextDue = result.hasMore ? 0 : Number.POSITIVE_INFINITY;
+    if (result.hasCalledBack) this.#host.refresh();
+    for (const key of result.lost) this.#lose(key);
+    for (const [key, task] of result.leased) {
+      // Its lease may have expired since the last renewal.
+      this.#lose(key);
+      const attempt = new Attempt(this.#attemptHost, key, lease, task);
+      this.#running.set(key, attempt);
+      void attempt.run();
+    }
+  }
+
+  #sleep(): Promise<void> {
+    const clock = this.#clock;
+    if (this.#room > 0 && !this.#isWatching) void this.#watch();
+    const untilDue = this.#room > 0 ? this.#nextDue - clock.wallNow() : RECHECK_MS;
+    const untilRenewal = this.#running.size > 0 ? this.#renewAt - clock.now() : RECHECK_MS;
+    return new Promise((resolve) => {
+      const cancel = clock.after(Math.min(RECHECK_MS, untilDue, untilRenewal, this.#stopAt - clock.now()), resolve);
+      this.#wake = () => {
+        cancel();
+        resolve();
+      };
+    });
+  }
+
+  /** Follows the store until a task is due. */
+  async #watch(): Promise<void> {
+    const { signal } = this.#over;
+    const query: Query = { ask: "head", classes: [classIn(queueObject(this.queue))] };
+    const options = { consistency: "local", timeoutMs: POLL_TIMEOUT_MS, signal } as const;
+    this.#isWatching = true;
+    for (let minIndex = 0; !signal.aborted; ) {
+      try {
+        const { answer, index } = await this.#host.session.read<Head>(query, { ...options, minIndex });
+        minIndex = index + 1;
+        const nextDue = answer.nextDue ?? Number.POSITIVE_INFINITY;
+        if (nextDue >= this.#nextDue) continue;
+        this.#nextDue = nextDue;
+        this.#wake();
+        if (nextDue <= this.#clock.wallNow()) break;
+      } catch (error) {
+        // The main loop starts it again within a second.
+        if ((error as RaftError).code !== "ERR_TIMEOUT") break;
+        minIndex = 0;
+      }
+    }
+    this.#isWatching = false;
+  }
+
+  #onEnd({ key, number }: Attempt, report: Report, thrown: unknown): void {
+    this.#running.delete(key);
+    this.#reports.push(report);
+    this.#wake();
+    if (report[2] !== "failed" && report[2] !== "failed for good") return;
+    const message = `attempt ${number} of the task ${key} in the queue ${quote(this.queue)} has failed: ${report[3].message}`;
+    this.#host.warn(new RaftError("ERR_MACHINE_THREW", message, { cause: thrown }));
+  }
+
+  #lose(key: string): void {
+    const attempt = this.#running.get(key);
+    if (attempt === undefined) return;
+    const problem = `the task ${key} in the queue ${quote(this.queue)} was cancelled, or has lost its lease`;
+    const error = new RaftError(
+      "ERR_ABORTED",
+      `${problem}. If its handler blocks for ${this.#settings.leaseMs} ms, raise leaseMs`,
+    );
+    this.#running.delete(key);
+    attempt.abandon(error);
+    this.#host.warn(error);
+  }
+
+  #releaseAll(): void {
+    for (const attempt of this.#running.values()) {
+      attempt.abandon(new RaftError("ERR_STOPPED", "the worker was stopped"));
+      this.#reports.push([attempt.key, attempt.lease, "released"]);
+    }
+    this.#running.clear();
+  }
+}
+
+/** How many of the reports fit into a command; at least one. */
+function fittingCount(reports: readonly Report[]): number {
+  let bytes = 0;
+  const end = reports.findIndex(([, , , detail = ""], at) => {
+    bytes += REPORT_OVERHEAD + Buffer.byteLength(typeof detail === "string" ? detail : detail.name + detail.message);
+    return at > 0 && bytes > REPORT_BYTES;
+  });
+  return end < 0 ? reports.length : end;
+}
