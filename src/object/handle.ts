@@ -7,13 +7,13 @@ import {
   RunningConsumer,
   sendConsume,
 } from "./events/consumer.ts";
-import { numberAt } from "./events/read-events.ts";
 import type { ObjectCallOptions } from "./executor/call-queue.ts";
 import type { HandleTarget } from "./forwarder.ts";
 import { checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES, quote } from "./limits.ts";
 import { objectMetrics } from "./metrics.ts";
 import { callBuiltin, callEnqueue } from "./remote.ts";
 import { stopServing } from "./serve.ts";
+import { numberOf } from "./store/positions.ts";
 import {
   type Consumer,
   type EventPage,
@@ -95,9 +95,9 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
 
   /**
    * Moves a consumer past an event that it cannot handle, in whichever process it runs. The warnings of the `logger` name
-   * the position. A consumer stores its own position every quarter of `leaseMs`.
+   * the position. A consumer stores its own position every quarter of `leaseMs`, and in another process notices the skip then.
    * @returns false, and changes nothing, unless that event is the next one after the consumer's stored position.
-   * @throws RaftError `ERR_INVALID_OPTION`, also for an unknown consumer; `ERR_UNKNOWN_POSITION`; the errors of `Session`.
+   * @throws RaftError `ERR_INVALID_OPTION`, also for an unknown consumer; the errors of `Session`.
    */
   async skipEvent(name: string, position: number): Promise<boolean> {
     const { session } = this.#served;
@@ -107,9 +107,12 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
     if (before === undefined)
       throw invalid("name", `that of a consumer (${all.map((one) => one.name).join(", ") || "none"})`, name);
     const { answer: page } = await session.read<EventPage>({ ask: "events", after: undefined } satisfies Query);
-    const number = numberAt(page, position);
-    if (before.position !== number - 1) return false;
-    return (await sendConsume(session, "skip", "", before))?.position === number;
+    const number = numberOf(page.gaps ?? [], position) ?? 0;
+    if (before.position !== number - 1 || number > page.last) return false;
+    const after = await sendConsume(session, "skip", "", before);
+    const local = this.#allConsumers.get(name);
+    if (local instanceof RunningConsumer) await local.refresh();
+    return after?.position === number;
   }
 
   /**

@@ -58,7 +58,13 @@ const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
   },
   task: {
     ...{ queue: TEXT, key: TEXT, input: VALUE, shared, at: TIME, due: DUE, order: COUNT, origin: optional(TEXT) },
-    ...{ group: optional(TEXT), isBlocked: optional(TRUE), onSuccess: CALLBACK, onFailure: CALLBACK },
+    ...{
+      group: optional(TEXT),
+      isBlocked: optional(TRUE),
+      isCancelled: optional(TRUE),
+      onSuccess: CALLBACK,
+      onFailure: CALLBACK,
+    },
     ...{ retry: optional(VALUE), failures: optional(COUNT), failingSince: optional(TIME), error: optional(TEXT) },
   },
   receipt: { key: TEXT, expires: COUNT, fingerprint: TEXT, result: VALUE, shared },

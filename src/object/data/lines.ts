@@ -72,6 +72,7 @@ export interface TaskLine
   readonly group?: string;
   /** Whether it waits for an earlier task of its group, which must be in the export too. */
   readonly isBlocked?: true;
+  readonly isCancelled?: true;
   readonly onSuccess?: CallbackLine;
   readonly onFailure?: CallbackLine;
 }

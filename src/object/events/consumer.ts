@@ -106,6 +106,12 @@ export class RunningConsumer<Event> implements EventConsumer {
     return this.ended;
   }
 
+  /** Reads its stored position now, which another command has moved. */
+  async refresh(): Promise<void> {
+    await this.#renewal?.catch(() => {});
+    if (this.#seen?.holder === this.#id && !this.#stopping.signal.aborted) await this.#renew().catch(() => {});
+  }
+
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();
   }

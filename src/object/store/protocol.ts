@@ -98,6 +98,8 @@ export interface Task extends Timer {
   readonly group?: string;
   /** Whether an earlier task of its group is pending. */
   readonly isBlocked?: true;
+  /** Whether it is only kept until its running attempt has ended. */
+  readonly isCancelled?: true;
   /** Names the running attempt. `due` is then the end of its lease. */
   readonly lease?: string;
   readonly onSuccess?: Callback;

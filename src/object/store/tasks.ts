@@ -58,10 +58,11 @@ export class Tasks {
     this.#admit(object, key, task);
   }
 
-  /** Removes a task, if it exists. No callback runs. */
+  /** Removes a task, if it exists. No callback runs. A running one holds up its group until its worker knows. */
   cancel(object: string, key: string): void {
     const task = this.#get(object, key);
-    if (task !== undefined) this.#remove(object, key, task);
+    if (task?.lease !== undefined && task.group !== undefined) this.#set(object, key, { ...task, isCancelled: true });
+    else if (task !== undefined) this.#remove(object, key, task);
   }
 
   /** Gives a task that has failed for good a new series of attempts. */
@@ -80,14 +81,17 @@ export class Tasks {
       beginStep();
       const [key, held] = report;
       const task = this.#get(object, key);
-      if (task?.lease === held && now < (task.due as number)) this.#take(object, task, report, now, leaseMs);
+      const isHeld = task?.lease === held && now < (task.due as number);
+      if (isHeld && task.isCancelled) this.#remove(object, key, task);
+      if (isHeld && !task.isCancelled) this.#take(object, task, report, now, leaseMs);
       else lost.push(key);
     }
     const leased: [key: string, task: Task][] = [];
     const due = wanted === 0 ? [] : dueTimers(this.#state, [classIn(object)], this.#floors, now, wanted);
     for (const [, key, timer] of due) {
       const task = timer as Task;
-      if (task.lease !== undefined) this.#fail(object, key, task, EXPIRED, false, now);
+      if (task.isCancelled) this.#remove(object, key, task);
+      else if (task.lease !== undefined) this.#fail(object, key, task, EXPIRED, false, now);
       else {
         this.#set(object, key, { ...task, lease, due: now + leaseMs });
         leased.push([key, task]);

@@ -22,11 +22,13 @@ import { PAGE_TIMERS } from "../store/timers.ts";
 import { Attempt, type AttemptHost, type TaskHandler } from "./attempt.ts";
 
 /** The pause after a request has failed, and the longest sleep before a task, in milliseconds. */
-const RETRY_MS = 100;
+const RETRY_MS = 200;
 const RECHECK_MS = 1_000;
 /** About how many bytes of reports one command has, and what a report counts besides its text. */
 const REPORT_BYTES = 512 << 10;
 const REPORT_OVERHEAD = 128;
+/** The timeout of a command. It is long, since the tasks that a lost result has leased would use up an attempt. */
+const COMMAND_MS = 60_000;
 /** How long a stopping worker tries to store its last reports, in milliseconds. */
 const FAREWELL_MS = 5_000;
 
@@ -135,7 +137,10 @@ export class RunningWorker implements TaskWorker {
   }
 
   stop(): Promise<void> {
-    this.#stopAt = Math.min(this.#stopAt, this.#clock.now() + this.#settings.stopMs);
+    if (this.#isStopping) return this.ended;
+    const { stopMs } = this.#settings;
+    this.#stopAt = this.#clock.now() + stopMs;
+    void this.ended.then(this.#clock.after(stopMs + FAREWELL_MS, () => this.#over.abort()));
     this.#wake();
     return this.ended;
   }
@@ -156,7 +161,6 @@ export class RunningWorker implements TaskWorker {
     const clock = this.#clock;
     while (!this.#isStopping || this.isBusy) {
       if (clock.now() >= this.#stopAt) this.#releaseAll();
-      if (clock.now() >= this.#stopAt + FAREWELL_MS) break;
       const mustRenew = this.#running.size > 0 && clock.now() >= this.#renewAt;
       const mayLease = this.#room > 0 && this.#nextDue <= clock.wallNow();
       if (this.#reports.length === 0 && !mustRenew && !mayLease) await this.#sleep();
@@ -166,7 +170,7 @@ export class RunningWorker implements TaskWorker {
     this.#over.abort();
   }
 
-  /** @returns false if the cluster has stopped. */
+  /** @returns false if the cluster has stopped, or a stopping worker has waited long enough. */
   async #tryExchange(mustRenew: boolean): Promise<boolean> {
     this.#isExchanging = true;
     try {
@@ -174,7 +178,11 @@ export class RunningWorker implements TaskWorker {
       // Handlers that end at once share the next command.
       await this.#clock.nextIteration();
     } catch (error) {
-      if ((error as RaftError).code === "ERR_STOPPED") return false;
+      const { code, message } = error as RaftError;
+      if (code === "ERR_STOPPED" || this.#over.signal.aborted) return false;
+      this.#host.warn(
+        new RaftError(code, `the worker of the queue ${quote(this.queue)} tries again: ${message}`, { cause: error }),
+      );
       await new Promise<void>((resolve) => this.#clock.after(RETRY_MS, resolve));
     } finally {
       this.#isExchanging = false;
@@ -191,7 +199,10 @@ export class RunningWorker implements TaskWorker {
     const lease = `${this.#id}.${(++this.#commands).toString(36)}`;
     const wanted = this.#room;
     const command: Exchange = [EXCHANGE, this.queue, this.#clock.wallNow(), lease, leaseMs, reports, wanted];
-    const { result } = await this.#host.session.propose<Exchanged>(command);
+    const { result } = await this.#host.session.propose<Exchanged>(command, {
+      timeoutMs: COMMAND_MS,
+      signal: this.#over.signal,
+    });
     this.#reports.splice(0, ended.length);
     if (mustRenew || this.#running.size === 0) this.#renewAt = sentAt + leaseMs / 3;
     if (wanted > 0) this.#nextDue = result.hasMore ? 0 : Number.POSITIVE_INFINITY;

@@ -133,6 +133,22 @@ test("handlers run concurrently up to the limit, and cancelling aborts one", asy
   await until(() => expect(began).toEqual([1, 2, 3]));
 });
 
+test("the group of a cancelled task goes on only after its handler was told", async () => {
+  await using app = await start();
+  const [key = ""] = await Promise.all([1, 2].map((input) => app.enqueue("charge", input, { group: "g" })));
+  const seen: unknown[] = [];
+  const handler = (input: unknown, { signal }: TaskContext) => {
+    seen.push(input);
+    signal.addEventListener("abort", () => seen.push("aborted"));
+    return input === 1 && untilAborted(signal);
+  };
+  await app.work("charge", handler, { leaseMs: 300 });
+  await until(() => expect(seen).toEqual([1]));
+  await app.cancelTask("charge", key);
+  await app.clock.idle();
+  expect(seen).toEqual([1, "aborted", 2]);
+});
+
 test("the app's task with an idempotency key is enqueued once, and metrics show the backlog", async () => {
   await using app = await start();
   const keys = await Promise.all([1, 2].map(() => app.enqueue("mail", "hi", { idempotencyKey: "k" })));
