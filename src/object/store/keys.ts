@@ -40,7 +40,6 @@ export const TIMER_PREFIX = "t/";
 export const TIMERS = "timers";
 export const FAILED_PREFIX = "f/";
 export const FAILED_TASK_PREFIX = "g/";
-export const CALLBACK_PREFIX = "c/";
 export const DUE_PREFIX = "d/";
 export const QUEUES = "queues";
 export const RECEIPT_PREFIX = "i/";
@@ -79,7 +78,7 @@ export function problemPrefix(index: number): string {
 }
 
 export function callbackKey(object: string, key: string): string {
-  return `${CALLBACK_PREFIX}${object}\0${key}`;
+  return `c/${object}\0${key}`;
 }
 
 export function groupKey(queue: string, group: string): string {
