@@ -13,7 +13,7 @@ const MAX_RESULT_BYTES = 256 << 10;
 /** How many characters of an error are stored. */
 const ERROR_LENGTH = 2_000;
 
-/** What a handler is told of its task. */
+/** The context that a task handler receives. */
 export interface TaskContext {
   /** Names the task: the same in each attempt, and never that of another task. Use it as an idempotency key. */
   readonly key: string;
