@@ -37,6 +37,32 @@ export class SortedKeys {
     if (block.length === 0) this.#blocks.splice(number, 1);
   }
 
+  /** Removes the keys from `from` up to, but not including, `to`. @returns them. */
+  deleteRange(from: string, to: string): string[] {
+    const removed: string[] = [];
+    for (let number = this.#blockOf(from), isLast = from >= to; number < this.#blocks.length && !isLast; ) {
+      const block = this.#blocks[number] as string[];
+      const [start, end] = [lowerBound(block, from), lowerBound(block, to)];
+      isLast = end < block.length;
+      removed.push(...block.splice(start, end - start));
+      if (block.length === 0) this.#blocks.splice(number, 1);
+      else number++;
+    }
+    return removed;
+  }
+
+  copy(): SortedKeys {
+    const copy = new SortedKeys();
+    for (const block of this.#blocks) copy.#blocks.push(block.slice());
+    return copy;
+  }
+
+  /** The smallest key that is not less than `from`. */
+  first(from: string): string | undefined {
+    const block = this.#blocks[this.#blockOf(from)];
+    return block?.[lowerBound(block, from)];
+  }
+
   /** The greatest key that is less than `key`. */
   before(key: string): string | undefined {
     const number = this.#blockOf(key);

@@ -228,7 +228,7 @@ export class Overlay {
     const records = new Records(this.#table, end);
     for (;;) {
       const record = records.at(next);
-      const key = smaller(record?.key ?? AFTER_ALL_KEYS, this.#changedFrom(next) ?? AFTER_ALL_KEYS);
+      const key = smaller(record?.key ?? AFTER_ALL_KEYS, this.sortedKeys.first(next) ?? AFTER_ALL_KEYS);
       if (key >= end) return;
       const bytes = this.#changes.has(key) ? this.#changes.get(key) : record?.value;
       if (bytes !== undefined) yield [key, this.#decode(key, bytes)];
@@ -253,12 +253,6 @@ export class Overlay {
       if (bytes !== undefined) yield [key, this.#decode(key, bytes)];
       end = key;
     }
-  }
-
-  /** The first changed key from `key` on. */
-  #changedFrom(key: string): string | undefined {
-    const [first] = this.sortedKeys.from(key);
-    return first;
   }
 }
 

@@ -24,6 +24,12 @@ test("keys are in the same order as in a sorted array, from any key on, whatever
         }
         const expected = [...twin].sort().filter((key) => key >= String(from));
         expect([...keys.from(String(from))]).toEqual(expected);
+        expect(keys.first(String(from))).toBe(expected[0]);
+        const copy = keys.copy();
+        const inRange = (key: string) => key >= String(from) && key < String(count);
+        expect(copy.deleteRange(String(from), String(count))).toEqual(expected.filter(inRange));
+        expect([...copy.from("")]).toEqual([...twin].sort().filter((key) => !inRange(key)));
+        expect([...keys.from(String(from))]).toEqual(expected);
       },
     ),
     { numRuns: 30 },

@@ -238,10 +238,10 @@ describe("an inspection", () => {
 
   it("does not read the records of a newer format", async () => {
     const path = copied();
-    const { key, value } = metaWrite("format", 3);
+    const { key, value } = metaWrite("format", 4);
     await withTables(path, ({ meta }) => meta.putSync(key, value ?? Buffer.alloc(0)));
     const report = await inspectHere(path);
-    expect(report).toMatchObject({ format: 3, problems: [], remarks: [expect.stringContaining("newer")] });
+    expect(report).toMatchObject({ format: 4, problems: [], remarks: [expect.stringContaining("newer")] });
   });
 
   it("ends when its signal is aborted", async () => {

@@ -179,7 +179,7 @@ describe("a store on disk whose files were changed", () => {
 
   it("does not open when a newer version wrote it", async () => {
     await closedStore();
-    await tamper(({ meta }) => meta.putSync("format", encodeRecord("meta", "format", 3)));
+    await tamper(({ meta }) => meta.putSync("format", encodeRecord("meta", "format", 4)));
     await expect(openStore({ born: true })).rejects.toMatchObject({
       code: "ERR_STORAGE_LOST",
       message: expect.stringContaining("newer version"),

@@ -1,6 +1,7 @@
 import { accessSync, existsSync } from "node:fs";
 import { basename } from "node:path";
 import { InvariantError, RaftError } from "../../base/errors.ts";
+import { ChangeBuffer } from "../buffer/change-buffer.ts";
 import { readBookmark } from "../files/bookmark.ts";
 import { inheritOwner } from "../files/owner.ts";
 import { OverlaidRecords } from "../journal/overlaid.ts";
@@ -74,8 +75,9 @@ export async function openForReading(path: string, isShared = true): Promise<Rec
     };
     const { writes, places, journalProblem } = readConsistently(tables, path);
     const { reader } = tables;
-    const records = overlaid(reader, writes, "keysFrom");
-    const unchecked = overlaid(reader, writes, "uncheckedKeysFrom");
+    const state = bufferedState(reader);
+    const records = overlaid(reader, state, writes, "keysFrom");
+    const unchecked = overlaid(reader, state, writes, "uncheckedKeysFrom");
     return {
       get: (table, key) => {
         const place = places.find(table, key);
@@ -85,6 +87,7 @@ export async function openForReading(path: string, isShared = true): Promise<Rec
       keysFrom: (table, key, limit) => records.keysFrom(table, key, limit),
       page: (range) => records.page(range),
       machineKeys: (range) => records.machineKeys(range),
+      uncounted: state.uncounted,
       freeze: () => records.freeze(),
       uncheckedKeysFrom: (table, key, limit) => unchecked.keysFrom(table, key, limit),
       count: (table) => reader.size(table),
@@ -122,13 +125,32 @@ function readConsistently(tables: CheckedTables, path: string): Pending & { jour
   }
 }
 
-function overlaid(reader: CheckedReader, writes: Pending["writes"], keysFrom: "keysFrom" | "uncheckedKeysFrom") {
+/** Reads `machine` with its buffered changes. Their runs are read on first use, so damage there hides no other table. */
+function bufferedState(
+  reader: CheckedReader,
+): Required<Pick<ReadableRecords, "get" | "page" | "machineKeys" | "uncounted">> {
+  let buffer: ChangeBuffer | undefined;
+  let view: ReturnType<ChangeBuffer["over"]> | undefined;
+  const bufferOf = () => (buffer ??= new ChangeBuffer(reader));
+  const viewOf = () => (view ??= bufferOf().over(reader));
+  return {
+    get: (table, key) => (table === "machine" ? bufferOf() : reader).get(table, key),
+    page: (range) => viewOf().page(range),
+    machineKeys: (range) => bufferOf().machineKeys(range),
+    uncounted: () => viewOf().uncounted?.() ?? 0,
+  };
+}
+
+function overlaid(
+  reader: CheckedReader,
+  state: ReturnType<typeof bufferedState>,
+  writes: Pending["writes"],
+  keysFrom: "keysFrom" | "uncheckedKeysFrom",
+) {
   const records = new OverlaidRecords({
-    get: (table, key) => reader.get(table, key),
+    ...state,
     floor: (table, key) => reader.floor(table, key),
     keysFrom: (table, key, limit) => reader[keysFrom](table, key, limit),
-    page: (range) => reader.page(range),
-    machineKeys: (range) => reader.machineKeys(range),
     freeze: refuseToFreeze,
   });
   records.add(writes);

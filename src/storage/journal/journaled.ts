@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { invariant } from "../../base/errors.ts";
 import { fitted } from "../../base/memory-limit.ts";
+import { buffered } from "../buffer/buffered-records.ts";
 import { type BookmarkWriter, readBookmark } from "../files/bookmark.ts";
 import type { HeldFiles } from "../files/held-files.ts";
 import { checkFlushes } from "../files/sync.ts";
@@ -58,8 +59,9 @@ const MOVE_BYTES = fitted(16 << 20);
 export async function openJournaled(options: EnvironmentOptions, held?: HeldFiles): Promise<Records> {
   const { path, durability, gate, bookmark } = options;
   checkFlushes(durability);
-  const base = await openEnvironment(options);
+  const tables = await openEnvironment(options);
   try {
+    const base = buffered(tables);
     const before = journalPointer(base);
     const { writes, places } = readPending(path, before, base.places(), readBookmark(path), false);
     checkPlaces(path, places);
@@ -82,7 +84,7 @@ export async function openJournaled(options: EnvironmentOptions, held?: HeldFile
       throw error;
     }
   } catch (error) {
-    await base.close().catch(() => {});
+    await tables.close().catch(() => {});
     throw error;
   }
 }

@@ -1,16 +1,14 @@
-import { invariant } from "../../base/errors.ts";
-import {
-  type FrozenTable,
-  type KeyedRecord,
-  type KeyRange,
-  type NumberedTable,
-  PAGE_BYTES,
-  type ReadableRecords,
-  type RecordWrite,
-  type Table,
+import { MachineChanges } from "../buffer/machine-changes.ts";
+import type {
+  FrozenTable,
+  KeyedRecord,
+  KeyRange,
+  NumberedTable,
+  ReadableRecords,
+  RecordWrite,
+  Table,
 } from "../tables/records.ts";
 import { SortedNumbers } from "../tables/sorted-numbers.ts";
-import { MachineChanges } from "./machine-changes.ts";
 
 /**
  * The latest value of each changed key in a table. Undefined means that the key was removed. The memory of the values
@@ -33,7 +31,8 @@ export class OverlaidRecords implements ReadableRecords {
     terms: new SortedNumbers(),
     snapshot: new SortedNumbers(),
   };
-  readonly #machine = new MachineChanges();
+  /** Only the journals of earlier versions have such changes. */
+  #machine = new MachineChanges();
   /** All writes to the tables with numeric keys, in order, since an append requires the smaller keys to exist first. */
   readonly #numbered = new Set<RecordWrite>();
   /**
@@ -61,7 +60,7 @@ export class OverlaidRecords implements ReadableRecords {
     for (const write of writes) {
       const { table, key, value } = write;
       if (value === undefined) this.#removals++;
-      if (table === "machine") this.#machine.set(String(key), value);
+      if (table === "machine") this.#machine.set(String(key), value && new Uint8Array(value));
       else if (table === "meta") this.#changes.meta.set(key, value);
       else this.#addNumbered(table, Number(key), write);
     }
@@ -90,7 +89,7 @@ export class OverlaidRecords implements ReadableRecords {
   clear(): void {
     for (const changes of Object.values(this.#changes)) changes.clear();
     for (const keys of Object.values(this.#keys)) keys.clear();
-    this.#machine.clear();
+    this.#machine = new MachineChanges();
     for (const appends of Object.values(this.#appends)) appends.clear();
     this.#numbered.clear();
     this.#removals = 0;
@@ -99,18 +98,18 @@ export class OverlaidRecords implements ReadableRecords {
   /** The writes that bring the underlying records up to date. Each key of `meta` and `machine` occurs only once. */
   writes(): RecordWrite[] {
     const meta = Array.from(this.#changes.meta, ([key, value]): RecordWrite => ({ table: "meta", key, value }));
-    const machine = Array.from(this.#machine, ({ key, value }): RecordWrite => ({ table: "machine", key, value }));
+    const machine: RecordWrite[] = [];
+    this.#machine.visit("", (key, value) => machine.push({ table: "machine", key, value }) > 0);
     return [...this.#numbered, ...meta, ...machine];
   }
 
   get(table: Table, key: string | number): Uint8Array | undefined {
     // The stored count does not include pending changes, which only the journal of an earlier version has.
     if (key === "machineRecords" && this.#machine.size > 0) return undefined;
-    const isMachine = table === "machine";
-    const pending = isMachine ? this.#machine.get(String(key)) : this.#changes[table].get(key);
+    if (table === "machine") return this.#machine.get(this.#base, String(key));
+    const pending = this.#changes[table].get(key);
     if (pending !== undefined) return new Uint8Array(pending);
-    const isRemoved = isMachine ? this.#machine.has(String(key)) : this.#changes[table].has(key);
-    return isRemoved ? undefined : this.#base.get(table, key);
+    return this.#changes[table].has(key) ? undefined : this.#base.get(table, key);
   }
 
   floor(table: NumberedTable, key: number): number | undefined {
@@ -131,75 +130,20 @@ export class OverlaidRecords implements ReadableRecords {
   }
 
   page(range: KeyRange): KeyedRecord[] {
-    return mergedPage(this.#base, this.#machine, range);
+    return this.#machine.page(this.#base, range);
   }
 
   machineKeys(range: KeyRange): string[] {
-    const { from, to, limit } = range;
-    if (this.#machine.size === 0) return this.#base.machineKeys(range);
-    const stored = this.#base.machineKeys({ from, to, limit: limit + this.#removals });
-    const keys = new Set(stored.filter((key) => !this.#machine.has(key)));
-    let added = 0;
-    for (const { key, value } of this.#machine.between(from, to)) {
-      if (added === limit) break;
-      if (value === undefined) continue;
-      keys.add(key);
-      added++;
-    }
-    return [...keys].sort().slice(0, limit);
+    return this.#machine.keys(this.#base, range);
   }
 
   freeze(): FrozenTable {
     const frozen = this.#base.freeze();
-    const pending = this.#machine.copy();
-    return {
-      page: (range) => mergedPage(frozen, pending, range),
-      release: () => frozen.release(),
-    };
+    return { ...this.#machine.over(frozen), release: () => frozen.release() };
   }
 
   #isRemoved(table: NumberedTable, key: number): boolean {
     const changes = this.#changes[table];
     return changes.get(key) === undefined && changes.has(key);
   }
-}
-
-/** Reads a page of `machine` as if `changes` had been applied. */
-function mergedPage(base: Pick<FrozenTable, "page">, changes: MachineChanges, range: KeyRange): KeyedRecord[] {
-  if (changes.size === 0) return base.page(range);
-  const { from, to, limit, reverse } = range;
-  invariant(!reverse, () => "the journal of an earlier version is read in reverse");
-  const merged: KeyedRecord[] = [];
-  let bytes = 0;
-  const pending = changes.between(from, to);
-  let next = pending.next().value;
-  const isFull = () => merged.length >= limit || bytes >= PAGE_BYTES;
-  const take = ({ key, value }: KeyedRecord) => {
-    if (isFull()) return;
-    merged.push({ key, value });
-    bytes += value.byteLength;
-  };
-  /** Adds changed records whose keys are less than `end`. */
-  const takePending = (end: string) => {
-    for (; next !== undefined && next.key < end && !isFull(); next = pending.next().value) {
-      if (next.value !== undefined) take({ key: next.key, value: new Uint8Array(next.value) });
-    }
-  };
-  for (let start = from; !isFull(); ) {
-    const stored = base.page({ from: start, to, limit });
-    for (const record of stored) {
-      takePending(record.key);
-      // A record that was changed or removed is taken from `changes`.
-      if (next?.key !== record.key) take(record);
-    }
-    const last = stored.at(-1);
-    if (last === undefined) {
-      takePending(to);
-      break;
-    }
-    // The smallest string that is greater than the last key.
-    start = `${last.key}\0`;
-    takePending(start);
-  }
-  return merged;
 }

@@ -92,6 +92,12 @@ export class CheckedReader implements Omit<ReadableRecords, "freeze"> {
     return records;
   }
 
+  /** See `CheckedTree.leafEnd`, for the table `machine`. */
+  leafEnd(key: string): string | undefined {
+    const end = this.#tree("machine").leafEnd(transientKeyBytes(key));
+    return end && keyText(end);
+  }
+
   /** Reads the whole table `places`. */
   places(): [key: number, place: ValueLocation][] {
     const tree = this.#tree("places");

@@ -2,7 +2,7 @@ import { closeSync, openSync } from "node:fs";
 import { fitted } from "../../base/memory-limit.ts";
 import type { PlaceWrite } from "../journal/value-locations.ts";
 import { corrupt } from "../tables/codec.ts";
-import type { RecordWrite } from "../tables/records.ts";
+import { byKey, type RecordWrite } from "../tables/records.ts";
 import { CheckedReader, type TableName } from "./checked-reader.ts";
 import type { Change } from "./checked-tree.ts";
 import { FreeList } from "./free-list.ts";
@@ -108,10 +108,6 @@ export class CheckedTables {
   close(): void {
     closeSync(this.#descriptor);
   }
-}
-
-function byKey(a: Change, b: Change): number {
-  return a.key < b.key ? -1 : Number(a.key !== b.key);
 }
 
 /** Reads the meta page of the later transaction. It tries again if another process was just writing that page. */

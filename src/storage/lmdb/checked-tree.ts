@@ -91,6 +91,18 @@ export class CheckedTree {
     }
   }
 
+  /** The separator after the leaf in which a key belongs; undefined for the last leaf. It reads only branches. */
+  leafEnd(key: Buffer): Buffer | undefined {
+    this.#file.trim();
+    let at: Position | undefined;
+    let before: Position | undefined;
+    for (let level = 1; level < this.#tree.depth; level++) {
+      at = search(this.#file.page(this.#tree, at), key, at);
+      if (at.index + 1 < at.page.count) before = at;
+    }
+    return before?.page.key(before.index + 1);
+  }
+
   /** The value of a record, or its first `maxBytes`. It is valid as long as the record. */
   view({ page, index }: Position, maxBytes?: number): Buffer {
     return this.#file.value(this.#tree, page, index, maxBytes);

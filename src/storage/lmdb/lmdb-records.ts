@@ -57,6 +57,8 @@ export interface TableRecords extends Records {
    * tables do not count, since they read nothing from value files.
    */
   hasReaders(): boolean;
+  /** See `Tree.leafEnd` in buffer/change-buffer.ts. */
+  leafEnd(key: string): string | undefined;
 }
 
 /**
@@ -145,6 +147,7 @@ function lmdbRecords(
     keysFrom: (table, key, limit) => checked.reader.keysFrom(table, key, limit),
     page: (range) => checked.reader.page(range),
     machineKeys: (range) => checked.reader.machineKeys(range),
+    leafEnd: (key) => checked.reader.leafEnd(key),
     freeze(): FrozenTable {
       // The transaction keeps LMDB from reusing the pages of this version.
       const transaction = reading(() => root.useReadTransaction());

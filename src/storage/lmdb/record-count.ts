@@ -1,4 +1,6 @@
+import { AFTER_RUNS } from "../buffer/runs.ts";
 import { decodeRecord, encodeRecord } from "../tables/codec.ts";
+import { STATE_FORMAT } from "../tables/opening.ts";
 import type { RecordWrite } from "../tables/records.ts";
 import type { CheckedReader } from "./checked-reader.ts";
 import type { Tables } from "./lmdb-tables.ts";
@@ -8,7 +10,6 @@ import type { Tables } from "./lmdb-tables.ts";
  * has no other copy in its store, and no checksum shows that one of its records is missing.
  */
 const KEY = "machineRecords";
-const SINCE_FORMAT = 2;
 
 /** The keys of `meta` that {@link keepCount} reads or writes through LMDB. */
 export const COUNT_KEYS = ["format", KEY] as const;
@@ -23,7 +24,7 @@ export function keepCount({ meta, machine }: Tables, writes: readonly RecordWrit
   const before = size();
   const numberIn = (key: string) => numberOf(key, meta.get(key));
   return () => {
-    if ((numberIn("format") ?? 0) < SINCE_FORMAT) return;
+    if ((numberIn("format") ?? 0) < STATE_FORMAT) return;
     meta.putSync(KEY, encodeRecord("meta", KEY, (numberIn(KEY) ?? before) + size() - before));
   };
 }
@@ -35,7 +36,7 @@ export function keepCount({ meta, machine }: Tables, writes: readonly RecordWrit
 export function checkCount(reader: CheckedReader): string | undefined {
   const expected = numberOf(KEY, reader.get("meta", KEY));
   if (expected === undefined) return undefined;
-  const found = reader.count("a", "c");
+  const found = reader.count("a", AFTER_RUNS);
   return found === expected ? undefined : `the table "machine" has ${found} records, but should have ${expected}`;
 }
 

@@ -22,7 +22,7 @@ export interface Meta {
   readonly machine: MachinePointer | null;
   /** The kinds of the state machine that wrote the store. Missing if it has data from a version that recorded none. */
   readonly machineKinds: readonly StateMachineKind[];
-  /** The number of records in `machine`, on both sides. Only LMDB's tables have it; see record-count.ts. */
+  /** The number of records in `machine`, on both sides and in runs. Only LMDB's tables have it; see record-count.ts. */
   readonly machineRecords: number;
   /**
    * The journal that belongs to these tables. Null after the store was closed, since the tables then have everything.

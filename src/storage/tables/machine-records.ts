@@ -8,7 +8,7 @@ import type { FrozenTable, KeyedRecord, KeyRange, ReadableRecords, RecordWrite }
  * The state of a durable state machine in the table `machine`.
  *
  * Each key begins with the letter of its side, `a` or `b`. One side is the current state, as `MachinePointer` says. The
- * other side is empty, or has an unfinished or old state.
+ * other side is empty, or has an unfinished or old state. On disk, the runs of buffer/runs.ts follow both.
  */
 
 /** About how many bytes of a new state one commit writes, by default. */
@@ -53,15 +53,16 @@ export function pageOf(table: Pick<FrozenTable, "page">, side: Side, { from, to,
 export function viewOf(
   records: ReadableRecords,
   side: Side,
-  table: Pick<FrozenTable, "page"> = records,
-): Required<Omit<FrozenTable, "release">> {
+  table: Pick<FrozenTable, "page" | "uncounted"> = records,
+): Required<Pick<FrozenTable, "page" | "checkCount">> {
   const total = findMeta(records, "machineRecords");
   return {
     page: (range) => pageOf(table, side, range),
     checkCount(found) {
+      if (total === undefined) return;
       // The other side is empty, except around the installation of a snapshot.
-      if (total === undefined || found === total) return;
-      const expected = total - countOf(table, otherSide(side));
+      const others = countOf(table, otherSide(side));
+      const expected = total + (table.uncounted?.() ?? 0) - others;
       if (found !== expected) throw corrupt(`${found} records of the state were found, but it should have ${expected}`);
     },
   };

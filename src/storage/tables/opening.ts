@@ -11,13 +11,14 @@ import type { ReadableRecords, Records } from "./records.ts";
 import { describeLack, describeSnapshot, lacksState, openSnapshots } from "./snapshot-records.ts";
 import type { Bounds } from "./sweeping.ts";
 
-/**
- * The latest version of the layout of all tables. A store with a later version is refused. In format 2 the saved state
- * of a durable state machine may serve as the snapshot. A store gets that format when it first saves such a state.
- */
-export const FORMAT = 2;
-/** The format of a new store, which earlier versions can open too. */
+/** The format of a new store, which earlier versions can open too. A store gets a later one when it first needs it. */
 const FIRST_FORMAT = 1;
+/** The saved state of a durable state machine may serve as the snapshot. */
+export const STATE_FORMAT = 2;
+/** That state may have buffered changes; see buffer/change-buffer.ts. */
+export const BUFFER_FORMAT = 3;
+/** The latest version of the layout of all tables. A store with a later version is refused. */
+export const FORMAT = BUFFER_FORMAT;
 
 /** The result of opening a store. */
 export interface OpenedRecords {

@@ -27,7 +27,7 @@ import {
   sideOf,
   viewOf,
 } from "./machine-records.ts";
-import { FORMAT, type OpenedRecords } from "./opening.ts";
+import { type OpenedRecords, STATE_FORMAT } from "./opening.ts";
 import type { FrozenTable, KeyedRecord, KeyRange, Records, RecordWrite } from "./records.ts";
 import { chunkAt, describeLack, describeSnapshot, lacksState, planChunk, planSnapshot } from "./snapshot-records.ts";
 import { type Bounds, planSweep, SWEPT_TABLES, type SweptTable, tablesWithUnused } from "./sweeping.ts";
@@ -236,9 +236,9 @@ export class RecordStore implements PeerStore {
     invariant(meets(log, snapshot), () => `${describeLog(log)} does not fit ${describeSnapshot(snapshot)}`);
     if (change !== undefined) machine = planChange(writes, machine, change, scratch);
     invariant(!lacksState(snapshot, machine?.applied), () => describeLack(snapshot, machine?.applied));
-    if (this.#format < FORMAT && (change !== undefined || isStreamed(snapshot))) {
-      writes.push(metaWrite("format", FORMAT));
-      this.#format = FORMAT;
+    if (this.#format < STATE_FORMAT && (change !== undefined || isStreamed(snapshot))) {
+      writes.push(metaWrite("format", STATE_FORMAT));
+      this.#format = STATE_FORMAT;
     }
     return { writes, bounds: { log, snapshots, machine } };
   }

@@ -32,6 +32,11 @@ export interface RecordWrite {
   readonly append?: boolean;
 }
 
+/** Compares the keys of two writes to one table. */
+export function byKey(a: Pick<RecordWrite, "key">, b: Pick<RecordWrite, "key">): number {
+  return a.key < b.key ? -1 : Number(a.key !== b.key);
+}
+
 /**
  * A range of keys in the table `machine`: from `from` up to, but not including, `to`, in the order of their UTF-16
  * units.
@@ -66,12 +71,14 @@ export interface FrozenTable {
    * @throws RaftError `ERR_STORAGE_CORRUPT` if the store has counted another number of records than `found`.
    */
   checkCount?(found: number): void;
+  /** @internal Once all records have been read: by how many they exceed `Meta.machineRecords`, which counts LMDB's. */
+  uncounted?(): number;
   /** Releases the view. Always call it, since the disk retains the old content until then. Idempotent. */
   release(): void;
 }
 
 /** Reads the tables of a store. The methods pass on disk errors. */
-export interface ReadableRecords {
+export interface ReadableRecords extends Pick<FrozenTable, "uncounted"> {
   /** Copies the value of a record. The caller may change the copy. */
   get(table: Table, key: string | number): Uint8Array | undefined;
   /** The greatest key that is not greater than `key`. */

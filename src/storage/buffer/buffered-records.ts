@@ -1,0 +1,17 @@
+import type { TableRecords } from "../lmdb/lmdb-records.ts";
+import { type BufferLimits, ChangeBuffer } from "./change-buffer.ts";
+
+/** The tables in LMDB, with a change buffer in front of `machine`. @throws RaftError `ERR_STORAGE_CORRUPT` */
+export function buffered(tables: TableRecords, limits?: BufferLimits): TableRecords {
+  const buffer = new ChangeBuffer(tables, limits);
+  const { get, page, machineKeys } = buffer;
+  return {
+    ...tables,
+    ...{ get, page, machineKeys },
+    freeze() {
+      const frozen = tables.freeze();
+      return { ...buffer.over(frozen), release: () => frozen.release() };
+    },
+    commit: (writes, places) => buffer.commit(writes, (planned) => tables.commit(planned, places)),
+  };
+}

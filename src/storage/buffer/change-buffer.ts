@@ -1,0 +1,199 @@
+import { fitted } from "../../base/memory-limit.ts";
+import { metaWrite } from "../tables/layout.ts";
+import { BUFFER_FORMAT } from "../tables/opening.ts";
+import { byKey, type FrozenTable, type ReadableRecords, type RecordWrite } from "../tables/records.ts";
+import { MachineChanges } from "./machine-changes.ts";
+import { type Progress, planRun, planRunRemoval, RUNS, readRuns, type Span, type StoredRun } from "./runs.ts";
+
+/** The cost of a change on top of its key and value. Costs estimate the duration of a commit, and are given in bytes. */
+const CHANGE_COST = 128;
+/** The cost of checking, copying and writing a leaf. */
+const LEAF_COST = 3 << 10;
+/** How many runs one commit removes. It adds one at most. */
+const MAX_REMOVALS = 3;
+
+export interface BufferLimits {
+  /** A commit with up to this many sparse leaves buffers nothing. */
+  readonly directLeaves: number;
+  /** What each commit may spend on merging, however little it adds. */
+  readonly minMergeCost: number;
+  /** The cost of all runs at which merging keeps up even if each change has a leaf to itself. */
+  readonly maxCost: number;
+}
+
+const LIMITS: BufferLimits = { directLeaves: 64, minMergeCost: 16 * LEAF_COST, maxCost: fitted(32 << 20) };
+
+/** The table `machine` as LMDB has it. */
+export interface Tree extends Pick<ReadableRecords, "get" | "page" | "machineKeys"> {
+  /** The first key of the leaf after the one in which `key` belongs; undefined if that one is the last. */
+  leafEnd(key: string): string | undefined;
+}
+
+/** What the buffer remembers of a stored run. */
+interface RetainedRun extends Progress, Pick<StoredRun, "number" | "pieces"> {
+  readonly cost: number;
+}
+
+/** The changes of one commit that fall into one leaf. */
+interface Group {
+  readonly span: Span;
+  readonly writes: RecordWrite[];
+  cost: number;
+}
+
+/**
+ * Holds back scattered changes of the table `machine`, so that each leaf of LMDB's tree is rewritten once for several of
+ * them. A save must be short, so it has few changes, and in a large state each would cost a leaf of its own.
+ *
+ * A commit writes the changes of a leaf to the tree if they are worth that leaf. It appends the others to the table as a
+ * run (runs.ts), and keeps them in memory. It also moves a cursor over the buffered keys, and merges those that the cursor
+ * passes. The more runs there are, the further the cursor moves.
+ *
+ * Invariants:
+ * - The table's content is the tree's, overlaid with the buffer. The buffer is the result of replaying the runs.
+ * - Runs are removed oldest first, once the cursor has made a full lap since they were written.
+ * - The cost of a commit is proportional to that of its changes, by a factor that varies slowly. So a peer can size its
+ *   saves by the duration of the last one.
+ */
+export class ChangeBuffer {
+  readonly #tree: Tree;
+  readonly #limits: BufferLimits;
+  readonly #changes = new MachineChanges();
+  readonly #runs: RetainedRun[] = [];
+
+  /** Reads the stored runs. @throws RaftError `ERR_STORAGE_CORRUPT` */
+  constructor(tree: Tree, limits = LIMITS) {
+    this.#tree = tree;
+    this.#limits = limits;
+    for (const run of readRuns(tree)) this.#replay(run);
+  }
+
+  readonly get: ReadableRecords["get"] = (table, key) =>
+    table === "machine" ? this.#changes.get(this.#tree, String(key)) : this.#tree.get(table, key);
+
+  readonly page: ReadableRecords["page"] = (range) => this.#changes.page(this.#tree, range);
+
+  readonly machineKeys: ReadableRecords["machineKeys"] = (range) => this.#changes.keys(this.#tree, range);
+
+  /** The table as it is now. @param tree a view of the tree as it is now. */
+  over(tree: Pick<FrozenTable, "page">): Omit<FrozenTable, "release"> {
+    const pieces = this.#runs.reduce((sum, run) => sum + run.pieces, 0);
+    return this.#changes.over({ page: (range) => tree.page(range), uncounted: () => -pieces });
+  }
+
+  /** Commits writes to any tables. If `write` throws, the buffer is unchanged. */
+  commit(writes: readonly RecordWrite[], write: (planned: readonly RecordWrite[]) => void): void {
+    const changes = writes.filter(({ table }) => table === "machine");
+    const hasRuns = this.#runs.length > 0;
+    const { directLeaves } = this.#limits;
+    const groups = hasRuns || changes.length > directLeaves ? this.#groupsOf(changes.sort(byKey)) : [];
+    const sparse = groups.filter(({ cost }) => cost < LEAF_COST);
+    const deferred = new Set(sparse.length > directLeaves ? sparse : []);
+    if (deferred.size === 0 && !hasRuns) write(writes);
+    else if (changes.length === 0) write(writes.some(({ key }) => key === "format") ? [...writes, FORMAT] : writes);
+    else this.#commitWithRun([...writes.filter(({ table }) => table !== "machine"), FORMAT], groups, deferred, write);
+  }
+
+  #commitWithRun(
+    planned: RecordWrite[],
+    groups: readonly Group[],
+    deferred: ReadonlySet<Group>,
+    write: (planned: readonly RecordWrite[]) => void,
+  ): void {
+    const held = [...deferred].flatMap(({ writes }) => writes);
+    const { span, progress } = this.#advance([...deferred].reduce((sum, { cost }) => sum + cost, 0));
+    const direct = groups.filter((group) => !deferred.has(group));
+    const merged = union([span, ...direct.map((group) => group.span)]);
+    for (const [from, to] of merged) {
+      this.#changes.visit(from, (key, value) => key < to && planned.push({ table: "machine", key, value }) > 0);
+    }
+    for (const { writes } of direct) for (const change of writes) planned.push(change);
+    const removed = this.#runs.slice(0, MAX_REMOVALS).filter((run) => hasLapped(progress, run));
+    for (const run of removed) planRunRemoval(planned, run);
+    const number = (this.#runs.at(-1)?.number ?? 0) + 1;
+    const [keys, values] = [held.map(({ key }) => String(key)), held.map(({ value }) => value)];
+    // A run without changes only supersedes parts of earlier ones.
+    const isNeeded = held.length > 0 || removed.length < this.#runs.length;
+    const run = isNeeded ? planRun(planned, { number, ...progress, merged, keys, values }) : undefined;
+    write(planned);
+    this.#runs.splice(0, removed.length);
+    if (run === undefined) this.#changes.drop("", RUNS);
+    else this.#replay(run);
+  }
+
+  /** @param changes in the order of their keys. */
+  #groupsOf(changes: readonly RecordWrite[]): Group[] {
+    const groups: Group[] = [];
+    let group: Group | undefined;
+    for (const change of changes) {
+      const key = String(change.key);
+      if (group === undefined || key >= group.span[1]) {
+        group = { span: [key, this.#leafEnd(key)], writes: [], cost: 0 };
+        groups.push(group);
+      }
+      group.writes.push(change);
+      group.cost += costOf(key, change.value);
+    }
+    return groups;
+  }
+
+  /** Chooses the span that the cursor passes in a commit which buffers changes of this cost. */
+  #advance(addedCost: number): { span: Span; progress: Progress } {
+    const { lap, cursor } = this.#runs.at(-1) ?? { lap: 0, cursor: "" };
+    const { minMergeCost, maxCost } = this.#limits;
+    const fill = this.#runs.reduce((sum, { cost }) => sum + cost, 0) / maxCost;
+    // The factor is a little above 1 while the buffer is nearly empty, and about the cost of a leaf for each change when it is full.
+    let budget = minMergeCost + addedCost * (1.25 + 16 * fill ** 4);
+    let leafEnd = "";
+    let end = RUNS;
+    this.#changes.visit(cursor, (key, value) => {
+      if (budget <= 0) {
+        end = key;
+        return false;
+      }
+      if (key >= leafEnd) [leafEnd, budget] = [this.#leafEnd(key), budget - LEAF_COST];
+      budget -= costOf(key, value);
+      return true;
+    });
+    return { span: [cursor, end], progress: end === RUNS ? { lap: lap + 1, cursor: "" } : { lap, cursor: end } };
+  }
+
+  #leafEnd(key: string): string {
+    const end = this.#tree.leafEnd(key);
+    if (end === undefined || end >= RUNS) return RUNS;
+    // A damaged separator must not yield an empty span. The commit's check reports it.
+    return end > key ? end : `${key}\0`;
+  }
+
+  #replay({ number, lap, cursor, merged, keys, values, pieces }: StoredRun): void {
+    for (const [from, to] of merged) this.#changes.drop(from, to);
+    let cost = 0;
+    for (const [at, key] of keys.entries()) {
+      this.#changes.set(key, values[at]);
+      cost += costOf(key, values[at]);
+    }
+    this.#runs.push({ number, lap, cursor, pieces, cost });
+  }
+}
+
+/** Keeps earlier versions, which would overlook the runs, from opening the store. */
+const FORMAT = metaWrite("format", BUFFER_FORMAT);
+
+function costOf(key: string, value: Uint8Array | undefined): number {
+  return CHANGE_COST + key.length + (value?.length ?? 0);
+}
+
+function hasLapped(now: Progress, then: Progress): boolean {
+  return now.lap > then.lap + 1 || (now.lap > then.lap && now.cursor >= then.cursor);
+}
+
+/** The same keys as disjoint spans, in order. */
+function union(spans: Span[]): Span[] {
+  const joined: [from: string, to: string][] = [];
+  for (const [from, to] of spans.sort(([one], [other]) => (one < other ? -1 : Number(one !== other)))) {
+    const last = joined.at(-1);
+    if (last === undefined || from > last[1]) joined.push([from, to]);
+    else if (to > last[1]) last[1] = to;
+  }
+  return joined;
+}
