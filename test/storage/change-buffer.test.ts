@@ -143,7 +143,7 @@ describe("the change buffer", () => {
     subject.commit(scattered("only in the run"));
     const flip = () => {
       const bytes = readFileSync(dataFile(subject.path));
-      bytes[bytes.indexOf("only in the run")] ^= 1;
+      bytes.write("n", bytes.indexOf("only in the run"));
       writeFileSync(dataFile(subject.path), bytes);
     };
     await expect(subject.reopen(flip)).rejects.toMatchObject({ code: "ERR_STORAGE_CORRUPT" });
@@ -155,7 +155,7 @@ describe("the change buffer", () => {
     subject.commit(wide("second"));
     subject.commit(wide("third"));
     expect(subject.pieces()).toHaveLength(4);
-    subject.tables.commit([write(subject.pieces()[missing], undefined)]);
+    subject.tables.commit([write(subject.pieces()[missing] as string, undefined)]);
     await expect(subject.reopen()).rejects.toThrow("is incomplete");
   });
 });

@@ -18,7 +18,7 @@ export const STATE_FORMAT = 2;
 /** That state may have buffered changes; see buffer/change-buffer.ts. */
 export const BUFFER_FORMAT = 3;
 /** The latest version of the layout of all tables. A store with a later version is refused. */
-export const FORMAT = BUFFER_FORMAT;
+export const FORMAT = 3;
 
 /** The result of opening a store. */
 export interface OpenedRecords {
