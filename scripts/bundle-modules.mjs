@@ -51,6 +51,7 @@ function shared(modules, ...others) {
 
 const raft = loadedBy("raft/index");
 const peer = loadedBy("actors/peer/peer", "kv/map/durable-key-value");
+const recording = loadedBy("actors/recording/record-file", "actors/recording/recorded-raft");
 const reader = loadedBy("storage/inspection/reading-process");
 const supervisor = loadedBy("actors/supervision/supervisor-thread");
 const cluster = loadedBy("actors/supervisor", "actors/attach/relay-thread");
@@ -77,8 +78,9 @@ const BUNDLES = {
   codec: shared(storeSide, cluster),
   storage: [...loadedBy("storage/lmdb"), ...shared(reader, peer, main, hosts, etcd)],
   machine: shared(peer, main, objectStore, runner, etcdMachine, replica),
-  recording: shared(peer, testing),
+  tracing: shared(peer, testing, recording),
   peer,
+  recording,
   control: shared(supervisor, cluster),
   cluster,
   children: shared(supervisor, main, hosts),

@@ -22,8 +22,7 @@ import type { StoredState } from "../../storage/store.ts";
 import { endWhenFailed } from "../../threads/end-when-failed.ts";
 import { MachineCalls } from "../../threads/machine-calls.ts";
 import { setImmediate, wallNow } from "../../timers.ts";
-import { RecordFile, recordPath } from "../recording/record-file.ts";
-import { RecordedRaft } from "../recording/recorded-raft.ts";
+import type { RaftFactory } from "../recording/traced-raft.ts";
 import type { DigestRequest } from "../shared/digests.ts";
 import { freezeIfAsked, isFrozen } from "../shared/pause.ts";
 import type { PeerControl, PeerData, PeerEvent } from "../shared/protocol.ts";
@@ -152,9 +151,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     onSnapshotFailed: (error) => report({ kind: "snapshot-failed", error: errorData(error, "ERR_MACHINE_THREW") }),
     publish,
     trace,
-    createRaft:
-      record &&
-      ((raft, stored, reader, clock, tell) => new RecordedRaft(raft, stored, reader, clock, { sink: record, tell })),
+    createRaft: record?.createRaft,
   });
 
   const inbox = new Inbox([
@@ -291,11 +288,19 @@ function bytesOf(message: ChannelRequest): number {
   return "packed" in message ? message.packed.byteLength : 0;
 }
 
+/** Opens the file of the option `record`. Only peers that have the option load its code. */
 async function beginRecord(
   { settings: { record }, id }: PeerData,
   incarnation: number,
-): Promise<RecordFile | undefined> {
-  return record === undefined ? undefined : new RecordFile(recordPath(record, id, incarnation));
+): Promise<{ readonly createRaft: RaftFactory; close(): void } | undefined> {
+  if (record === undefined) return undefined;
+  const { RecordFile, recordPath } = await import("../recording/record-file.ts");
+  const { RecordedRaft } = await import("../recording/recorded-raft.ts");
+  const sink = new RecordFile(recordPath(record, id, incarnation));
+  return {
+    createRaft: (raft, stored, reader, clock, tell) => new RecordedRaft(raft, stored, reader, clock, { sink, tell }),
+    close: () => sink.close(),
+  };
 }
 
 /** Receives the supervisor's control messages. Until the peer's loop runs, they arrive through the event loop. */

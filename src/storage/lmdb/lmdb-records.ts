@@ -95,7 +95,7 @@ export async function openEnvironment({ path, durability, gate, bookmark }: Envi
     commitLock = lock;
     // This comes first, since LMDB would create an empty table in place of one whose name is damaged.
     checked = new CheckedTables(dataFile(path));
-    const tables = native(() => lock.run(() => openTables(root)));
+    const tables = native(() => lock.run(() => root.transactionSync(() => openTables(root))));
     checked.advance();
     return lmdbRecords(root, tables, checked, native, ABORT, path, lock, bookmark);
   } catch (error) {
