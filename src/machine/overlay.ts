@@ -2,7 +2,7 @@ import { inspect } from "node:util";
 import { SortedKeys } from "../base/sorted-keys.ts";
 import { decodeWithin, encode } from "./codec.ts";
 import { DEFER, type DeferringWriter } from "./defer.ts";
-import { ERASE, type ErasingWriter } from "./erase.ts";
+import { ERASE, type ErasingWriter, INSERT } from "./erase.ts";
 import type { StateRange, StateReader, StateWriter } from "./state-machine.ts";
 import { isWellFormed } from "./well-formed.ts";
 
@@ -56,6 +56,8 @@ export class Overlay {
    * once one of them is in V8's old generation, all later changes stay in memory until a full collection.
    */
   #changes = new Map<string, Change>();
+  /** Keys that the table is known to lack; see `insert`. */
+  #inserted = new Set<string>();
   /** See `sortedKeys`. */
   #sorted: SortedKeys | undefined;
   /** The writes of the current command, in order: their keys, and each key's previous change, or null. */
@@ -103,6 +105,7 @@ export class Overlay {
   /** Drops the changes, because the table has them now. */
   clear(): void {
     this.#changes = new Map();
+    if (this.#inserted.size > 0) this.#inserted = new Set();
     this.#sorted = undefined;
     this.#deferred = undefined;
     this.#bytes = 0;
@@ -138,7 +141,11 @@ export class Overlay {
     },
     [ERASE]: (key) => {
       this.#check(key);
-      this.#set(key, undefined);
+      this.#set(key, this.#inserted.has(key) ? null : undefined);
+    },
+    [INSERT]: (key, value) => {
+      if (!this.#changes.has(key)) this.#inserted.add(key);
+      this.#writer.put(key, value);
     },
     [DEFER]: (write) => {
       this.#deferred = write;
@@ -192,7 +199,7 @@ export class Overlay {
   }
 
   /** Records a change by the current command. */
-  #set(key: string, change: Change): void {
+  #set(key: string, change: Change | null): void {
     this.#undoKeys.push(key);
     this.#undoChanges.push(this.#place(key, change));
   }
@@ -200,16 +207,15 @@ export class Overlay {
   /** Replaces the change of a key. Null removes it, so that the table's value is visible again. @returns the old one. */
   #place(key: string, change: Change | null): Change | null {
     const changes = this.#changes;
-    const { size } = changes;
-    const before = changes.get(key);
+    const stored = changes.get(key);
+    const before = stored !== undefined || changes.has(key) ? stored : null;
     if (change === null) changes.delete(key);
     else changes.set(key, change);
-    const isNew = changes.size > size;
-    if (isNew) this.#sorted?.add(key);
-    else this.#bytes -= sizeOf(key, before);
+    if (before !== null) this.#bytes -= sizeOf(key, before);
+    if (change !== null) this.#bytes += sizeOf(key, change);
     if (change === null) this.#sorted?.delete(key);
-    else this.#bytes += sizeOf(key, change);
-    return isNew ? null : before;
+    else if (before === null) this.#sorted?.add(key);
+    return before;
   }
 
   #undo(): void {

@@ -30,6 +30,9 @@ interface Entry {
   readonly tree: string;
   /** Whether the page was used again since it was read, or since `trim` last spared it. */
   isUsed: boolean;
+  /** The branch and the node below which it has passed its check. */
+  branch: Page | undefined;
+  node: number;
 }
 
 /** One version of the file. */
@@ -76,11 +79,14 @@ export class PageFile {
     let entry = this.#cache.get(number);
     if (entry === undefined) entry = this.#load(tree, number);
     else entry.isUsed = true;
+    if (parent !== undefined && entry.branch === parent.page && entry.node === parent.index) return entry.page;
     const problem =
       entry.tree === tree.name
         ? entry.page.problemBelow(parent, tree, this.version.meta.transaction, tree.order)
         : `it belongs to ${entry.tree}`;
     if (problem !== undefined) throw broken(tree, number, problem);
+    entry.branch = parent?.page;
+    entry.node = parent?.index ?? 0;
     return entry.page;
   }
 
@@ -152,7 +158,7 @@ export class PageFile {
     if (isForWriting && !page.isLeaf) this.checkOrder(tree, page);
     // One long scan must not grow the cache without bounds. Its pages may be in use, so their memory is not reused.
     if (this.#cache.size * pageSize > 2 * cacheBytes) this.#cache.clear();
-    const entry = { page, tree: tree.name, isUsed: false };
+    const entry = { page, tree: tree.name, isUsed: false, branch: undefined, node: 0 };
     this.#cache.set(number, entry);
     return entry;
   }
