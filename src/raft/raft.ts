@@ -119,6 +119,11 @@ export class Raft {
     return this.#state.configurations.at(this.#state.commitIndex);
   }
 
+  /** The last entry that a leader knows all its followers to have. Infinity for other peers. */
+  get replicatedIndex(): number {
+    return Math.min(...Array.from(this.#state.progress.values(), ({ matchIndex }) => matchIndex));
+  }
+
   /**
    * Whether a learner can be initialised only from a snapshot, and this peer has none yet. The caller should take one.
    */

@@ -50,7 +50,7 @@ export class Answerer {
   }
 
   /** Answers the queries that are ready. @returns false if time ran out first. */
-  answer(): boolean {
+  answer(budgetMs = ANSWER_MS_PER_ITERATION): boolean {
     if (!this.isBusy) return true;
     const { replica, queries, now } = this.#options;
     const began = now();
@@ -58,7 +58,7 @@ export class Answerer {
     for (let waiting = queries.firstReady(replica.lastApplied); waiting !== undefined; ) {
       this.#answerSome(waiting);
       if (waiting.answered === waiting.batch.count) queries.done();
-      if (now() >= began + ANSWER_MS_PER_ITERATION) return false;
+      if (now() >= began + budgetMs) return false;
       waiting = queries.firstReady(replica.lastApplied);
     }
     return queries.work === undefined;

@@ -45,6 +45,9 @@ import { type ReleaseBuffer, UnusedBuffers } from "./unused-buffers.ts";
  */
 const SWEEP_AFTER_MS = 20;
 
+/** The budget for queries in an iteration while entries await their commit, so that acknowledgements are seen soon. */
+const ANSWER_MS_WHILE_COMMITTING = 1;
+
 /** How many commands of each portion are reported to a watcher. Nobody can read more, and each must be decoded. */
 const WATCHED_COMMANDS = 3;
 
@@ -450,7 +453,10 @@ export class Driver {
   /** Applies committed entries and answers the queries that are ready. @returns false if time ran out first. */
   #serve(): boolean {
     const hasApplied = !this.#isHeldBack && this.#applier.apply();
-    return this.#answerer.answer() && hasApplied;
+    // Clients can proceed while this peer answers.
+    if (this.#answerer.isBusy) this.#flushReplies();
+    const isCommitting = this.#raft.commitIndex < this.#raft.log.lastIndex;
+    return this.#answerer.answer(isCommitting ? ANSWER_MS_WHILE_COMMITTING : undefined) && hasApplied;
   }
 
   /** Saves the changes of a durable state machine if that is due. */

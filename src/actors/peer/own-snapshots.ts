@@ -10,6 +10,8 @@ import type { OutgoingState } from "./outgoing-state.ts";
 /** A snapshot is due when the log since the last one exceeds this size, and this multiple of that snapshot (dissertation 5.1.2). */
 const LONG_LOG_BYTES = 64 << 20;
 const EXPANSION_FACTOR = 4;
+/** The snapshot of a durable state machine costs nothing, so it is due at this size unless a follower lags. */
+const DURABLE_LOG_BYTES = 8 << 20;
 
 /**
  * A snapshot is not replaced while it is being sent to a follower, unless this multiple of `snapshotEvery` entries has
@@ -132,12 +134,14 @@ export class OwnSnapshots {
     const stagger = 1 + position / members.length;
     // A snapshot that was installed or restored is a second copy of a durable state, which the next one removes.
     const hasCopy = replica.isDurable && storedBytes > 0 && snapshotEvery > 0;
+    const isLogUnneeded = () => replica.isDurable && raft.replicatedIndex >= replica.lastSaved.index;
     const isDue =
       ((raft.needsSnapshot || hasCopy) && index > last) ||
       (snapshotEvery > 0 &&
         (index >= nextSnapshot(last, snapshotEvery, position, members.length) ||
           steps >= snapshotEvery * stagger ||
-          bytes >= longLogBytes(storedBytes) * stagger));
+          bytes >= longLogBytes(storedBytes) * stagger ||
+          (bytes >= DURABLE_LOG_BYTES * stagger && isLogUnneeded())));
     if (!isDue) this.#undueAt = index;
     // A snapshot that was completed since the request may cover everything.
     if (this.#isRequested) this.#isRequested = this.#hasNewEntries;
@@ -197,7 +201,7 @@ export class OwnSnapshots {
    */
   #bytesAppliedSince(index: number): number {
     const { raft, replica } = this.#options;
-    if (raft.log.bytes < LONG_LOG_BYTES) return 0;
+    if (raft.log.bytes < (replica.isDurable ? DURABLE_LOG_BYTES : LONG_LOG_BYTES)) return 0;
     if (index !== this.#measuredFrom.index) this.#measuredFrom = { index, position: raft.log.positionAfter(index) };
     return raft.log.positionAfter(replica.lastApplied) - this.#measuredFrom.position;
   }
