@@ -88,7 +88,7 @@ export class Call {
   /** A session's command: its key among the held commands, and after its release its sequence number. */
   sequence = 0;
   /** The channel that owes a reply to the latest attempt. */
-  channel: { readonly peer: PeerId; withdraw(call: Call): void } | undefined = undefined;
+  channel: { readonly peer: PeerId; withdraw(call: Call): void; poll(): boolean } | undefined = undefined;
   /** The id of that attempt in the channel; 0 until the channel has sent it. */
   id = 0;
   /** The attempts that were not refused for certain. While there is one, a command's outcome is indeterminate. */

@@ -79,6 +79,8 @@ export class AppEnd {
     this.#readRing();
   }
 
+  readonly poll = (): void => this.drain();
+
   close(): void {
     this.#isClosed = true;
     this.#port.close();

@@ -28,6 +28,8 @@ export interface Port {
   send(request: ChannelRequest): void;
   /** Delivers the replies that have arrived, synchronously. */
   drain(): void;
+  /** Transmits what was sent, and drains, without the event loop. Undefined if the transport cannot. */
+  readonly poll?: (() => void) | undefined;
   close(): void;
 }
 
@@ -118,6 +120,14 @@ export class Channel {
       this.#cancelled.push(call.id);
       this.#scheduleFlush();
     }
+  }
+
+  /** Sends the unsent queries, and handles the replies that have arrived. @returns false if that needs the event loop. */
+  poll(): boolean {
+    if (this.#isClosed || this.#port.poll === undefined) return false;
+    this.#flush("queries");
+    this.#port.poll();
+    return true;
   }
 
   /** Ends the peer's quiescence. */

@@ -137,9 +137,11 @@ export class Client implements SessionHost {
     return { ...defaults, kind, minIndex, route: { to, via, client }, timeoutMs, signal };
   }
 
-  submitQuery(query: unknown, options: CallOptions, resolve: Resolve, reject: Reject): void {
+  submitQuery(query: unknown, options: CallOptions, resolve: Resolve, reject: Reject): Call {
     const data = encodeRange(query, "query", this.maxCommandBytes);
-    this.proposer.submit(new Call(data, options, this.proposer.clock.now(), resolve, reject));
+    const call = new Call(data, options, this.proposer.clock.now(), resolve, reject);
+    this.proposer.submit(call);
+    return call;
   }
 
   events(options: EventsOptions): ClusterEvents {

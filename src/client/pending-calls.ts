@@ -1,9 +1,9 @@
 import { forgetAbort } from "../base/abort.ts";
 import type { RaftError } from "../base/errors.ts";
+import { Numbered } from "../base/numbered.ts";
 import { CallMeter, type CallOutcome } from "../monitoring/meter.ts";
 import type { Call } from "./call.ts";
 import { callError } from "./call-errors.ts";
-import { Numbered } from "./numbered.ts";
 
 /** Counted for each call beside its own bytes, so that `maxPendingBytes` also bounds the number of small calls. */
 export const CALL_OVERHEAD_BYTES = 256;

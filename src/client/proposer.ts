@@ -37,6 +37,8 @@ const PERMANENT: ReadonlySet<RaftErrorCode> = new Set([
   "ERR_INVALID_COMMAND",
   "ERR_STOPPED",
 ]);
+/** How long {@link Proposer.block} sleeps between two polls, in milliseconds. */
+const POLL_MS = 0.02;
 const NO_DATA = wholeOf(new Uint8Array());
 
 /** If this thread was blocked, replies may be waiting. A client's timers run after them, as immediates do. */
@@ -140,6 +142,13 @@ export class Proposer implements ChannelOwner {
   /** Admits a call and sends it. */
   submit(call: Call): void {
     if (this.admit(call)) this.send(call);
+  }
+
+  /** Blocks the thread until a query is done, its deadline has passed, or its progress needs the event loop. */
+  block(call: Call): void {
+    const word = new Int32Array(new SharedArrayBuffer(4));
+    while (call.channel?.poll() && call.isAwaited && this.clock.now() < call.deadline)
+      Atomics.wait(word, 0, 0, POLL_MS);
   }
 
   /** Starts the deadline of a call, and holds it until {@link send}. @returns false if it was rejected instead. */

@@ -1,6 +1,6 @@
 import type { Warn } from "../base/option-names.ts";
 import type { PeerId } from "../raft/message.ts";
-import type { CallOptions, Reject, Resolve } from "./call.ts";
+import type { Call, CallOptions, Reject, Resolve } from "./call.ts";
 import type { QueryInput } from "./call-options.ts";
 import type { Proposer } from "./proposer.ts";
 import type { Restarts } from "./restarts.ts";
@@ -33,5 +33,5 @@ export interface SessionHost {
   /** Overrides defaults with a caller's options. @throws RaftError `ERR_INVALID_OPTION`, `ERR_UNKNOWN_PEER` */
   queryOptions(defaults: CallOptions, input: QueryInput): CallOptions;
   /** @throws RaftError `ERR_INVALID_COMMAND` if the query cannot be encoded. */
-  submitQuery(query: unknown, options: CallOptions, resolve: Resolve, reject: Reject): void;
+  submitQuery(query: unknown, options: CallOptions, resolve: Resolve, reject: Reject): Call;
 }

@@ -1,11 +1,11 @@
 import type { RaftError } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
+import { Numbered } from "../base/numbered.ts";
 import { MAX_RESULTS, packOpenSession, SESSION_HEADER_BYTES, writeSessionHeader } from "../machine/sessions.ts";
 import { wholeOf } from "../raft/entry.ts";
 import { Call, type CallOptions, DEFAULT_OPTIONS, type Pipeline, type Route } from "./call.ts";
 import { callError, causeOf } from "./call-errors.ts";
 import type { Proposed } from "./call-options.ts";
-import { Numbered } from "./numbered.ts";
 import type { SessionHost } from "./session-options.ts";
 
 /** The most bytes of commands in the window, but at least one command. All of them are resent to each new leader. */

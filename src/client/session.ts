@@ -115,6 +115,19 @@ export class Session {
   }
 
   /**
+   * @internal A local query that blocks the thread until it is answered.
+   * @returns undefined if it has failed, or was not answered in time.
+   */
+  readNow(query: unknown, timeoutMs: number): unknown {
+    let answer: unknown;
+    const keep = (answered: unknown) => {
+      answer = answered;
+    };
+    this.#host.proposer.block(this.submitQuery(query, { consistency: "local", timeoutMs }, keep, () => {}));
+    return answer;
+  }
+
+  /**
    * @internal {@link propose} with callbacks, which does not check the options' names. It throws if the command is invalid.
    * @param weight see `Call.weight`.
    */
@@ -142,7 +155,7 @@ export class Session {
     input: Omit<QueryOptions, "client">,
     resolve: (answer: Answer, index: number) => void,
     reject: Reject,
-  ): void {
+  ): Call {
     let options = input === NO_OPTIONS ? this.#queryOptions : this.#host.queryOptions(this.#queryOptions, input);
     // A linearizable answer is fresh enough, and without an index the query can share a message with other sessions'.
     // So is any answer of a host's replica, except for entries that etcd has lost, which would never arrive.
@@ -153,7 +166,7 @@ export class Session {
       this.#observe(index);
       resolve(answer, index);
     };
-    this.#host.submitQuery(query, options, answered, reject);
+    return this.#host.submitQuery(query, options, answered, reject);
   }
 
   /** Notes the index of an answer. The first one from a restarted replica replaces those before. */

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { Numbered } from "../../src/client/numbered.ts";
+import { Numbered } from "../../src/base/numbered.ts";
 
 describe("numbered items", () => {
   it("get ascending numbers from 1 on, and can be taken only once", () => {

@@ -38,6 +38,7 @@ export class Exchange {
         }, onClose),
       send: (request) => port.send(request),
       drain: () => port.drain(),
+      poll: port.poll,
       close: () => {
         port.close();
         this.#channels.delete(channel);
@@ -59,6 +60,11 @@ export class Exchange {
   /** Forwards a request, unless its channel has closed: the guest is about to learn that. */
   send(guest: Guest, channel: number, request: ChannelRequest): void {
     this.#channels.get(channel)?.send(guest, request);
+  }
+
+  /** See `Port.poll`. */
+  poll(channel: number): void {
+    this.#channels.get(channel)?.port.poll?.();
   }
 
   /** Removes a guest, and cancels its queries, which might otherwise wait at a peer forever. */
@@ -88,7 +94,7 @@ class SharedChannel {
   /** The peer's latest report of its leader. */
   view: ChannelReply | undefined;
   readonly #channel: number;
-  readonly #port: Port;
+  readonly port: Port;
   /** The request of each unanswered call, by the call's id at the peer. */
   readonly #calls = new Map<number, Forwarded>();
   #lowestId = 0;
@@ -96,7 +102,7 @@ class SharedChannel {
   constructor(channel: number, peer: PeerId, port: Port) {
     this.#channel = channel;
     this.peer = peer;
-    this.#port = port;
+    this.port = port;
   }
 
   send(guest: Guest, request: ChannelRequest): void {
@@ -106,7 +112,7 @@ class SharedChannel {
       return;
     }
     if (request.kind === "wake") {
-      this.#port.send(request);
+      this.port.send(request);
       return;
     }
     const { count } = request;
@@ -118,7 +124,7 @@ class SharedChannel {
     const forwarded = { guest, shift: firstId - request.firstId, isQuery, bytes, unanswered: count };
     for (let id = firstId; id < firstId + count; id++) this.#calls.set(id, forwarded);
     guest.pendingBytes += bytes;
-    this.#port.send({ ...request, firstId });
+    this.port.send({ ...request, firstId });
   }
 
   /** Cancels some queries of a guest. @param isMeant receives the id at the guest. */
@@ -126,7 +132,7 @@ class SharedChannel {
     const ids: number[] = [];
     for (const [id, call] of this.#calls)
       if (call.guest === guest && call.isQuery && isMeant(id - call.shift)) ids.push(id);
-    if (ids.length > 0) this.#port.send({ kind: "cancel", ids });
+    if (ids.length > 0) this.port.send({ kind: "cancel", ids });
   }
 
   /** Delivers a reply to the guest that it is for. */

@@ -1,5 +1,7 @@
+import { readSync } from "node:fs";
 import type { Socket } from "node:net";
 import { Fifo } from "../../base/fifo.ts";
+import { unlessThrown } from "../../base/thrown.ts";
 import { unfilledBytes } from "../../base/unfilled-bytes.ts";
 import { queueMicrotask } from "../../timers.ts";
 import type { GuestMessage, OwnerMessage } from "./messages.ts";
@@ -12,6 +14,7 @@ import type { GuestMessage, OwnerMessage } from "./messages.ts";
 type Message = OwnerMessage | GuestMessage;
 
 const HEADER_BYTES = 8;
+const POLLED_BYTES = 64 << 10;
 const NO_BYTES = new Uint8Array();
 /** The field with the byte array, for each kind of request or reply that has one. */
 const BYTES_FIELD = new Map([
@@ -81,6 +84,28 @@ export function readFrames<Received extends Message>(
     }
     socket.destroy();
   });
+}
+
+/**
+ * A function that sends the written frames and delivers those that have arrived, without the event loop. Node has no
+ * interface for that, so it reads the socket's descriptor, which does not block. Undefined on Windows, where a pipe has
+ * no descriptor.
+ */
+export function pollerOf(socket: Socket): (() => void) | undefined {
+  const descriptor = (socket as { _handle?: { fd?: number } })._handle?.fd ?? -1;
+  if (descriptor < 0) return undefined;
+  let buffer: Buffer | undefined;
+  return () => {
+    socket.uncork();
+    // The descriptor of a destroyed socket may belong to another file by now.
+    if (socket.destroyed || socket.readableEnded) return;
+    buffer ??= Buffer.allocUnsafeSlow(POLLED_BYTES);
+    const length = unlessThrown(() => readSync(descriptor, buffer as Buffer)) ?? 0;
+    // The event loop reports an error or the end.
+    if (length === 0) return;
+    socket.push(Buffer.from(buffer.subarray(0, length)));
+    socket.read();
+  };
 }
 
 function decode(text: string, bytes: Uint8Array): Message | undefined {

@@ -6,9 +6,16 @@ import type { ChannelMessage } from "./messages.ts";
 export class GuestPorts {
   readonly #proposer: Proposer;
   readonly #send: (channel: number, request: ChannelRequest) => void;
+  readonly #poll: ((channel: number) => void) | undefined;
   readonly #open = new Map<number, { onReply(reply: ChannelReply): void; onClose(): void }>();
 
-  constructor(proposer: Proposer, send: (channel: number, request: ChannelRequest) => void) {
+  /** @param poll see `Port.poll`. */
+  constructor(
+    proposer: Proposer,
+    send: (channel: number, request: ChannelRequest) => void,
+    poll: ((channel: number) => void) | undefined,
+  ) {
+    this.#poll = poll;
     this.#proposer = proposer;
     this.#send = send;
   }
@@ -22,6 +29,7 @@ export class GuestPorts {
         listen: (onReply, onClose) => this.#open.set(channel, { onReply, onClose }),
         send: (request) => this.#send(channel, request),
         drain: () => {},
+        poll: this.#poll?.bind(undefined, channel),
         close: () => this.#open.delete(channel),
       });
     }

@@ -21,7 +21,7 @@ import { descriptorShortage, isShortage } from "../../storage/files/shortage.ts"
 import { delay } from "../../timers.ts";
 import type { Attachment } from "./connect.ts";
 import type { Exchange, Guest } from "./exchange.ts";
-import { writeFrame } from "./frames.ts";
+import { pollerOf, writeFrame } from "./frames.ts";
 import { GuestPorts } from "./guest-ports.ts";
 import { machineKind, type Welcome } from "./messages.ts";
 import { type Ownership, ownOrAttach } from "./own-or-attach.ts";
@@ -233,7 +233,11 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
   /** Uses this process's own peers, and lets the relay offer them to others, until the supervisor has stopped. */
   async #own({ supervisor, relay }: Ownership<Supervisor>): Promise<void> {
     const { exchange, cluster, peers, configuration } = supervisor;
-    const ports = new GuestPorts(this.#client.proposer, (channel, request) => exchange.send(guest, channel, request));
+    const ports = new GuestPorts(
+      this.#client.proposer,
+      (channel, request) => exchange.send(guest, channel, request),
+      (channel) => exchange.poll(channel),
+    );
     const guest: Guest = { pendingBytes: 0, receive: (message) => ports.receive(message) };
     this.#supervisor = supervisor;
     const members = peers.map(({ id }) => id).filter((id) => membersOf(configuration).includes(id));
@@ -262,9 +266,11 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
 
   /** Uses another process's peers until the connection has closed. */
   async #follow({ socket, welcome, closed, listen }: Attachment): Promise<void> {
-    const ports = new GuestPorts(this.#client.proposer, (channel, request) => {
-      writeFrame(socket, { kind: "request", channel, request });
-    });
+    const ports = new GuestPorts(
+      this.#client.proposer,
+      (channel, request) => writeFrame(socket, { kind: "request", channel, request }),
+      pollerOf(socket),
+    );
     this.#adopt(welcome);
     listen((message) => {
       if (message.kind === "event") this.#publish(eventOf(message.event));
