@@ -2,12 +2,16 @@ import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { deferred } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
 import { createChannelMemory } from "../../client/channel-ends.ts";
+import { ownModule } from "../../home.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { takeGate } from "../../storage/gate.ts";
 import { SupervisedThread, type SupervisedThreadOptions } from "../../threads/supervised-thread.ts";
 import { GATE_TIMEOUT_MS, watchGate } from "../shared/gates.ts";
 import type { AdminAnswer, PeerControl, PeerData, PeerEvent } from "../shared/protocol.ts";
 import { WatermarkCell } from "../shared/watermark-cell.ts";
+
+/** The object store's changes survive until a save, which makes V8 grow the young generation to its limit, by default 48 MB. */
+const OBJECT_LIMITS = { maxYoungGenerationSizeMb: 12 };
 
 export interface PeerThreadOptions
   extends Pick<SupervisedThreadOptions<PeerEvent>, "preloads" | "calls" | "stuckMs" | "onMessage" | "onExit"> {
@@ -58,6 +62,7 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
       ...{ module: "actors/peer/peer", name: data.id, preloads, calls, stuckMs, onMessage },
       data: { ...data, ...ends } satisfies Omit<PeerData, "leftOut">,
       transferList: [rpc.port2, channel.port2],
+      resourceLimits: data.settings.machine.module === ownModule("object/store/object-store").href ? OBJECT_LIMITS : {},
       onExit: (exit) => {
         this.#hasExited = true;
         rpc.port1.close();

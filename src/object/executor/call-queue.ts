@@ -6,7 +6,8 @@ import { aborted, callError, late, restated, verdict } from "../../client/call-e
 import type { QueryOptions, WaitOptions } from "../../client/call-options.ts";
 import type { StallCause } from "../../client/stall-cause.ts";
 import { currentContext } from "../common/async-context.ts";
-import type { Invocation } from "../runner/runner.ts";
+import { hasThrown, resultOf } from "../runner/invoke.ts";
+import type { Invocation, Outcome } from "../runner/runner.ts";
 import type { Classes } from "../values/classes.ts";
 
 /**
@@ -25,6 +26,8 @@ export interface ObjectCallOptions extends Pick<WaitOptions, "signal" | "timeout
 /** The options of a call to a method listed in `reads`. */
 export type ObjectReadOptions = ObjectCallOptions & Pick<QueryOptions, "consistency">;
 
+/** The maximum number of calls in a batch. */
+export const BATCH_CALLS = 1_024;
 /** The overhead charged for a call on top of its arguments, in bytes. */
 const CALL_BYTES = 256;
 /** The minimum interval between deadline checks. */
@@ -35,8 +38,18 @@ const CHECK_MS = 5;
  */
 const SLACK_MS = 100;
 
-/** A call, from its submission until its promise is settled. */
-export interface Call extends Invocation {
+/**
+ * A call, from its submission until its promise is settled. It is not an object literal: after a burst of calls, V8
+ * would allocate those in the old generation, where they keep their results alive.
+ */
+export class Call implements Invocation {
+  readonly object: string;
+  readonly method: string;
+  readonly isBuiltin: boolean;
+  readonly args: Invocation["args"];
+  readonly isRead: boolean;
+  readonly idempotency: Invocation["idempotency"];
+  context: Invocation["context"];
   /** `patienceMs` replaces the default time that the cluster may make no progress. */
   readonly options: ObjectReadOptions & { readonly patienceMs?: number };
   /** The classes for decoding its result. */
@@ -45,10 +58,31 @@ export interface Call extends Invocation {
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: unknown) => void;
   /** The call's sequence number within its executor. */
-  number: number;
-  submittedAt: number;
-  isSettled: boolean;
+  number = 0;
+  submittedAt = 0;
+  isSettled = false;
   onAbort: (() => void) | undefined;
+
+  constructor(
+    invocation: Invocation,
+    options: Call["options"],
+    classes: Classes,
+    bytes: number,
+    resolve: Call["resolve"],
+    reject: Call["reject"],
+  ) {
+    this.object = invocation.object;
+    this.method = invocation.method;
+    this.isBuiltin = invocation.isBuiltin;
+    this.args = invocation.args;
+    this.isRead = invocation.isRead;
+    this.idempotency = invocation.idempotency;
+    this.options = options;
+    this.classes = classes;
+    this.bytes = bytes;
+    this.resolve = resolve;
+    this.reject = reject;
+  }
 }
 
 /** The queued and running calls, with their deadlines and signals. */
@@ -86,6 +120,19 @@ export class CallQueue {
   /** The queued calls, in order. Some may already be settled. */
   get waiting(): readonly Call[] {
     return this.#waiting;
+  }
+
+  /** The first queued call that is unsettled. */
+  get first(): Call | undefined {
+    return this.#waiting.find(isOpen);
+  }
+
+  /** The unsettled reads that precede all other queued calls. */
+  leadingReads(count: number): Call[] {
+    const waiting = this.#waiting;
+    while (waiting[0]?.isSettled) waiting.shift();
+    const end = waiting.findIndex((call, at) => at === count || !(call.isRead || call.isSettled));
+    return waiting.slice(0, end < 0 ? count : end).filter(isOpen);
   }
 
   unsettled(): Call[] {
@@ -134,14 +181,28 @@ export class CallQueue {
     if (this.isEmpty) this.#waiting = [];
   }
 
-  resolve(call: Call, result: unknown): void {
-    if (!this.#settle(call)) return;
-    this.settled.ok++;
-    call.resolve(result);
+  /** Settles the first calls with these outcomes. */
+  release(calls: readonly Call[], outcomes: readonly Outcome[]): void {
+    for (let at = 0; at < outcomes.length; at++) this.settle(calls[at] as Call, outcomes[at]);
+  }
+
+  /** Decoding a result may run the user's `decode`, which may fail on a result that another release has stored. */
+  settle(call: Call, outcome: Outcome): void {
+    if (call.isSettled) return;
+    if (hasThrown(outcome)) {
+      this.reject(call, outcome.thrown);
+      return;
+    }
+    try {
+      this.#resolve(call, resultOf(outcome, call.classes));
+    } catch (cause) {
+      const message = `${call.method}() has succeeded, but its result cannot be decoded: ${(cause as Error).message}`;
+      this.reject(call, new TypeError(message, { cause }));
+    }
   }
 
   reject(call: Call, error: unknown): void {
-    if (!this.#settle(call)) return;
+    if (!this.#remove(call)) return;
     this.settled.failed++;
     call.reject(error);
   }
@@ -193,7 +254,14 @@ export class CallQueue {
     return timeoutMs === undefined ? Math.max(submittedAt, this.#progressAt) + patienceMs : submittedAt + timeoutMs;
   }
 
-  #settle(call: Call): boolean {
+  #resolve(call: Call, result: unknown): void {
+    if (!this.#remove(call)) return;
+    this.settled.ok++;
+    call.resolve(result);
+  }
+
+  /** @returns false if the call was settled before. */
+  #remove(call: Call): boolean {
     if (call.isSettled) return false;
     call.isSettled = true;
     if (call.onAbort !== undefined) forgetAbort(call.options.signal, call.onAbort);
@@ -230,6 +298,11 @@ export class CallQueue {
     this.#waiting = this.#waiting.filter(isOpen);
     if (!this.isEmpty) this.#checkAt(Math.max(next, now + CHECK_MS));
   }
+}
+
+/** Whether it is a read that may be stale. */
+export function isLocal({ isRead, options }: Call): boolean {
+  return isRead && options.consistency === "local";
 }
 
 function timeoutOf({ options }: Call): number {

@@ -5,23 +5,26 @@ import { isTransient, unlessTransient } from "../../client/call-errors.ts";
 import type { Consistency } from "../../client/protocol.ts";
 import type { StallCause } from "../../client/stall-cause.ts";
 import { emptyContext } from "../common/async-context.ts";
-import { hasThrown, resultOf } from "../runner/invoke.ts";
 import { type Batch, type Outcome, type Runner, RunnerLost, timerName, type Work } from "../runner/runner.ts";
-import type { Cursor, KeyedTimer, Needs, View } from "../store/protocol.ts";
-import { type Call, CallQueue } from "./call-queue.ts";
-import { readAside } from "./local-reads.ts";
+import {
+  type Cursor,
+  type Effect,
+  FREE_KEYS_FORMAT,
+  type KeyedTimer,
+  type Needs,
+  REQUIRE_FREE,
+  type View,
+} from "../store/protocol.ts";
+import { BATCH_CALLS, type Call, CallQueue, isLocal } from "./call-queue.ts";
+import { CommitFeed } from "./commit-feed.ts";
+import { EarlyReads } from "./early-reads.ts";
+import { Prefetcher } from "./prefetcher.ts";
 import { notApplied, type StoreClient, type Timeouts } from "./store-client.ts";
 import type { WatchedSession } from "./store-watch.ts";
 import { TimerWatch } from "./timer-watch.ts";
 
-/** The maximum number of calls in a batch. */
-const BATCH_CALLS = 1_024;
 /** Reads need no I/O, so a loop of them would starve the event loop. The executor yields after this long. */
 const YIELD_MS = 2;
-/** How long a local read waits in the queue before it is answered from the committed state. */
-const PEEK_MS = 20;
-/** A local read that has waited this long loads its objects separately, bypassing the cache. */
-const ASIDE_MS = 100;
 /** The base duration of the commit lease that an executor requests; twice the duration of its last attempt is added. */
 const COMMIT_LEASE_MS = 250;
 /** The delay before retrying a failed request. */
@@ -34,14 +37,15 @@ const MAX_LOSSES = 3;
 
 const NOT_RUN: Batch = {
   outcomes: [],
+  independent: [],
   effects: [],
   missing: [],
   assumed: [],
   assumedKeys: [],
+  loads: 0,
   evictions: 0,
   warnings: [],
 };
-const NOTHING_READ: Pick<Work, "timers" | "dueBy" | "receipts"> = { timers: [], dueBy: 0, receipts: new Map() };
 
 /**
  * What the store may hold of this executor, between two requests:
@@ -84,15 +88,19 @@ export interface ExecutorOptions {
 
 /**
  * Runs an app's calls and the timers that are due, and commits their effects. It repeats one cycle: bring the cached
- * objects up to date and read what the work needs, run it as a batch, commit the batch, release the outcomes.
+ * objects up to date and read what the work needs, run it as a batch, commit the batch, release the outcomes. While the
+ * commit is in flight, it prefetches for the next batch, which then needs no read.
  *
  * Invariants:
  * - At most one commit is in flight. Apart from that commit, the runner has the committed state at `store.version`.
  * - A commit applies only if the store still has that version. After a conflict, its calls and timers run again.
  * - An outcome is released once the state that the call saw is committed, and was the latest at some point after the
  *   call was made. Calls are therefore strictly serializable.
+ * - Calls run in order. Only the sole owner of a store releases a read before the commit of earlier calls, and only if
+ *   those have changed nothing that the read has used.
  */
 export class Executor {
+  readonly commitFeed: CommitFeed;
   readonly #options: ExecutorOptions;
   readonly #runner: Runner;
   readonly #store: StoreClient;
@@ -100,8 +108,13 @@ export class Executor {
   readonly #queue: CallQueue;
   readonly #timers: TimerWatch;
   readonly #stopping = new AbortController();
-  /** The objects that the last batch needed and were not loaded. */
-  #missing: readonly Cursor[] = [];
+  readonly #prefetcher: Prefetcher;
+  readonly #earlyReads: EarlyReads;
+  /** The commit in flight. It is final if only a failure can make its calls run again. */
+  #inFlight: { isFinal: boolean } | undefined;
+  #willWorkAhead = false;
+  /** Whether executors were queued for the commit lease at the last read. Their commits would outdate a prefetch. */
+  #isContended = false;
   #standing: Standing;
   /** The calls up to this number were made before the runner was last known to have the latest state. */
   #current = 0;
@@ -110,7 +123,6 @@ export class Executor {
   /** How many times the runner's thread has died since it last ran a batch, with no call identified as the cause. */
   #losses = 0;
   #wake: (() => void) | undefined;
-  #cancelPeek: (() => void) | undefined;
   #yieldedAt = 0;
   /** How many times `refresh` was called, and how many of those calls were followed by a read. */
   #refreshes = 0;
@@ -127,9 +139,14 @@ export class Executor {
     this.#runner = options.runner;
     this.#store = options.store;
     this.#clock = options.clock;
+    this.commitFeed = new CommitFeed(options.isAlone !== undefined, options.clock);
     this.#queue = new CallQueue(options.clock, options.maxPendingBytes, options.stallCause);
     const { timerClasses, clock, onTimerFailure = () => {} } = options;
     this.#timers = new TimerWatch(timerClasses, clock, onTimerFailure);
+    const [runner, store, queue] = [this.#runner, this.#store, this.#queue];
+    this.#prefetcher = new Prefetcher(runner, store, queue, this.#timers);
+    const onError = (error: unknown, calls: readonly Call[]) => this.#blame(error, [], calls);
+    this.#earlyReads = new EarlyReads({ runner, store, queue, clock, onError });
     // The directory's last owner may have left a commit lease or staged parts.
     this.#standing = options.isAlone === undefined ? "clear" : "indeterminate";
   }
@@ -155,15 +172,18 @@ export class Executor {
     if (this.#stopReason !== undefined) throw this.#stopReason;
     this.#queue.add(call);
     this.#wake?.();
-    if (isLocal(call)) this.#peekSoon();
+    this.#workAheadSoon();
+    if (isLocal(call)) this.#earlyReads.answerLocalSoon();
   }
 
   /**
-   * Makes the next cycle read the store, after a command other than a commit has changed the version or set a timer.
+   * Makes later calls wait for a read of the store, after a command of the same session has changed the version or set a
+   * timer.
    */
   refresh(): void {
     this.#refreshes++;
     this.#wake?.();
+    this.#workAheadSoon();
   }
 
   get tally(): Tally {
@@ -181,19 +201,21 @@ export class Executor {
     this.#stopping.abort();
     this.#runner.hurry();
     await this.#queue.drain();
-    this.#cancelPeek?.();
+    this.#earlyReads.stop();
+    this.#prefetcher.clear();
+    this.commitFeed.end();
     this.#wake?.();
     await this.#runner.close();
   }
 
-  /** The time up to which timers should run now; undefined if none is due. */
+  /** The time up to which timers should run now; undefined if none can be due. */
   get #dueBy(): number | undefined {
-    return this.#stopReason === undefined ? this.#timers.dueBy : undefined;
+    if (this.#stopReason !== undefined) return undefined;
+    return this.#refreshed < this.#refreshes ? this.#clock.wall() : this.#timers.dueBy;
   }
 
   get #isIdle(): boolean {
-    const isOutdated = this.#refreshed < this.#refreshes && this.#stopReason === undefined;
-    return this.#queue.isEmpty && this.#dueBy === undefined && !isOutdated;
+    return this.#queue.isEmpty && this.#dueBy === undefined;
   }
 
   async #serve(): Promise<void> {
@@ -227,27 +249,25 @@ export class Executor {
 
   async #cycle(): Promise<void> {
     const queue = this.#queue;
-    const freshness = this.#freshness();
-    const refreshes = this.#refreshes;
-    const read = await this.#read(freshness);
-    this.#refreshed = refreshes;
+    const lastCall = await this.#prepare();
     if (this.#stopReason !== undefined && queue.isEmpty) return;
 
-    const taken = queue.take(BATCH_CALLS, freshness === "check-after" ? queue.last : this.#current);
-    const { nextId: id, lastEvent, keepsRows, indexes, holders } = this.#store;
+    const taken = queue.take(BATCH_CALLS, lastCall);
+    const read = this.#prefetcher.take();
+    const { nextId: id, version, lastEvent, keepsRows, indexes, holders } = this.#store;
     const { crashed, mayChain } = this.#timers;
     const began = this.#clock.now();
-    const work = { id, mayChain, crashed, calls: taken, lastEvent, keepsRows, indexes, holders, ...read };
+    const work = { id, version, mayChain, crashed, calls: taken, lastEvent, keepsRows, indexes, holders, ...read };
     const ran = await this.#paused(() => this.#run(work, taken));
     const timeouts = this.#timeoutsOf(taken, read.timers.length > 0);
-    const batch = ran.assumed.length + ran.assumedKeys.length === 0 ? ran : await this.#checkAssumptions(ran, timeouts);
+    const batch = this.#needsCheck(ran) ? await this.#checkAssumptions(ran, timeouts) : ran;
     const calls = taken.slice(0, batch.outcomes.length);
-    this.#missing = batch.missing;
+    this.#prefetcher.missing = batch.missing;
     queue.putBack(calls.length);
     if (batch.effects.length === 0) await this.#releaseUnchanged(calls, batch.outcomes);
     else {
       const answers = await this.#commitCalls(batch, calls, began, timeouts);
-      if (answers !== undefined) this.#release(calls, withAnswers(calls, batch.outcomes, answers));
+      if (answers !== undefined) queue.release(calls, withAnswers(calls, batch.outcomes, answers));
     }
     queue.putBack();
     if (this.#standing === "queued" && !this.#needsCommitLease(batch))
@@ -256,28 +276,58 @@ export class Executor {
 
   #freshness(): Freshness {
     const { isAlone } = this.#options;
-    if (this.#refreshed < this.#refreshes) return "read-first";
     if (isAlone !== undefined) return this.#standing === "clear" && isAlone() ? "certain" : "read-first";
     return this.#queue.waiting.every((call) => call.isRead && !isLocal(call)) ? "read-first" : "check-after";
   }
 
-  /** Brings the runner up to date, and reads what the next batch needs. */
-  async #read(freshness: Freshness): Promise<Pick<Work, "timers" | "dueBy" | "receipts">> {
+  /**
+   * Brings the runner up to date, and reads what the next batch needs, unless that was prefetched.
+   * @returns the number of the last call that the batch may run.
+   */
+  async #prepare(): Promise<number> {
     const queue = this.#queue;
-    const needs = this.#needs();
-    const { objects, receipts: keys, dueBy } = needs;
-    if (freshness === "certain") {
-      this.#current = queue.last;
-      if (dueBy === undefined && objects.length + keys.length === 0) return NOTHING_READ;
-    }
+    const prefetcher = this.#prefetcher;
+    const freshness = this.#freshness();
+    const refreshes = this.#refreshes;
+    const dueBy = this.#dueBy;
+    if (freshness === "certain") this.#current = queue.last;
+    if (freshness === "certain" && dueBy === undefined && !prefetcher.hasNeeds) return queue.last;
+    const covered = prefetcher.coveredCalls(dueBy !== undefined);
+    if (covered !== undefined && freshness !== "read-first" && this.#standing === "clear") return covered;
+    prefetcher.clear();
+    const request = prefetcher.request(await prefetcher.uncached(), this.#dueBy);
     const consistency = freshness === "read-first" && !queue.isEmpty ? "linearizable" : "local";
-    const timeouts = this.#timeoutsOf(queue.waiting, dueBy !== undefined || this.#refreshed < this.#refreshes);
-    const { timers, receipts } = await this.#catchUp(needs, consistency, timeouts);
-    return {
-      timers,
-      dueBy: dueBy ?? 0,
-      receipts: new Map(receipts.map((receipt, at) => [keys[at] as string, receipt])),
-    };
+    const timeouts = this.#timeoutsOf(queue.waiting, request.needs.dueBy !== undefined);
+    prefetcher.add(request, await this.#catchUp(request.needs, consistency, timeouts));
+    this.#refreshed = refreshes;
+    return freshness === "check-after" ? queue.last : this.#current;
+  }
+
+  /** Works ahead once the calls that are being made now are queued. */
+  #workAheadSoon(): void {
+    if (this.#inFlight === undefined || this.#willWorkAhead) return;
+    this.#willWorkAhead = true;
+    emptyContext().runInAsyncScope(() => this.#clock.immediate(() => void this.#workAhead()));
+  }
+
+  /** Answers queued reads, and prefetches for the other calls, while a commit is in flight. */
+  async #workAhead(): Promise<void> {
+    this.#willWorkAhead = false;
+    if (this.#inFlight?.isFinal && this.#options.isAlone?.()) await this.#earlyReads.answerLeading();
+    if (this.#inFlight === undefined || this.#isContended) return;
+    const refreshes = this.#refreshes;
+    try {
+      await this.#prefetcher.prefetch(
+        () => this.#dueBy,
+        (view) => {
+          this.#refreshed = refreshes;
+          this.#workAheadSoon();
+          return this.#absorb({ ...view, changes: [] });
+        },
+      );
+    } catch {
+      // The next cycle reads for itself, and reports the error.
+    }
   }
 
   /** Whether the work that follows this batch will probably be committed. */
@@ -285,24 +335,15 @@ export class Executor {
     return !this.#isIdle && effects.length + missing.length > 0;
   }
 
-  #needs(): Needs {
-    const { waiting } = this.#queue;
-    const receipts: string[] = [];
-    for (let at = 0; at < waiting.length && receipts.length < BATCH_CALLS && at < 2 * BATCH_CALLS; at++) {
-      const { idempotency, isSettled } = waiting[at] as Call;
-      if (idempotency !== undefined && !isSettled) receipts.push(idempotency[0]);
-    }
-    return { objects: this.#missing, receipts, classes: this.#timers.classes, dueBy: this.#dueBy };
-  }
-
   async #run(work: Work, calls: readonly Call[]): Promise<Batch> {
     try {
-      const batch = await this.#runner.run(work);
+      const batch = await this.#runner.run(work, this.#store.source);
       invariant(
         batch.outcomes.length <= calls.length,
         () => `${calls.length} calls have ${batch.outcomes.length} outcomes`,
       );
       this.#losses = 0;
+      this.#counts.loads += batch.loads;
       this.#counts.evictions += batch.evictions;
       for (const [code, message] of batch.warnings) this.#options.onWarning?.(new RaftError(code, message));
       return batch;
@@ -310,6 +351,12 @@ export class Executor {
       if (!this.#blame(error, work.timers, calls)) throw error;
       return NOT_RUN;
     }
+  }
+
+  /** Whether a batch has assumptions that its commit does not check. */
+  #needsCheck({ assumed, assumedKeys, effects }: Batch): boolean {
+    const isCheckedByCommit = effects.length > 0 && this.#store.format >= FREE_KEYS_FORMAT;
+    return assumed.length > 0 || (assumedKeys.length > 0 && !isCheckedByCommit);
   }
 
   /** @returns the batch if its assumptions hold. Otherwise it is rolled back, and the next one uses what was read. */
@@ -325,7 +372,7 @@ export class Executor {
       if (!areTrue) await this.#runner.rollBack();
       else if (effects.length === 0) this.#runner.keep();
     }
-    return areTrue ? batch : { ...NOT_RUN, missing: objects };
+    return areTrue ? { ...batch, assumed: [], assumedKeys: [] } : { ...NOT_RUN, missing: objects };
   }
 
   /** Applies other executors' commits. If this executor is queued, it continues until it holds the commit lease. */
@@ -353,16 +400,24 @@ export class Executor {
   }
 
   async #follow(view: View): Promise<void> {
+    this.#prefetcher.clear();
+    if (view.version !== this.#store.version && this.commitFeed.isComplete) this.commitFeed.committed(undefined);
     this.#store.moveTo(view);
+    this.#isContended = view.turn !== undefined;
+    await this.#paused(() => this.#absorb(view));
+  }
+
+  /** Passes a view on to the timers and the runner. */
+  async #absorb(view: View): Promise<void> {
     this.#timers.read(view);
     for (const [, , rows, next] of view.pages) if (rows !== "" && next === null) this.#counts.loads++;
-    if (view.changes?.length !== 0 || view.pages.length > 0) await this.#paused(() => this.#runner.update(view));
+    if (view.changes?.length !== 0 || view.pages.length > 0) await this.#runner.update(view);
   }
 
   /** Releases the outcomes of calls that changed nothing, provided that they saw the latest state. */
   async #releaseUnchanged(calls: readonly Call[], outcomes: readonly Outcome[]): Promise<void> {
     const stale = calls.findIndex((call) => call.number > this.#current && !isLocal(call));
-    this.#release(calls, stale < 0 ? outcomes : outcomes.slice(0, stale));
+    this.#queue.release(calls, stale < 0 ? outcomes : outcomes.slice(0, stale));
     if (stale < 0) return;
     const last = this.#queue.last;
     const needs = { objects: [], receipts: [], classes: this.#timers.classes, dueBy: undefined };
@@ -370,7 +425,7 @@ export class Executor {
       consistency: "linearizable",
       timeoutMs: this.#queue.timeoutFor(calls),
     });
-    if (view.version === this.#store.version) this.#release(calls, outcomes);
+    if (view.version === this.#store.version) this.#queue.release(calls, outcomes);
     else await this.#follow(view);
     this.#current = Math.max(this.#current, last);
   }
@@ -382,8 +437,15 @@ export class Executor {
     began: number,
     timeouts: Timeouts,
   ): Promise<readonly boolean[] | undefined> {
+    const { effects, assumedKeys } = batch;
     try {
-      return await this.#commit(batch, began, timeouts);
+      const required = assumedKeys.map((entry): Effect => [REQUIRE_FREE, entry]);
+      const committed = this.#commit(required.length === 0 ? effects : [...required, ...effects], began, timeouts);
+      const confirmed = this.#confirm(batch, calls, timeouts);
+      const answers = await committed;
+      // The next run needs to know who holds the keys.
+      if (answers === undefined) await confirmed;
+      return answers;
     } catch (error) {
       const { code, outcome } = error as RaftError;
       if (code === "ERR_SESSION_EXPIRED" && outcome === "not-applied") return undefined;
@@ -392,14 +454,38 @@ export class Executor {
     }
   }
 
+  /**
+   * Looks up the keys that the commit in flight requires to be free. If they are, its calls will not run again, so the
+   * sole owner releases the reads that do not depend on it.
+   */
+  async #confirm(
+    { assumedKeys, independent, outcomes }: Batch,
+    calls: readonly Call[],
+    timeouts: Timeouts,
+  ): Promise<void> {
+    const inFlight = this.#inFlight;
+    const areFree = assumedKeys.length === 0 || (await this.#store.areFree(assumedKeys, timeouts).catch(() => false));
+    if (!areFree || this.#inFlight !== inFlight || inFlight === undefined || this.#options.isAlone === undefined)
+      return;
+    inFlight.isFinal = true;
+    for (const at of independent) this.#queue.settle(calls[at] as Call, outcomes[at]);
+    if (this.#queue.first !== undefined) this.#workAheadSoon();
+  }
+
   /** Commits a batch, or rolls it back. @param began when the batch began to run. @returns as `StoreClient.commit` does. */
-  async #commit({ effects }: Batch, began: number, timeouts: Timeouts): Promise<readonly boolean[] | undefined> {
+  async #commit(
+    effects: readonly Effect[],
+    began: number,
+    timeouts: Timeouts,
+  ): Promise<readonly boolean[] | undefined> {
     invariant(this.#standing !== "indeterminate", () => "a commit follows one whose outcome is unknown");
     const last = this.#queue.last;
     const commitLeaseMs = Math.ceil(COMMIT_LEASE_MS + 2 * Math.max(this.#attemptMs, this.#clock.now() - began));
     let answers: readonly boolean[] | undefined;
     let isApplied = false;
     try {
+      this.#inFlight = { isFinal: false };
+      if (this.#queue.first !== undefined) this.#workAheadSoon();
       answers = await this.#store.commit(effects, commitLeaseMs, this.#clock.wall(), timeouts);
       isApplied = answers !== undefined;
       timeouts.progress();
@@ -407,10 +493,17 @@ export class Executor {
       // A commit lease must also cover staging, which this attempt has measured.
       this.#attemptMs = isApplied ? 0 : this.#clock.now() - began;
     } catch (error) {
-      if ((error as RaftError).outcome === "unknown") this.#standing = "indeterminate";
+      if ((error as RaftError).outcome === "unknown") {
+        this.#standing = "indeterminate";
+        // It may have added timers, tasks or events, which must not wait for the next call.
+        this.#refreshes++;
+      }
       throw error;
     } finally {
+      this.#inFlight = undefined;
       this.#yieldedAt = this.#clock.now();
+      if (isApplied) this.#prefetcher.committed(effects);
+      else this.#prefetcher.clear();
       if (isApplied) this.#runner.keep();
       else await this.#runner.rollBack();
     }
@@ -420,6 +513,7 @@ export class Executor {
     }
     this.#current = last;
     this.#timers.committed(effects);
+    this.commitFeed.committed(effects);
     return answers;
   }
 
@@ -441,45 +535,6 @@ export class Executor {
       queue.rejectWaiting(error instanceof RaftError ? notApplied(error) : error);
       this.#refreshed = this.#refreshes;
       this.#timers.postpone();
-    }
-  }
-
-  #peekSoon(): void {
-    this.#cancelPeek ??= this.#clock.after(PEEK_MS, () => void this.#peek());
-  }
-
-  /** Answers the local reads that are blocked behind a request to the cluster. */
-  async #peek(): Promise<void> {
-    const reads = () => this.#queue.unsettled().filter(isLocal);
-    let calls = reads();
-    try {
-      if (calls.length > 0) this.#release(calls, await this.#runner.peek(calls));
-      calls = reads().filter(({ submittedAt }) => this.#clock.now() - submittedAt >= ASIDE_MS);
-      if (calls.length > 0) this.#release(calls, await readAside(calls, this.#runner, this.#store));
-    } catch (error) {
-      this.#blame(error, [], calls);
-    }
-    this.#cancelPeek = undefined;
-    if (reads().length > 0) this.#peekSoon();
-  }
-
-  #release(calls: readonly Call[], outcomes: readonly Outcome[]): void {
-    const queue = this.#queue;
-    for (let at = 0; at < outcomes.length; at++) {
-      const call = calls[at] as Call;
-      const outcome = outcomes[at];
-      if (hasThrown(outcome)) queue.reject(call, outcome.thrown);
-      else this.#resolve(call, outcome);
-    }
-  }
-
-  /** Decoding a result may run the user's `decode`, which may fail on a result that another release has stored. */
-  #resolve(call: Call, outcome: Outcome): void {
-    try {
-      this.#queue.resolve(call, resultOf(outcome, call.classes));
-    } catch (cause) {
-      const message = `${call.method}() has succeeded, but its result cannot be decoded: ${(cause as Error).message}`;
-      this.#queue.reject(call, new TypeError(message, { cause }));
     }
   }
 
@@ -537,8 +592,4 @@ function withAnswers(
   return calls.map(({ isBuiltin, method }, at) =>
     isBuiltin && (method === "cancel task" || method === "retry task") ? answers[next++] : outcomes[at],
   );
-}
-
-function isLocal({ isRead, options }: Call): boolean {
-  return isRead && options.consistency === "local";
 }

@@ -3,6 +3,8 @@ import { callError, causeOf } from "../../client/call-errors.ts";
 import type { Proposed, QueryOptions } from "../../client/call-options.ts";
 import { pack } from "../../machine/codec.ts";
 import type { StateRecord } from "../../machine/offers.ts";
+import { queryForPages, unchangedPages } from "../runner/lookups.ts";
+import type { Source } from "../runner/runner.ts";
 import {
   ABSENT,
   BEGIN,
@@ -37,12 +39,16 @@ const COMMAND_OVERHEAD = 192;
 const VALUE_OVERHEAD = 9;
 /** How many entries one request looks up. They fit into it at any length. */
 const KEYS_PER_REQUEST = 1_024;
+/** How long a running method waits for an answer. That covers a save of the leader. */
+const LOOKUP_MS = 100;
 const NO_HOLDERS: ReadonlyMap<string, string> = new Map();
 
 /** What an executor uses of a `Session`. It has one command in flight at a time. */
 export interface Channel {
   propose(command: Command, options: { readonly timeoutMs: number }): Promise<Pick<Proposed, "result">>;
   read(query: Query, options: QueryOptions): Promise<{ readonly answer: unknown; readonly index: number }>;
+  /** See `Session.readNow`. */
+  readNow?(query: Query, timeoutMs: number): unknown;
 }
 
 /** The timeouts for a series of requests. */
@@ -58,8 +64,10 @@ export class StoreClient {
   readonly #channel: Channel;
   readonly #partBytes: number;
   #commits = 0;
-  /** Whether commits must be rewritten; see downgrade.ts. */
-  #isEarlier = false;
+  /** The id of the commit in flight. */
+  #committing: Version | undefined;
+  /** That of the store. An attached process may be newer than the owner; see downgrade.ts. */
+  format = STORE_FORMAT;
   /** See `Head.toBegin`. */
   #toBegin: string | undefined;
   /** Unique among all executors, past and present. */
@@ -87,6 +95,21 @@ export class StoreClient {
     return `${this.id}.${(this.#commits + 1).toString(36)}`;
   }
 
+  /** Whether the store has changed by no more than the commit in flight, if it has this version. */
+  isOwn(version: Version): boolean {
+    return version === this.version || version === this.#committing;
+  }
+
+  /** Local reads for the methods of a batch. */
+  readonly source: Source = {
+    readNow: (query) => this.#channel.readNow?.(query, LOOKUP_MS),
+    read: (query) =>
+      this.#channel.read(query, { consistency: "local", timeoutMs: LOOKUP_MS }).then(
+        ({ answer }) => answer,
+        () => undefined,
+      ),
+  };
+
   /** See `Work.holders`. */
   get holders(): ReadonlyMap<string, string> {
     return this.#found.version === this.version ? this.#found.holders : NO_HOLDERS;
@@ -98,13 +121,13 @@ export class StoreClient {
    */
   async areFree(keys: readonly string[], timeouts: Timeouts): Promise<boolean | undefined> {
     if (this.#found.version !== this.version) this.#found = { version: this.version, holders: new Map() };
-    const { holders } = this.#found;
+    const { holders, version: expected } = this.#found;
     const { size } = holders;
     for (let from = 0; from < keys.length; from += KEYS_PER_REQUEST) {
       const query = { ask: "holders", keys: keys.slice(from, from + KEYS_PER_REQUEST) } as const;
       const read = await this.#channel.read(query, { consistency: "local", timeoutMs: timeouts.timeoutMs() });
       const { version, ids } = read.answer as Holders;
-      if (version !== this.version) return undefined;
+      if (version !== expected) return undefined;
       for (const [at, id] of ids.entries()) if (id !== null) holders.set(query.keys[at] as string, id);
     }
     return holders.size === size;
@@ -131,17 +154,15 @@ export class StoreClient {
 
   /** The pages of a prefix of these objects in `version`, from a local read. Undefined if one may have changed since. */
   async pagesOf(objects: readonly Cursor[], timeoutMs: number): Promise<readonly RowPage[] | undefined> {
-    const needs = { objects, receipts: [], classes: [], dueBy: undefined };
-    const { pages, changes } = await this.view(needs, { consistency: "local", timeoutMs });
-    const names = new Set(pages.map(([object]) => object));
-    return changes?.every(([, object]) => !names.has(object)) ? pages : undefined;
+    const query = queryForPages(this.version, objects);
+    return unchangedPages((await this.#channel.read(query, { consistency: "local", timeoutMs })).answer as View);
   }
 
   /** Records that the executor's objects now have this version. */
   moveTo({ format, version, lastEvent, toBegin, indexes = [] }: Head): void {
     this.indexes = indexes.filter(({ phase }) => phase !== "dropping");
     this.keepsRows = format === undefined;
-    this.#isEarlier = (format ?? 0) < RENEWAL_FORMAT;
+    this.format = format ?? 0;
     this.#toBegin = toBegin;
     this.version = version;
     this.lastEvent = lastEvent;
@@ -159,9 +180,10 @@ export class StoreClient {
     now: number,
     timeouts: Timeouts,
   ): Promise<readonly boolean[] | undefined> {
-    const { effects, answers } = this.#isEarlier
-      ? await downgrade(original, now, (object, key) => this.#readTimer(object, key, timeouts))
-      : { effects: original, answers: [] };
+    const { effects, answers } =
+      this.format < RENEWAL_FORMAT
+        ? await downgrade(original, now, (object, key) => this.#readTimer(object, key, timeouts))
+        : { effects: original, answers: [] };
     const id = this.nextId;
     this.#commits++;
     if (this.#toBegin !== undefined && effects.some(([op]) => op === EVENT)) {
@@ -170,7 +192,13 @@ export class StoreClient {
     }
     const commit: Commit = [COMMIT, this.id, id, commitLeaseMs, this.version, now, effects];
     const last = sizeOf(effects) <= this.#partBytes ? commit : await this.#stage(id, pack(commit), timeouts);
-    const { result } = await this.#channel.propose(last, { timeoutMs: timeouts.timeoutMs() });
+    let result: unknown;
+    try {
+      this.#committing = id;
+      ({ result } = await this.#channel.propose(last, { timeoutMs: timeouts.timeoutMs() }));
+    } finally {
+      this.#committing = undefined;
+    }
     if (result !== true && !Array.isArray(result)) return undefined;
     this.version = id;
     for (const [op] of effects) if (op === EVENT) this.lastEvent++;

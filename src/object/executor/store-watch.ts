@@ -1,8 +1,10 @@
 import { forgetAbort, whenAborted } from "../../base/abort.ts";
+import { sleep } from "../../base/clock.ts";
 import type { RaftError } from "../../base/errors.ts";
 import type { Session } from "../../client/session.ts";
 import { emptyContext } from "../common/async-context.ts";
 import type { Head, Query } from "../store/protocol.ts";
+import { type CommitFeed, NEW_EVENTS } from "./commit-feed.ts";
 
 /** The options of a waiter's query. It goes to one peer, which may be partitioned from the others, so it ends soon. */
 export const CHECK_OPTIONS = { consistency: "local", timeoutMs: 1_000 } as const;
@@ -13,13 +15,25 @@ export const CHECK_OPTIONS = { consistency: "local", timeoutMs: 1_000 } as const
  * cluster. The next poll chooses its peer again.
  */
 const POLL_TIMEOUT_MS = 30_000;
+/**
+ * The shortest time from one poll to the next. If every process reacted to every entry, all their workers would compete
+ * for each task, which the worker beside its executor learns of at once.
+ */
+const POLL_INTERVAL_MS = 25;
 
-/** The topics of those who wait for events, and for any log entry. That of a worker is its queue's pseudo-object. */
-export const NEW_EVENTS = "events";
+/** The topic of those who wait for any log entry. commit-feed.ts has the others. */
 export const NEW_ENTRIES = "entries";
 
 /** What a watch uses of a session. */
-export type WatchedSession = Pick<Session, "read"> & Partial<Pick<Session, "restarts">>;
+export interface WatchedSession extends Pick<Session, "read">, Partial<Pick<Session, "restarts">> {
+  /** That of the executor that uses the session at present. */
+  readonly commitFeed?: () => CommitFeed | undefined;
+  /** Aborted when the session stops before its executor. */
+  readonly stopped?: AbortSignal;
+}
+
+/** @param due when an added task is due, if that is the only change. */
+type Listener = (due?: number) => void;
 
 const watches = new WeakMap<WatchedSession, StoreWatch>();
 
@@ -33,7 +47,8 @@ export function watchOf(session: WatchedSession): StoreWatch {
 /**
  * Tells idle executors, workers, consumers and subscriptions when the store may have something for them. While anyone
  * waits, one long poll asks what each further log entry has changed, so a command costs the same however many wait. The
- * poll is a local query, so it needs no round of heartbeats, and lets the cluster sleep.
+ * poll is a local query, so it needs no round of heartbeats, and lets the cluster sleep. The commits of this
+ * process need no poll, so the sole owner of a store sends none.
  *
  * Invariant: a change after a waiter's check has begun is followed by another check. Whenever the watch cannot tell
  * what has changed, it notifies everyone.
@@ -41,10 +56,12 @@ export function watchOf(session: WatchedSession): StoreWatch {
 class StoreWatch {
   readonly #session: WatchedSession;
   /** By topic. No set is empty. */
-  readonly #listeners = new Map<string, Set<() => void>>();
+  readonly #listeners = new Map<string, Set<Listener>>();
   /** The last answer. Its index means nothing after a host's restart, since etcd may have been restored. */
   #seen: { readonly index: number; readonly lastEvent: number; readonly restarts: number | undefined } | undefined;
   #isPolling = false;
+  /** Pending while it follows a feed. */
+  #following: Promise<void> | undefined;
 
   constructor(session: WatchedSession) {
     this.#session = session;
@@ -53,42 +70,51 @@ class StoreWatch {
   /**
    * Calls `check` now, and again whenever the topic may have changed, until it returns something other than undefined.
    * @param check reads the store through the same session, and with the same signal, so that it throws after an abort.
+   * If tasks were added since its last call and nothing else has changed, it gets the time at which the first is due.
    * @throws what `check` throws.
    */
   async until<Found>(
     topic: string,
     signal: AbortSignal | undefined,
-    check: () => Promise<Found | undefined>,
+    check: (due: number | undefined) => Promise<Found | undefined>,
   ): Promise<Found> {
     let wake = () => {};
-    const listener = () => wake();
+    let firstDue: number | undefined;
+    const listener: Listener = (due) => {
+      firstDue = due === undefined || firstDue === undefined ? undefined : Math.min(firstDue, due);
+      wake();
+    };
+    const onAbort = () => listener();
     const listeners = this.#listeners.get(topic) ?? new Set();
-    whenAborted(signal, listener);
+    whenAborted(signal, onAbort);
     this.#listeners.set(topic, listeners.add(listener));
     try {
       for (;;) {
         const notified = new Promise<void>((resolve) => (wake = resolve));
-        const found = await check();
+        const due = firstDue;
+        firstDue = Number.POSITIVE_INFINITY;
+        const found = await check(due);
         if (found !== undefined) return found;
         if (!this.#isPolling) void emptyContext().runInAsyncScope(() => this.#poll());
         await notified;
       }
     } finally {
-      forgetAbort(signal, listener);
+      forgetAbort(signal, onAbort);
       if (listeners.delete(listener) && listeners.size === 0) this.#listeners.delete(topic);
     }
   }
 
-  /** Makes those who wait for a topic check again. */
-  notify(topic: string): void {
-    for (const listener of this.#listeners.get(topic) ?? []) listener();
-  }
+  /** Makes those who wait for a topic check again; without one, everyone. */
+  readonly notify = (topic?: string, due?: number): void => {
+    if (topic === undefined) for (const each of this.#listeners.keys()) this.notify(each);
+    else for (const listener of this.#listeners.get(topic) ?? []) listener(due);
+  };
 
   async #poll(): Promise<void> {
     this.#isPolling = true;
     while (this.#listeners.size > 0) {
       try {
-        await this.#ask();
+        await this.#awaitChange();
       } catch (error) {
         const { code } = error as RaftError;
         if (code !== "ERR_TIMEOUT" && code !== "ERR_ABORTED") break;
@@ -97,7 +123,25 @@ class StoreWatch {
     this.#isPolling = false;
     // After an error, each waiter's own check either fails too, or starts the poll again.
     this.#seen = this.#listeners.size > 0 ? undefined : this.#seen;
-    for (const topic of this.#listeners.keys()) this.notify(topic);
+    this.notify();
+  }
+
+  /** Resolves when it is time to see whether anyone still waits. */
+  async #awaitChange(): Promise<void> {
+    const { commitFeed, stopped } = this.#session;
+    const feed = commitFeed?.();
+    this.#following ??= feed?.follow(this.notify, stopped)?.then(() => {
+      this.#following = undefined;
+    });
+    if (feed === undefined || this.#following === undefined) return this.#ask();
+    if (feed.isComplete) {
+      this.#seen = undefined;
+      return this.#following;
+    }
+    const began = feed.clock.now();
+    await this.#ask();
+    const pauseMs = began + POLL_INTERVAL_MS - feed.clock.now();
+    if (pauseMs > 0) await sleep(feed.clock, pauseMs, stopped);
   }
 
   /**

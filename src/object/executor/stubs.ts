@@ -7,10 +7,10 @@ import { classIn, idIn, SINGLETON } from "../common/object-names.ts";
 import { isTraced, tracePromise } from "../common/tracing.ts";
 import { idempotencyOf, receiptKeyOf } from "../runner/idempotency.ts";
 import { isCopied } from "../runner/invoke.ts";
-import type { Builtin, Invocation } from "../runner/runner.ts";
+import type { Builtin } from "../runner/runner.ts";
 import { type Classes, NO_CLASSES } from "../values/classes.ts";
 import { serializeSized } from "../values/copy.ts";
-import type { Call, ObjectReadOptions } from "./call-queue.ts";
+import { Call, type ObjectReadOptions } from "./call-queue.ts";
 import type { Executor } from "./executor.ts";
 
 // Turns the app's method calls into calls of an executor. No function here is async: that would add two promises to
@@ -99,7 +99,7 @@ export function callBuiltin<Result>(
         ? undefined
         : idempotencyOf(receiptKeyOf(object, name, key), values, NO_CLASSES, idempotencyMs);
     const invocation = { object, method, isBuiltin: true, args, isRead, idempotency };
-    executor.submit(callOf(invocation, options, NO_CLASSES, bytes, resolve, reject));
+    executor.submit(new Call(invocation, options, NO_CLASSES, bytes, resolve, reject));
   }) as Promise<Result>;
 }
 
@@ -114,7 +114,7 @@ function callerOf(target: Target, { reads, classes }: Description, method: strin
       const idempotency =
         receiptKey === undefined ? receiptKey : idempotencyOf(receiptKey, values, classes, target.idempotencyMs);
       const invocation = { object, method, isBuiltin: false, args, isRead, idempotency };
-      target.executor.submit(callOf(invocation, options, classes, bytes, resolve, reject));
+      target.executor.submit(new Call(invocation, options, classes, bytes, resolve, reject));
     });
   const traced: typeof call = (object, options, values) =>
     tracePromise({ kind: "call", class: classIn(object), id: idIn(object), method }, () =>
@@ -127,33 +127,6 @@ function callerOf(target: Target, { reads, classes }: Description, method: strin
 /** See `HEIR` in store/keys.ts. */
 function nameInReceipts({ executor }: Target, object: string): string {
   return object === executor.heir ? SINGLETON : object;
-}
-
-function callOf(
-  { object, method, isBuiltin, args, isRead, idempotency }: Invocation,
-  options: Call["options"],
-  classes: Classes,
-  bytes: number,
-  resolve: Call["resolve"],
-  reject: Call["reject"],
-): Call {
-  return {
-    object,
-    method,
-    isBuiltin,
-    args,
-    isRead,
-    idempotency,
-    options,
-    classes,
-    bytes,
-    resolve,
-    reject,
-    number: 0,
-    submittedAt: 0,
-    isSettled: false,
-    onAbort: undefined,
-  };
 }
 
 function checkOptions(options: ObjectReadOptions): void {

@@ -22,7 +22,7 @@ export function adopt(state: State, { name, version, classes }: ObjectClass, ini
   const names = Reflect.ownKeys(initial) as string[];
   const isCurrent = state.version === version && names.every((field) => state.declared.includes(field));
   // Any other object is encoded once, since this code may encode its values differently from the code that stored them.
-  if (isCurrent && state instanceof SmallState && state.isFlat) return false;
+  if (isCurrent && state instanceof SmallState && state.isPlain) return false;
   const fields: PropertyDescriptorMap = Object.getOwnPropertyDescriptors(initial);
   const isOlder = from < version;
   const migrate: unknown = Reflect.get(instance, "migrate");

@@ -3,7 +3,7 @@ import { isSamePlacement, type Placement, placementOf, stepsOf } from "../classe
 import { quote } from "../common/limits.ts";
 import { classIn, idIn, nameOf } from "../common/object-names.ts";
 import { entryPrefix } from "../store/keys.ts";
-import type { StoredIndex } from "../store/protocol.ts";
+import { type IndexHint, NO_KEYS_BEFORE, SAME_KEYS, type StoredIndex } from "../store/protocol.ts";
 import type { Classes } from "../values/classes.ts";
 import { isObject } from "../values/format.ts";
 import { Misuse } from "../values/refusal.ts";
@@ -24,10 +24,12 @@ export class BatchIndexes {
   readonly assumed: string[] = [];
   readonly #byClass = new Map<string, StoredIndex[]>();
   readonly #holders: Work["holders"];
-  /** The exclusive keys of each object that the batch has loaded or changed. They override its keys in the store. */
+  /** The exclusive keys of each object whose keys the batch may have changed. They override its keys in the store. */
   readonly #keys = new Map<string, readonly string[]>();
   /** For each exclusive key, the object that claimed it last in this batch. */
   readonly #claims = new Map<string, string>();
+  /** For each object that a call or its loading may have changed, whether that has left all its keys as they were. */
+  readonly #hasSameKeys = new Map<CachedObject, boolean>();
 
   constructor({ indexes, holders }: Work) {
     this.#holders = holders;
@@ -40,12 +42,20 @@ export class BatchIndexes {
     return this.#byClass.get(classIn(name))?.map((index) => placementOf(index, read));
   }
 
-  /**
-   * Records the keys of an object that was loaded, and perhaps migrated. A migration is kept, whatever its keys are.
-   */
+  /** Records the keys of an object if loading has changed it. A migration is kept, whatever its keys are. */
   loaded(object: CachedObject): void {
-    const indexKeys = this.keysOf(object);
-    if (indexKeys !== undefined) this.#record(object.name, this.#exclusiveKeys(object.name, indexKeys));
+    const indexKeys = object.isChanged ? this.keysOf(object) : undefined;
+    if (indexKeys === undefined) return;
+    this.#hasSameKeys.set(object, false);
+    this.#record(object.name, this.#exclusiveKeys(object.name, indexKeys));
+  }
+
+  /** What the replicas need not find out for themselves. Call it before the object is sealed. */
+  hintFor(object: CachedObject): IndexHint | undefined {
+    const hasSameKeys = this.#hasSameKeys.get(object);
+    if (hasSameKeys === undefined) return undefined;
+    if (object.isNew) return NO_KEYS_BEFORE;
+    return hasSameKeys && object.inBatch !== "replaced" ? SAME_KEYS : undefined;
   }
 
   /**
@@ -61,6 +71,9 @@ export class BatchIndexes {
       // Its deletion was undone, and no method has run on it.
       if (object.exists && object.state === undefined) continue;
       const indexKeys = this.keysOf(object) as IndexKeys;
+      const isSame = indexKeys.every((placement, at) => isSamePlacement(placement, old[at]));
+      this.#hasSameKeys.set(object, isSame && this.#hasSameKeys.get(object) !== false);
+      if (isSame && object.inBatch !== "replaced") continue;
       keys.set(object.name, this.#exclusiveKeys(object.name, indexKeys));
       for (const [at, index] of this.#indexesOf(object.name).entries()) {
         const placement = indexKeys[at];

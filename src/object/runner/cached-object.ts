@@ -17,6 +17,8 @@ import { adopt, type Migrate } from "./adoption.ts";
 const ENTRY_BYTES = 280;
 
 const NO_ROWS: Lines[] = [];
+/** How the only line of a small object begins. */
+const WHOLE_START = `${WHOLE_KEY}\t`;
 
 /** Runs the user's code that initializes an instance. */
 export interface Loader {
@@ -24,21 +26,26 @@ export interface Loader {
   readonly migrate: Migrate;
 }
 
-/** The data that a deletion removes, and that its undo restores. */
-interface Content {
+/**
+ * The data that a deletion removes, and that its undo restores. It is not an object literal: V8 may decide to allocate
+ * those in the old generation, where they would keep short-lived instances alive.
+ */
+class Content {
+  /** The committed text of a small object that has no instance. It precedes `rows`. */
+  text: string | undefined;
   /** Committed rows that the instance does not have yet, in order. */
-  rows: Lines[];
-  rowLength: number;
+  rows = NO_ROWS;
+  rowLength = 0;
   /** Whether a key may occur more than once in `rows`. */
-  mayRepeat: boolean;
+  mayRepeat = false;
   state: State | undefined;
   /** Whether the batch must remove the row that the object had while it was small. */
-  wasSmall: boolean;
+  wasSmall = false;
   /**
    * An object with the properties that the constructor has produced, until the instance has adopted them permanently.
    */
   initial: object | undefined;
-  isAdopted: boolean;
+  isAdopted = false;
   /** Why the stored object cannot be instantiated. Its calls in this batch fail with this error. */
   failure: RaftError | undefined;
 }
@@ -50,7 +57,7 @@ interface Content {
 export class CachedObject {
   readonly name: string;
   readonly class: ObjectClass;
-  #content = empty();
+  #content = new Content();
   /** The next row to read; null when all have arrived. */
   next: string | null = "";
   /**
@@ -65,9 +72,12 @@ export class CachedObject {
   queuedIn = 0;
   charged = 0;
 
-  constructor(name: string, loaded: ObjectClass) {
+  /** @param text see `committedText`. Without it, the object is not loaded. */
+  constructor(name: string, loaded: ObjectClass, text?: string) {
     this.name = name;
     this.class = loaded;
+    this.#content.text = text;
+    if (text !== undefined) this.next = null;
   }
 
   get state(): State | undefined {
@@ -75,8 +85,8 @@ export class CachedObject {
   }
 
   get exists(): boolean {
-    const { state, rows, failure } = this.#content;
-    return state !== undefined || rows.length > 0 || failure !== undefined;
+    const { state, text, rows, failure } = this.#content;
+    return state !== undefined || text !== undefined || rows.length > 0 || failure !== undefined;
   }
 
   /** See `Content.failure`. */
@@ -91,8 +101,8 @@ export class CachedObject {
 
   /** An estimate of its memory, in bytes. */
   get bytes(): number {
-    const { state, rowLength } = this.#content;
-    return ENTRY_BYTES + this.name.length + 2 * rowLength + (state?.bytes ?? 0);
+    const { state, text = "", rowLength } = this.#content;
+    return ENTRY_BYTES + this.name.length + text.length + 2 * rowLength + (state?.bytes ?? 0);
   }
 
   /** Whether it has grown too large for one row. */
@@ -101,15 +111,39 @@ export class CachedObject {
     return state instanceof SmallState && state.length > SMALL_LENGTH;
   }
 
+  /** Between batches: its text, if it is small and no rows are buffered. */
+  get committedText(): string | undefined {
+    const { state, text, rows } = this.#content;
+    if (rows.length > 0) return undefined;
+    return state instanceof SmallState && state.isStored ? state.text : text;
+  }
+
+  /** Whether the batch has created it, and it is small. The batch may have deleted it before that. */
+  get isNew(): boolean {
+    return this.state instanceof SmallState && !this.state.isStored;
+  }
+
+  /** Between transactions: whether the batch may have changed it. */
+  get isChanged(): boolean {
+    return this.inBatch === "replaced" || (this.inBatch !== "no" && this.state?.isChanged === true);
+  }
+
   /** Its name in error messages. */
   get title(): string {
     return this.name === SINGLETON ? this.class.name : `${classIn(this.name)} ${quote(idIn(this.name))}`;
   }
 
+  /** An entry of its own, outside the cache, if it is small and has no instance yet. */
+  copy(): CachedObject | undefined {
+    const text = this.state === undefined ? this.committedText : undefined;
+    return text === undefined ? undefined : new CachedObject(this.name, this.class, text);
+  }
+
   addPage([, from, rows, next]: RowPage): void {
     if (from !== this.next) return;
     this.next = next;
-    this.#add(rows);
+    if (from === "" && rows.startsWith(WHOLE_START)) this.#content.text = rows.slice(WHOLE_START.length, -1);
+    else this.#add(rows);
   }
 
   /** Adds what another executor has committed. A page that arrives later is newer than this. */
@@ -122,7 +156,7 @@ export class CachedObject {
   /** Makes it absent. @returns a function that undoes this. */
   clear(): () => void {
     const content = this.#content;
-    this.#content = empty();
+    this.#content = new Content();
     this.next = null;
     return () => {
       this.#content = content;
@@ -249,7 +283,7 @@ export class CachedObject {
     const content = this.#content;
     const names = plainNamesOf(instance);
     // Primitives need not be copied, so a new object with only primitives needs no adoption.
-    if (content.rows.length === 0 && names !== undefined && !holdsObjects(instance as Fields)) {
+    if (!this.exists && names !== undefined && !holdsObjects(instance as Fields)) {
       return SmallState.create(instance, this.#rules, this.class.version, names);
     }
     content.initial =
@@ -292,14 +326,16 @@ export class CachedObject {
 
   #takeRows(): RowSource {
     const content = this.#content;
-    const { rows, mayRepeat } = content;
+    const { text, rows, mayRepeat } = content;
+    content.text = undefined;
     content.rows = NO_ROWS;
     content.rowLength = 0;
     content.mayRepeat = false;
     const all: RowSource = (visit) => {
+      if (text !== undefined) visit(WHOLE_KEY, text);
       for (const lines of rows) forEachLine(lines, visit);
     };
-    return mayRepeat && rows.length > 1 ? latestOf(all) : all;
+    return mayRepeat && (rows.length > 1 || text !== undefined) ? latestOf(all) : all;
   }
 }
 
@@ -313,19 +349,6 @@ function rulesOf(loaded: ObjectClass, isSingleton: boolean): Rules {
     rules.set(loaded, found);
   }
   return found;
-}
-
-function empty(): Content {
-  return {
-    rows: NO_ROWS,
-    rowLength: 0,
-    mayRepeat: false,
-    state: undefined,
-    wasSmall: false,
-    initial: undefined,
-    isAdopted: false,
-    failure: undefined,
-  };
 }
 
 /** The last text of each key. */

@@ -1,16 +1,18 @@
 import type { Catalog } from "../classes/catalog.ts";
+import { ABSENT, type Cursor } from "../store/protocol.ts";
 import { Interruptions } from "./interruptions.ts";
+import { Lookups } from "./lookups.ts";
 import { MethodScope } from "./method-scope.ts";
 import { ObjectCache } from "./object-cache.ts";
-import { type Environment, OpenBatch } from "./open-batch.ts";
-import type { Aside, Batch, Invocation, Outcome, Runner, Update, Work } from "./runner.ts";
+import { type Environment, type Mode, OpenBatch } from "./open-batch.ts";
+import type { Aside, Batch, Invocation, Outcome, Runner, Source, Update, Visibility, Work } from "./runner.ts";
 import { Warnings } from "./warnings.ts";
 
 /** The maximum number of objects per request. */
 const MAX_MISSING = 1_024;
 
 export const NO_WORK: Work = {
-  ...{ id: "", timers: [], dueBy: 0, mayChain: false, crashed: new Map() },
+  ...{ id: "", version: ABSENT, timers: [], dueBy: 0, mayChain: false, crashed: new Map() },
   ...{ calls: [], receipts: new Map(), lastEvent: 0, keepsRows: false, indexes: [], holders: new Map() },
 };
 
@@ -44,36 +46,43 @@ export class InstanceRunner implements Runner {
     this.#interruptions.loaded(update.pages);
   }
 
-  run(work: Work): Batch {
-    const batch = this.#begin(work, this.#interruptions);
+  uncached(objects: readonly string[]): readonly Cursor[] {
+    return [...new Set(objects)].filter((name) => !this.cache.has(name)).map((name) => [name, ""]);
+  }
+
+  run(work: Work, source?: Pick<Source, "readNow">): Batch {
+    const lookups = new Lookups(source?.readNow, work.version, this.#options.now);
+    const batch = this.#begin(work, { interruptions: this.#interruptions, lookups });
     const outcomes: Outcome[] = [];
     const forTimers = batch.runTimers();
     const forCalls = batch.runCalls(outcomes);
-    const { effects, assumed } = batch;
+    const { effects, assumed, independent } = batch;
     const assumedKeys = batch.indexes?.assumed ?? [];
     this.#batch = undefined;
     this.#mayEvict = outcomes.length > 0 || !this.#interruptions.isStuck;
-    this.cache.seal(effects, work.keepsRows);
+    this.cache.seal(effects, work.keepsRows, batch.indexes);
     if (effects.length + assumed.length + assumedKeys.length === 0) this.keep();
     this.#areTimersFirst = !this.#areTimersFirst;
     const missing = this.#areTimersFirst ? forTimers.concat(forCalls) : forCalls.concat(forTimers);
     return {
       outcomes,
+      independent,
       effects,
       assumed,
       assumedKeys,
       missing: missing.slice(0, MAX_MISSING),
       warnings: this.#warnings.take(),
+      loads: lookups.loads,
       evictions: this.cache.takeEvictions(),
     };
   }
 
-  peek(calls: readonly Invocation[]): readonly Outcome[] {
+  peek(calls: readonly Invocation[], visibility: Visibility): readonly Outcome[] {
     const outcomes: Outcome[] = [];
-    this.cache.show("before");
-    this.#begin({ ...NO_WORK, calls }, undefined).runCalls(outcomes);
+    if (visibility === "committed") this.cache.show("before");
+    this.#begin({ ...NO_WORK, calls }, { visibility }).runCalls(outcomes);
     this.#batch = undefined;
-    this.cache.show("after");
+    if (visibility === "committed") this.cache.show("after");
     return outcomes;
   }
 
@@ -102,8 +111,8 @@ export class InstanceRunner implements Runner {
     this.cache.clear();
   }
 
-  #begin(work: Work, interruptions: Interruptions | undefined): OpenBatch {
-    this.#batch = new OpenBatch(work, this.cache, this.#scope, this.#options, this.#warnings, interruptions);
+  #begin(work: Work, mode: Mode): OpenBatch {
+    this.#batch = new OpenBatch(work, this.cache, this.#scope, this.#options, this.#warnings, mode);
     return this.#batch;
   }
 }

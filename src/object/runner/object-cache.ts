@@ -3,6 +3,7 @@ import type { Catalog } from "../classes/catalog.ts";
 import type { ObjectClass } from "../classes/class-definition.ts";
 import { classIn } from "../common/object-names.ts";
 import { type Effect, ROWS } from "../store/protocol.ts";
+import type { BatchIndexes } from "./batch-indexes.ts";
 import { CachedObject } from "./cached-object.ts";
 import type { Update } from "./runner.ts";
 import type { Warnings } from "./warnings.ts";
@@ -11,6 +12,17 @@ import type { Warnings } from "./warnings.ts";
 const CHEAP_BYTES = 1 << 20;
 /** How many names of evicted objects are remembered, to detect thrashing. */
 const MAX_EVICTED = 16_384;
+/** An estimate of the memory of an entry that is only a text, without its characters, in bytes. */
+const TEXT_BYTES = 120;
+/** The share of the budget that instances keep, however many texts there are. */
+const INSTANCE_SHARE = 1 / 8;
+/**
+ * While the cache holds texts, only one in this many new instances outlives its batch. An object in frequent use soon
+ * keeps its instance, and the others die young, which costs the garbage collector neither time nor memory.
+ */
+const ADMISSION = 16;
+/** Eviction frees a tenth more than necessary: finding the first entry of a Map gets slower with each one deleted before it. */
+const AFTER_EVICTION = 0.9;
 
 /**
  * The objects that a runner holds, and which of them the current batch has touched.
@@ -18,18 +30,25 @@ const MAX_EVICTED = 16_384;
  * When a batch ends, the objects beyond the budget are evicted, about the least recently used first. Those that the
  * batch has used or requested are exempt, so a call that needs more than the budget still gets all its objects.
  *
+ * A small object first loses only its instance. Its text takes a quarter of the memory, and saves a read of the store.
+ *
  * An oversized object, which takes more than half of the budget, would be evicted by calls to any other. So the one
  * that was used last is held outside the budget, until its own size in bytes has been evicted since its last use.
  */
 export class ObjectCache {
   readonly #catalog: Catalog;
   readonly #maxBytes: number;
-  /** By name, in the order of `queuedIn`. Moving an entry on each use would take a tenth of the time of a call. */
-  readonly #objects = new Map<string, CachedObject>();
+  /**
+   * By name, in the order of `queuedIn`. Moving an entry on each use would take a tenth of the time of a call. A string
+   * is the committed text of a small object.
+   */
+  readonly #objects = new Map<string, CachedObject | string>();
   /** The objects that were used since the last batch ended. */
   #used: CachedObject[] = [];
   #batch = 1;
+  /** The bytes of all entries, and of those that are texts. */
   #bytes = 0;
+  #textBytes = 0;
   /** The oversized object that is held outside the budget, and the bytes that were evicted since its last use. */
   #oversized: { readonly object: CachedObject; evicted: number } | undefined;
   readonly #warnings: Warnings;
@@ -37,6 +56,8 @@ export class ObjectCache {
   readonly #evicted = new Map<string, number>();
   #reloadedBytes = 0;
   #evictions = 0;
+  /** Counts the new instances, for {@link ADMISSION}. */
+  #instances = 0;
 
   constructor(catalog: Catalog, maxBytes: number, warnings: Warnings) {
     this.#warnings = warnings;
@@ -46,24 +67,27 @@ export class ObjectCache {
 
   /** The entry of an object of a known class. A new one is not loaded. */
   use(name: string): CachedObject {
-    let object = this.#objects.get(name);
-    if (object?.usedIn === this.#batch) return object;
-    if (object === undefined) {
-      object = new CachedObject(name, this.#catalog.get(classIn(name)) as ObjectClass);
-      this.#enqueue(object);
-      if (this.#evicted.size > 0) this.#noteReload(name);
-    }
+    const entry = this.#objects.get(name);
+    const object = typeof entry === "object" ? entry : this.#add(name, entry);
+    if (object.usedIn === this.#batch) return object;
     object.usedIn = this.#batch;
     this.#used.push(object);
     return object;
+  }
+
+  /** Whether the loading of an object has begun. */
+  has(name: string): boolean {
+    const entry = this.#objects.get(name);
+    return typeof entry === "object" ? entry.next !== "" : entry !== undefined;
   }
 
   /** See `Runner.update`. */
   update({ changes, pages }: Update): void {
     if (changes === undefined) this.clear();
     for (const change of changes ?? []) {
-      const object = this.#objects.get(change[1]);
-      if (object === undefined) continue;
+      const entry = this.#objects.get(change[1]);
+      if (entry === undefined) continue;
+      const object = typeof entry === "object" ? entry : this.#add(change[1], entry);
       if (change[0] === ROWS) object.addChange(change[2]);
       else object.discard();
       this.#charge(object);
@@ -72,10 +96,11 @@ export class ObjectCache {
   }
 
   /** Ends the open batch, and appends its changed rows. @param keepsRows see `Work`. */
-  seal(effects: Effect[], keepsRows: boolean): void {
+  seal(effects: Effect[], keepsRows: boolean, indexes: BatchIndexes | undefined): void {
     for (const object of this.#used) {
+      const hint = indexes?.hintFor(object);
       const rows = object.seal(keepsRows);
-      if (rows) effects.push([ROWS, object.name, rows]);
+      if (rows) effects.push(hint === undefined ? [ROWS, object.name, rows] : [ROWS, object.name, rows, hint]);
     }
   }
 
@@ -86,14 +111,20 @@ export class ObjectCache {
 
   /** Keeps or rolls back the sealed batch. */
   settle(isCommitted: boolean, mayEvict: boolean): void {
+    const hasTexts = this.#textBytes > 0;
     for (const object of this.#used) {
+      const isNewInstance = object.inBatch === "adopted" || object.inBatch === "replaced";
       const isValid =
         object.inBatch === "no" ? object.state?.isSound !== false : isCommitted ? object.keep() : object.rollBack();
       if (!isValid) this.#drop(object);
       else if (this.#charge(object) > Math.max(CHEAP_BYTES, this.#maxBytes / 2)) this.#holdOversized(object);
       else if (object === this.#oversized?.object) this.#oversized = undefined;
+      else if (isNewInstance && hasTexts && ++this.#instances % ADMISSION !== 0) this.#keepText(object);
     }
-    if (mayEvict && this.#budgeted > this.#maxBytes) this.#evict();
+    if (mayEvict && this.#budgeted > this.#maxBytes) {
+      this.#demote();
+      this.#evict();
+    }
     this.#used = [];
     this.#batch++;
   }
@@ -106,7 +137,10 @@ export class ObjectCache {
   }
 
   clear(): void {
-    for (const object of this.#objects.values()) this.#drop(object);
+    for (const [name, entry] of this.#objects) {
+      if (typeof entry === "object") this.#drop(entry);
+      else this.#dropText(name, entry);
+    }
     this.#used = [];
     invariant(this.#bytes === 0, () => `an empty cache is charged ${this.#bytes} bytes`);
   }
@@ -140,24 +174,58 @@ export class ObjectCache {
     this.#objects.set(object.name, object);
   }
 
-  /**
-   * Evicts the first objects, but moves those that were used since they were queued to the end. It evicts a tenth more
-   * than necessary: finding the first entry of a Map gets slower with each one deleted before it.
-   */
-  #evict(): void {
+  /** Adds an entry in place of its text, or else at the end. */
+  #add(name: string, text: string | undefined): CachedObject {
+    const object = new CachedObject(name, this.#catalog.get(classIn(name)) as ObjectClass, text);
+    if (text === undefined) {
+      this.#enqueue(object);
+      if (this.#evicted.size > 0) this.#noteReload(name);
+    } else {
+      this.#objects.set(name, object);
+      object.charged = bytesOfText(name, text);
+      this.#textBytes -= object.charged;
+    }
+    return object;
+  }
+
+  /** Moves an object to the end if it was used since it was queued. @returns whether it must stay. */
+  #spare(object: CachedObject): boolean {
+    if (object.usedIn <= object.queuedIn) return object.usedIn === this.#batch || object === this.#oversized?.object;
+    this.#objects.delete(object.name);
+    this.#enqueue(object);
+    return true;
+  }
+
+  /** Replaces the first small objects by their texts. They keep their places. */
+  #demote(): void {
+    const [enough, share] = [AFTER_EVICTION * this.#maxBytes, INSTANCE_SHARE * this.#maxBytes];
     for (const object of this.#objects.values()) {
-      if (this.#budgeted <= 0.9 * this.#maxBytes) return;
-      if (object.usedIn > object.queuedIn) {
-        this.#objects.delete(object.name);
-        this.#enqueue(object);
-      } else if (object.usedIn !== this.#batch && object !== this.#oversized?.object) {
-        this.#drop(object);
-        this.#noteEviction(object);
-      }
+      if (typeof object === "string") continue;
+      if (this.#budgeted <= enough || this.#budgeted - this.#textBytes <= share) return;
+      if (object.committedText !== undefined && !this.#spare(object)) this.#keepText(object);
     }
   }
 
-  #noteEviction({ name, charged }: CachedObject): void {
+  /** Replaces an object by its text, if it has one. */
+  #keepText({ name, charged, committedText: text }: CachedObject): void {
+    if (text === undefined) return;
+    // This makes V8 flatten the string, whose parts would otherwise take twice the memory.
+    Number(text);
+    this.#objects.set(name, text);
+    this.#bytes += bytesOfText(name, text) - charged;
+    this.#textBytes += bytesOfText(name, text);
+  }
+
+  /** Evicts the first entries. */
+  #evict(): void {
+    for (const [name, entry] of this.#objects) {
+      if (this.#budgeted <= AFTER_EVICTION * this.#maxBytes) return;
+      if (typeof entry === "string") this.#noteEviction(name, this.#dropText(name, entry));
+      else if (!this.#spare(entry)) this.#noteEviction(name, this.#drop(entry));
+    }
+  }
+
+  #noteEviction(name: string, charged: number): void {
     this.#evictions++;
     if (this.#evicted.size >= MAX_EVICTED) this.#evicted.clear();
     this.#evicted.set(name, charged);
@@ -176,10 +244,25 @@ export class ObjectCache {
     return bytes;
   }
 
-  #drop(object: CachedObject): void {
+  /** @returns the bytes that it was charged. */
+  #drop(object: CachedObject): number {
     if (object === this.#oversized?.object) this.#oversized = undefined;
     object.state?.close();
     this.#objects.delete(object.name);
     this.#bytes -= object.charged;
+    return object.charged;
   }
+
+  /** @returns the bytes that it was charged. */
+  #dropText(name: string, text: string): number {
+    const bytes = bytesOfText(name, text);
+    this.#objects.delete(name);
+    this.#bytes -= bytes;
+    this.#textBytes -= bytes;
+    return bytes;
+  }
+}
+
+function bytesOfText(name: string, text: string): number {
+  return TEXT_BYTES + name.length + text.length;
 }

@@ -31,8 +31,9 @@ import { type DueTimer, DueTimers } from "./due-timers.ts";
 import { hasSameArguments, type Idempotency, receiptOf } from "./idempotency.ts";
 import { type Interruptions, type Lane, siteOf } from "./interruptions.ts";
 import { hasThrown } from "./invoke.ts";
+import type { Lookups } from "./lookups.ts";
 import type { ObjectCache } from "./object-cache.ts";
-import { type Builtin, type Invocation, type Outcome, timerName, type Work } from "./runner.ts";
+import { type Builtin, type Invocation, type Outcome, timerName, type Visibility, type Work } from "./runner.ts";
 import { Transaction, type TransactionHost } from "./transaction.ts";
 import type { Warnings } from "./warnings.ts";
 
@@ -46,6 +47,12 @@ const BATCH_ASSUMED = 512;
 const EFFECT_LENGTH = 32;
 /** Probing ends after this many consecutive calls that miss no object. */
 const FRUITLESS_PROBES = 8;
+
+/**
+ * A call is interrupted for an object among the first that it uses, so that one request loads those of the whole batch.
+ * Further objects are loaded synchronously: running the call again for each would take quadratic time.
+ */
+const BATCHED_REACH = 3;
 
 /** Stands for the outcome of a call that needs an object loaded, or its receipt read. */
 const STALLED = Symbol("stalled");
@@ -62,6 +69,11 @@ export interface Environment {
   readonly enter?: <Result>(position: number, code: () => Result) => Result;
 }
 
+/** A batch either runs work, or peeks: it runs reads while another batch is in flight, and changes nothing. */
+export type Mode =
+  | { readonly interruptions: Interruptions; readonly lookups: Lookups; readonly visibility?: undefined }
+  | { readonly interruptions?: undefined; readonly lookups?: undefined; readonly visibility: Visibility };
+
 /** A batch while it runs: the transactions of its timers and calls, in order, and their effects. */
 export class OpenBatch implements TransactionHost {
   readonly cache: ObjectCache;
@@ -72,12 +84,17 @@ export class OpenBatch implements TransactionHost {
   readonly effects: Effect[] = [];
   /** See `Batch.assumed`. */
   readonly assumed: string[] = [];
+  /** See `Batch.independent`. */
+  readonly independent: number[] = [];
   /** The running or latest call. */
   transaction = new Transaction(this);
   readonly #work: Work;
   readonly #environment: Environment;
   readonly #scope: Scope;
   readonly #interruptions: Interruptions | undefined;
+  readonly #mode: Mode;
+  /** When peeking: the objects that had no instance. Instantiating them in the cache would add to the batch in flight. */
+  #copies: Map<string, CachedObject> | undefined;
   readonly #thread = perThread();
   readonly #began: number;
   /** The receipts that this batch has added. */
@@ -95,15 +112,9 @@ export class OpenBatch implements TransactionHost {
   #events = 0;
   #keys = 0;
 
-  /** @param interruptions undefined for a batch that only peeks. */
-  constructor(
-    work: Work,
-    cache: ObjectCache,
-    scope: Scope,
-    environment: Environment,
-    warnings: Warnings,
-    interruptions: Interruptions | undefined,
-  ) {
+  constructor(work: Work, cache: ObjectCache, scope: Scope, environment: Environment, warnings: Warnings, mode: Mode) {
+    const { interruptions } = mode;
+    this.#mode = mode;
     this.warnings = warnings;
     this.cache = cache;
     this.argument = environment.argument;
@@ -143,9 +154,9 @@ export class OpenBatch implements TransactionHost {
       this.#position = timers.length + outcomes.length;
       this.#isFirst = outcomes.length === 0;
       const outcome = this.#isWaiting() ? STALLED : this.#runCall(call);
-      if (outcome === STALLED) {
-        return this.isPeeking ? [] : this.#lookAhead(calls.slice(outcomes.length + 1), this.#position + 1);
-      }
+      if (this.isPeeking && (outcome === STALLED || !this.#hasPeeked(call))) break;
+      if (outcome === STALLED) return this.#lookAhead(calls.slice(outcomes.length + 1), this.#position + 1);
+      if (this.#isIndependent(call)) this.independent.push(outcomes.length);
       outcomes.push(outcome);
     }
     return [];
@@ -187,12 +198,29 @@ export class OpenBatch implements TransactionHost {
     }
   }
 
-  assumeAbsent(object: CachedObject): void {
-    const site = siteOf(this.#call as Invocation, this.transaction.reach, object.name);
-    if (!this.#interruptions?.generatedIdSites(this.#lane).has(site)) return;
-    object.clear();
-    object.inBatch = "replaced";
-    this.assumed.push(object.name);
+  entryOf(name: string): CachedObject {
+    const object = this.cache.use(name);
+    const copy = this.isPeeking ? (this.#copies?.get(name) ?? object.copy()) : undefined;
+    if (copy === undefined) return object;
+    this.#copies ??= new Map();
+    this.#copies.set(name, copy);
+    return copy;
+  }
+
+  isVisible(object: CachedObject): boolean {
+    if (!this.isPeeking || this.#copies?.has(object.name)) return true;
+    if (object.inBatch === "no") return object.isAdopted || !object.exists;
+    return !object.isChanged || (object.inBatch === "changed" && this.#mode.visibility === "committed");
+  }
+
+  onMiss(object: CachedObject): void {
+    const { reach, missing } = this.transaction;
+    const site = siteOf(this.#call as Invocation, reach, object.name);
+    if (object.next === "" && this.#interruptions?.generatedIdSites(this.#lane).has(site)) {
+      object.clear();
+      object.inBatch = "replaced";
+      this.assumed.push(object.name);
+    } else if (reach > BATCHED_REACH && missing.length === 0) this.#mode.lookups?.load(object);
   }
 
   addEffects(effects: readonly Effect[]): void {
@@ -201,6 +229,17 @@ export class OpenBatch implements TransactionHost {
       this.#length += EFFECT_LENGTH + textLengthOf(effect);
       if (effect[0] === EVENT) this.#events++;
     }
+  }
+
+  /** Whether the call that has just run is a read, and has used nothing that the batch has changed. */
+  #isIndependent({ isRead, isBuiltin, method }: Invocation): boolean {
+    return isRead && !(isBuiltin && method === "position") && !this.transaction.hasUsedChanges;
+  }
+
+  /** Whether the outcome of a read that has peeked counts. What loading has changed in a copy would never be committed. */
+  #hasPeeked({ isBuiltin, method }: Invocation): boolean {
+    if (isBuiltin && method === "position") return false;
+    return this.transaction.reached.every((name) => !this.#copies?.get(name)?.isChanged);
   }
 
   #isFull(share: number): boolean {

@@ -1,4 +1,4 @@
-import { type MessagePort, parentPort, workerData } from "node:worker_threads";
+import { type MessagePort, parentPort, receiveMessageOnPort, workerData } from "node:worker_threads";
 import { beginCommand, endCommand } from "../../machine/command-clock.ts";
 import { mayLoadOnRetry } from "../../machine/load.ts";
 import { replaceTime } from "../../machine/replace-clocks.ts";
@@ -8,8 +8,9 @@ import { type Catalog, describeClass } from "../classes/catalog.ts";
 import { importCatalog } from "./class-module.ts";
 import { InstanceRunner } from "./instance-runner.ts";
 import { hasThrown } from "./invoke.ts";
-import type { Outcome } from "./runner.ts";
+import type { Outcome, ReadNow } from "./runner.ts";
 import {
+  type Lookup,
   NO_CALL,
   type RunnerData,
   type RunnerReply,
@@ -21,7 +22,7 @@ import { sendThrown } from "./thrown.ts";
 // The thread for classes that were passed as a module: loads them, then serves a `ThreadRunner`.
 
 async function main(data: RunnerData, app: MessagePort): Promise<void> {
-  const { module, isMany, argument, cacheBytes, calls: memory, leftOut } = data;
+  const { module, isMany, argument, cacheBytes, calls: memory, answers, leftOut } = data;
   const calls = new MachineCalls(memory, 0);
   const reply = (message: RunnerReply) => app.postMessage(message);
   let catalog: Catalog;
@@ -47,10 +48,20 @@ async function main(data: RunnerData, app: MessagePort): Promise<void> {
       calls.leave();
     }
   };
+  const readNow: ReadNow = (query) => {
+    // The wait is not the method's time.
+    const { call, index } = calls.current;
+    calls.leave();
+    Atomics.store(answers.word, 0, 0);
+    app.postMessage({ query } satisfies Lookup);
+    while (Atomics.load(answers.word, 0) === 0) Atomics.wait(answers.word, 0, 0);
+    calls.enter(call, index);
+    return receiveMessageOnPort(answers.port)?.message;
+  };
   const runner = new InstanceRunner({ catalog, argument, cacheBytes, now: performance.now, wallNow, enter });
   app.on("message", (request: RunnerRequest) => {
     try {
-      const result = serve(runner, catalog, request);
+      const result = serve(runner, catalog, request, readNow);
       calls.enter("none", NO_CALL);
       reply({ result });
     } catch (error) {
@@ -59,7 +70,7 @@ async function main(data: RunnerData, app: MessagePort): Promise<void> {
   });
 }
 
-function serve(runner: InstanceRunner, catalog: Catalog, request: RunnerRequest): unknown {
+function serve(runner: InstanceRunner, catalog: Catalog, request: RunnerRequest, readNow: ReadNow): unknown {
   switch (request[0]) {
     case "describe":
       return new Map(
@@ -71,11 +82,13 @@ function serve(runner: InstanceRunner, catalog: Catalog, request: RunnerRequest)
     case "update":
       return runner.update(request[1]);
     case "run": {
-      const batch = runner.run(request[1]);
+      const batch = runner.run(request[1], { readNow });
       return { ...batch, outcomes: batch.outcomes.map(sendOutcome) };
     }
+    case "uncached":
+      return runner.uncached(request[1]);
     case "peek":
-      return runner.peek(request[1]).map(sendOutcome);
+      return runner.peek(request[1], request[2]).map(sendOutcome);
     case "runAside": {
       const { outcomes, missing } = runner.runAside(request[1], request[2]);
       return { outcomes: outcomes.map(sendOutcome), missing };

@@ -1,6 +1,6 @@
 import type { AsyncResource } from "node:async_hooks";
 import type { RaftError, RaftErrorCode } from "../../base/errors.ts";
-import type { Cursor, Effect, KeyedTimer, Receipt, StoredIndex, View } from "../store/protocol.ts";
+import type { Cursor, Effect, KeyedTimer, Query, Receipt, StoredIndex, Version, View } from "../store/protocol.ts";
 import type { Idempotency } from "./idempotency.ts";
 
 /**
@@ -38,7 +38,7 @@ export interface Invocation {
   readonly isRead: boolean;
   readonly idempotency: Idempotency | undefined;
   /** The `AsyncLocalStorage` context in which the method runs. It does not reach another thread. */
-  context?: AsyncResource;
+  context?: AsyncResource | undefined;
 }
 
 /** The outcome of a call: a primitive result, a serialized result, or an error. */
@@ -56,6 +56,7 @@ export type Outcome =
 export interface Work {
   /** Unique among all batches. The keys of new timers are derived from it. */
   readonly id: string;
+  readonly version: Version;
   readonly timers: readonly KeyedTimer[];
   /** The time up to which `timers` were read. */
   readonly dueBy: number;
@@ -86,6 +87,8 @@ export interface Batch {
    * not loaded. The other calls have had no effect.
    */
   readonly outcomes: readonly Outcome[];
+  /** The positions of the outcomes of those reads that have used nothing which the batch had changed. */
+  readonly independent: readonly number[];
   readonly effects: readonly Effect[];
   /** What must be loaded for the remaining work, the most urgent first. */
   readonly missing: readonly Cursor[];
@@ -95,7 +98,8 @@ export interface Batch {
   readonly assumed: readonly string[];
   /** The same for entries of unique indexes that it has assumed to be free. */
   readonly assumedKeys: readonly string[];
-  /** How many objects were evicted since the previous batch. */
+  /** How many objects it has loaded synchronously, and how many were evicted since the previous batch. */
+  readonly loads: number;
   readonly evictions: number;
   /** Warnings for the logger. */
   readonly warnings: readonly Warning[];
@@ -107,24 +111,39 @@ export type Aside = Pick<Batch, "outcomes" | "missing">;
 /** The fields of a `RaftError`, which itself cannot cross threads. */
 export type Warning = readonly [code: RaftErrorCode, message: string];
 
+/** Queries a replica, and blocks meanwhile. @returns undefined if no answer arrives within a short time. */
+export type ReadNow = (query: Query) => unknown;
+
+/** How a running method reads the store: directly in the app's thread, and through that thread in another. */
+export interface Source {
+  readonly readNow: ReadNow;
+  /** The same without blocking. It never rejects. */
+  readonly read: (query: Query) => Promise<unknown>;
+}
+
+/** What reads may use while a batch is in flight: the state before that batch, or only what it has not changed. */
+export type Visibility = "committed" | "unchanged";
+
 /** What a runner takes from a view of the store. */
 export type Update = Pick<View, "changes" | "pages">;
 
 /**
  * Caches objects and runs their methods, in this thread or another. Operations take effect in the order in which they
- * are called. A batch with effects or assumptions is followed by `keep` or `rollBack`, and until then only by `peek`.
+ * are called. A batch with effects or assumptions is followed by `keep` or `rollBack`, and until then by no other batch.
  *
  * Invariant: apart from that batch, all cached objects have the same version of the store.
  */
 export interface Runner {
   /** Applies what other executors have committed, or clears the cache if that is unknown. Then adds the pages. */
   update(update: Update): void | Promise<void>;
-  run(work: Work): Batch | Promise<Batch>;
+  /** What must be read of these objects before a call can use them. */
+  uncached(objects: readonly string[]): readonly Cursor[] | Promise<readonly Cursor[]>;
+  run(work: Work, source?: Source): Batch | Promise<Batch>;
   /**
    * Runs reads on the committed state while a batch is in flight.
    * @returns the outcomes of a prefix of them.
    */
-  peek(calls: readonly Invocation[]): readonly Outcome[] | Promise<readonly Outcome[]>;
+  peek(calls: readonly Invocation[], visibility: Visibility): readonly Outcome[] | Promise<readonly Outcome[]>;
   /** Runs reads on these pages alone, at any time. Nothing is kept, and the cache is not used. */
   runAside(calls: readonly Invocation[], pages: View["pages"]): Aside | Promise<Aside>;
   keep(): void;

@@ -1,5 +1,7 @@
+import type { MessagePort } from "node:worker_threads";
 import type { Description } from "../classes/description.ts";
-import type { Invocation, Update, Work } from "./runner.ts";
+import type { Query } from "../store/protocol.ts";
+import type { Invocation, Update, Visibility, Work } from "./runner.ts";
 import type { SentThrown } from "./thrown.ts";
 
 /** What the thread of a module is started with. */
@@ -11,6 +13,8 @@ export interface RunnerData {
   readonly cacheBytes: number;
   /** The memory of a `MachineCalls`, which says whether the user's code is running, and for which call. */
   readonly calls: SharedArrayBuffer;
+  /** The answer to each {@link Lookup} arrives on this port. The word is then set to 1, and notified. */
+  readonly answers: { readonly port: MessagePort; readonly word: Int32Array };
   /** The app's flags whose preloads do not run in this thread. */
   readonly leftOut: readonly string[];
 }
@@ -20,7 +24,8 @@ export type RunnerRequest =
   | readonly ["describe" | "keep" | "rollBack"]
   | readonly ["update", Update]
   | readonly ["run", Work]
-  | readonly ["peek", readonly Invocation[]]
+  | readonly ["uncached", readonly string[]]
+  | readonly ["peek", readonly Invocation[], Visibility]
   | readonly ["runAside", readonly Invocation[], Update["pages"]];
 
 /** The answer to "describe", by class name. */
@@ -30,6 +35,11 @@ export type SentDescriptions = ReadonlyMap<string, Omit<Description, "classes"> 
 export type RunnerReply =
   | { readonly result: unknown }
   | { readonly failure: SentThrown; readonly mayLoadOnRetry: boolean };
+
+/** Sent during "run", by a method that waits for the store's answer. */
+export interface Lookup {
+  readonly query: Query;
+}
 
 /** The index of a `MachineCalls` while no call of a batch is running. */
 export const NO_CALL = -1;

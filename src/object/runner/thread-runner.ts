@@ -1,8 +1,10 @@
+import { MessageChannel } from "node:worker_threads";
 import { RaftError } from "../../base/errors.ts";
 import { appFlags } from "../../threads/app-flags.ts";
 import { createMachineCalls, MachineCalls } from "../../threads/machine-calls.ts";
 import { Preloads } from "../../threads/preloads.ts";
 import { SupervisedThread, type ThreadExit } from "../../threads/supervised-thread.ts";
+import type { Cursor } from "../store/protocol.ts";
 import { hasThrown } from "./invoke.ts";
 import {
   type Aside,
@@ -11,10 +13,13 @@ import {
   type Outcome,
   type Runner,
   RunnerLost,
+  type Source,
   type Update,
+  type Visibility,
   type Work,
 } from "./runner.ts";
 import {
+  type Lookup,
   NO_CALL,
   type RunnerData,
   type RunnerReply,
@@ -41,7 +46,9 @@ export class ThreadRunner implements Runner {
   readonly #waiting: { readonly resolve: (reply: RunnerReply) => void; readonly reject: (lost: RunnerLost) => void }[] =
     [];
   #stuckMs: number;
-  #thread: SupervisedThread<RunnerReply, RunnerRequest> | undefined;
+  #thread: SupervisedThread<RunnerReply | Lookup, RunnerRequest> | undefined;
+  /** That of the running batch. */
+  #source: Source | undefined;
   #isClosed = false;
 
   constructor(options: ThreadRunnerOptions) {
@@ -74,15 +81,20 @@ export class ThreadRunner implements Runner {
     if (this.#thread !== undefined) await this.#request(["update", { changes, pages }]);
   }
 
-  async run(work: Work): Promise<Batch> {
+  async uncached(objects: readonly string[]): Promise<readonly Cursor[]> {
+    return this.#thread === undefined ? [] : this.#request(["uncached", objects]);
+  }
+
+  async run(work: Work, source?: Source): Promise<Batch> {
+    this.#source = source;
     if (this.#thread === undefined) await this.start();
     const batch = await this.#request<Batch>(["run", { ...work, calls: work.calls.map(invocationOf) }]);
     return { ...batch, outcomes: batch.outcomes.map(receiveOutcome) };
   }
 
-  async peek(calls: readonly Invocation[]): Promise<readonly Outcome[]> {
+  async peek(calls: readonly Invocation[], visibility: Visibility): Promise<readonly Outcome[]> {
     if (this.#thread === undefined) return [];
-    return (await this.#request<Outcome[]>(["peek", calls.map(invocationOf)])).map(receiveOutcome);
+    return (await this.#request<Outcome[]>(["peek", calls.map(invocationOf), visibility])).map(receiveOutcome);
   }
 
   async runAside(calls: readonly Invocation[], pages: Update["pages"]): Promise<Aside> {
@@ -137,16 +149,27 @@ export class ThreadRunner implements Runner {
     const calls = new MachineCalls(memory, 0);
     calls.enter("none", NO_CALL);
     const thread = "the object's thread";
-    this.#thread = new SupervisedThread<RunnerReply, RunnerRequest>({
+    const { port1: port, port2: ownPort } = new MessageChannel();
+    const word = new Int32Array(new SharedArrayBuffer(4));
+    const answer = async ({ query }: Lookup) => {
+      ownPort.postMessage(await this.#source?.read(query));
+      Atomics.store(word, 0, 1);
+      Atomics.notify(word, 0);
+    };
+    this.#thread = new SupervisedThread<RunnerReply | Lookup, RunnerRequest>({
       ...{ module: "object/runner/runner-thread", name: "object", calls, stuckMs: this.#stuckMs },
-      data: { module, isMany, argument, cacheBytes, calls: memory } satisfies Omit<RunnerData, "leftOut">,
+      data: { module, isMany, argument, cacheBytes, calls: memory, answers: { port, word } } satisfies Omit<
+        RunnerData,
+        "leftOut"
+      >,
+      transferList: [port],
       preloads: this.#preloads,
       wording: {
         thread,
         uncaught: ["ERR_MACHINE_THREW", `${thread} crashed`],
         stuck: (stuckMs) => `${thread} was terminated: its code did not return within stuckMs, ${stuckMs} ms`,
       },
-      onMessage: (reply) => this.#waiting.shift()?.resolve(reply),
+      onMessage: (message) => ("query" in message ? void answer(message) : this.#waiting.shift()?.resolve(message)),
       onExit: (exit) => this.#onExit(exit),
     });
   }

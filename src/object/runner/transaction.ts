@@ -10,7 +10,6 @@ import { Misuse } from "../values/refusal.ts";
 import type { BatchIndexes, IndexKeys } from "./batch-indexes.ts";
 import type { CachedObject, Loader } from "./cached-object.ts";
 import { argumentsOf, invoke, outcomeOf } from "./invoke.ts";
-import type { ObjectCache } from "./object-cache.ts";
 import type { Invocation, Outcome } from "./runner.ts";
 import type { Warnings } from "./warnings.ts";
 
@@ -19,7 +18,6 @@ const INTERRUPTED = new Error("an object must be loaded first; this call is undo
 
 /** What a transaction needs of its runner. */
 export interface TransactionHost {
-  readonly cache: ObjectCache;
   readonly warnings: Warnings;
   /** The argument of the constructor of `replicate`. */
   readonly argument: unknown;
@@ -29,8 +27,12 @@ export interface TransactionHost {
   readonly indexes: BatchIndexes | undefined;
   /** Runs the user's code. Reentrant: it may be running already. */
   enter<Result>(code: () => Result): Result;
-  /** May assume that an object which is not loaded is absent; see interruptions.ts. */
-  assumeAbsent(object: CachedObject): void;
+  /** The entry of an object, which may not be loaded. */
+  entryOf(name: string): CachedObject;
+  /** Whether the call may use a loaded object as it is. */
+  isVisible(object: CachedObject): boolean;
+  /** May load an object that a running method lacks, or assume that it is absent. */
+  onMiss(object: CachedObject): void;
   /** Adds effects to the batch, whether or not the call succeeds. */
   addEffects(effects: readonly Effect[]): void;
 }
@@ -86,6 +88,11 @@ export class Transaction {
   /** The names of those objects. */
   get reached(): string[] {
     return this.#reached.map(({ name }) => name);
+  }
+
+  /** Whether the batch may have changed any of those objects. */
+  get hasUsedChanges(): boolean {
+    return this.#reached.some((object) => object.isChanged);
   }
 
   /** The value of `reach` at the first missing object. A method that catches the interruption may access more. */
@@ -170,7 +177,7 @@ export class Transaction {
 
   /** The loaded entry of an object. @throws INTERRUPTED if it is not loaded; RaftError `ERR_LIMIT_EXCEEDED`. */
   use(name: string): CachedObject {
-    const object = this.#host.cache.use(name);
+    const object = this.#host.entryOf(name);
     const isFirstUse = !this.#reached.includes(object);
     if (isFirstUse && this.#reached.push(object) > MAX_REACH) {
       throw this.#exceed(`a call may use ${MAX_REACH} objects, and ${object.title} is one more`);
@@ -179,7 +186,7 @@ export class Transaction {
       if (object.revertLateChanges()) this.#reportLateChange(object);
       object.catchUp();
     }
-    if (object.next === "" && this.#frames.length > 0 && !this.#isProbing) this.#host.assumeAbsent(object);
+    if (object.next !== null && this.#frames.length > 0 && !this.#isProbing) this.#host.onMiss(object);
     const isSound = object.state?.isSound !== false;
     if (!isSound && !isFirstUse && !this.missing.includes(object)) {
       throw this.abort(
@@ -188,8 +195,7 @@ export class Transaction {
         ),
       );
     }
-    const isCommitted = object.inBatch === "no" ? object.isAdopted || !object.exists : object.inBatch === "changed";
-    if (object.next === null && isSound && (isCommitted || !this.#host.isPeeking)) return object;
+    if (object.next === null && isSound && this.#host.isVisible(object)) return object;
     this.missing.push(object);
     throw this.abort(INTERRUPTED);
   }

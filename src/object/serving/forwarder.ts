@@ -1,11 +1,13 @@
 import { types } from "node:util";
 import { RaftError } from "../../base/errors.ts";
+import { Numbered } from "../../base/numbered.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import type { QueryOptions } from "../../client/call-options.ts";
 import { quote } from "../common/limits.ts";
 import { classIn, QUEUE_MARK } from "../common/object-names.ts";
-import type { Call } from "../executor/call-queue.ts";
+import { Call } from "../executor/call-queue.ts";
 import type { Executor } from "../executor/executor.ts";
+import type { Invocation } from "../runner/runner.ts";
 import type { Limits, Request } from "./held-requests.ts";
 import type { Evaluation, ReloadGroup } from "./hot-reload.ts";
 import type { Served } from "./serve.ts";
@@ -30,10 +32,10 @@ export class Forwarder {
   #calls = 0;
   #onDrained: (() => void) | undefined;
   /** Rejects each unsettled query and command. */
-  readonly #rejects = new Set<(error: unknown) => void>();
+  readonly #rejects = new Numbered<(error: unknown) => void>();
   /** Why calls are no longer accepted. */
   #stopReason: RaftError | undefined;
-  #hasStopped = false;
+  readonly #stopped = new AbortController();
 
   constructor(group: ReloadGroup, evaluation: Evaluation, own: Served) {
     this.#group = group;
@@ -47,6 +49,8 @@ export class Forwarder {
       session: {
         read: (query, options = {}) => this.#read(query, options),
         propose: (command, options = {}) => this.#propose(command, options),
+        commitFeed: () => group.served?.session.commitFeed?.(),
+        stopped: this.#stopped.signal,
       },
       isAlone: () => group.served?.isAlone() === true,
       tally: () => (group.served ?? own).tally(),
@@ -78,8 +82,8 @@ export class Forwarder {
     try {
       await Promise.all([drained, this.#group.leave(this.#evaluation, drained, reason)]);
     } finally {
-      this.#hasStopped = true;
-      for (const reject of this.#rejects) reject(this.#stopReason);
+      this.#stopped.abort();
+      for (const reject of this.#rejects.values()) reject(this.#stopReason);
     }
   }
 
@@ -99,7 +103,7 @@ export class Forwarder {
     const reject = (error: unknown) => settle(call.reject, ownError(error));
     this.#calls++;
     this.#whenServed(call.options, call.bytes, reject, (served, options) =>
-      served.executor.submit({ ...adapted(call, served), options, resolve, reject }),
+      served.executor.submit(new Call(adapted(call, served), options, call.classes, call.bytes, resolve, reject)),
     );
   }
 
@@ -125,17 +129,17 @@ export class Forwarder {
     limits: Options,
     send: (served: Served, options: Options) => Promise<Result>,
   ): Promise<Result> {
-    if (this.#hasStopped) return Promise.reject(this.#stopReason);
+    if (this.#stopped.signal.aborted) return Promise.reject(this.#stopReason);
     return new Promise((resolve, reject) => {
       const fail = (error: unknown) => {
-        this.#rejects.delete(fail);
+        this.#rejects.take(number);
         reject(ownError(error));
       };
       const succeed = (result: Result) => {
-        this.#rejects.delete(fail);
+        this.#rejects.take(number);
         resolve(result);
       };
-      this.#rejects.add(fail);
+      const number = this.#rejects.add(fail);
       this.#whenServed(limits, 0, fail, (served, options) => send(served, options).then(succeed, fail));
     });
   }
@@ -162,7 +166,7 @@ export class Forwarder {
 }
 
 /** Adapts a call to the newest classes. @throws RaftError `ERR_MACHINE_MODULE` if they cannot run it. */
-function adapted(call: Call, { descriptions }: Served): Call {
+function adapted(call: Call, { descriptions }: Served): Invocation {
   const { object, method, isBuiltin, options } = call;
   if (isBuiltin && (method === "position" || object.startsWith(QUEUE_MARK))) return call;
   const name = classIn(object);

@@ -1,4 +1,5 @@
 import { ownsDirectory, SharedCluster, Supervisor } from "../../actors/supervisor.ts";
+import { fitted } from "../../base/memory-limit.ts";
 import { realPathOf } from "../../base/real-path.ts";
 import { parseOptions, type SupervisorOptions } from "../../options/supervisor-options.ts";
 import { readCatalog } from "../classes/catalog.ts";
@@ -10,6 +11,9 @@ import { joinGroup, type Started } from "./hot-reload.ts";
 import type { ObjectSettings } from "./options.ts";
 import { backendOf, serve } from "./serve.ts";
 import { startSpread, startUpgraded } from "./start-cluster.ts";
+
+/** The default of `logCacheBytes`. An executor has one commit in flight, so followers lag by little. */
+const LOG_CACHE_BYTES = 4 << 20;
 
 /**
  * Starts or attaches to a cluster that runs the object store, and opens its objects. Classes that are given directly
@@ -24,7 +28,8 @@ export async function serveInDirectory(
 ): Promise<Started> {
   const parsed = parseOptions(options);
   const { directory, directories, stuckMs, attach, maxPendingBytes } = parsed;
-  const storeOptions = withObjectStore(options, stuckMs, { isShared: attach });
+  const logCacheBytes = options.logCacheBytes ?? options.cacheBytes ?? fitted(LOG_CACHE_BYTES);
+  const storeOptions = withObjectStore({ ...options, logCacheBytes }, stuckMs, { isShared: attach });
   const startOwner = (own: SupervisorOptions) => {
     if (directories !== undefined) return startSpread(directories, { options: own, stuckMs, upgrade });
     return directory === undefined

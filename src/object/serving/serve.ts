@@ -33,7 +33,7 @@ export type CallSettings = Pick<ParsedOptions, "maxCommandBytes" | "maxPendingBy
 
 /** The object store, wherever it runs. */
 export interface Backend {
-  readonly session: FeatureHost["session"] & Partial<Pick<Session, "stallCause" | "stopReason">>;
+  readonly session: FeatureHost["session"] & Partial<Pick<Session, "stallCause" | "stopReason" | "readNow">>;
   readonly clock: Clock;
   /** See `ExecutorOptions.isAlone`. */
   readonly isAlone: (() => boolean) | undefined;
@@ -48,7 +48,6 @@ export type Handlers = Map<HandlerKey, { stop(): Promise<void> }>;
 
 /** Objects that serve calls. */
 export interface Served extends Target, FeatureHost {
-  readonly session: Backend["session"];
   readonly backend: Backend;
   /** The event consumers and task workers that run in this process. */
   readonly handlers: Handlers;
@@ -94,7 +93,8 @@ export async function serve(
   });
   const stopping = new AbortController();
   const served: Served = {
-    ...{ executor, descriptions, maxCommandBytes, idempotencyMs, session, backend, warn, warnOnce },
+    ...{ executor, descriptions, maxCommandBytes, idempotencyMs, backend, warn, warnOnce },
+    session: withCommitFeed(session, executor),
     isAlone: () => isAlone?.() === true,
     handlers: new Map(),
     retention:
@@ -125,6 +125,15 @@ export async function serve(
     await stopServing(served, "the objects could not be opened");
     throw error;
   }
+}
+
+function withCommitFeed(session: Backend["session"], { commitFeed }: Executor): Served["session"] {
+  return {
+    read: (query, options) => session.read(query, options),
+    propose: (command, options) => session.propose(command, options),
+    ...(session.restarts && { restarts: session.restarts }),
+    commitFeed: () => commitFeed,
+  };
 }
 
 /** Drains the pending calls, and stops the store. @param reason the message for later calls. */

@@ -160,6 +160,10 @@ export class LargeState implements State {
     return this.#graph.touchedObjects();
   }
 
+  get isChanged(): boolean {
+    return this.#dirty.length + this.#marked.length + this.#sealed.length > 0;
+  }
+
   mark(): number {
     if (this.#dirty.length === 0) return this.#marked.length;
     for (const { row, before } of this.#dirty) {

@@ -109,9 +109,9 @@ export class SmallState implements State {
     return this.#text !== this.#committed;
   }
 
-  /** Whether all its values are primitives. */
-  get isFlat(): boolean {
-    return !holdsObjects(this.#fields);
+  /** Whether its values are primitives or plain JSON, which every class encodes alike. */
+  get isPlain(): boolean {
+    return !holdsObjects(this.#fields) || !this.#text.includes('"$"');
   }
 
   /**
@@ -253,7 +253,9 @@ export class SmallState implements State {
   #encode(fields: Fields): string {
     const { version = 0, declared } = this;
     const flat =
-      fields === this.#fields && declared === this.#names ? stringifyFlat(version, declared, fields) : undefined;
+      fields === this.#fields && declared === this.#names && this.#sizes === 0
+        ? stringifyFlat(version, declared, fields)
+        : undefined;
     if (flat !== undefined) return flat;
     if (holdsObjects(fields)) this.#stamps ??= new Stamps();
     const encoded = new WholeEncoder(this.instance, this.#rules.classes, this.#stamps ?? new Stamps()).run(fields);

@@ -34,6 +34,8 @@ export interface State {
   readonly length: number;
   /** An estimate of its memory, in bytes. The heap of common shapes measures 0.4 to 2 times as much. */
   readonly bytes: number;
+  /** Between transactions: whether the batch may have changed it. */
+  readonly isChanged: boolean;
   /** About how many characters its transactions have added to the batch. The reader resets it. */
   changedLength: number;
   /** False once the instance cannot be made to match its text, as after a call has frozen it. It must be loaded again. */

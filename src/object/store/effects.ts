@@ -13,6 +13,7 @@ import {
   PUT_RECEIPT,
   RECEIPT,
   RENEW,
+  REQUIRE_FREE,
   RETRY,
   RETRY_TASK,
   type Receipt,
@@ -95,6 +96,8 @@ export function applyEffects(
         else tasks.retry(object, key, now);
         break;
       }
+      case REQUIRE_FREE:
+        break;
       default:
         throw new TypeError(`${(effect satisfies never)[0]} is not an effect of a commit`);
     }

@@ -6,7 +6,7 @@ import { isSamePlacement, type Placement, placementOf } from "../classes/index-k
 import { classIn, idIn, nameOf } from "../common/object-names.ts";
 import { DUPLICATE, entryPrefix, INDEXES, INVALID, indexPrefix, problemPrefix } from "./keys.ts";
 import { listObjects } from "./object-rows.ts";
-import { DELETE, type Effect, ROWS, type StoredIndex } from "./protocol.ts";
+import { DELETE, type Effect, NO_KEYS_BEFORE, REQUIRE_FREE, ROWS, SAME_KEYS, type StoredIndex } from "./protocol.ts";
 import { StoredObject } from "./stored-object.ts";
 
 /*
@@ -67,6 +67,15 @@ export function findIndex(all: readonly StoredIndex[], className: string, name: 
   return all.find((index) => index.class === className && index.name === name && index.phase !== "dropping");
 }
 
+/** Whether the entries that a commit requires to be free are so. */
+export function areKeysFree(state: StateReader, effects: readonly Effect[]): boolean {
+  return effects.every(([op, entry]) => {
+    if (op !== REQUIRE_FREE) return true;
+    beginStep();
+    return state.get(entry) === undefined;
+  });
+}
+
 /** Updates the indexes for one commit. Create it before the effects are applied, and call `finish` afterwards. */
 export class IndexUpdate {
   readonly #state: StateWriter;
@@ -77,15 +86,15 @@ export class IndexUpdate {
   constructor(state: StateWriter, all: readonly StoredIndex[], effects: readonly Effect[]) {
     this.#state = state;
     this.#all = all;
-    for (const [op, object] of effects) {
-      if ((op !== ROWS && op !== DELETE) || this.#before.has(object)) continue;
+    for (const [op, object, , hint] of effects) {
+      if ((op !== ROWS && op !== DELETE) || hint === SAME_KEYS || this.#before.has(object)) continue;
       const covering = all.filter((index) => covers(index, object));
       if (covering.length === 0) continue;
       beginStep();
-      const { valueAt } = new StoredObject(state, object);
+      const stored = hint === NO_KEYS_BEFORE ? undefined : new StoredObject(state, object);
       this.#before.set(
         object,
-        covering.map((index) => [index, placementOf(index, valueAt)]),
+        covering.map((index) => [index, stored && placementOf(index, stored.valueAt)]),
       );
     }
   }

@@ -6,7 +6,7 @@ import { noteBuiltIn } from "../../machine/kinds.ts";
 import { IMPORT_SNAPSHOT, OBJECT_VERSIONS, type SnapshotImport } from "../../machine/offers.ts";
 import { SET_RESTORE } from "../../machine/restores.ts";
 import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../../machine/state-machine.ts";
-import { queueObject } from "../common/object-names.ts";
+import { classIn, queueObject } from "../common/object-names.ts";
 import { WHOLE_KEY } from "../state/lines.ts";
 import { readBacklog } from "./backlog.ts";
 import { currentCommitLease, leaveQueue, takeCommitLease } from "./commit-leases.ts";
@@ -17,7 +17,15 @@ import { keptIn, readEventPage } from "./event-log.ts";
 import { expire, nextExpiry } from "./expiry.ts";
 import { NEEDS_IMPORT, NEEDS_REPLAY, SEE_MANUAL } from "./format-errors.ts";
 import { count, find } from "./index-reads.ts";
-import { advanceIndexes, defineIndex, dropIndex, type EntryChange, IndexUpdate, indexesIn } from "./indexes.ts";
+import {
+  advanceIndexes,
+  areKeysFree,
+  defineIndex,
+  dropIndex,
+  type EntryChange,
+  IndexUpdate,
+  indexesIn,
+} from "./indexes.ts";
 import { FAILED_TASK_PREFIX, FORMAT, HEIR, VERSION } from "./keys.ts";
 import { areSmallWrites, listObjects, readPages, writeSmall } from "./object-rows.ts";
 import {
@@ -157,11 +165,15 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
         beginHistory(state, command, keptIn(state)[1]);
         return true;
       case EXCHANGE: {
-        const tasks = new Tasks(state, this.#floors.of(versionOf(state)));
+        const floors = this.#floors.of(versionOf(state));
+        const tasks = new Tasks(state, floors);
         const exchanged = tasks.exchange(command);
         tasks.finish();
-        this.#queueChanges.add(index, queueObject(command[1]));
-        return exchanged;
+        const queue = queueObject(command[1]);
+        this.#queueChanges.add(index, queue);
+        return command[9] === undefined
+          ? exchanged
+          : { ...exchanged, nextDue: nextDue(state, [classIn(queue)], floors) };
       }
       case EXPIRE:
         expire(state, command);
@@ -259,7 +271,8 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
   ): boolean | readonly boolean[] {
     const [, executor, id, commitLeaseMs, expected, now, effects] =
       command[0] === COMMIT ? command : widened(command, time);
-    if (!takeCommitLease(state, [executor, commitLeaseMs], versionOf(state) === expected, time)) return false;
+    const isCurrent = versionOf(state) === expected && areKeysFree(state, effects);
+    if (!takeCommitLease(state, [executor, commitLeaseMs], isCurrent, time)) return false;
     const indexes = indexesIn(state);
     const update = indexes.length === 0 ? undefined : new IndexUpdate(state, indexes, effects);
     const isSmall = update?.isEmpty !== false && areSmallWrites(effects);

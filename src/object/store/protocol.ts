@@ -8,10 +8,12 @@ import type { Gap } from "./positions.ts";
 // from the calls in a format 1 log. They refer to events by number; see positions.ts.
 
 /**
- * The format of the store. Format 4 has added small objects, 5 indexes, cron and retry policies, 6 tasks, 7 expiry, and 8
- * timers that keep their next occurrence, and the codes and causes of errors.
+ * The format of the store. Format 4 has added small objects, 5 indexes, cron and retry policies, 6 tasks, 7 expiry, 8
+ * timers that keep their next occurrence, and the codes and causes of errors, and 9 commits that require free keys.
  */
-export const STORE_FORMAT = 8;
+export const STORE_FORMAT = 9;
+export const FREE_KEYS_FORMAT = 9;
+export const TERMS_FORMAT = 9;
 /** From this format on, a page of timers or tasks is bounded by all their bytes, not by their arguments alone. */
 export const FULL_SIZE_FORMAT = 8;
 export const RENEWAL_FORMAT = 8;
@@ -99,7 +101,7 @@ export type Report =
  * A worker reports, and requests up to `wanted` tasks under this lease. `now` is its wall clock. With `releasesLost` it
  * releases each task whose renewal is refused, so a cancelled one can block its group until the handler has been
  * aborted. With `countsAllBytes`, which needs {@link FULL_SIZE_FORMAT}, the limit of a page applies to whole tasks, and
- * otherwise to their inputs.
+ * otherwise to their inputs. With `terms`, which needs format 9, the result has `nextDue`.
  */
 export type Exchange = readonly [
   op: 10,
@@ -111,7 +113,10 @@ export type Exchange = readonly [
   wanted: number,
   releasesLost?: true,
   countsAllBytes?: boolean,
+  terms?: ExchangeTerms,
 ];
+
+export type ExchangeTerms = Record<string, never>;
 
 /** The result of an {@link Exchange}. */
 export interface Exchanged {
@@ -120,6 +125,8 @@ export interface Exchanged {
   readonly lost: readonly string[];
   /** Whether further tasks may be due. */
   readonly hasMore: boolean;
+  /** When the queue's next task is due; null if it has none. */
+  readonly nextDue?: number | null;
   /** Whether it has set a timer of an object. */
   readonly hasCalledBack: boolean;
 }
@@ -159,9 +166,18 @@ export const TASK = 8;
 export const RETRY_TASK = 9;
 export const RENEW = 10;
 export const CHANGE_TASK = 11;
+export const REQUIRE_FREE = 12;
+
+/**
+ * What an executor knows of an object's keys in all indexes: they stay as they are, or the object did not exist. It only
+ * saves work, so a replica that ignores it reaches the same state.
+ */
+export type IndexHint = typeof SAME_KEYS | typeof NO_KEYS_BEFORE;
+export const SAME_KEYS = 0;
+export const NO_KEYS_BEFORE = 1;
 
 /** A change to an object's rows, or the removal of all its rows and timers. */
-export type Change = readonly [op: 0, object: string, rows: Lines] | readonly [op: 1, object: string];
+export type Change = readonly [op: 0, object: string, rows: Lines, hint?: IndexHint] | readonly [op: 1, object: string];
 
 /** A part of a commit. */
 export type Effect =
@@ -178,6 +194,8 @@ export type Effect =
   | readonly [op: 10, object: string, key: string, timer: Timer]
   /** Cancels or retries a task as 8 and 9 do, and adds to the commit's result whether there was such a task. */
   | readonly [op: 11, object: string, key: string, action: TaskAction]
+  /** Makes the commit a conflict if a unique index has this entry before it. */
+  | readonly [op: 12, entry: string]
   /** Stores a receipt. From format 4 on, 7 does so without reading, and with one entry in the index for the commit. */
   | readonly [op: 5 | 7, key: string, receipt: Receipt];
 

@@ -1,6 +1,6 @@
 import { detailsOf } from "../../base/thrown.ts";
 import { beginStep } from "../../machine/command-clock.ts";
-import { erase } from "../../machine/erase.ts";
+import { erase, insert } from "../../machine/erase.ts";
 import type { StateWriter } from "../../machine/state-machine.ts";
 import { classIn, queueObject } from "../common/object-names.ts";
 import { nextAttempt } from "../schedules/retry.ts";
@@ -57,8 +57,8 @@ export class Tasks {
 
   /** Adds a task at the end of its group. */
   enqueue(object: string, key: string, task: Task): void {
-    for (const [target] of callbacksOf(task)) this.#state.put(callbackKey(target, key), 0);
     // The key of a task is never used again.
+    for (const [target] of callbacksOf(task)) insert(this.#state, callbackKey(target, key), 0);
     this.#read = [key, emptySlot(object, key)];
     this.#admit(object, key, task);
   }

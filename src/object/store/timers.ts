@@ -1,5 +1,5 @@
 import { beginStep } from "../../machine/command-clock.ts";
-import { erase } from "../../machine/erase.ts";
+import { erase, insert } from "../../machine/erase.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { classIn, QUEUE_MARK } from "../common/object-names.ts";
 import type { Floors } from "./due-floors.ts";
@@ -100,8 +100,9 @@ export class Timers {
     }
     this.#latest = (this.#latest ?? (state.get(TIMERS) as number | undefined) ?? 0) + 1;
     const stored: StoredTimer = [this.#latest, timer];
-    state.put(storeKey, stored);
-    state.put(indexKey(object, name, stored), name);
+    if (before === undefined) insert(state, storeKey, stored);
+    else state.put(storeKey, stored);
+    insert(state, indexKey(object, name, stored), name);
   }
 
   /** Sets a repeating timer. One that keeps its next occurrence also keeps its place among those due at that time. */

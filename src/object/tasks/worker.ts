@@ -17,6 +17,7 @@ import {
   type Head,
   type Query,
   type Report,
+  TERMS_FORMAT,
 } from "../store/protocol.ts";
 import { PAGE_TIMERS } from "../store/timers.ts";
 import { Attempt, type AttemptHost, type TaskHandler } from "./attempt.ts";
@@ -108,7 +109,6 @@ export class RunningWorker implements TaskWorker {
   #stopAt = Number.POSITIVE_INFINITY;
   /** That of the store, once it has been read. An earlier owner of the directory may be replaced by a later one. */
   #format: number | undefined;
-  #isWatching = false;
   #isExchanging = false;
   /** Whether a command has failed since the last result. It may still have set callbacks. */
   #isInDoubt = false;
@@ -184,6 +184,7 @@ export class RunningWorker implements TaskWorker {
 
   async #run(): Promise<void> {
     const clock = this.#clock;
+    void this.#watch();
     while (!this.#isStopping || this.isBusy) {
       if (clock.now() >= this.#stopAt) this.#releaseAll();
       const mustRenew = this.#running.size > 0 && clock.now() >= this.#renewAt;
@@ -207,6 +208,7 @@ export class RunningWorker implements TaskWorker {
     } catch (error) {
       const { code, message } = error as RaftError;
       this.#isInDoubt = true;
+      this.#nextDue = 0;
       if (code === "ERR_STOPPED" || this.#over.signal.aborted) return false;
       this.#host.warn(
         new RaftError(code, `the worker of the queue ${quote(this.queue)} tries again: ${message}`, { cause: error }),
@@ -220,7 +222,7 @@ export class RunningWorker implements TaskWorker {
 
   async #exchange(mustRenew: boolean): Promise<void> {
     const { leaseMs } = this.#settings;
-    const countsAllBytes = (this.#format ?? (await this.#readHead(COMMAND_MS)).format ?? 0) >= FULL_SIZE_FORMAT;
+    const format = this.#format ?? (await this.#readHead(COMMAND_MS)).format ?? 0;
     const sentAt = this.#clock.now();
     const ended = this.#reports.slice(0, fittingCount(this.#reports));
     const renewed = mustRenew ? [...this.#running.values()] : [];
@@ -229,16 +231,29 @@ export class RunningWorker implements TaskWorker {
     const wanted = this.#room;
     const now = this.#clock.wall();
     const heldUntil = now + leaseMs * TRUSTED_SHARE;
-    const command: Exchange = [EXCHANGE, this.queue, now, lease, leaseMs, reports, wanted, true, countsAllBytes];
+    const request = [
+      EXCHANGE,
+      this.queue,
+      now,
+      lease,
+      leaseMs,
+      reports,
+      wanted,
+      true,
+      format >= FULL_SIZE_FORMAT,
+    ] as const;
+    const command: Exchange = format >= TERMS_FORMAT ? [...request, {}] : request;
+    // From here on the watch lowers it again, for changes that the result may not reflect.
+    this.#nextDue = Number.POSITIVE_INFINITY;
     const { result } = await this.#host.session.propose<Exchanged>(command, {
       timeoutMs: COMMAND_MS,
       signal: this.#over.signal,
     });
     this.#reports.splice(0, ended.length);
     if (mustRenew || this.#running.size === 0) this.#renewAt = sentAt + leaseMs / 3;
-    if (wanted > 0) this.#nextDue = result.hasMore ? 0 : Number.POSITIVE_INFINITY;
-    // The watch may have reported this command before its result arrived.
-    watchOf(this.#host.session).notify(queueObject(this.queue));
+    // An earlier store does not say.
+    if (result.nextDue === undefined) watchOf(this.#host.session).notify(queueObject(this.queue));
+    else this.#nextDue = Math.min(this.#nextDue, result.nextDue ?? Number.POSITIVE_INFINITY);
     if (result.hasCalledBack || this.#isInDoubt) this.#host.refresh();
     this.#isInDoubt = false;
     for (const attempt of renewed) attempt.heldUntil = heldUntil;
@@ -281,7 +296,6 @@ export class RunningWorker implements TaskWorker {
 
   #sleep(): Promise<void> {
     const clock = this.#clock;
-    if (this.#room > 0 && !this.#isWatching) void this.#watch();
     const untilDue = this.#room > 0 ? this.#nextDue - clock.wall() : Number.POSITIVE_INFINITY;
     const untilRenewal = this.#running.size > 0 ? this.#renewAt - clock.now() : Number.POSITIVE_INFINITY;
     const ms = Math.min(untilDue, untilRenewal, this.#stopAt - clock.now());
@@ -303,23 +317,23 @@ export class RunningWorker implements TaskWorker {
     return answer;
   }
 
-  /** Follows the queue until a task is due. Then, and after an error, the main loop decides whether to watch again. */
+  /** Lowers `#nextDue` whenever the queue changes, until the worker has ended. */
   async #watch(): Promise<void> {
     const { signal } = this.#over;
-    const check = async () => {
-      const nextDue = (await this.#readHead()).nextDue ?? Number.POSITIVE_INFINITY;
-      if (nextDue < this.#nextDue) {
-        this.#nextDue = nextDue;
-        this.#wake();
-      }
-      return nextDue <= this.#clock.wall() || undefined;
+    const check = async (due: number | undefined) => {
+      // The next exchange reports the queue's state anyway.
+      if (signal.aborted || this.#nextDue <= this.#clock.wall()) return signal.aborted || undefined;
+      const nextDue = due ?? (await this.#readHead()).nextDue ?? Number.POSITIVE_INFINITY;
+      if (nextDue >= this.#nextDue) return undefined;
+      this.#nextDue = nextDue;
+      this.#wake();
+      return undefined;
     };
-    this.#isWatching = true;
-    await watchOf(this.#host.session)
-      .until(queueObject(this.queue), signal, check)
-      .catch(() => sleep(this.#clock, RETRY_MS, signal));
-    this.#isWatching = false;
-    this.#wake();
+    while (!signal.aborted) {
+      await watchOf(this.#host.session)
+        .until(queueObject(this.queue), signal, check)
+        .catch(() => sleep(this.#clock, RETRY_MS, signal));
+    }
   }
 
   /** Removes an attempt that is over. Its handler keeps the slot if it still runs. */

@@ -71,14 +71,22 @@ export class MemoryStore {
     while (this.#index < minIndex && !this.#isStopped && !signal?.aborted) await this.#nextCommand(signal);
     this.#checkRunning();
     if (signal?.aborted) throw new RaftError("ERR_ABORTED", "the call was aborted", { cause: signal.reason });
-    const answered = answerQuery({ query: () => this.#store.query(received, this.state) }, received);
-    return { answer: delivered("linearizable", answered) as Answer, index: this.#index };
+    return { answer: this.#answer(received) as Answer, index: this.#index };
+  }
+
+  /** See `Session.readNow`. */
+  readNow(query: unknown): unknown {
+    return this.#isStopped ? undefined : this.#answer(decode(encode(query, "query", this.#maxBytes)) as Query);
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#wakeAll();
     this.#end();
+  }
+
+  #answer(query: Query): unknown {
+    return delivered("linearizable", answerQuery({ query: () => this.#store.query(query, this.state) }, query));
   }
 
   #nextCommand(signal: AbortSignal | undefined): Promise<void> {

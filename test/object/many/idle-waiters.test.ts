@@ -22,9 +22,9 @@ class Counter {
 const until = (check: () => unknown) => vi.waitFor(check, { timeout: 20_000, interval: 2 });
 
 /** An app whose queries are recorded. */
-async function start() {
+async function start(isAlone = true) {
   const cluster = new MemoryCluster();
-  const app = await cluster.openMany({ Counter }, { isAlone: true });
+  const app = await cluster.openMany({ Counter }, { isAlone });
   const read = vi.spyOn(cluster.store, "read");
   const propose = vi.spyOn(cluster.store, "propose");
   const requests = () => read.mock.calls.length + propose.mock.calls.length;
@@ -49,35 +49,39 @@ async function start() {
   return { cluster, app, read, propose, settled, queriesOf, [Symbol.asyncDispose]: () => app.stop() };
 }
 
-test("a call causes no query by idle workers, consumers and subscriptions, and each is told of its own work", async () => {
-  await using run = await start();
-  const { app } = run;
-  const counter = app.Counter.get("c");
-  const seen: string[] = [];
-  await counter.add();
-  for (let at = 0; at < 20; at++) {
-    await app.work(`queue ${at}`, () => void seen.push(`queue ${at}`));
-    await app.consume(`consumer ${at}`, () => void seen.push("consumer"));
-    void app
-      .events()
-      .next()
-      .then(() => seen.push("subscription"));
-  }
-  const { others, waits } = await run.queriesOf(() => counter.add());
-  expect(others).toBe(0);
-  expect(waits).toBeLessThanOrEqual(2);
+test.each([true, false])(
+  "a call causes no query by idle waiters, and each is told of its own work; alone: %s",
+  async (isAlone) => {
+    await using run = await start(isAlone);
+    const { app } = run;
+    const counter = app.Counter.get("c");
+    const seen: string[] = [];
+    await counter.add();
+    for (let at = 0; at < 20; at++) {
+      await app.work(`queue ${at}`, () => void seen.push(`queue ${at}`));
+      await app.consume(`consumer ${at}`, () => void seen.push("consumer"));
+      void app
+        .events()
+        .next()
+        .then(() => seen.push("subscription"));
+    }
+    const { others, waits } = await run.queriesOf(() => counter.add());
+    // In a shared store, the executor reads before the call, and may look for other processes' timers.
+    expect(others).toBeLessThanOrEqual(isAlone ? 0 : 4);
+    expect(waits).toBeLessThanOrEqual(isAlone ? 0 : 2);
 
-  await run.queriesOf(() => app.enqueue("queue 7", null));
-  expect(seen).toEqual(["queue 7"]);
-  const asked = run.read.mock.calls.flatMap(([query]) => (query as { classes?: string[] }).classes ?? []);
-  expect(new Set(asked.filter((name) => name.startsWith("#")))).toEqual(new Set(["#queue 7"]));
+    await run.queriesOf(() => app.enqueue("queue 7", null));
+    expect(seen).toEqual(["queue 7"]);
+    const asked = run.read.mock.calls.flatMap(([query]) => (query as { classes?: string[] }).classes ?? []);
+    expect(new Set(asked.filter((name) => name.startsWith("#")))).toEqual(new Set(isAlone ? [] : ["#queue 7"]));
 
-  await counter.announce();
-  await until(() => expect(seen).toHaveLength(41));
-});
+    await counter.announce();
+    await until(() => expect(seen).toHaveLength(41));
+  },
+);
 
 test("a worker is told when another process frees the head of a group", async () => {
-  await using run = await start();
+  await using run = await start(false);
   const { app, cluster } = run;
   const first = await app.enqueue("mail", 1, { group: "g" });
   await app.enqueue("mail", 2, { group: "g" });

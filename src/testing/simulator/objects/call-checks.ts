@@ -9,7 +9,7 @@ import type { Ledger } from "./ledger.ts";
 export interface Execution {
   /** The version that the executor had when the batch began. */
   readonly base: Version;
-  /** Whether the batch has changed anything. */
+  /** Whether the batch has changed anything, unless this is a read that has used none of that. */
   readonly isWrite: boolean;
   /** False if the outcome is the stored result of its idempotency key. */
   readonly hasRun: boolean;

@@ -2,7 +2,7 @@ import { beginCommand, endCommand } from "../../../machine/command-clock.ts";
 import type { Catalog } from "../../../object/classes/catalog.ts";
 import { SINGLETON } from "../../../object/common/object-names.ts";
 import type { Call } from "../../../object/executor/call-queue.ts";
-import type { Aside, Batch, Invocation, Outcome, Update, Work } from "../../../object/runner/runner.ts";
+import type { Aside, Batch, Invocation, Outcome, Update, Visibility, Work } from "../../../object/runner/runner.ts";
 import { ROWS, type Version } from "../../../object/store/protocol.ts";
 import { isObject } from "../../../object/values/format.ts";
 import { Misuse } from "../../../object/values/refusal.ts";
@@ -87,7 +87,12 @@ export class WatchedRunner extends InspectedRunner {
     }
     this.#isInFlight = batch.effects.length > 0;
     this.#recent = [...called, ...batch.effects.flatMap((effect) => (effect[0] === ROWS ? [effect[1]] : []))];
-    this.#batch = this.#record(calls, batch.outcomes, this.#isInFlight, timers.length);
+    this.#batch = this.#record(
+      calls,
+      batch.outcomes,
+      (at) => this.#isInFlight && !batch.independent.includes(at),
+      timers.length,
+    );
     return batch;
   }
 
@@ -101,21 +106,21 @@ export class WatchedRunner extends InspectedRunner {
     super.rollBack();
   }
 
-  override peek(calls: readonly Invocation[]): readonly Outcome[] {
+  override peek(calls: readonly Invocation[], visibility: Visibility): readonly Outcome[] {
     // The batch in flight is undone only while the reads run, so that is when the instance is compared. Among many
     // objects, it is not undone in those that it has created.
-    const names = this.#options.catalog.has(SINGLETON) ? [SINGLETON] : [];
+    const names = this.#options.catalog.has(SINGLETON) && visibility === "committed" ? [SINGLETON] : [];
     const outcomes = this.#observing(
       () => this.#sample(names),
-      () => super.peek(calls),
+      () => super.peek(calls, visibility),
     );
-    this.#record(calls, outcomes, false, 0);
+    this.#record(calls, outcomes, () => false, 0);
     return outcomes;
   }
 
   override runAside(calls: readonly Invocation[], pages: Update["pages"]): Aside {
     const aside = super.runAside(calls, pages);
-    this.#record(calls, aside.outcomes, false, 0);
+    this.#record(calls, aside.outcomes, () => false, 0);
     return aside;
   }
 
@@ -145,7 +150,12 @@ export class WatchedRunner extends InspectedRunner {
   }
 
   /** @param first the position of the first call in its batch. */
-  #record(calls: readonly Invocation[], outcomes: readonly Outcome[], isWrite: boolean, first: number): Execution[] {
+  #record(
+    calls: readonly Invocation[],
+    outcomes: readonly Outcome[],
+    isWrite: (at: number) => boolean,
+    first: number,
+  ): Execution[] {
     const { check, scheduler, version, onRun } = this.#options;
     onRun(calls.slice(0, outcomes.length).map(({ method }) => method));
     return outcomes.map((outcome, at) => {
@@ -156,7 +166,7 @@ export class WatchedRunner extends InspectedRunner {
       }
       check.ran(method);
       const hasRun = this.#hook.entered.has(first + at);
-      const execution = { base: version(), isWrite, hasRun, commit: undefined, outcome };
+      const execution = { base: version(), isWrite: isWrite(at), hasRun, commit: undefined, outcome };
       this.#options.calls.get(options)?.executions.push(execution);
       return execution;
     });

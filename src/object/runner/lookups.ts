@@ -1,0 +1,45 @@
+import { type Cursor, type Query, type RowPage, STORE_FORMAT, type Version, type View } from "../store/protocol.ts";
+import type { CachedObject } from "./cached-object.ts";
+import type { ReadNow } from "./runner.ts";
+
+/** How long one batch may go on loading objects synchronously, in milliseconds. It blocks its thread meanwhile. */
+const LOADING_MS = 250;
+
+/** Reads the store for the running methods of one batch, synchronously. */
+export class Lookups {
+  /** The number of stored objects that it has loaded. */
+  loads = 0;
+  readonly #readNow: ReadNow | undefined;
+  readonly #version: Version;
+  readonly #now: () => number;
+  #until: number | undefined;
+
+  /** @param version the one that the runner has. */
+  constructor(readNow: ReadNow | undefined, version: Version, now: () => number) {
+    this.#readNow = readNow;
+    this.#version = version;
+    this.#now = now;
+  }
+
+  /** Loads an object, as far as the store answers in time. */
+  load(object: CachedObject): void {
+    this.#until ??= this.#now() + LOADING_MS;
+    while (object.next !== null && this.#now() < this.#until) {
+      const view = this.#readNow?.(queryForPages(this.#version, [[object.name, object.next]])) as View | undefined;
+      const page = view && unchangedPages(view)?.[0];
+      if (page === undefined) return;
+      object.addPage(page);
+      if (object.next === null && object.exists) this.loads++;
+    }
+  }
+}
+
+export function queryForPages(since: Version, objects: readonly Cursor[]): Query {
+  return { ask: "view", since, format: STORE_FORMAT, objects, receipts: [], classes: [], dueBy: undefined };
+}
+
+/** The pages of a view, unless one of them may have changed since the version that was asked for. */
+export function unchangedPages({ pages, changes }: View): readonly RowPage[] | undefined {
+  const names = new Set(pages.map(([object]) => object));
+  return changes?.every(([, object]) => !names.has(object)) ? pages : undefined;
+}
