@@ -5,6 +5,7 @@ interface Connection {
   exec(sql: string): void;
   prepare(sql: string): {
     pluck(): { get(key: string): unknown };
+    get(...values: unknown[]): unknown;
     all(...values: unknown[]): unknown[];
     run(...values: unknown[]): void;
   };

@@ -1,0 +1,35 @@
+/** A line of an order. */
+export interface Line {
+  readonly sku: string;
+  readonly quantity: number;
+  readonly cents: number;
+}
+
+/** What a web shop asks of its store. Orders are indexed by their customer, and by their number, which is unique. */
+export interface Service {
+  /** Stores an order that is paid already. */
+  fill(id: string, number: number, customer: string, lines: Line[]): Promise<unknown>;
+  /** Stores an order once for a key, with a timer that lets it expire, and a task that charges it and marks it as paid. */
+  place(id: string, number: number, customer: string, lines: Line[], key: string): Promise<unknown>;
+  /** Adds a line once for a key, and emits an event. An order keeps its last five lines. */
+  add(id: string, line: Line, key: string): Promise<unknown>;
+  view(id: string): Promise<unknown>;
+  /** A customer's 20 latest orders. */
+  list(customer: string): Promise<unknown>;
+  stop(): Promise<unknown>;
+}
+
+/** The requests of each load, from which one is drawn at a time. */
+export const LOADS = {
+  mix: ["view", "view", "view", "view", "view", "list", "add", "add", "add", "place"],
+  view: ["view"],
+  list: ["list"],
+  add: ["add"],
+  place: ["place"],
+} as const;
+
+export const DAY_MS = 86_400_000;
+
+export function totalOf(lines: readonly Line[]): number {
+  return lines.reduce((sum, { quantity, cents }) => sum + quantity * cents, 0);
+}
