@@ -81,6 +81,11 @@ export interface GradualTable extends MachineTable {
    * @throws RaftError as `save` does.
    */
   beginReplacement(): Replacement;
+  /**
+   * Does the part of saving a change that writes nothing, so that the `save` of the same object is shorter.
+   * @throws RaftError as `save` does.
+   */
+  prepare?(change: MachineChange): void;
 }
 
 /** A new state that is being written alongside the old one. It does not survive a crash. */

@@ -21,7 +21,7 @@ import { DurableState } from "../../replica/durable-state.ts";
 import { Queries, type QueryBatch } from "../../replica/queries.ts";
 import { Replica } from "../../replica/replica.ts";
 import { Replies } from "../../replica/replies.ts";
-import type { PeerStore } from "../../storage/store.ts";
+import type { MachineChange, PeerStore } from "../../storage/store.ts";
 import { sealBatch, trustChecksum } from "../../storage/tables/codec.ts";
 import type { MachineCalls } from "../../threads/machine-calls.ts";
 import { StepReporter } from "../recording/step-reporter.ts";
@@ -122,6 +122,8 @@ export class Driver {
   readonly #flushes: FlushSchedule;
   /** Whether the last iteration has prepared a save of the durable state, which the next one makes. */
   #isSaveNext = false;
+  /** The change that the store has prepared, and how long that took. Nothing is applied until it is saved. */
+  #prepared: { readonly change: MachineChange | undefined; readonly tookMs: number } | undefined;
   readonly #snapshots: OwnSnapshots;
   readonly #outgoing: OutgoingState;
   /** When the store should delete obsolete records without waiting for a save. Infinity if it has none. */
@@ -299,8 +301,10 @@ export class Driver {
     const bytes = this.#replica.unsavedBytes;
     if (bytes === undefined) return;
     const began = this.#now();
-    this.#options.store.save(EMPTY_SAVE, this.#replica.change());
-    this.#flushes.saved(bytes, this.#now() - began);
+    const { change, tookMs } = this.#prepared ?? { change: this.#replica.change(), tookMs: 0 };
+    this.#prepared = undefined;
+    this.#options.store.save(EMPTY_SAVE, change);
+    this.#flushes.saved(bytes, Math.max(tookMs, this.#now() - began));
     this.#replica.saved();
   }
 
@@ -437,6 +441,7 @@ export class Driver {
 
   /** Makes one of Raft's saves durable, and then does what depended on it. */
   #persist(save: Save, restore: Effects["restore"]): void {
+    if (restore !== undefined && this.#prepared !== undefined) this.saveState();
     this.#options.store.save(save);
     const now = this.#now();
     this.#raft.saved(now);
@@ -466,10 +471,20 @@ export class Driver {
     // Clients can proceed while this peer writes.
     this.#flushReplies();
     this.#replica.settle();
-    if (!this.#flushes.isDue(this.#replica.unsavedBytes, this.#now())) return;
-    // Preparing and writing run in separate iterations, so that messages and heartbeats are handled in between.
-    this.#isSaveNext = this.#replica.prepareChange();
-    if (!this.#isSaveNext && this.#flushes.tryLock(this.#now())) this.saveState();
+    // Sorting, preparing and writing run in separate iterations, so that messages and heartbeats are handled in between.
+    if (this.#prepared !== undefined) this.saveState();
+    else if (this.#flushes.isDue(this.#replica.unsavedBytes, this.#now())) {
+      this.#isSaveNext = this.#replica.prepareChange();
+      if (!this.#isSaveNext && this.#flushes.tryLock(this.#now())) this.#prepareSave();
+    }
+  }
+
+  #prepareSave(): void {
+    const began = this.#now();
+    const change = this.#replica.change();
+    if (change !== undefined) this.#options.store.machine.prepare?.(change);
+    this.#prepared = { change, tookMs: this.#now() - began };
+    this.#isSaveNext = true;
   }
 
   get #mustSave(): boolean {
@@ -478,7 +493,7 @@ export class Driver {
 
   /** Whether applying is suspended until the next save. A leader keeps applying, since its clients are waiting. */
   get #isHeldBack(): boolean {
-    return this.#mustSave && this.#raft.role !== "leader";
+    return this.#prepared !== undefined || (this.#mustSave && this.#raft.role !== "leader");
   }
 
   get #isBelowFloor(): boolean {

@@ -12,6 +12,7 @@ export function buffered(tables: TableRecords, limits?: BufferLimits): TableReco
       const frozen = tables.freeze();
       return { ...buffer.over(frozen), release: () => frozen.release() };
     },
+    prepare: (writes) => tables.prepare(buffer.prepare(writes)),
     commit: (writes, places) => buffer.commit(writes, (planned) => tables.commit(planned, places)),
   };
 }

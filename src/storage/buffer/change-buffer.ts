@@ -1,7 +1,7 @@
 import { fitted } from "../../base/memory-limit.ts";
 import { metaWrite } from "../tables/layout.ts";
 import { BUFFER_FORMAT } from "../tables/opening.ts";
-import { byKey, type FrozenTable, type ReadableRecords, type RecordWrite } from "../tables/records.ts";
+import { areSameWrites, byKey, type FrozenTable, type ReadableRecords, type RecordWrite } from "../tables/records.ts";
 import { MachineChanges } from "./machine-changes.ts";
 import { type Progress, planRun, planRunRemoval, RUNS, readRuns, type Span, type StoredRun } from "./runs.ts";
 
@@ -41,6 +41,14 @@ interface Group {
   cost: number;
 }
 
+/** How a commit's changes are written. */
+interface Plan {
+  readonly changes: readonly RecordWrite[];
+  readonly writes: readonly RecordWrite[];
+  /** Updates the buffer, once they are. */
+  readonly finish: () => void;
+}
+
 /**
  * Holds back scattered changes of the table `machine`, so that each leaf of LMDB's tree is rewritten once for several of
  * them. A save must be short, so it has few changes, and in a large state each would cost a leaf of its own.
@@ -60,6 +68,7 @@ export class ChangeBuffer {
   readonly #limits: BufferLimits;
   readonly #changes = new MachineChanges();
   readonly #runs: RetainedRun[] = [];
+  #prepared: Plan | undefined;
 
   /** Reads the stored runs. @throws RaftError `ERR_STORAGE_CORRUPT` */
   constructor(tree: Tree, limits = LIMITS) {
@@ -81,25 +90,38 @@ export class ChangeBuffer {
     return this.#changes.over({ page: (range) => tree.page(range), uncounted: () => -pieces });
   }
 
+  /** See `Records.prepare`. @returns what the commit will write in place of these changes. */
+  prepare(changes: readonly RecordWrite[]): readonly RecordWrite[] {
+    this.#prepared = this.#plan(changes);
+    return this.#prepared.writes;
+  }
+
   /** Commits writes to any tables. If `write` throws, the buffer is unchanged. */
   commit(writes: readonly RecordWrite[], write: (planned: readonly RecordWrite[]) => void): void {
     const changes = writes.filter(({ table }) => table === "machine");
-    const hasRuns = this.#runs.length > 0;
-    const { directLeaves } = this.#limits;
-    const groups = hasRuns || changes.length > directLeaves ? this.#groupsOf(changes.sort(byKey)) : [];
-    const sparse = groups.filter(({ cost }) => cost < LEAF_COST);
-    const deferred = new Set(sparse.length > directLeaves ? sparse : []);
-    if (deferred.size === 0 && !hasRuns) write(writes);
-    else if (changes.length === 0) write(writes.some(({ key }) => key === "format") ? [...writes, FORMAT] : writes);
-    else this.#commitWithRun([...writes.filter(({ table }) => table !== "machine"), FORMAT], groups, deferred, write);
+    if (changes.length === 0) {
+      write(this.#runs.length > 0 && writes.some(({ key }) => key === "format") ? [...writes, FORMAT] : writes);
+      return;
+    }
+    const prepared = this.#prepared;
+    const plan = prepared !== undefined && areSameWrites(prepared.changes, changes) ? prepared : this.#plan(changes);
+    this.#prepared = undefined;
+    write(writes.filter(({ table }) => table !== "machine").concat(plan.writes));
+    plan.finish();
   }
 
-  #commitWithRun(
-    planned: RecordWrite[],
-    groups: readonly Group[],
-    deferred: ReadonlySet<Group>,
-    write: (planned: readonly RecordWrite[]) => void,
-  ): void {
+  #plan(changes: readonly RecordWrite[]): Plan {
+    const hasRuns = this.#runs.length > 0;
+    const { directLeaves } = this.#limits;
+    const groups = hasRuns || changes.length > directLeaves ? this.#groupsOf(changes.toSorted(byKey)) : [];
+    const sparse = groups.filter(({ cost }) => cost < LEAF_COST);
+    const deferred = new Set(sparse.length > directLeaves ? sparse : []);
+    if (deferred.size === 0 && !hasRuns) return { changes, writes: changes, finish: () => {} };
+    return { changes, ...this.#planWithRun(groups, deferred) };
+  }
+
+  #planWithRun(groups: readonly Group[], deferred: ReadonlySet<Group>): Omit<Plan, "changes"> {
+    const planned = [FORMAT];
     const held = [...deferred].flatMap(({ writes }) => writes);
     const { span, progress } = this.#advance([...deferred].reduce((sum, { cost }) => sum + cost, 0));
     const direct = groups.filter((group) => !deferred.has(group));
@@ -115,10 +137,12 @@ export class ChangeBuffer {
     // A run without changes only supersedes parts of earlier ones.
     const isNeeded = held.length > 0 || removed.length < this.#runs.length;
     const run = isNeeded ? planRun(planned, { number, ...progress, merged, keys, values }) : undefined;
-    write(planned);
-    this.#runs.splice(0, removed.length);
-    if (run === undefined) this.#changes.drop("", RUNS);
-    else this.#replay(run);
+    const finish = () => {
+      this.#runs.splice(0, removed.length);
+      if (run === undefined) this.#changes.drop("", RUNS);
+      else this.#replay(run);
+    };
+    return { writes: planned, finish };
   }
 
   /** @param changes in the order of their keys. */

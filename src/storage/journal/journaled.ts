@@ -179,6 +179,10 @@ class JournaledRecords implements Records {
     }
   }
 
+  prepare(writes: readonly RecordWrite[]): void {
+    this.#base.prepare(writes);
+  }
+
   get(table: Table, key: string | number): Uint8Array | undefined {
     if (table === "machine") return this.#base.get(table, key);
     const place = this.#places.find(table, key);

@@ -2,7 +2,7 @@ import { closeSync, openSync } from "node:fs";
 import { fitted } from "../../base/memory-limit.ts";
 import type { PlaceWrite } from "../journal/value-locations.ts";
 import { corrupt } from "../tables/codec.ts";
-import { byKey, type RecordWrite } from "../tables/records.ts";
+import { areSameWrites, byKey, type RecordWrite } from "../tables/records.ts";
 import { CheckedReader, type TableName } from "./checked-reader.ts";
 import type { Change } from "./checked-tree.ts";
 import { FreeList } from "./free-list.ts";
@@ -33,6 +33,8 @@ export class CheckedTables {
   #freeList: FreeList;
   /** The content of the current meta page. */
   #metaBytes: Buffer;
+  /** The writes to `machine` that {@link checkAhead} has checked, until that table changes. */
+  #checked: readonly Change[] | undefined;
   /** Reads the current version, until the next call of `advance`. */
   reader: CheckedReader;
 
@@ -93,10 +95,26 @@ export class CheckedTables {
     for (const { key, place } of places) add("places", { key, value: place && ANY_VALUE });
     if (changes.has("machine") || changes.has("meta"))
       for (const key of COUNT_KEYS) add("meta", { key, value: ANY_VALUE });
-    this.#commitFile.forgetAll();
-    this.#commitFile.version = version;
-    const reader = new CheckedReader(this.#commitFile);
+    const machine = changes.get("machine");
+    if (machine !== undefined) {
+      if (areSameWrites(this.#checked, machine)) changes.delete("machine");
+      this.#checked = undefined;
+    }
+    const reader = this.#freshReader();
     for (const [table, list] of changes) reader.checkChanges(table, list.sort(byKey));
+  }
+
+  /** Does the part of {@link checkBefore} that concerns the table `machine`, just before the transaction. */
+  checkAhead(writes: readonly RecordWrite[]): void {
+    const machine = writes.filter(({ table }) => table === "machine");
+    this.#freshReader().checkChanges("machine", machine.toSorted(byKey));
+    this.#checked = machine;
+  }
+
+  #freshReader(): CheckedReader {
+    this.#commitFile.forgetAll();
+    this.#commitFile.version = this.#file.version;
+    return new CheckedReader(this.#commitFile);
   }
 
   /** Reads the current version, for as long as the caller keeps LMDB from reusing its pages. */

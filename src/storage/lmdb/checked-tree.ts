@@ -26,6 +26,8 @@ interface ChangedLeaf {
 
 /** LMDB merges a leaf with a sibling, or moves a record from it, if a removal leaves it less than a quarter full. */
 const SAFE_FILL = 0.26;
+/** With changes to this share of its records, checking a whole leaf is cheaper than seeking each of them. */
+const DENSE_SHARE = 1 / 6;
 
 /** For each cached leaf, the records on overflow pages that have passed their check. Others are quick to check again. */
 const passed = new WeakMap<Page, Set<number>>();
@@ -138,11 +140,13 @@ export class CheckedTree {
     const leaves = new Map<number, ChangedLeaf>();
     let place: Position | undefined;
     let gap: Position | undefined;
-    for (const change of changes) {
+    for (let at = 0; at < changes.length; at++) {
+      const change = changes[at] as Change;
       const key = bytesOf(change.key);
       place = place === undefined ? this.#restart(key) : this.#seekFrom(place, key);
       if (place === undefined) return;
       const { page, index } = place;
+      const isEntered = !leaves.has(page.number);
       const leaf = leaves.get(page.number) ?? {
         key: change.key,
         fill: page.fill,
@@ -168,11 +172,25 @@ export class CheckedTree {
         gap = place;
         this.#around(place);
       }
+      const end = isEntered ? endOfDense(page, changes, at, bytesOf) : undefined;
+      if (end === undefined || !this.#verifyLeaf(place)) continue;
+      leaf.fill = 0;
+      while (at + 1 < end) if (changes[++at]?.value === undefined) leaf.hasRemoval = true;
     }
     for (const leaf of leaves.values()) {
       const start = mayMerge(leaf) ? this.#restart(bytesOf(leaf.key)) : undefined;
       if (start !== undefined) for (const direction of DIRECTIONS) this.#checkSiblings(start, direction, leaves);
     }
+  }
+
+  /** Checks all records of a leaf, so that any change between them is safe. @returns false if it has long values. */
+  #verifyLeaf({ page, parent }: Position): boolean {
+    this.#file.checkOrder(this.#tree, page);
+    for (let index = 0; index < page.count; index++) {
+      if (page.overflow(index) !== undefined) return false;
+      this.verify({ page, index, parent });
+    }
+    return true;
   }
 
   /** Reads the pages on one side that LMDB may merge with a leaf, or with the branches above it. */
@@ -252,6 +270,24 @@ function search(page: Page, key: Buffer, parent: Position | undefined): Position
     else high = middle - 1;
   }
   return { page, index: low - skipped, parent };
+}
+
+/** The end of the changes from `first` on that do not go beyond a leaf's last key; undefined if there are few. */
+function endOfDense(
+  leaf: Page,
+  changes: readonly Change[],
+  first: number,
+  bytesOf: (key: Change["key"]) => Buffer,
+): number | undefined {
+  const isInside = (at: number) => leaf.compare(leaf.count - 1, bytesOf((changes[at] as Change).key)) >= 0;
+  let low = first + Math.ceil(leaf.count * DENSE_SHARE);
+  if (low >= changes.length || !isInside(low)) return undefined;
+  for (let high = changes.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if (isInside(middle)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }
 
 function mayMerge({ hasRemoval, fill }: ChangedLeaf): boolean {

@@ -50,6 +50,7 @@ export interface EnvironmentOptions {
 export interface TableRecords extends Records {
   /** @param places changes of the table `places`, made in the same transaction. */
   commit(writes: readonly RecordWrite[], places?: readonly PlaceWrite[]): void;
+  prepare(writes: readonly RecordWrite[]): void;
   /** Reads the whole table `places`. */
   places(): [key: number, place: ValueLocation][];
   /**
@@ -171,6 +172,7 @@ function lmdbRecords(
         root.readerCheck();
         return (root.readerList().match(OPEN_READER)?.length ?? 0) > new Set(views.values()).size;
       }),
+    prepare: (writes) => checked.checkAhead(writes),
     commit(writes, places = []) {
       let number = 0;
       const transaction = () =>

@@ -82,27 +82,37 @@ function countOf(table: Pick<FrozenTable, "page">, side: Side): number {
 }
 
 /**
- * Adds the changes made by applied entries to `writes`.
+ * The writes for the changes made by applied entries.
  * @param scratch the buffer to build the records in, as far as they fit.
- * @returns the new pointer, which is written with them.
  */
-export function planChange(
-  writes: RecordWrite[],
-  before: MachinePointer | null,
-  { records, applied }: MachineChange,
+export function changeWrites(
+  pointer: MachinePointer | null,
+  { records }: MachineChange,
   scratch: Uint8Array,
-): MachinePointer {
-  invariant(
-    applied.index >= (before?.applied.index ?? 0),
-    () => `a state up to entry ${applied.index} cannot replace one up to entry ${before?.applied.index}`,
-  );
-  const side = sideOf(before);
+): RecordWrite[] {
+  const side = sideOf(pointer);
+  const writes: RecordWrite[] = [];
   let filled = 0;
   for (const { key, value } of records) {
     writes.push(recordWrite(side + key, value, scratch, filled));
     if (value !== undefined) filled += CHECKSUM_BYTES + value.byteLength;
   }
-  const pointer = { side, applied };
+  return writes;
+}
+
+/** Adds the result of {@link changeWrites} to `writes`. @returns the new pointer, which is written with them. */
+export function planChange(
+  writes: RecordWrite[],
+  before: MachinePointer | null,
+  applied: AppliedState,
+  changes: readonly RecordWrite[],
+): MachinePointer {
+  invariant(
+    applied.index >= (before?.applied.index ?? 0),
+    () => `a state up to entry ${applied.index} cannot replace one up to entry ${before?.applied.index}`,
+  );
+  for (const change of changes) writes.push(change);
+  const pointer = { side: sideOf(before), applied };
   writes.push(metaWrite("machine", pointer));
   return pointer;
 }

@@ -18,6 +18,7 @@ import {
   readBatches,
 } from "./log-records.ts";
 import {
+  changeWrites,
   otherSide,
   pageOf,
   planChange,
@@ -61,6 +62,8 @@ export class RecordStore implements PeerStore {
    * megabytes, which cause page faults and garbage collection.
    */
   #scratch = NO_BYTES;
+  /** The last change that was prepared, with its records in the scratch buffer. */
+  #prepared: { readonly change: MachineChange; readonly writes: readonly RecordWrite[] } | undefined;
   /** The error of the first write that failed. All later writes throw it again. */
   #failure: unknown;
   #closed: Promise<void> | undefined;
@@ -82,6 +85,7 @@ export class RecordStore implements PeerStore {
       freeze: () => this.#freeze(),
       replace: (content, applied) => this.#replace(content, applied),
       beginReplacement: () => this.#beginReplacement(),
+      prepare: (change) => this.#write(() => this.#prepare(change)),
     };
   }
 
@@ -190,6 +194,7 @@ export class RecordStore implements PeerStore {
         const { writes, pointer } = plan.finish(applied);
         commit(writes);
         this.#bounds = { ...this.#bounds, machine: pointer };
+        this.#prepared = undefined;
         end();
       },
       end,
@@ -220,10 +225,19 @@ export class RecordStore implements PeerStore {
     }
   }
 
+  #prepare(change: MachineChange): void {
+    const writes = changeWrites(this.#bounds.machine, change, this.#scratchFor([], change));
+    this.#prepared = { change, writes };
+    this.#records.prepare?.(writes);
+  }
+
   #plan(save: Save, change: MachineChange | undefined): { writes: RecordWrite[]; bounds: Bounds } {
     const writes: RecordWrite[] = [];
     let { log, snapshots, machine } = this.#bounds;
     if (save.hardState !== undefined) writes.push(metaWrite("hardState", save.hardState));
+    if (save.chunks.length > 0) this.#prepared = undefined;
+    const prepared = change !== undefined && change === this.#prepared?.change ? this.#prepared.writes : undefined;
+    if (change !== undefined) this.#prepared = undefined;
     let scratch = this.#scratchFor(save.chunks, change);
     for (const chunk of save.chunks) {
       snapshots = planChunk(writes, snapshots, chunk, scratch);
@@ -234,7 +248,9 @@ export class RecordStore implements PeerStore {
     log = this.#planLog(writes, log, save);
     const snapshot = snapshots.pointer?.info;
     invariant(meets(log, snapshot), () => `${describeLog(log)} does not fit ${describeSnapshot(snapshot)}`);
-    if (change !== undefined) machine = planChange(writes, machine, change, scratch);
+    if (change !== undefined) {
+      machine = planChange(writes, machine, change.applied, prepared ?? changeWrites(machine, change, scratch));
+    }
     invariant(!lacksState(snapshot, machine?.applied), () => describeLack(snapshot, machine?.applied));
     if (this.#format < STATE_FORMAT && (change !== undefined || isStreamed(snapshot))) {
       writes.push(metaWrite("format", STATE_FORMAT));

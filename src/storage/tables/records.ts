@@ -32,6 +32,11 @@ export interface RecordWrite {
   readonly append?: boolean;
 }
 
+/** Whether two lists have the same objects in the same order. */
+export function areSameWrites(one: readonly object[] | undefined, other: readonly object[]): boolean {
+  return one?.length === other.length && one.every((write, at) => write === other[at]);
+}
+
 /** Compares the keys of two writes to one table. */
 export function byKey(a: Pick<RecordWrite, "key">, b: Pick<RecordWrite, "key">): number {
   return a.key < b.key ? -1 : Number(a.key !== b.key);
@@ -96,5 +101,7 @@ export interface ReadableRecords extends Pick<FrozenTable, "uncounted"> {
 export interface Records extends ReadableRecords {
   /** Applies all writes atomically and in order. They are durable on return. */
   commit(writes: readonly RecordWrite[]): void;
+  /** Plans and checks writes to `machine`. That spares the next commit to this table the work, if it has the same ones. */
+  prepare?(writes: readonly RecordWrite[]): void;
   close(): Promise<void>;
 }
