@@ -39,11 +39,16 @@ async function filled() {
   const open = () => openEnvironment({ path, durability: "process", gate: noGate });
   const model = new Map<string, string>();
   const tables = await open();
+  let commits = 0;
   const subject = {
     ...{ path, model, tables },
     records: buffered(tables, LIMITS),
     commit(changes: Map<string, string | undefined>) {
-      subject.records.commit(Array.from(changes, ([key, text]) => write(key, text)));
+      const writes = Array.from(changes, ([key, text]) => write(key, text));
+      // A commit is unprepared, prepared, or follows the preparation of other writes.
+      const preparation = ++commits % 3;
+      if (preparation > 0) subject.records.prepare(writes.slice(preparation - 1));
+      subject.records.commit(writes);
       for (const [key, text] of changes) text === undefined ? model.delete(key) : model.set(key, text);
     },
     async reopen(whileClosed = () => {}) {
@@ -136,6 +141,19 @@ describe("the change buffer", () => {
     const writes = Array.from(scattered("third", 9), ([key, text]) => write(key, text));
     expect(() => subject.records.commit([...writes, failing])).toThrow();
     expect(pairs(subject.records.page(ALL))).toEqual(subject.expected());
+  });
+
+  it.each([1, 50])("refuses to prepare or commit %i changes to a leaf with a damaged record", async (count) => {
+    const subject = await filled();
+    const keys = subject.expected().map(([key]) => key);
+    await subject.reopen(() => {
+      const bytes = readFileSync(dataFile(subject.path));
+      bytes.write("F", bytes.indexOf("first", bytes.indexOf(keys[100] as string)));
+      writeFileSync(dataFile(subject.path), bytes);
+    });
+    const writes = keys.slice(101 - count, 101).map((key) => write(key, "second"));
+    expect(() => subject.tables.prepare(writes)).toThrow("fails its checksum");
+    expect(() => subject.tables.commit(writes)).toThrow("fails its checksum");
   });
 
   it("refuses a run with a flipped bit", async () => {
