@@ -146,9 +146,10 @@ describe("the change buffer", () => {
   it.each([1, 50])("refuses to prepare or commit %i changes to a leaf with a damaged record", async (count) => {
     const subject = await filled();
     const keys = subject.expected().map(([key]) => key);
+    subject.tables.commit([write(keys[100] as string, "to be damaged".padEnd(300))]);
     await subject.reopen(() => {
       const bytes = readFileSync(dataFile(subject.path));
-      bytes.write("F", bytes.indexOf("first", bytes.indexOf(keys[100] as string)));
+      bytes.write("T", bytes.indexOf("to be damaged"));
       writeFileSync(dataFile(subject.path), bytes);
     });
     const writes = keys.slice(101 - count, 101).map((key) => write(key, "second"));
