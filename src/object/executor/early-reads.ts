@@ -72,12 +72,12 @@ export class EarlyReads {
 /**
  * Runs local reads whose objects are not loaded, or have been replaced by the batch in flight. The objects are loaded
  * from the local replica for these reads alone, at the version that the cache has.
- * @returns the outcomes of a prefix of the calls; none if the version has changed meanwhile.
+ * @returns the outcomes of a prefix of the calls; none if the version has changed, or the first call was settled meanwhile.
  */
 async function readAside(calls: readonly Call[], runner: Runner, store: StoreClient): Promise<readonly Outcome[]> {
   const { version } = store;
   const pages: RowPage[] = [];
-  for (let round = 0; round <= MAX_REACH; round++) {
+  for (let round = 0; round <= MAX_REACH && !calls[0]?.isSettled; round++) {
     const { outcomes, missing } = await runner.runAside(calls, pages);
     if (store.version !== version) break;
     if (outcomes.length > 0 || missing.length === 0) return outcomes;
