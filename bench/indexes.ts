@@ -24,7 +24,10 @@ class Order {
 }
 
 /** The same operations for both. `at` chooses an object. */
-type Subject = Record<"page of 50" | "write of two keys" | "write of no key", (at: number) => Promise<unknown>>;
+type Subject = Record<
+  "page of 50" | "filtered page of 50" | "sum" | "write of two keys" | "write of no key",
+  (at: number) => Promise<unknown>
+>;
 
 /** Stands for the time. */
 let changes = 0;
@@ -38,11 +41,17 @@ function sqlite(rivals: string, folder: string): Subject {
     create table orders (id text primary key, status text, changedAt integer, total integer, views integer) without rowid;
     create index byStatus on orders (status, changedAt); create index byTotal on orders (total)`);
   const page = db.prepare("select * from orders where status = ? and changedAt < ? order by changedAt desc limit 50");
+  const filtered = db.prepare(
+    "select * from orders indexed by byTotal where total >= ? and status = ? order by total limit 50",
+  );
+  const sum = db.prepare("select sum(total) from orders where status = ?");
   const view = db.prepare("update orders set views = views + 1 where id = ?");
   const change = db.prepare(`insert into orders values (?, ?, ?, ?, 0) on conflict (id) do
     update set status = excluded.status, changedAt = excluded.changedAt, total = excluded.total`);
   return {
     "page of 50": async () => page.all(anyStatus(), random(changes)),
+    "filtered page of 50": async () => filtered.all(random(1e6), anyStatus()),
+    sum: async () => sum.all(anyStatus()),
     "write of two keys": (at) => write(() => change.run(`o${at}`, anyStatus(), ++changes, random(1e6))),
     "write of no key": (at) => write(() => view.run(`o${at}`)),
   };
@@ -64,6 +73,9 @@ await runScript({
       const ours: Subject = {
         "page of 50": () =>
           app.Order.find("byStatus", { where: [anyStatus()], to: random(changes), reverse: true, limit: 50 }),
+        "filtered page of 50": () =>
+          app.Order.find("byTotal", { from: random(1e6), filter: { status: anyStatus() }, limit: 50 }),
+        sum: () => app.Order.sum("byStatus", "total", { where: [anyStatus()] }),
         "write of two keys": (at) => order(at).change(anyStatus(), ++changes, random(1e6)),
         "write of no key": (at) => order(at).view(),
       };
@@ -75,7 +87,7 @@ await runScript({
       for (const load of Object.keys(ours) as (keyof Subject)[]) {
         const burst = async (subject: Subject, length: number) => {
           const { rate } = await runBurst(() => subject[load](random(objects)), {
-            outstanding: OUTSTANDING,
+            outstanding: load === "sum" ? 1 : OUTSTANDING,
             seconds: length,
           });
           return { figures: { "calls/s": rate } };

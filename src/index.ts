@@ -70,18 +70,27 @@ export type {
   ReplicatedOnHosts,
   ReplicatedShared,
 } from "./object/api/replicate-handle.ts";
+export type {
+  FilterOf,
+  Found,
+  IndexPage,
+  IndexValue,
+  PageOptions,
+  RangeOptions,
+} from "./object/classes/index-types.ts";
 export type { ObjectDiagnostic } from "./object/common/tracing.ts";
 export type { ConsumeOptions, EventConsumer, EventHandler } from "./object/events/consumer.ts";
 export type { AddressedEvent, ObjectEvent, ObjectEventsOptions } from "./object/events/read-events.ts";
 export type { ObjectCallOptions, ObjectReadOptions } from "./object/executor/call-queue.ts";
 export type { UpgradeOptions } from "./object/format/upgrade-options.ts";
-export type { CountOptions, FindOptions, Found, IndexPage, IndexValue } from "./object/indexes/types.ts";
+export type { CountOptions, FindOptions } from "./object/indexes/types.ts";
 export {
   cancelTask,
   deleteObject,
   type EnqueueOptions,
   emit,
   enqueue,
+  find,
   idOf,
   objectOf,
   type ScheduleOptions,
@@ -92,7 +101,8 @@ export type { TaskOptions } from "./object/methods/plan-task.ts";
 export type { Queues } from "./object/methods/queue-types.ts";
 export { type OpenOnHostsOptions, type OpenOptions, open } from "./object/open.ts";
 export { type ReplicateOnHostsOptions, type ReplicateOptions, replicate } from "./object/replicate.ts";
-export { PermanentError, type RetryPolicy } from "./object/schedules/retry.ts";
+export type { Rate } from "./object/schedules/rate.ts";
+export { PermanentError, RetryLater, type RetryPolicy } from "./object/schedules/retry.ts";
 export type { TaskError } from "./object/store/protocol.ts";
 export type { TaskContext, TaskHandler } from "./object/tasks/attempt.ts";
 export type { FailedTask } from "./object/tasks/task-info.ts";

@@ -46,7 +46,10 @@ async function serve(example: string, args: readonly string[] = [], nodeFlags: r
 describe("the example", () => {
   test.each([
     ["backup.ts", /^5 peers say hello\n$/],
-    ["chat.ts", /^hello 999 hello 949\n1000 messages with 8890 characters\n$/],
+    [
+      "help-desk.ts",
+      /^refused: ann has three open tickets\nurgent: 1\nabout printers: 1, 3\nada works on: 1\nada's minutes: 45\n3 mails took 4 requests\n$/,
+    ],
     ["tasks.ts", /^paid with receipt for 4000\n$/],
     ["own-machine.ts", /^5\n$/],
     ["crash-and-partition.ts", / pass 1\n.* fail 0\n/],

@@ -1,7 +1,7 @@
+import type { IndexValue, PageOptions } from "../../object/classes/index-types.ts";
 import { STAND_INS } from "../../object/data/stand-ins.ts";
 import type { StoredObjects } from "../../object/data/stored-objects.ts";
 import { type AskIndex, countAll, findPage } from "../../object/indexes/queries.ts";
-import type { FindOptions, IndexValue } from "../../object/indexes/types.ts";
 import { parseWhole } from "../../object/state/whole.ts";
 import { Decoder } from "../../object/values/decoder.ts";
 import { jsonOf, printable } from "./printable.ts";
@@ -36,7 +36,7 @@ export async function* showQuery(
 ): AsyncGenerator<string> {
   const { index = "", where = [], from, to, prefix, reverse, limit, after, select } = values;
   const ask: AskIndex = (query) => stored.ask(query);
-  const options: FindOptions = {
+  const options: PageOptions = {
     ...{ prefix, reverse, after, select, where: where.map(parseValue) },
     from: from === undefined ? undefined : parseValue(from),
     to: to === undefined ? undefined : parseValue(to),

@@ -33,8 +33,8 @@ export async function* showOverview(stored: StoredObjects, isJson: boolean): Asy
   const { lastEvent } = await positionsOf(stored);
   const consumers = await consumersOf(stored);
   const classes = [...counts.values()];
-  const indexes = (await indexesOf(stored)).map(({ class: of, name, fields, unique, phase, problems }) => {
-    return { class: of, name, fields, unique, isBuilt: phase === "ready", problems };
+  const indexes = (await indexesOf(stored)).map(({ class: of, name, fields, unique, each, phase, problems }) => {
+    return { class: of, name, fields, unique, ...(each && { each }), isBuilt: phase === "ready", problems };
   });
   const backlog = await stored.ask<Backlog>({ ask: "backlog" });
   const queues = backlog.queues.map(({ object, pending, failed }) => ({ queue: queueIn(object), pending, failed }));
@@ -47,9 +47,10 @@ export async function* showOverview(stored: StoredObjects, isJson: boolean): Asy
   }
   if (counts.has(SINGLETON)) yield '\nThis is the object of replicate(). To see it, give "" as the class.\n';
   if (indexes.length > 0) yield "\nindexes:\n";
-  for (const { class: of, name, fields, unique, isBuilt, problems } of indexes) {
+  for (const { class: of, name, fields, unique, each, isBuilt, problems } of indexes) {
     const facts = [
       unique && "unique",
+      each !== undefined && `each ${printable(each)}`,
       !isBuilt && "being built",
       problems > 0 && `duplicate or invalid keys: ${problems}`,
     ];

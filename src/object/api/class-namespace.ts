@@ -2,7 +2,19 @@ import { RaftError } from "../../base/errors.ts";
 import { lenientOptions, strictOptions } from "../../base/option-names.ts";
 import { WAIT_NAMES } from "../../client/call-options.ts";
 import type { Description } from "../classes/description.ts";
-import { mistakeOfSelect } from "../classes/mistakes.ts";
+import type {
+  FieldsOf,
+  FilterOf,
+  Found,
+  IndexName,
+  IndexPage,
+  KeyOf,
+  Leading,
+  NextOf,
+  SumAt,
+  SumPath,
+} from "../classes/index-types.ts";
+import { mistakeOfPath, mistakeOfSelect } from "../classes/mistakes.ts";
 import type { EventOf, Methods, ReadName, Replicable } from "../classes/types.ts";
 import { checkLimit, checkName, checkPrefix, MAX_ID_BYTES, MAX_NAME_BYTES, MAX_PAGE } from "../common/limits.ts";
 import { idIn, nameOf } from "../common/object-names.ts";
@@ -11,39 +23,23 @@ import { EVENTS } from "../events/read-events.ts";
 import type { Subscriptions } from "../events/subscriptions.ts";
 import type { ObjectCallOptions, ObjectReadOptions } from "../executor/call-queue.ts";
 import { callBuiltin, stubMaker } from "../executor/stubs.ts";
-import { countAll, findPage } from "../indexes/queries.ts";
-import type {
-  CountOptions,
-  FieldsOf,
-  FindOptions,
-  Found,
-  IndexName,
-  IndexPage,
-  KeyOf,
-  Leading,
-  NextOf,
-} from "../indexes/types.ts";
+import { countAll, findPage, sumAll } from "../indexes/queries.ts";
+import type { CountOptions, FindOptions } from "../indexes/types.ts";
 import { askIndex, removeIndex, waitForIndex } from "../indexes/upkeep.ts";
+import { fieldsOf, PAGE_NAMES, RANGE_NAMES } from "../methods/plan-query.ts";
 import type { Served } from "../serving/serve.ts";
-import { decodeFields, parseWhole } from "../state/whole.ts";
 import type { Query } from "../store/protocol.ts";
 import { readTimers, type TimerInfo } from "../timers/timer-info.ts";
 import { warnOfOptions } from "./ignored-arguments.ts";
 import { type MigrationResult, migrateAll } from "./migrate-all.ts";
 
 const READ_NAMES = { ...WAIT_NAMES, consistency: true };
-const RANGE_NAMES = { ...READ_NAMES, where: true, from: true, to: true, prefix: true };
 const EXISTS = lenientOptions<Omit<ObjectReadOptions, "idempotencyKey">>("exists: ", READ_NAMES);
 const DELETE = lenientOptions<ObjectCallOptions>("delete: ", { ...WAIT_NAMES, idempotencyKey: true });
 const LIST = strictOptions<ListOptions>("list: ", { ...READ_NAMES, prefix: true, after: true, limit: true });
-const COUNT = strictOptions<CountOptions>("count: ", RANGE_NAMES);
-const FIND = strictOptions<FindOptions>("find: ", {
-  ...RANGE_NAMES,
-  reverse: true,
-  limit: true,
-  after: true,
-  select: true,
-});
+const COUNT = strictOptions<CountOptions>("count: ", { ...READ_NAMES, ...RANGE_NAMES });
+const SUM = strictOptions<CountOptions>("sum: ", { ...READ_NAMES, ...RANGE_NAMES });
+const FIND = strictOptions<FindOptions>("find: ", { ...READ_NAMES, ...PAGE_NAMES });
 const WAIT_FOR_INDEX = strictOptions("waitForIndex: ", WAIT_NAMES);
 const MIGRATE_ALL = strictOptions("migrateAll: ", { signal: true });
 
@@ -152,7 +148,7 @@ export class ClassObjects<Class extends Replicable> {
     Selected extends keyof FieldsOf<Class> = keyof FieldsOf<Class>,
   >(
     index: Name,
-    options?: FindOptions<Where, NextOf<KeyOf<Class, Name>, Where>, Selected>,
+    options?: FindOptions<Where, NextOf<KeyOf<Class, Name>, Where>, Selected, FilterOf<Class>>,
   ): Promise<IndexPage<Pick<FieldsOf<Class>, Selected>>> {
     return this.#find(index, options as FindOptions);
   }
@@ -167,7 +163,7 @@ export class ClassObjects<Class extends Replicable> {
     Selected extends keyof FieldsOf<Class> = keyof FieldsOf<Class>,
   >(
     index: Name,
-    options?: FindOptions<Where, NextOf<KeyOf<Class, Name>, Where>, Selected>,
+    options?: FindOptions<Where, NextOf<KeyOf<Class, Name>, Where>, Selected, FilterOf<Class>>,
   ): AsyncGenerator<Found<Pick<FieldsOf<Class>, Selected>>, void, undefined> {
     for (let query = options as FindOptions; ; ) {
       const { items, next } = await this.#find<Pick<FieldsOf<Class>, Selected>>(index, query);
@@ -178,15 +174,53 @@ export class ClassObjects<Class extends Replicable> {
   }
 
   /**
-   * How many objects a query has in one state. Its time grows with that number.
+   * How many entries a query has in one state. Its time grows with the number of entries in its range.
    * @throws RaftError as {@link find} does.
    */
   async count<
     Name extends IndexName<Class>,
     const Where extends Leading<KeyOf<Class, Name>> | readonly [] = readonly [],
-  >(index: Name, options: CountOptions<Where, NextOf<KeyOf<Class, Name>, Where>> = {}): Promise<number> {
+  >(
+    index: Name,
+    options: CountOptions<Where, NextOf<KeyOf<Class, Name>, Where>, FilterOf<Class>> = {},
+  ): Promise<number> {
     COUNT.check(options);
-    return countAll(askIndex(this.#served, waitOptionsOf(options)), this.#name, index, options as CountOptions);
+    const count = await countAll(
+      askIndex(this.#served, waitOptionsOf(options)),
+      this.#name,
+      index,
+      options as CountOptions,
+    );
+    this.#warnOfPaths(Object.keys(options.filter ?? {}));
+    return count;
+  }
+
+  /**
+   * The sum of the stored values at a path, over the entries that {@link count} counts. A missing or null value counts as
+   * nothing. Numbers are added without rounding errors, and the result is rounded.
+   * @returns a bigint if the values are bigints; the number 0 if there is no value.
+   * @throws TypeError, which names the object, for any other value and for a mix of numbers and bigints; RaftError as
+   * {@link find} does.
+   */
+  async sum<
+    Name extends IndexName<Class>,
+    const Path extends SumPath<Class>,
+    const Where extends Leading<KeyOf<Class, Name>> | readonly [] = readonly [],
+  >(
+    index: Name,
+    path: Path,
+    options: CountOptions<Where, NextOf<KeyOf<Class, Name>, Where>, FilterOf<Class>> = {},
+  ): Promise<SumAt<Class, Path>> {
+    SUM.check(options);
+    const sum = await sumAll(
+      askIndex(this.#served, waitOptionsOf(options)),
+      this.#name,
+      index,
+      path,
+      options as CountOptions,
+    );
+    this.#warnOfPaths([path, ...Object.keys(options.filter ?? {})]);
+    return sum as SumAt<Class, Path>;
   }
 
   /**
@@ -264,18 +298,23 @@ export class ClassObjects<Class extends Replicable> {
     FIND.check(options);
     const { select } = options;
     const page = await findPage(askIndex(this.#served, waitOptionsOf(options)), this.#name, index, options);
-    const items = page.items.map(([id, text]) => {
-      const whole = parseWhole(text);
-      const entries = select && Object.entries(whole.fields).filter(([name]) => select.includes(name));
-      const fields = entries === undefined ? whole.fields : Object.fromEntries(entries);
-      return { id, fields: decodeFields({ ...whole, fields }, fields, this.#description.classes) as Fields };
-    });
+    const { classes } = this.#description;
+    const items = page.items.map(([id, text]) => ({ id, fields: fieldsOf(text, select, classes) as Fields }));
+    if (options.filter !== undefined) this.#warnOfPaths(Object.keys(options.filter));
     for (const name of select ?? []) {
       if (items.some(({ fields }) => Object.hasOwn(fields as object, name))) continue;
       const mistake = mistakeOfSelect(this.#name, this.#description.fields, name);
       if (mistake !== undefined) this.#served.warnOnce(new RaftError("ERR_INVALID_OPTION", mistake));
     }
     return { items, next: page.next };
+  }
+
+  /** A path that the class lacks is no error, since objects that it has not migrated yet may have it. */
+  #warnOfPaths(paths: readonly string[]): void {
+    for (const path of paths) {
+      const mistake = mistakeOfPath(this.#name, this.#description.fields, path);
+      if (mistake !== undefined) this.#served.warnOnce(new RaftError("ERR_INVALID_OPTION", mistake));
+    }
   }
 
   #objectOf(id: string): string {

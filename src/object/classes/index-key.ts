@@ -1,6 +1,6 @@
 import { types } from "node:util";
 import { isWellFormed } from "../../machine/well-formed.ts";
-import { MAX_INDEX_KEY_BYTES } from "../common/limits.ts";
+import { MAX_ELEMENTS, MAX_INDEX_KEY_BYTES } from "../common/limits.ts";
 import type { IndexDefinition } from "./index-definition.ts";
 
 /*
@@ -30,29 +30,84 @@ export interface Placement {
   readonly isExclusive: boolean;
   /** Why its values cannot be a key. */
   readonly problem?: string;
-  readonly isTooLong?: boolean;
+  /** What exceeds a limit, if that is the problem. */
+  readonly excess?: "length" | "elements";
+}
+
+/** Reads the fields of an object. */
+export interface FieldReader {
+  readonly valueAt: (path: string) => unknown;
+  /** The elements of the array or Set at a path; undefined for any other value. */
+  readonly elementsAt: (path: string) => readonly unknown[] | undefined;
+}
+
+/** For each path, the encoded values of which an object must have one. */
+export type EncodedFilter = readonly (readonly [path: string, values: readonly string[]])[];
+
+const NOWHERE: readonly Placement[] = [];
+
+/** An object's places in an index, which have distinct keys. If any has a problem, that is the only one. */
+export function placementsOf(index: IndexDefinition, { valueAt, elementsAt }: FieldReader): readonly Placement[] {
+  const { each } = index;
+  if (each === undefined) {
+    const placement = placementOf(index, valueAt);
+    return placement === undefined ? NOWHERE : [placement];
+  }
+  const values = new Map(index.fields.map((path) => [path, valueAt(path)]));
+  const collection = values.get(each) ?? null;
+  if (collection === null || values.get(index.fields[0] as string) === undefined) return NOWHERE;
+  const elements = elementsAt(each);
+  if (elements === undefined) return [misplaced(`${each} is ${describeValue(collection)}, and not an array or a Set`)];
+  const byKey = new Map<string, Placement>();
+  for (const element of elements) {
+    if (element === undefined) continue;
+    const placement = placementOf(index, (path) => (path === each ? element : values.get(path))) as Placement;
+    if (placement.problem !== undefined) return [placement];
+    if (byKey.set(placement.key, placement).size <= MAX_ELEMENTS) continue;
+    return [{ ...misplaced(`${each} has more than ${MAX_ELEMENTS} distinct elements`), excess: "elements" }];
+  }
+  return [...byKey.values()];
+}
+
+/** The key of an object's entry within its index. */
+export function entryOf({ key, isExclusive }: Placement, id: string): string {
+  return isExclusive ? key : key + id;
+}
+
+/** The placements of the first list that the second lacks. */
+export function placementsBeyond(some: readonly Placement[], others: readonly Placement[]): readonly Placement[] {
+  if (some.length === 0 || others.length === 0) return some;
+  if (others.length === 1) return some.filter((placement) => !isSamePlacement(placement, others[0] as Placement));
+  const keys = new Set(others.map(({ key }) => key));
+  return some.filter(({ key }) => !keys.has(key));
+}
+
+/** Whether an object passes a filter. A missing value counts as null. */
+export function matches(filter: EncodedFilter, valueAt: FieldReader["valueAt"]): boolean {
+  return filter.every(([path, values]) => values.includes(encodeValue(valueAt(path) ?? null) as string));
+}
+
+function misplaced(problem: string): Placement {
+  return { key: "", isExclusive: false, problem };
 }
 
 /**
  * Computes an object's index key.
  * @returns undefined if it lacks the first field. A later one that it lacks counts as null.
  */
-export function placementOf(
-  { fields, unique }: IndexDefinition,
-  valueAt: (path: string) => unknown,
-): Placement | undefined {
+function placementOf({ fields, unique }: IndexDefinition, valueAt: (path: string) => unknown): Placement | undefined {
   let key = "";
   let isExclusive = unique;
   for (const path of fields) {
     const value = valueAt(path);
     if (value === undefined && key === "") return undefined;
     const text = encodeValue(value ?? null);
-    if (text === undefined) return { key: "", isExclusive: false, problem: `${path} is ${describe(value)}` };
+    if (text === undefined) return misplaced(`${path} is ${describe(value)}`);
     key += text;
     isExclusive &&= text !== NULL;
     if (isTooLong(key)) {
       const problem = `${path} makes the key ${Buffer.byteLength(key)} bytes long, and the limit is ${MAX_INDEX_KEY_BYTES}`;
-      return { key: "", isExclusive: false, problem, isTooLong: true };
+      return { ...misplaced(problem), excess: "length" };
     }
   }
   return { key, isExclusive };
@@ -63,8 +118,8 @@ export function stepsOf(path: string): readonly string[] {
   return path.includes(".") ? path.split(".") : [path];
 }
 
-export function isSamePlacement(one: Placement | undefined, other: Placement | undefined): boolean {
-  return one?.key === other?.key && one?.problem === other?.problem;
+function isSamePlacement(one: Placement, other: Placement): boolean {
+  return one.key === other.key && one.problem === other.problem;
 }
 
 export function isTooLong(key: string): boolean {
@@ -105,6 +160,13 @@ function encodeBigint(value: bigint): string {
   return value < 0n ? `e${text.replace(/./g, (digit) => (15 - Number.parseInt(digit, 16)).toString(16))}` : `f${text}`;
 }
 
+/** The kind of a stored value, for an error. */
+export function describeValue(value: unknown): string {
+  if (typeof value !== "object") return Number.isNaN(value) ? "NaN" : `a ${typeof value}`;
+  return types.isDate(value) ? "a date" : "an object";
+}
+
+/** Why a value cannot be a key. The store keeps this text, so it must never change. */
 function describe(value: unknown): string {
   if (typeof value === "string") return "a string with a lone surrogate";
   if (typeof value === "number") return "NaN";

@@ -62,6 +62,12 @@ export function mistakeOfSelect(className: string, fields: ClassFields, name: st
   return problem && `${className}: \`select\` finds nothing for ${quote(name)}: ${problem}`;
 }
 
+/** The mistake in a path of a filter or a sum, if it is one. */
+export function mistakeOfPath(className: string, fields: ClassFields, path: string): string | undefined {
+  const problem = whyMissing(fields, stepsOf(path)[0] as string);
+  return problem && `${className}: a query finds nothing at ${quote(path)}: ${problem}`;
+}
+
 function emptyPath(className: string, { name }: IndexDefinition, path: string, problem: string): string {
   const advice = `To change the index, give it another name, and call dropIndex(${JSON.stringify(name)})`;
   return `the index ${name} of ${className} finds nothing at ${quote(path)}: ${problem.replace(/(?<!\?)$/, ".")} ${advice}`;
@@ -87,7 +93,7 @@ function whyAbsent(holder: NonNullable<unknown>, path: string, step: string, isU
   }
   if (Array.isArray(holder)) {
     if (/^\d+$/.test(step)) return undefined;
-    return `${path} is an array, and an object has one key; name a position, as in ${path}.0, or make each item an object`;
+    return `${path} is an array, and an object has one key; name a position, as in ${path}.0, or keep the values in an array of their own and use \`each\``;
   }
   if (types.isMap(holder) || types.isSet(holder) || types.isDate(holder) || ArrayBuffer.isView(holder)) {
     return `${path} is a ${Object.prototype.toString.call(holder).slice(8, -1)}, which a path cannot enter; ${advice}`;

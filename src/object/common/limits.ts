@@ -22,6 +22,11 @@ export const MAX_TIMER_BYTES = 1 << 20;
 export const MAX_INDEXES = 32;
 export const MAX_INDEX_FIELDS = 8;
 export const MAX_INDEX_KEY_BYTES = 640;
+/** How many distinct elements an index with `each` takes from one object. */
+export const MAX_ELEMENTS = 4_096;
+/** How many paths a filter may have, and how many values in all. */
+export const MAX_FILTER_PATHS = 32;
+export const MAX_FILTER_VALUES = 1_000;
 /** The ids or items in a page of `list` or `find`. */
 export const MAX_PAGE = 1_000;
 /** The fields of one object in a page of an index, in characters. A replica reads them without a pause. */

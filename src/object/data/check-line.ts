@@ -3,10 +3,19 @@ import { readIndex } from "../classes/index-definition.ts";
 import { CLASS_NAME, checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES, quote } from "../common/limits.ts";
 import { checkQueue } from "../methods/plan-task.ts";
 import { nextOccurrence } from "../schedules/cron.ts";
+import { readRate } from "../schedules/rate.ts";
 import { readRetryPolicy } from "../schedules/retry.ts";
 import { isObject, type Json } from "../values/format.ts";
 import { isRecord, mapReferences } from "../values/references.ts";
-import { type Address, EXPORT_FORMAT, type Line, type Sharing, type TaskLine, type TimerLine } from "./lines.ts";
+import {
+  type Address,
+  EXPORT_FORMAT,
+  type Line,
+  type RateLine,
+  type Sharing,
+  type TaskLine,
+  type TimerLine,
+} from "./lines.ts";
 
 type Rule = readonly [expected: string, test: (value: Json) => boolean];
 
@@ -50,7 +59,13 @@ const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
     lastEvent: COUNT,
     gaps: optional(["pairs of positions in ascending order", areGaps]),
   },
-  index: { class: TEXT, name: TEXT, fields: TEXTS, unique: ["true or false", (value) => typeof value === "boolean"] },
+  index: {
+    class: TEXT,
+    name: TEXT,
+    fields: TEXTS,
+    unique: ["true or false", (value) => typeof value === "boolean"],
+    each: optional(TEXT),
+  },
   object: { ...ADDRESS, version: COUNT, fields: ["an object", isRecord], declared: TEXTS, shared },
   timer: {
     ...{ ...ADDRESS, key: TEXT, method: TEXT, arguments: ["an array", Array.isArray], shared, at: TIME, order: COUNT },
@@ -61,6 +76,7 @@ const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
     failures: optional(COUNT),
     error: optional(TEXT),
     errorDetails: DETAILS,
+    postponedSince: optional(TIME),
   },
   task: {
     ...{ queue: TEXT, key: TEXT, input: VALUE, shared, at: TIME, due: DUE, order: COUNT, origin: optional(TEXT) },
@@ -73,6 +89,13 @@ const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
     },
     ...{ retry: optional(VALUE), failures: optional(COUNT), failingSince: optional(TIME), error: optional(TEXT) },
     errorDetails: DETAILS,
+    postponedSince: optional(TIME),
+  },
+  rate: {
+    queue: TEXT,
+    max: COUNT,
+    perMs: COUNT,
+    handouts: optional(["pairs of a time and a number of attempts, oldest first", areHandouts]),
   },
   heir: ADDRESS,
   receipt: { key: TEXT, expires: COUNT, fingerprint: TEXT, result: VALUE, shared },
@@ -98,6 +121,7 @@ export function checkLine(json: Json): Line {
   checkNames(line);
   if (line.type === "timer") checkRules(line);
   else if (line.type === "task") checkTask(line);
+  else if (line.type === "rate") checkRate(line);
   if (line.type === "object") checkValues(Object.values(line.fields), line, 0);
   else if (line.type === "timer") checkValues([line.arguments], line, 1);
   else if (line.type === "receipt") checkValues([line.result], line, 1);
@@ -108,6 +132,11 @@ export function checkLine(json: Json): Line {
 function checkRules({ cron, timeZone = "UTC", retry }: TimerLine): void {
   if (cron !== undefined) nextOccurrence({ cron, timeZone }, 0);
   if (retry !== undefined) readRetryPolicy(retry);
+}
+
+function checkRate({ queue, max, perMs }: RateLine): void {
+  checkQueue(queue);
+  readRate({ max, perMs });
 }
 
 function checkTask(line: TaskLine): void {
@@ -129,7 +158,7 @@ function checkNames(line: Line | (Address & { readonly type: "callback" })): voi
   if (!("class" in line) || (line.class === "" && "id" in line && line.id === "")) return;
   if (!CLASS_NAME.test(line.class)) throw new Error(`class: expected an identifier, got ${quote(line.class)}`);
   checkName("class", line.class, MAX_NAME_BYTES);
-  if (line.type === "index") readIndex(line.name, { fields: line.fields, unique: line.unique });
+  if (line.type === "index") readIndex(line.name, { fields: line.fields, unique: line.unique, each: line.each });
   else checkName("id", line.id, MAX_ID_BYTES);
 }
 
@@ -148,6 +177,12 @@ function areGaps(json: Json): boolean {
     lowest = gap[1];
   }
   return true;
+}
+
+function areHandouts(json: Json): boolean {
+  const isPair = (pair: Json) =>
+    Array.isArray(pair) && pair.length === 2 && Number.isFinite(pair[0]) && isCount(pair[1]);
+  return Array.isArray(json) && json.every((pair, at) => isPair(pair) && (at === 0 || json[at - 1][0] <= pair[0]));
 }
 
 function hasIdentity(json: Json): boolean {

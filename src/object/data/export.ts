@@ -2,10 +2,11 @@ import type { StateRecord } from "../../machine/offers.ts";
 import { QUEUE_MARK, queueIn, SINGLETON } from "../common/object-names.ts";
 import { identityAt } from "../events/identity.ts";
 import { FIRST_OBJECT } from "../format/data-kind.ts";
-import { callbackKey, RECEIPT_PREFIX, ROW_PREFIX, TIMER_PREFIX } from "../store/keys.ts";
+import { callbackKey, handoutPrefix, RATE_PREFIX, RECEIPT_PREFIX, ROW_PREFIX, TIMER_PREFIX } from "../store/keys.ts";
 import { type Gap, positionOf } from "../store/positions.ts";
 import type { Callback, Consumer, EventPage, Head, Receipt, StoredIndex, Task } from "../store/protocol.ts";
 import { HEAD } from "../store/protocol.ts";
+import type { Handout, StoredRate } from "../store/rates.ts";
 import type { StoredTimer } from "../store/timers.ts";
 import type { Json } from "../values/format.ts";
 import {
@@ -13,6 +14,7 @@ import {
   EXPORT_FORMAT,
   type Line,
   type ObjectLine,
+  type RateLine,
   type TaskLine,
   type TimerLine,
 } from "./lines.ts";
@@ -24,12 +26,13 @@ export async function* exportLines(stored: StoredObjects): AsyncGenerator<Line> 
   const { peers, began } = stored;
   const { lastEvent, gaps } = await positionsOf(stored);
   yield { type: "flotilla-objects", format: EXPORT_FORMAT, peers, began, lastEvent, ...(gaps.length > 0 && { gaps }) };
-  for (const { class: className, name, fields, unique } of await indexesOf(stored)) {
-    yield { type: "index", class: className, name, fields, unique };
+  for (const { class: className, name, fields, unique, each } of await indexesOf(stored)) {
+    yield { type: "index", class: className, name, fields, unique, ...(each !== undefined && { each }) };
   }
   yield* objectLines(stored);
   yield* timerLines(stored);
   yield* taskLines(stored);
+  yield* rateLines(stored);
   yield* receiptLines(stored);
   for (let after = 0; ; ) {
     const page = await stored.ask<EventPage>({ ask: "events", after });
@@ -129,6 +132,18 @@ async function* taskLines(stored: StoredObjects): AsyncGenerator<TaskLine> {
         ...(onSuccess && { onSuccess: await lineOf(onSuccess, key) }),
         ...(onFailure && { onFailure: await lineOf(onFailure, key) }),
       } as TaskLine;
+    }
+  }
+}
+
+async function* rateLines(stored: StoredObjects): AsyncGenerator<RateLine> {
+  for await (const page of stored.records(RATE_PREFIX)) {
+    for (const [key, rate] of page) {
+      const [object, { max, perMs }] = [key.slice(RATE_PREFIX.length), rate as StoredRate];
+      const handouts: Handout[] = [];
+      for await (const some of stored.records(handoutPrefix(object)))
+        for (const [, one] of some) handouts.push(one as Handout);
+      yield { type: "rate", queue: queueIn(object), max, perMs, handouts };
     }
   }
 }

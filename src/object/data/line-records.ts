@@ -9,6 +9,7 @@ import * as keys from "../store/keys.ts";
 import { type Gap, numberOf, positionOf } from "../store/positions.ts";
 import type { Callback, Consumer, Receipt, StoredIndex, Task } from "../store/protocol.ts";
 import type { QueueSizes } from "../store/queue-sizes.ts";
+import type { StoredRate } from "../store/rates.ts";
 import { expiryKey } from "../store/receipts.ts";
 import type { History } from "../store/restore-gaps.ts";
 import { emptySlot, indexKey, type StoredTimer } from "../store/timers.ts";
@@ -22,6 +23,7 @@ import type {
   IndexLine,
   Line,
   ObjectLine,
+  RateLine,
   ReceiptLine,
   Sharing,
   TaskLine,
@@ -68,6 +70,8 @@ export class LineRecords {
         return this.#timer(line);
       case "task":
         return this.#task(line);
+      case "rate":
+        return this.#rate(line);
       case "heir":
         return this.#heir(line);
       case "receipt":
@@ -83,9 +87,11 @@ export class LineRecords {
     }
   }
 
-  #index({ class: className, name, fields, unique }: IndexLine): StateRecord[] {
+  #index({ class: className, name, fields, unique, each }: IndexLine): StateRecord[] {
     this.#once(`${keys.INDEXES}/${className}/${name}`, () => `the index ${name} of ${className}`);
-    this.#indexes.push(newIndex(this.#indexes, className, { name, fields, unique }));
+    this.#indexes.push(
+      newIndex(this.#indexes, className, { name, fields, unique, ...(each !== undefined && { each }) }),
+    );
     return [];
   }
 
@@ -158,6 +164,16 @@ export class LineRecords {
       }
     }
     return [...records, ...markers.map((marker): StateRecord => [marker, 0])];
+  }
+
+  #rate({ queue, max, perMs, handouts = [] }: RateLine): StateRecord[] {
+    const object = queueObject(queue);
+    this.#once(keys.RATE_PREFIX + object, () => `the rate of the queue ${quote(queue)}`);
+    const used = handouts.reduce((sum, [, attempts]) => sum + attempts, 0);
+    return [
+      [keys.RATE_PREFIX + object, { first: 0, end: handouts.length, used, max, perMs } satisfies StoredRate],
+      ...handouts.map((handout, number): StateRecord => [keys.handoutKey(object, number), handout]),
+    ];
   }
 
   #heir(line: HeirLine): StateRecord[] {

@@ -1,15 +1,17 @@
 import type { IndexDefinition } from "../classes/index-definition.ts";
+import type { Rate } from "../schedules/rate.ts";
 import type { Gap } from "../store/positions.ts";
 import type { Task, Timer } from "../store/protocol.ts";
+import type { Handout } from "../store/rates.ts";
 import type { Json } from "../values/format.ts";
 
 // The lines of an export. docs/guides/object-data.md describes them to users. This is a stored format: add, never change.
 
 /**
- * Format 5 lacks `heir` and the codes and causes of errors, format 4 also the `time` of events, format 3 also tasks,
+ * Format 6 lacks `each`, rates and `postponedSince`, format 5 also `heir` and the codes and causes of errors, format 4 also the `time` of events, format 3 also tasks,
  * format 2 also indexes, cron and retry policies, and format 1 also `gaps` and `eventId`. They are otherwise the same.
  */
-export const EXPORT_FORMAT = 6;
+export const EXPORT_FORMAT = 7;
 
 /** The first line. */
 export interface HeaderLine {
@@ -60,13 +62,32 @@ export interface TimerLine extends Address, Sharing, Omit<Timer, "given"> {
 export interface TaskLine
   extends Sharing,
     Pick<Task, "origin" | "group" | "isBlocked" | "isCancelled">,
-    Pick<TimerLine, "key" | "at" | "due" | "order" | "retry" | "failures" | "failingSince" | "error" | "errorDetails"> {
+    Pick<
+      TimerLine,
+      | "key"
+      | "at"
+      | "due"
+      | "order"
+      | "retry"
+      | "failures"
+      | "failingSince"
+      | "postponedSince"
+      | "error"
+      | "errorDetails"
+    > {
   readonly type: "task";
   readonly queue: string;
   readonly input: Json;
 
   readonly onSuccess?: CallbackLine;
   readonly onFailure?: CallbackLine;
+}
+
+/** The rate of a queue, with the attempts that count towards it, oldest first. */
+export interface RateLine extends Rate {
+  readonly type: "rate";
+  readonly queue: string;
+  readonly handouts?: readonly Handout[];
 }
 
 /** See `Callback`. */
@@ -125,6 +146,7 @@ export type Line =
   | ObjectLine
   | TimerLine
   | TaskLine
+  | RateLine
   | HeirLine
   | ReceiptLine
   | EventLine

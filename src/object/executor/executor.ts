@@ -9,6 +9,7 @@ import { type Batch, type Outcome, type Runner, RunnerLost, timerName, type Work
 import {
   type Cursor,
   type Effect,
+  type FindQuery,
   FREE_KEYS_FORMAT,
   type KeyedTimer,
   type Needs,
@@ -40,6 +41,7 @@ const NOT_RUN: Batch = {
   independent: [],
   effects: [],
   missing: [],
+  unanswered: undefined,
   assumed: [],
   assumedKeys: [],
   loads: 0,
@@ -254,10 +256,22 @@ export class Executor {
 
     const taken = queue.take(BATCH_CALLS, lastCall);
     const read = this.#prefetcher.take();
-    const { nextId: id, version, lastEvent, keepsRows, indexes, holders } = this.#store;
+    const { nextId: id, version, format, lastEvent, keepsRows, indexes, holders } = this.#store;
     const { crashed, mayChain } = this.#timers;
     const began = this.#clock.now();
-    const work = { id, version, mayChain, crashed, calls: taken, lastEvent, keepsRows, indexes, holders, ...read };
+    const work = {
+      id,
+      version,
+      format,
+      mayChain,
+      crashed,
+      calls: taken,
+      lastEvent,
+      keepsRows,
+      indexes,
+      holders,
+      ...read,
+    };
     const ran = await this.#paused(() => this.#run(work, taken));
     const timeouts = this.#timeoutsOf(taken, read.timers.length > 0);
     const batch = this.#needsCheck(ran) ? await this.#checkAssumptions(ran, timeouts) : ran;
@@ -270,6 +284,9 @@ export class Executor {
       if (answers !== undefined) queue.release(calls, withAnswers(calls, batch.outcomes, answers));
     }
     queue.putBack();
+    if (calls.length > 0 || batch.effects.length > 0) this.#store.forgetAnswers();
+    if (batch.unanswered !== undefined && batch.effects.length === 0)
+      await this.#answer(batch.unanswered, began, timeouts);
     if (this.#standing === "queued" && !this.#needsCommitLease(batch))
       await this.#leaveQueue(DEFAULT_OPTIONS.timeoutMs);
   }
@@ -330,9 +347,17 @@ export class Executor {
     }
   }
 
-  /** Whether the work that follows this batch will probably be committed. */
-  #needsCommitLease({ effects, missing }: Batch): boolean {
-    return !this.#isIdle && effects.length + missing.length > 0;
+  /**
+   * Gets the answer that a method lacked. If another executor has committed meanwhile, it commits nothing, which has a
+   * conflict. So it queues for the commit lease, during which the store's version stays.
+   */
+  async #answer(query: FindQuery, began: number, timeouts: Timeouts): Promise<void> {
+    if (!(await this.#store.answerAhead(query, timeouts.timeoutMs()))) await this.#commit([], began, timeouts);
+  }
+
+  /** Whether the work that follows this batch will probably be committed, or needs the version to stay. */
+  #needsCommitLease({ effects, missing, unanswered }: Batch): boolean {
+    return !this.#isIdle && (effects.length + missing.length > 0 || unanswered !== undefined);
   }
 
   async #run(work: Work, calls: readonly Call[]): Promise<Batch> {

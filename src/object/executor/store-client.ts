@@ -15,8 +15,11 @@ import {
   type Effect,
   EVENT,
   FINISH,
+  type FindQuery,
+  type FoundPage,
   type Head,
   type Holders,
+  type IndexRefusal,
   type Needs,
   type Query,
   RELEASE,
@@ -41,6 +44,7 @@ const VALUE_OVERHEAD = 9;
 const KEYS_PER_REQUEST = 1_024;
 /** How long a running method waits for an answer. That covers a save of the leader. */
 const LOOKUP_MS = 100;
+const PATIENT_LOOKUP_MS = 1_000;
 const NO_HOLDERS: ReadonlyMap<string, string> = new Map();
 
 /** What an executor uses of a `Session`. It has one command in flight at a time. */
@@ -82,6 +86,8 @@ export class StoreClient {
   indexes: readonly StoredIndex[] = [];
   /** The entries that `areFree` has found, and in which version. */
   #found = { version: ABSENT, holders: new Map<string, string>() };
+  /** By request, the answers that `answerAhead` has got, and for which version. */
+  #answered = { version: ABSENT, answers: new Map<string, unknown>() };
 
   /** @param commandBytes the size of the largest command. */
   constructor(channel: Channel, id: string, commandBytes: number) {
@@ -102,13 +108,31 @@ export class StoreClient {
 
   /** Local reads for the methods of a batch. */
   readonly source: Source = {
-    readNow: (query) => this.#channel.readNow?.(query, LOOKUP_MS),
-    read: (query) =>
-      this.#channel.read(query, { consistency: "local", timeoutMs: LOOKUP_MS }).then(
-        ({ answer }) => answer,
-        () => undefined,
-      ),
+    readNow: (query) => this.#answerTo(query) ?? this.#channel.readNow?.(query, this.#lookupMs),
+    read: async (query) => {
+      const options = { consistency: "local", timeoutMs: this.#lookupMs } as const;
+      return this.#answerTo(query) ?? (await this.#channel.read(query, options).catch(() => undefined))?.answer;
+    },
   };
+
+  /**
+   * Asks a query that has interrupted a method, and keeps the answer for its next run.
+   * @returns false if the store has a later version.
+   */
+  async answerAhead(query: FindQuery, timeoutMs: number): Promise<boolean> {
+    const read = await this.#channel.read(query, { consistency: "local", timeoutMs });
+    const answer = read.answer as FoundPage | IndexRefusal;
+    if (!("refusal" in answer) && answer.version !== this.version) return false;
+    const { version } = this;
+    if (this.#answered.version !== version) this.#answered = { version, answers: new Map() };
+    this.#answered.answers.set(JSON.stringify(query), answer);
+    return true;
+  }
+
+  /** Drops the answers of `answerAhead`. The progress of a build changes some without changing the version. */
+  forgetAnswers(): void {
+    if (this.#answered.answers.size > 0) this.#answered.answers = new Map();
+  }
 
   /** See `Work.holders`. */
   get holders(): ReadonlyMap<string, string> {
@@ -210,6 +234,16 @@ export class StoreClient {
    */
   async release(isAlone: boolean, timeoutMs: number): Promise<void> {
     await this.#channel.propose([RELEASE, this.id, isAlone], { timeoutMs });
+  }
+
+  #answerTo(query: Query): unknown {
+    const { version, answers } = this.#answered;
+    return version === this.version && answers.size > 0 ? answers.get(JSON.stringify(query)) : undefined;
+  }
+
+  /** A method whose query differs in each run needs a direct answer. It waits longer once the store has answered late. */
+  get #lookupMs(): number {
+    return this.#answered.answers.size > 0 ? PATIENT_LOOKUP_MS : LOOKUP_MS;
   }
 
   async #readTimer(object: string, key: string, timeouts: Timeouts): Promise<Timer | undefined> {

@@ -7,10 +7,12 @@ import { randomId } from "../common/ids.ts";
 import { OPEN_MS } from "../executor/executor.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { ask } from "../executor/store-reads.ts";
+import { oldOwner, UNKNOWN_QUERY } from "../store/format-errors.ts";
 import { findIndex } from "../store/indexes.ts";
 import {
   DEFINE_INDEX,
   DROP_INDEX,
+  EACH_FORMAT,
   HEAD,
   type Head,
   INDEX_FORMAT,
@@ -39,22 +41,23 @@ export async function defineIndexes({ session, descriptions }: FeatureHost): Pro
   let all = indexes;
   for (const [className, { indexes: declared }] of descriptions) {
     for (const definition of declared) {
-      if (format < INDEX_FORMAT) throw new RaftError("ERR_MACHINE_MODULE", OLD_OWNER);
+      if (format < INDEX_FORMAT) throw oldOwner("indexes");
+      if (format < EACH_FORMAT && definition.each !== undefined) throw oldOwner("indexes with `each`");
       if (findIndex(all, className, definition.name) === undefined) {
         all = await send(session, [DEFINE_INDEX, randomId(), className, definition], options);
       }
       const stored = findIndex(all, className, definition.name) as StoredIndex;
       if (isSameIndex(stored, definition)) continue;
-      const problem = `the index ${stored.name} of ${className} is stored as ${JSON.stringify({ fields: stored.fields, unique: stored.unique })}`;
+      const problem = `the index ${stored.name} of ${className} is stored as ${JSON.stringify({ fields: stored.fields, unique: stored.unique, each: stored.each })}`;
       const advice = `give the new definition another name, and remove the old one with dropIndex(${JSON.stringify(stored.name)})`;
       throw new RaftError("ERR_MACHINE_MODULE", `${problem}: ${advice}`);
     }
   }
+  // Methods cannot wait for a build. After an import, that of a small class thus ends before the first call.
+  const unbegun = format < EACH_FORMAT ? [] : all.filter(({ phase, visited }) => phase === "building" && visited === 0);
+  for (const _ of unbegun) all = await send(session, [INDEX_STEP], options);
   return all;
 }
-
-const OLD_OWNER =
-  "the process that owns the directory has an earlier flotilla, which has no indexes: upgrade flotilla in one deploy, and add indexes in the next";
 
 /** Removes an index. Its entries are deleted in the background. @returns whether it existed. */
 export async function removeIndex(host: FeatureHost, className: string, name: string): Promise<boolean> {
@@ -128,13 +131,19 @@ export function askIndex(
   const until = performance.now() + patienceMs;
   return async (query) => {
     for (let progress = -1; ; await delay(POLL_MS)) {
-      const { answer } = await session.read<Awaited<ReturnType<AskIndex>>>(query, options);
+      const { answer } = await session.read<Awaited<ReturnType<AskIndex>>>(query, options).catch(explainOldOwner);
       if (!isBuilding(answer) || performance.now() + POLL_MS >= until) return answer;
       // The process that began the build may have died.
       if (answer.progress === progress) await send(session, [INDEX_STEP]).catch(() => {});
       progress = answer.progress;
     }
   };
+}
+
+function explainOldOwner(error: RaftError): never {
+  throw error.code === "ERR_MACHINE_THREW" && error.message.includes(UNKNOWN_QUERY)
+    ? oldOwner("filters and sums")
+    : error;
 }
 
 function isBuilding(answer: object): answer is IndexRefusal & { refusal: "building" } {

@@ -1,3 +1,13 @@
+import type {
+  FieldsOf,
+  FilterOf,
+  IndexName,
+  IndexPage,
+  KeyOf,
+  Leading,
+  NextOf,
+  PageOptions,
+} from "../classes/index-types.ts";
 import type { ArgumentsOf, InnerMethods, Members, MethodName, Replicable } from "../classes/types.ts";
 import type { RetryPolicy } from "../schedules/retry.ts";
 import type { TaskError } from "../store/protocol.ts";
@@ -63,6 +73,28 @@ export function emit(event: unknown): void {
  */
 export function objectOf<Class extends Replicable>(Class: Class, id: string): InnerMethods<InstanceType<Class>> {
   return scopeOf("objectOf").objectOf(Class, id) as InnerMethods<InstanceType<Class>>;
+}
+
+/**
+ * Within a method: a page of an index, as a part of the running transaction. It sees all earlier calls, and what the running
+ * call has changed so far. The page has `limit` items, or all that match. The thread blocks while a peer answers.
+ * @param Class one of the classes that were passed to `open`.
+ * @throws TypeError outside a method; RaftError `ERR_INVALID_OPTION`. These fail the whole call: `ERR_LIMIT_EXCEEDED` if the
+ * page needs more than 10,000 entries or about 10 MiB to be read, or the call makes more than 1,000 requests;
+ * `ERR_INDEX_UNAVAILABLE` while the index is being built or has problems; `ERR_MACHINE_MODULE` for another class.
+ */
+export function find<
+  Class extends Replicable,
+  Name extends IndexName<Class>,
+  const Where extends Leading<KeyOf<Class, Name>> | readonly [] = readonly [],
+  Selected extends keyof FieldsOf<Class> = keyof FieldsOf<Class>,
+>(
+  Class: Class,
+  index: Name,
+  options?: PageOptions<Where, NextOf<KeyOf<Class, Name>, Where>, Selected, FilterOf<Class>>,
+): IndexPage<Pick<FieldsOf<Class>, Selected>>;
+export function find(Class: Replicable, index: string, options: object = {}): object {
+  return scopeOf("find").find(Class, index, options);
 }
 
 /**

@@ -7,6 +7,7 @@ import type { Replicable } from "../classes/types.ts";
 export interface Scope {
   emit(event: unknown): void;
   objectOf(Class: Replicable, id: string): object;
+  find(Class: Replicable, index: string, options: object): object;
   idOf(target: object): string;
   schedule(target: object, method: string, when: unknown, args: readonly unknown[]): string;
   unschedule(target: object, key: string): void;

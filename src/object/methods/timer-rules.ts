@@ -5,7 +5,7 @@ import { strictOptions } from "../../base/option-names.ts";
 import { describeThrown, detailsOf, isInstance, printed, STORED_LENGTH, withDetails } from "../../base/thrown.ts";
 import { checkName, MAX_KEY_BYTES } from "../common/limits.ts";
 import { type CronRule, nextOccurrence } from "../schedules/cron.ts";
-import { isPermanent, nextAttempt, readRetryPolicy } from "../schedules/retry.ts";
+import { delayOf, failingSince, isPermanent, nextAttempt, postponed, readRetryPolicy } from "../schedules/retry.ts";
 import type { KeyedTimer, Timer } from "../store/protocol.ts";
 import { isObject } from "../values/format.ts";
 import type { ScheduleOptions } from "./in-methods.ts";
@@ -127,7 +127,10 @@ function nextOfCron(failed: Timer & CronRule, after: number): Timer | null {
  * a rollback, that does not count as an attempt: the timer is postponed by a quarter of the time that it is overdue.
  */
 export function afterFailure([object, key, timer]: KeyedTimer, thrown: unknown, now: number): Timer {
-  const { errorDetails: _earlier, ...rest } = timer;
+  const { error: _error, errorDetails: _details, ...rest } = timer;
+  const ms = delayOf(thrown);
+  const later = ms === undefined ? undefined : postponed(timer, ms, now);
+  if (later !== undefined) return { ...rest, ...later };
   const failed = { ...rest, ...errorOf(thrown) };
   if (isInstance(thrown, RaftError) && failed.errorDetails?.code === "ERR_MACHINE_MODULE") {
     return {
@@ -136,7 +139,7 @@ export function afterFailure([object, key, timer]: KeyedTimer, thrown: unknown, 
     };
   }
   const failures = (timer.failures ?? 0) + 1;
-  const since = failures === 1 ? now : (timer.failingSince ?? now);
+  const since = failingSince(timer, now);
   const due = isPermanent(thrown)
     ? null
     : nextAttempt(timer.retry, { count: failures, since, subject: object + key }, now);

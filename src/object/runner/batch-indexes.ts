@@ -1,19 +1,19 @@
 import { RaftError } from "../../base/errors.ts";
-import { isSamePlacement, type Placement, placementOf, stepsOf } from "../classes/index-key.ts";
+import { type Placement, placementsBeyond, placementsOf } from "../classes/index-key.ts";
 import { quote } from "../common/limits.ts";
 import { classIn, idIn, nameOf } from "../common/object-names.ts";
 import { entryPrefix } from "../store/keys.ts";
 import { type IndexHint, NO_KEYS_BEFORE, SAME_KEYS, type StoredIndex } from "../store/protocol.ts";
-import type { Classes } from "../values/classes.ts";
-import { isObject } from "../values/format.ts";
 import { Misuse } from "../values/refusal.ts";
 import type { CachedObject } from "./cached-object.ts";
+import { readerOf } from "./instance-reader.ts";
 import type { Work } from "./runner.ts";
 
-/** An object's key in each index of its class. */
-export type IndexKeys = readonly (Placement | undefined)[];
+/** An object's keys in each index of its class. */
+export type IndexKeys = readonly (readonly Placement[])[];
 
-const KEYS = "a key may be a string, a number, a bigint, a boolean, a date or null";
+const KEYS =
+  "a key may be a string, a number, a bigint, a boolean, a date or null, and with `each` an array or a Set of those";
 
 /**
  * Checks the keys that the calls of one batch give their objects. The store maintains the entries; see store/indexes.ts.
@@ -38,8 +38,14 @@ export class BatchIndexes {
 
   /** An object's current index keys. Undefined if its class has no indexes. None of its methods may be running. */
   keysOf({ name, state, class: { classes } }: CachedObject): IndexKeys | undefined {
-    const read = (path: string) => valueAt(state?.instance, path, classes);
-    return this.#byClass.get(classIn(name))?.map((index) => placementOf(index, read));
+    const indexes = this.#byClass.get(classIn(name));
+    if (indexes === undefined) return undefined;
+    const reader = readerOf(state?.instance, classes);
+    return indexes.map((index) => placementsOf(index, reader));
+  }
+
+  named(className: string, name: string): StoredIndex | undefined {
+    return this.#byClass.get(className)?.find((index) => index.name === name);
   }
 
   /** Records the keys of an object if loading has changed it. A migration is kept, whatever its keys are. */
@@ -71,15 +77,16 @@ export class BatchIndexes {
       // Its deletion was undone, and no method has run on it.
       if (object.exists && object.state === undefined) continue;
       const indexKeys = this.keysOf(object) as IndexKeys;
-      const isSame = indexKeys.every((placement, at) => isSamePlacement(placement, old[at]));
+      const added = indexKeys.map((placements, at) => placementsBeyond(placements, old[at] ?? []));
+      const isSame = indexKeys.every(({ length }, at) => length === old[at]?.length && added[at]?.length === 0);
       this.#hasSameKeys.set(object, isSame && this.#hasSameKeys.get(object) !== false);
       if (isSame && object.inBatch !== "replaced") continue;
       keys.set(object.name, this.#exclusiveKeys(object.name, indexKeys));
       for (const [at, index] of this.#indexesOf(object.name).entries()) {
-        const placement = indexKeys[at];
-        if (placement === undefined || isSamePlacement(placement, old[at])) continue;
-        if (placement.problem !== undefined) throw invalidKey(object, index, placement);
-        if (placement.isExclusive) claims.push([object, index, entryPrefix(index.id) + placement.key]);
+        for (const placement of added[at] ?? []) {
+          if (placement.problem !== undefined) throw invalidKey(object, index, placement);
+          if (placement.isExclusive) claims.push([object, index, entryPrefix(index.id) + placement.key]);
+        }
       }
     }
     const claimed = new Map<string, string>();
@@ -107,7 +114,7 @@ export class BatchIndexes {
   #exclusiveKeys(name: string, indexKeys: IndexKeys): string[] {
     const keys: string[] = [];
     for (const [at, { id }] of this.#indexesOf(name).entries()) {
-      if (indexKeys[at]?.isExclusive) keys.push(entryPrefix(id) + indexKeys[at].key);
+      for (const { key, isExclusive } of indexKeys[at] ?? []) if (isExclusive) keys.push(entryPrefix(id) + key);
     }
     return keys;
   }
@@ -117,21 +124,13 @@ export class BatchIndexes {
   }
 }
 
-/** The value at a path, as `StoredObject.valueAt` finds it once the instance is stored. */
-function valueAt(instance: object | undefined, path: string, classes: Classes): unknown {
-  let value: unknown = instance;
-  for (const step of stepsOf(path)) {
-    if (!isObject(value) || ArrayBuffer.isView(value)) return undefined;
-    if (value !== instance && classes.hasCodecs && classes.codecOf(value, true) !== undefined) return value;
-    value = Object.hasOwn(value, step) ? Reflect.get(value, step) : undefined;
-  }
-  return value;
-}
-
-function invalidKey({ title }: CachedObject, { name }: StoredIndex, { problem, isTooLong }: Placement): Error {
+function invalidKey({ title }: CachedObject, { name }: StoredIndex, { problem, excess }: Placement): Error {
   const message = `${title} does not fit the index ${name}: ${problem}`;
-  if (isTooLong)
-    return new RaftError("ERR_LIMIT_EXCEEDED", `${message}; index a hash or a prefix in a field of its own`);
+  const advice = {
+    length: "index a hash or a prefix in a field of its own",
+    elements: "divide them among several objects",
+  };
+  if (excess !== undefined) return new RaftError("ERR_LIMIT_EXCEEDED", `${message}; ${advice[excess]}`);
   return new Misuse(`${message}; ${KEYS}`);
 }
 

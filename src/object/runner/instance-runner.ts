@@ -1,5 +1,5 @@
 import type { Catalog } from "../classes/catalog.ts";
-import { ABSENT, type Cursor } from "../store/protocol.ts";
+import { ABSENT, type Cursor, STORE_FORMAT } from "../store/protocol.ts";
 import { Interruptions } from "./interruptions.ts";
 import { Lookups } from "./lookups.ts";
 import { MethodScope } from "./method-scope.ts";
@@ -12,7 +12,7 @@ import { Warnings } from "./warnings.ts";
 const MAX_MISSING = 1_024;
 
 export const NO_WORK: Work = {
-  ...{ id: "", version: ABSENT, timers: [], dueBy: 0, mayChain: false, crashed: new Map() },
+  ...{ id: "", version: ABSENT, format: STORE_FORMAT, timers: [], dueBy: 0, mayChain: false, crashed: new Map() },
   ...{ calls: [], receipts: new Map(), lastEvent: 0, keepsRows: false, indexes: [], holders: new Map() },
 };
 
@@ -72,6 +72,7 @@ export class InstanceRunner implements Runner {
       assumedKeys,
       missing: missing.slice(0, MAX_MISSING),
       warnings: this.#warnings.take(),
+      unanswered: batch.unanswered,
       loads: lookups.loads,
       evictions: this.cache.takeEvictions(),
     };

@@ -77,14 +77,19 @@ export class Interruptions {
     }
   }
 
-  /** @param isFirst whether it is the lane's head, and so the one that was interrupted in the previous batch. */
-  interrupted(name: Lane, isFirst: boolean, { site, object, reached }: Omit<CacheMiss, "isAbsent">): void {
+  /**
+   * @param isFirst whether it is the lane's head, and so the one that was interrupted in the previous batch.
+   * @param miss undefined if it lacked the answer to a query.
+   */
+  interrupted(name: Lane, isFirst: boolean, miss: Omit<CacheMiss, "isAbsent"> | undefined): void {
     const lane = this.#lanes[name];
     const { previousMiss } = lane;
+    lane.isStuck = isFirst;
+    if (miss === undefined) return;
+    const { site, object } = miss;
     if (isFirst && previousMiss?.isAbsent && previousMiss.site === site && previousMiss.object !== object)
       lane.generatedIdSites.add(site);
-    lane.isStuck = isFirst;
-    lane.miss = { site, object, reached, isAbsent: false };
+    lane.miss = { ...miss, isAbsent: false };
   }
 
   /** The object that the lane's head was missing in the previous batch. */

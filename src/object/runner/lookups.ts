@@ -1,4 +1,14 @@
-import { type Cursor, type Query, type RowPage, STORE_FORMAT, type Version, type View } from "../store/protocol.ts";
+import {
+  type Cursor,
+  type FindQuery,
+  type FoundPage,
+  type IndexRefusal,
+  type Query,
+  type RowPage,
+  STORE_FORMAT,
+  type Version,
+  type View,
+} from "../store/protocol.ts";
 import type { CachedObject } from "./cached-object.ts";
 import type { ReadNow } from "./runner.ts";
 
@@ -31,6 +41,12 @@ export class Lookups {
       object.addPage(page);
       if (object.next === null && object.exists) this.loads++;
     }
+  }
+
+  /** Undefined if the store does not answer in time, or has another version. */
+  search(query: FindQuery): FoundPage | IndexRefusal | undefined {
+    const answer = this.#readNow?.(query) as FoundPage | IndexRefusal | undefined;
+    return answer === undefined || "refusal" in answer || answer.version === this.#version ? answer : undefined;
   }
 }
 

@@ -2,11 +2,14 @@ import { RaftError } from "../../base/errors.ts";
 import { strictOptions } from "../../base/option-names.ts";
 import type { Catalog } from "../classes/catalog.ts";
 import type { ObjectClass } from "../classes/class-definition.ts";
+import type { PageOptions } from "../classes/index-types.ts";
+import { mistakeOfPath } from "../classes/mistakes.ts";
 import type { Replicable } from "../classes/types.ts";
 import { checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_TIMER_BYTES, quote } from "../common/limits.ts";
 import { classIn, idIn, nameOf, SINGLETON } from "../common/object-names.ts";
 import type { EnqueueOptions } from "../methods/in-methods.ts";
 import { perThread, type Scope } from "../methods/per-thread.ts";
+import { PAGE_NAMES, planPage } from "../methods/plan-query.ts";
 import { checkQueue, limitedText, planTask, TASK_NAMES, taskOf } from "../methods/plan-task.ts";
 import { planTimer } from "../methods/timer-rules.ts";
 import { type Callback, isRecentTimer, RENEW, TASK, TIMER } from "../store/protocol.ts";
@@ -14,11 +17,14 @@ import { PROBED } from "../values/classes.ts";
 import { serialize, serializeSized } from "../values/copy.ts";
 import { isObject } from "../values/format.ts";
 import { Misuse, STUB_NAME } from "../values/refusal.ts";
+import { findInMethod } from "./find-in-method.ts";
 import { isCopied, resultOf } from "./invoke.ts";
 import type { OpenBatch } from "./open-batch.ts";
 import type { Transaction } from "./transaction.ts";
 
 const ENQUEUE = strictOptions<EnqueueOptions>("enqueue: ", { ...TASK_NAMES, onSuccess: true, onFailure: true });
+
+const FIND = strictOptions<PageOptions>("find: ", PAGE_NAMES);
 
 const OLD_OWNER =
   "schedule: the process that owns the directory has an earlier flotilla, without `cron` and `retry`: upgrade it first";
@@ -61,14 +67,30 @@ export class MethodScope implements Scope {
   }
 
   objectOf(Class: Replicable, id: string): object {
-    const [name, prototype] = this.#stubs.get(Class) ?? this.#stubOfSuccessor(Class) ?? [];
-    if (name === undefined || prototype === undefined) {
-      const message = `objectOf: ${quote(Class)} is not among the classes that were passed to open()`;
-      throw this.#batch().transaction.abort(new RaftError("ERR_MACHINE_MODULE", message));
-    }
+    const [name, prototype] = this.#entryOf(Class, "objectOf");
     const stub: Stub = Object.create(prototype);
     stub[STUB_NAME] = nameOf(name, checkName("objectOf: id", id, MAX_ID_BYTES));
     return stub;
+  }
+
+  find(Class: Replicable, index: string, options: PageOptions): object {
+    const transaction = this.#inMethod("run a query");
+    const [name] = this.#entryOf(Class, "find");
+    FIND.check(options);
+    const plan = planPage(name, index, options);
+    const batch = this.#batch();
+    const { classes, fields } = this.#catalog.get(name) as ObjectClass;
+    for (const [path] of plan.query.filter ?? []) {
+      const mistake = mistakeOfPath(name, fields, path);
+      if (mistake !== undefined) batch.warnings.once(mistake, "ERR_INVALID_OPTION", mistake);
+    }
+    return findInMethod(plan, {
+      index: batch.indexes?.named(name, index),
+      classes,
+      changed: transaction.overriding(batch.cache.used.filter((object) => classIn(object.name) === name)),
+      ask: (query) => batch.search(query),
+      abort: (error) => transaction.abort(error),
+    });
   }
 
   idOf(target: object): string {
@@ -139,6 +161,13 @@ export class MethodScope implements Scope {
     const transaction = this.#inMethod("delete an object");
     transaction.checkWritable("deletes an object");
     transaction.delete(object);
+  }
+
+  #entryOf(Class: Replicable, caller: string): readonly [name: string, prototype: object] {
+    const entry = this.#stubs.get(Class) ?? this.#stubOfSuccessor(Class);
+    if (entry !== undefined) return entry;
+    const message = `${caller}: ${quote(Class)} is not among the classes that were passed to open()`;
+    throw this.#batch().transaction.abort(new RaftError("ERR_MACHINE_MODULE", message));
   }
 
   /** Code of an earlier evaluation of the module that calls `open` knows only that evaluation's classes. */

@@ -75,6 +75,11 @@ export class ObjectCache {
     return object;
   }
 
+  /** The objects that were used since the last batch ended. */
+  get used(): readonly CachedObject[] {
+    return this.#used;
+  }
+
   /** Whether the loading of an object has begun. */
   has(name: string): boolean {
     const entry = this.#objects.get(name);

@@ -6,12 +6,17 @@ import { traceSync } from "../common/tracing.ts";
 import { perThread, type Scope } from "../methods/per-thread.ts";
 import { noTasks, taskOf } from "../methods/plan-task.ts";
 import { afterFailure, successorOf, type Times } from "../methods/timer-rules.ts";
+import { oldOwner } from "../store/format-errors.ts";
 import {
   CHANGE_TASK,
   type Cursor,
   DISCARD,
+  EACH_FORMAT,
   type Effect,
   EVENT,
+  type FindQuery,
+  type FoundPage,
+  type IndexRefusal,
   type KeyedTimer,
   PUT_RECEIPT,
   RECEIPT,
@@ -54,6 +59,9 @@ const FRUITLESS_PROBES = 8;
  */
 const BATCHED_REACH = 3;
 
+/** How many requests the queries of one call may make. */
+const MAX_SEARCHES = 1_000;
+
 /** Stands for the outcome of a call that needs an object loaded, or its receipt read. */
 const STALLED = Symbol("stalled");
 
@@ -84,6 +92,8 @@ export class OpenBatch implements TransactionHost {
   readonly effects: Effect[] = [];
   /** See `Batch.assumed`. */
   readonly assumed: string[] = [];
+  /** See `Batch.unanswered`. */
+  unanswered: FindQuery | undefined;
   /** See `Batch.independent`. */
   readonly independent: number[] = [];
   /** The running or latest call. */
@@ -214,13 +224,26 @@ export class OpenBatch implements TransactionHost {
   }
 
   onMiss(object: CachedObject): void {
-    const { reach, missing } = this.transaction;
+    const { reach, isVoid } = this.transaction;
     const site = siteOf(this.#call as Invocation, reach, object.name);
     if (object.next === "" && this.#interruptions?.generatedIdSites(this.#lane).has(site)) {
       object.clear();
       object.inBatch = "replaced";
       this.assumed.push(object.name);
-    } else if (reach > BATCHED_REACH && missing.length === 0) this.#mode.lookups?.load(object);
+    } else if (reach > BATCHED_REACH && !isVoid) this.#mode.lookups?.load(object);
+  }
+
+  /** The store's answer to a query of the running call. @throws to interrupt the call; RaftError `ERR_LIMIT_EXCEEDED`. */
+  search(query: FindQuery): FoundPage | IndexRefusal {
+    const { transaction } = this;
+    if (this.#work.format < EACH_FORMAT) throw transaction.abort(oldOwner("queries in methods"));
+    if (++transaction.searches > MAX_SEARCHES) {
+      const message = `the queries of a call may make ${MAX_SEARCHES} requests: divide the work with schedule()`;
+      throw transaction.abort(new RaftError("ERR_LIMIT_EXCEEDED", message));
+    }
+    const answer = transaction.isVoid ? undefined : this.#mode.lookups?.search(query);
+    if (answer === undefined) throw transaction.interruptFor(query);
+    return answer;
   }
 
   addEffects(effects: readonly Effect[]): void {
@@ -329,7 +352,7 @@ export class OpenBatch implements TransactionHost {
     try {
       return work(this.transaction, call);
     } catch (thrown) {
-      return this.transaction.missing.length > 0 ? this.#interrupted(call) : { thrown };
+      return this.transaction.isInterrupted ? this.#interrupted(call) : { thrown };
     }
   }
 
@@ -341,16 +364,18 @@ export class OpenBatch implements TransactionHost {
   }
 
   #interrupted(call: Invocation): Outcome | typeof STALLED {
-    const { missing, firstMissingAt, reached } = this.transaction;
-    const { name: object } = missing[0] as CachedObject;
+    const { missing, firstMissingAt, reached, unanswered } = this.transaction;
+    const object = missing[0]?.name;
     const [lane, isFirst] = [this.#lane, this.#isFirst];
     if (isFirst && this.#interruptions?.isHopeless(lane)) {
-      const problem = `${call.method}() was interrupted ${MAX_INTERRUPTIONS} times, and needs other objects in each run`;
+      const problem = `${call.method}() was interrupted ${MAX_INTERRUPTIONS} times, and needs other objects or queries in each run`;
       return {
         thrown: new RaftError("ERR_LIMIT_EXCEEDED", `${problem}: choose them before the call, and pass their ids`),
       };
     }
-    this.#interruptions?.interrupted(lane, isFirst, { site: siteOf(call, firstMissingAt, object), object, reached });
+    this.unanswered ??= unanswered;
+    const miss = object === undefined ? undefined : { site: siteOf(call, firstMissingAt, object), object, reached };
+    this.#interruptions?.interrupted(lane, isFirst, miss);
     return STALLED;
   }
 

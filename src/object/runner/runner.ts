@@ -1,6 +1,16 @@
 import type { AsyncResource } from "node:async_hooks";
 import type { RaftError, RaftErrorCode } from "../../base/errors.ts";
-import type { Cursor, Effect, KeyedTimer, Query, Receipt, StoredIndex, Version, View } from "../store/protocol.ts";
+import type {
+  Cursor,
+  Effect,
+  FindQuery,
+  KeyedTimer,
+  Query,
+  Receipt,
+  StoredIndex,
+  Version,
+  View,
+} from "../store/protocol.ts";
 import type { Idempotency } from "./idempotency.ts";
 
 /**
@@ -57,6 +67,8 @@ export interface Work {
   /** Unique among all batches. The keys of new timers are derived from it. */
   readonly id: string;
   readonly version: Version;
+  /** That of the store. */
+  readonly format: number;
   readonly timers: readonly KeyedTimer[];
   /** The time up to which `timers` were read. */
   readonly dueBy: number;
@@ -92,6 +104,8 @@ export interface Batch {
   readonly effects: readonly Effect[];
   /** What must be loaded for the remaining work, the most urgent first. */
   readonly missing: readonly Cursor[];
+  /** The query for which a call or a timer was interrupted, since it got no answer in the batch's version. */
+  readonly unanswered: FindQuery | undefined;
   /**
    * The objects that it has assumed to be absent without loading them. If one exists, the batch must be rolled back.
    */

@@ -1,7 +1,7 @@
 import { types } from "node:util";
 import { RaftError } from "../../base/errors.ts";
 import { isError, messageOf, unlessThrown } from "../../base/thrown.ts";
-import { isPermanent, PermanentError } from "../schedules/retry.ts";
+import { delayOf, isPermanent, PermanentError, RetryLater } from "../schedules/retry.ts";
 import { isObject } from "../values/format.ts";
 
 // What a method throws in its dedicated thread is sent to the app's thread as data. `structuredClone` would drop an
@@ -13,7 +13,7 @@ const MAX_DEPTH = 200;
 const MAX_OBJECTS = 1 << 18;
 
 const BUILT_IN = { Error, AggregateError, EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError };
-const KINDS = { ...BUILT_IN, RaftError, PermanentError };
+const KINDS = { ...BUILT_IN, RaftError, PermanentError, RetryLater };
 
 type Kind = keyof typeof KINDS;
 
@@ -48,6 +48,7 @@ export function sendThrown(thrown: unknown): SentThrown {
 
 function kindOf(error: Error): Kind {
   if (isPermanent(error)) return "PermanentError";
+  if (delayOf(error) !== undefined) return "RetryLater";
   return (Object.keys(KINDS) as Kind[]).findLast((kind) => error instanceof KINDS[kind]) ?? "Error";
 }
 

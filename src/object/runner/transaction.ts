@@ -3,7 +3,7 @@ import { mistakesOfInstance } from "../classes/mistakes.ts";
 import { MAX_DEPTH, MAX_REACH } from "../common/limits.ts";
 import { classIn, idIn, SINGLETON } from "../common/object-names.ts";
 import { AFTER_RETURN, READ_ONLY, type State } from "../state/state.ts";
-import { DELETE, type Effect, EVENT, RENEW, TASK, TIMER } from "../store/protocol.ts";
+import { DELETE, type Effect, EVENT, type FindQuery, RENEW, TASK, TIMER } from "../store/protocol.ts";
 import { callbacksOf } from "../store/tasks.ts";
 import { serialize } from "../values/copy.ts";
 import { Misuse } from "../values/refusal.ts";
@@ -14,7 +14,7 @@ import type { Invocation, Outcome } from "./runner.ts";
 import type { Warnings } from "./warnings.ts";
 
 /** Interrupts a call that needs an object which is not loaded. Such a call has no effect, even if it catches this. */
-const INTERRUPTED = new Error("an object must be loaded first; this call is undone, and will run again");
+const INTERRUPTED = new Error("an object or an index must be read first; this call is undone, and will run again");
 
 /** What a transaction needs of its runner. */
 export interface TransactionHost {
@@ -62,12 +62,17 @@ export class Transaction {
   /** What the whole call fails with, whatever its methods catch. */
   #abort: Error | undefined;
   #isProbing = false;
+  /** For each absent object on which a method runs: whether that method has written it so far. */
+  #unborn: Map<CachedObject, () => boolean> | undefined;
   /** The objects with indexes that it may have changed, and their previous keys. */
   #keysBefore: Map<CachedObject, IndexKeys> | undefined;
   /** What the call has emitted, scheduled and deleted. */
   effects: Effect[] = [];
   /** The objects that it needs loaded. If there are any, it has had no effect. */
   readonly missing: CachedObject[] = [];
+  /** How many requests its queries have made, and the one that got no answer. It has then had no effect. */
+  searches = 0;
+  unanswered: FindQuery | undefined;
   /** How many characters of rows it has changed. */
   changedLength = 0;
 
@@ -90,9 +95,19 @@ export class Transaction {
     return this.#reached.map(({ name }) => name);
   }
 
-  /** Whether the batch may have changed any of those objects. */
+  /** Whether the batch may have changed any of those objects, or the result of a query. */
   get hasUsedChanges(): boolean {
-    return this.#reached.some((object) => object.isChanged);
+    return this.searches > 0 || this.#reached.some((object) => object.isChanged);
+  }
+
+  /** Whether it must run again, since it lacked an object or an answer. */
+  get isInterrupted(): boolean {
+    return this.missing.length > 0 || this.unanswered !== undefined;
+  }
+
+  /** Whether it runs only to find out which objects it needs, or will be discarded anyway. */
+  get isVoid(): boolean {
+    return this.#isProbing || this.isInterrupted;
   }
 
   /** The value of `reach` at the first missing object. A method that catches the interruption may access more. */
@@ -200,6 +215,23 @@ export class Transaction {
     throw this.abort(INTERRUPTED);
   }
 
+  /** Those of these objects that may differ from the store, each with its instance, or undefined if it is absent. */
+  overriding(objects: readonly CachedObject[]): Map<CachedObject, object | undefined> {
+    const found = new Map<CachedObject, object | undefined>();
+    for (const object of objects) {
+      if (!object.isChanged && !this.#frames.some((frame) => frame.object === object)) continue;
+      if (!object.exists || this.#unborn?.get(object)?.() === false) found.set(object, undefined);
+      else if (object.isAdopted) found.set(object, object.state?.instance);
+    }
+    return found;
+  }
+
+  /** Interrupts the call until a request has been answered. @returns the error, to be thrown. */
+  interruptFor(query: FindQuery): Error {
+    if (!this.isInterrupted) this.unanswered = query;
+    return this.abort(INTERRUPTED);
+  }
+
   /** Makes the whole call fail, whatever its methods catch. @returns the error, to be thrown. */
   abort(error: Error): Error {
     this.#abort ??= error;
@@ -264,9 +296,17 @@ export class Transaction {
     const state = object.state as State;
     const mark = state.mark();
     const { length } = this.effects;
-    const outcome = this.#transact(state, frame, args);
-    const isWritten =
-      state.mark() !== mark || this.effects.some((effect, at) => at >= length && creates(effect, object));
+    const hasEffects = () => this.effects.some((effect, at) => at >= length && creates(effect, object));
+    const unborn = this.#unborn ?? new Map();
+    // A new object is small, so it describes its changes by its whole text.
+    this.#unborn = unborn.set(object, () => state.describeChanges() !== mark || hasEffects());
+    let outcome: Outcome;
+    try {
+      outcome = this.#transact(state, frame, args);
+    } finally {
+      unborn.delete(object);
+    }
+    const isWritten = state.mark() !== mark || hasEffects();
     if (isWritten) this.effects.splice(length, 0, ...initial);
     else discard();
     return outcome;

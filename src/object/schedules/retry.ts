@@ -1,5 +1,6 @@
 import { crc32 } from "node:zlib";
 import { backoff } from "../../base/backoff.ts";
+import { invalidOption } from "../../base/invalid-option.ts";
 import { strictOptions } from "../../base/option-names.ts";
 import { unlessThrown } from "../../base/thrown.ts";
 import { quote } from "../common/limits.ts";
@@ -37,6 +38,40 @@ export function isPermanent(thrown: unknown): boolean {
   return isObject(thrown) && unlessThrown(() => PERMANENT in thrown) === true;
 }
 
+const LATER = Symbol.for("flotilla.RetryLater");
+
+/**
+ * Makes a timer or a task try again after a time, as for a provider's `Retry-After`. That is no failure, and uses up no
+ * attempt. The policy's `forMs` still applies, and counts from the first failure or `RetryLater`.
+ */
+export class RetryLater extends Error {
+  override name = "RetryLater";
+  /** The delay in milliseconds. */
+  readonly ms: number;
+
+  /**
+   * @param ms the delay in milliseconds, from 0 to a century.
+   * @throws RaftError `ERR_INVALID_OPTION`
+   */
+  constructor(ms: number, options?: ErrorOptions) {
+    if (!isDelay(ms)) throw invalidOption("RetryLater", `a number of milliseconds from 0 to ${MAX_VALUE}`, ms);
+    super(`try again in ${ms} ms`, options);
+    this.ms = ms;
+  }
+}
+
+Object.defineProperty(RetryLater.prototype, LATER, { value: true });
+
+/** The delay that a {@link RetryLater} asks for; undefined for anything else. */
+export function delayOf(thrown: unknown): number | undefined {
+  const ms = unlessThrown(() => (isObject(thrown) && LATER in thrown ? Reflect.get(thrown, "ms") : undefined));
+  return isDelay(ms) ? ms : undefined;
+}
+
+function isDelay(ms: unknown): ms is number {
+  return typeof ms === "number" && ms >= 0 && ms <= MAX_VALUE;
+}
+
 const ATTEMPTS = 10;
 const FIRST_DELAY_MS = 1_000;
 const MAX_DELAY_MS = 3_600_000;
@@ -61,6 +96,36 @@ export function readRetryPolicy(policy: unknown): RetryPolicy {
     throw new Error(`retry.${name}: expected a whole number from 1 to ${MAX_VALUE}, got ${quote(value)}`);
   }
   return Object.fromEntries(entries);
+}
+
+/** What a timer or task stores of its attempts; see `Timer`. */
+interface Attempted {
+  readonly retry?: RetryPolicy;
+  readonly failures?: number;
+  readonly failingSince?: number;
+  readonly postponedSince?: number;
+}
+
+/** The time from which `forMs` counts, for an attempt that has not succeeded at `now`. */
+export function failingSince({ failures = 0, failingSince: since, postponedSince }: Attempted, now: number): number {
+  return postponedSince ?? (failures === 0 ? now : (since ?? now));
+}
+
+/**
+ * What a {@link RetryLater} changes; undefined if `forMs` has passed. The store uses this for tasks, so its results must
+ * never change.
+ */
+export function postponed(
+  attempted: Attempted,
+  ms: number,
+  now: number,
+): { due: number; postponedSince?: number } | undefined {
+  // Without a delay, a timer would keep its executor busy.
+  const due = Math.ceil(now + Math.max(1, ms));
+  const { forMs } = attempted.retry ?? {};
+  if (forMs === undefined) return { due };
+  const since = failingSince(attempted, now);
+  return now < since + forMs ? { due: Math.min(due, Math.ceil(since + forMs)), postponedSince: since } : undefined;
 }
 
 /** A series of failed attempts. */

@@ -18,3 +18,15 @@ export const SEE_MANUAL = "See docs/guides/upgrading.md in the package";
 export function says(error: unknown, text: string): boolean {
   return error instanceof RaftError && error.message.includes(text);
 }
+
+/** The error of an attached process that uses what the directory's owner lacks. */
+export function oldOwner(feature: string): RaftError {
+  const problem = `the process that owns the directory has an earlier flotilla, which has no ${feature}`;
+  return new RaftError(
+    "ERR_MACHINE_MODULE",
+    `${problem}: upgrade flotilla in one deploy, and add ${feature} in the next`,
+  );
+}
+
+/** What every version of the store says of a query that it does not know. */
+export const UNKNOWN_QUERY = "is not a query of the object store";

@@ -1,73 +1,41 @@
 import type { StateReader } from "../../machine/state-machine.ts";
+import { matches } from "../classes/index-key.ts";
 import { MAX_FOUND_LENGTH } from "../common/limits.ts";
 import { nameOf } from "../common/object-names.ts";
-import { type EntryChange, findIndex, indexesIn } from "./indexes.ts";
+import { findIndex, indexesIn } from "./indexes.ts";
 import { DUPLICATE, entryPrefix, problemPrefix } from "./keys.ts";
-import type {
-  CountQuery,
-  CountStep,
-  FindQuery,
-  FoundPage,
-  IndexRange,
-  IndexRefusal,
-  StoredIndex,
-  Version,
-} from "./protocol.ts";
+import type { FindQuery, FoundPage, IndexRange, IndexRefusal, StoredIndex, Version } from "./protocol.ts";
 import { StoredObject } from "./stored-object.ts";
 
-/** A page ends once it has this many characters. */
-const PAGE_LENGTH = 1 << 20;
-/** How many entries one step of a count reads. That takes a replica a few milliseconds. */
-const COUNT_STEP = 4_096;
+/** A step that reads objects ends after this many entries, or once it has read this many characters. */
+export const STEP_ENTRIES = 1_000;
+export const STEP_LENGTH = 1 << 20;
 /** How many problems a refusal describes. */
 const MAX_EXAMPLES = 10;
 
-export function find(state: StateReader, query: FindQuery): FoundPage | IndexRefusal {
+export function find(state: StateReader, query: FindQuery, version: Version): FoundPage | IndexRefusal {
   const index = usableIndex(state, query);
   if ("refusal" in index) return index;
-  const { from, to, reverse, limit, select } = query;
+  const { ask, from, to, reverse, limit, select, filter } = query;
   const prefix = entryPrefix(index.id);
-  const items: [id: string, text: string][] = [];
-  let length = 0;
-  let last = "";
-  for (const [key, id] of state.entries({ from: prefix + from, to: prefix + to, reverse })) {
-    if (items.length === limit || length >= PAGE_LENGTH) return { items, last: last.slice(prefix.length) };
-    const object = nameOf(index.class, id as string);
-    const text = select?.length === 0 ? "[0,{}]" : new StoredObject(state, object).textOf(select, MAX_FOUND_LENGTH);
-    if (text === undefined) return { refusal: "too large", id: id as string };
-    items.push([id as string, text]);
-    length += text.length;
-    last = key;
+  const items: FoundPage["items"][number][] = [];
+  let [read, length, last] = [0, 0, ""];
+  for (const [key, value] of state.entries({ from: prefix + from, to: prefix + to, reverse })) {
+    if (items.length === limit || read++ === STEP_ENTRIES || length >= STEP_LENGTH) return { items, last, version };
+    const id = value as string;
+    const object =
+      filter === undefined && select?.length === 0 ? undefined : new StoredObject(state, nameOf(index.class, id));
+    last = key.slice(prefix.length);
+    if (filter !== undefined && !matches(filter, (object as StoredObject).valueAt)) {
+      length += object?.length ?? 0;
+      continue;
+    }
+    const text = select?.length === 0 ? "[0,{}]" : object?.textOf(select, MAX_FOUND_LENGTH);
+    if (text === undefined) return { refusal: "too large", id };
+    items.push(ask === "search" ? [id, text, last] : [id, text]);
+    length += filter === undefined ? text.length : (object?.length ?? 0);
   }
-  return { items, last: undefined };
-}
-
-/**
- * Continues a count. Commits since its last step may have changed the part already counted, so the count is corrected
- * for them, and the result is the number of entries in one version. If those commits are no longer retained, it
- * restarts.
- */
-export function count(
-  state: StateReader,
-  query: CountQuery,
-  version: Version,
-  changesSince: (version: Version) => readonly EntryChange[] | undefined,
-): CountStep | IndexRefusal {
-  const index = usableIndex(state, query);
-  if ("refusal" in index) return index;
-  const prefix = entryPrefix(index.id);
-  const start = prefix + query.from;
-  const changes = query.before && changesSince(query.before.version);
-  const before = changes === undefined ? undefined : query.before;
-  const from = prefix + (before?.next ?? query.from);
-  let total = before?.count ?? 0;
-  for (const [key, difference] of changes ?? []) if (key >= start && key < from) total += difference;
-  let read = 0;
-  for (const [key] of state.entries({ from, to: prefix + query.to })) {
-    if (read === COUNT_STEP) return { version, count: total + read, next: key.slice(prefix.length) };
-    read++;
-  }
-  return { version, count: total + read, next: undefined };
+  return { items, last: undefined, version };
 }
 
 /** The first problems of an index: the id of an object, and what is wrong with its key or which object has it too. */
@@ -83,7 +51,8 @@ function examplesOf(state: StateReader, { id }: StoredIndex) {
   return examples;
 }
 
-function usableIndex(
+/** The index of a query, if it can answer. */
+export function usableIndex(
   state: StateReader,
   { class: className, index: name, depth }: IndexRange,
 ): StoredIndex | IndexRefusal {

@@ -2,7 +2,7 @@ import { beginStep } from "../../machine/command-clock.ts";
 import { erase } from "../../machine/erase.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import type { IndexDefinition } from "../classes/index-definition.ts";
-import { isSamePlacement, type Placement, placementOf } from "../classes/index-key.ts";
+import { entryOf, type Placement, placementsBeyond, placementsOf } from "../classes/index-key.ts";
 import { classIn, idIn, nameOf } from "../common/object-names.ts";
 import { DUPLICATE, entryPrefix, INDEXES, INVALID, indexPrefix, problemPrefix } from "./keys.ts";
 import { listObjects } from "./object-rows.ts";
@@ -12,16 +12,15 @@ import { StoredObject } from "./stored-object.ts";
 /*
  * The replicas derive the entries of an index from the rows, so it is correct whichever code has written them.
  *
- * Invariant: each object that an index covers, and that has its first field, has exactly one entry or one problem. An
+ * Invariant: each object that an index covers, has exactly one entry or one problem for each of its placements. An
  * exclusive key has an entry for one of its objects, and a problem for each other. Executors refuse calls that would
  * cause problems, so these come from older data and from migrations.
  */
 
 /** How many objects one step of a build indexes, and how many records one step of a removal deletes. */
 const STEP = 512;
-
-/** An entry that a commit has added (1) or removed (-1). */
-export type EntryChange = readonly [key: string, count: 1 | -1];
+/** A step of a build also ends with the object that brings it to this many entries. */
+const STEP_ENTRIES = 2_048;
 
 /** All indexes, including those that are being removed. */
 export function indexesIn(state: StateReader): readonly StoredIndex[] {
@@ -80,8 +79,8 @@ export function areKeysFree(state: StateReader, effects: readonly Effect[]): boo
 export class IndexUpdate {
   readonly #state: StateWriter;
   readonly #all: readonly StoredIndex[];
-  /** By object, its key before the commit in each index that covers it. */
-  readonly #before = new Map<string, (readonly [StoredIndex, Placement | undefined])[]>();
+  /** By object, its keys before the commit in each index that covers it. */
+  readonly #before = new Map<string, (readonly [StoredIndex, readonly Placement[]])[]>();
 
   constructor(state: StateWriter, all: readonly StoredIndex[], effects: readonly Effect[]) {
     this.#state = state;
@@ -94,7 +93,7 @@ export class IndexUpdate {
       const stored = hint === NO_KEYS_BEFORE ? undefined : new StoredObject(state, object);
       this.#before.set(
         object,
-        covering.map((index) => [index, stored && placementOf(index, stored.valueAt)]),
+        covering.map((index) => [index, stored === undefined ? [] : placementsOf(index, stored)]),
       );
     }
   }
@@ -103,18 +102,17 @@ export class IndexUpdate {
     return this.#before.size === 0;
   }
 
-  finish(): EntryChange[] {
+  finish(): void {
     const writers = new Map(this.#all.map((index) => [index, new IndexWriter(this.#state, index)]));
     const additions: (readonly [IndexWriter, id: string, Placement])[] = [];
     for (const [object, keysBefore] of this.#before) {
       beginStep();
-      const { valueAt } = new StoredObject(this.#state, object);
+      const stored = new StoredObject(this.#state, object);
       for (const [index, before] of keysBefore) {
-        const after = placementOf(index, valueAt);
-        if (isSamePlacement(before, after)) continue;
+        const after = placementsOf(index, stored);
         const writer = writers.get(index) as IndexWriter;
-        if (before !== undefined) writer.remove(idIn(object), before);
-        if (after !== undefined) additions.push([writer, idIn(object), after]);
+        for (const placement of placementsBeyond(before, after)) writer.remove(idIn(object), placement);
+        for (const placement of placementsBeyond(after, before)) additions.push([writer, idIn(object), placement]);
       }
     }
     // After all removals, since objects may swap keys.
@@ -125,13 +123,11 @@ export class IndexUpdate {
         Array.from(writers, ([index, { problems }]) => ({ ...index, problems })),
       );
     }
-    return [...writers.values()].flatMap(({ changes }) => changes);
   }
 }
 
 /** Changes the entries and problems of one index. */
 class IndexWriter {
-  readonly changes: EntryChange[] = [];
   problems: number;
   readonly #state: StateWriter;
   readonly #entries: string;
@@ -144,24 +140,22 @@ class IndexWriter {
     this.problems = index.problems;
   }
 
-  add(id: string, { key, isExclusive, problem }: Placement): void {
-    const entry = this.#entries + (isExclusive ? key : key + id);
+  add(id: string, placement: Placement): void {
+    const { key, isExclusive, problem } = placement;
+    const entry = this.#entries + entryOf(placement, id);
     if (problem !== undefined) this.#addProblem(INVALID + id, [id, problem]);
     else if (isExclusive && this.#state.get(entry) !== undefined) this.#addProblem(DUPLICATE + key + id, [id, key]);
-    else {
-      this.#state.put(entry, id);
-      this.changes.push([entry, 1]);
-    }
+    else this.#state.put(entry, id);
   }
 
-  remove(id: string, { key, isExclusive, problem }: Placement): void {
-    const entry = this.#entries + (isExclusive ? key : key + id);
+  remove(id: string, placement: Placement): void {
+    const { key, isExclusive, problem } = placement;
+    const entry = this.#entries + entryOf(placement, id);
     const mayBeShared = isExclusive && this.problems > 0;
     if (problem !== undefined) this.#removeProblem(INVALID + id);
     else if (mayBeShared && this.#state.get(entry) !== id) this.#removeProblem(DUPLICATE + key + id);
     else {
       erase(this.#state, entry);
-      this.changes.push([entry, -1]);
       if (mayBeShared) this.#passOn(key);
     }
   }
@@ -196,14 +190,18 @@ function covers(index: StoredIndex, object: string): boolean {
 function build(state: StateWriter, index: StoredIndex): StoredIndex {
   const objects = listObjects(state, nameOf(index.class, ""), index.last || undefined, STEP);
   const writer = new IndexWriter(state, index);
+  let [visited, entries] = [0, 0];
   for (const object of objects) {
     beginStep();
-    const placement = placementOf(index, new StoredObject(state, object).valueAt);
-    if (placement !== undefined) writer.add(idIn(object), placement);
+    const placements = placementsOf(index, new StoredObject(state, object));
+    for (const placement of placements) writer.add(idIn(object), placement);
+    visited++;
+    entries += placements.length;
+    if (entries >= STEP_ENTRIES) break;
   }
-  const progress = { visited: index.visited + objects.length, problems: writer.problems };
-  if (objects.length < STEP) return { ...index, ...progress, phase: "ready", last: "" };
-  return { ...index, ...progress, last: objects.at(-1) as string };
+  const progress = { visited: index.visited + visited, problems: writer.problems };
+  if (visited === objects.length && visited < STEP) return { ...index, ...progress, phase: "ready", last: "" };
+  return { ...index, ...progress, last: objects[visited - 1] as string };
 }
 
 /** Deletes the next records. @returns whether none is left. */

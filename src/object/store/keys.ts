@@ -1,5 +1,5 @@
 /*
- * The keys of the object store, format 9. The name of an object contains no NUL.
+ * The keys of the object store, format 10. The name of an object contains no NUL.
  *
  *     format                     1 after a snapshot of that format was imported; 2 from the first command of a later one on
  *     v/                         the version
@@ -19,6 +19,8 @@
  *     w/<queue>\0<group>\0<n>    the tasks that wait for the head of their group, in order: <queue>\0<key>
  *     c/<object>\0<key>          a task that is to call this object back
  *     q/<queue>                  the `QueueSizes` of a queue that has tasks
+ *     l/<queue>                  the `StoredRate` of a queue that has one. Format 9 has none
+ *     m/<queue>\0<number>        a `Handout` within that rate's period
  *     queues                     the same for all queues, in formats 6 and 7. The migration splits it
  *     i/<key>                    the receipt of an idempotency key
  *     heir                       see `HEIR`. Format 7 has none
@@ -46,6 +48,7 @@ export const FAILED_PREFIX = "f/";
 export const FAILED_TASK_PREFIX = "g/";
 export const DUE_PREFIX = "d/";
 export const QUEUE_PREFIX = "q/";
+export const RATE_PREFIX = "l/";
 export const JOINED_QUEUES = "queues";
 export const RECEIPT_PREFIX = "i/";
 /**
@@ -97,6 +100,14 @@ export function groupKey(queue: string, group: string): string {
 
 export function waitingPrefix(queue: string, group: string): string {
   return `w/${queue}\0${group}\0`;
+}
+
+export function handoutPrefix(queue: string): string {
+  return `m/${queue}\0`;
+}
+
+export function handoutKey(queue: string, number: number): string {
+  return handoutPrefix(queue) + sortable(number);
 }
 
 export function partKey(commit: string, part: number): string {

@@ -6,7 +6,7 @@ import { noteBuiltIn } from "../../machine/kinds.ts";
 import { IMPORT_SNAPSHOT, OBJECT_VERSIONS, type SnapshotImport } from "../../machine/offers.ts";
 import { SET_RESTORE } from "../../machine/restores.ts";
 import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../../machine/state-machine.ts";
-import { classIn, queueObject } from "../common/object-names.ts";
+import { nameOf, QUEUE_MARK, queueObject } from "../common/object-names.ts";
 import { WHOLE_KEY } from "../state/lines.ts";
 import { readBacklog } from "./backlog.ts";
 import { currentCommitLease, leaveQueue, takeCommitLease } from "./commit-leases.ts";
@@ -15,17 +15,9 @@ import { DueFloors } from "./due-floors.ts";
 import { applyEffects } from "./effects.ts";
 import { keptIn, readEventPage } from "./event-log.ts";
 import { expire, nextExpiry } from "./expiry.ts";
-import { NEEDS_IMPORT, NEEDS_REPLAY, SEE_MANUAL } from "./format-errors.ts";
-import { count, find } from "./index-reads.ts";
-import {
-  advanceIndexes,
-  areKeysFree,
-  defineIndex,
-  dropIndex,
-  type EntryChange,
-  IndexUpdate,
-  indexesIn,
-} from "./indexes.ts";
+import { NEEDS_IMPORT, NEEDS_REPLAY, SEE_MANUAL, UNKNOWN_QUERY } from "./format-errors.ts";
+import { find } from "./index-reads.ts";
+import { advanceIndexes, areKeysFree, defineIndex, dropIndex, IndexUpdate, indexesIn } from "./indexes.ts";
 import { FAILED_TASK_PREFIX, FORMAT, HEIR, VERSION } from "./keys.ts";
 import { areSmallWrites, listObjects, readPages, writeSmall } from "./object-rows.ts";
 import {
@@ -41,6 +33,7 @@ import {
   DEFINE_INDEX,
   DELETE,
   DROP_INDEX,
+  EACH_FORMAT,
   type Effect,
   EVENT,
   EXCHANGE,
@@ -73,8 +66,9 @@ import { RecentChanges } from "./recent-changes.ts";
 import { readRecords } from "./records.ts";
 import { beginHistory, historyToBegin } from "./restore-gaps.ts";
 import { dropStaged, stage, takeStaged } from "./staging.ts";
-import { Tasks } from "./tasks.ts";
+import { exchange, nextTaskDue } from "./tasks.ts";
 import { argumentLength, bytesOf, dueTimers, listTimers, nextDue } from "./timers.ts";
+import { Totals } from "./totals.ts";
 
 /** The options of {@link ObjectStore}. */
 export interface ObjectStoreOptions {
@@ -96,7 +90,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
   readonly version: number;
   readonly #isShared: boolean;
   #recent = new RecentChanges(rowLength);
-  #recentEntries = new RecentChanges(keyLength);
+  #totals = new Totals();
   #floors = new DueFloors();
   #queueChanges = new QueueChanges(0);
   /** See {@link SET_RESTORE}. */
@@ -115,7 +109,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
   opened(_state: StateReader, index: number): void {
     this.#queueChanges = new QueueChanges(index);
     this.#recent = new RecentChanges(rowLength);
-    this.#recentEntries = new RecentChanges(keyLength);
+    this.#totals = new Totals();
     this.#floors = new DueFloors();
   }
 
@@ -164,17 +158,9 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       case BEGIN:
         beginHistory(state, command, keptIn(state)[1]);
         return true;
-      case EXCHANGE: {
-        const floors = this.#floors.of(versionOf(state));
-        const tasks = new Tasks(state, floors);
-        const exchanged = tasks.exchange(command);
-        tasks.finish();
-        const queue = queueObject(command[1]);
-        this.#queueChanges.add(index, queue);
-        return command[9] === undefined
-          ? exchanged
-          : { ...exchanged, nextDue: nextDue(state, [classIn(queue)], floors) };
-      }
+      case EXCHANGE:
+        this.#queueChanges.add(index, queueObject(command[1]));
+        return exchange(state, this.#floors.of(versionOf(state)), command, time);
       case EXPIRE:
         expire(state, command);
         return nextExpiry(state, command[2]);
@@ -195,6 +181,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       case "view": {
         const view = this.#view(query, state);
         if (query.format === undefined) refuseRecentFormats(view);
+        if ((query.format ?? 0) < EACH_FORMAT && view.indexes?.some(({ each }) => each !== undefined)) throw tooOld();
         return view;
       }
       case "head": {
@@ -225,19 +212,22 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
         return { version: versionOf(state), ids } satisfies Holders;
       }
       case "find":
-        return find(state, query);
-      case "count": {
-        const version = versionOf(state);
-        return count(state, query, version, (since) => this.#recentEntries.between(since, version));
-      }
+      case "search":
+        return find(state, query, versionOf(state));
+      case "count":
+      case "total":
+        return this.#totals.step(state, query, versionOf(state));
       default:
-        throw new TypeError(`${inspect(query)} is not a query of the object store: call the object's methods`);
+        throw new TypeError(`${inspect(query)} ${UNKNOWN_QUERY}: call the object's methods`);
     }
   }
 
   #head(state: StateReader, classes: readonly string[]): Head {
     const version = versionOf(state);
-    const due = nextDue(state, classes, this.#floors.of(version));
+    const floors = this.#floors.of(version);
+    const [first = ""] = classes;
+    const isQueue = classes.length === 1 && first.startsWith(QUEUE_MARK);
+    const due = isQueue ? nextTaskDue(state, nameOf(first, ""), floors) : nextDue(state, classes, floors);
     const indexes = indexesIn(state);
     const head = {
       format: STORE_FORMAT,
@@ -275,9 +265,11 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
     if (!takeCommitLease(state, [executor, commitLeaseMs], isCurrent, time)) return false;
     const indexes = indexesIn(state);
     const update = indexes.length === 0 ? undefined : new IndexUpdate(state, indexes, effects);
-    const isSmall = update?.isEmpty !== false && areSmallWrites(effects);
+    const finishRecord = this.#totals.record(state, effects, time);
+    const isSmall = update?.isEmpty !== false && finishRecord === undefined && areSmallWrites(effects);
     const answers = isSmall ? [] : applyEffects(state, id, effects, now, this.#floors.of(expected));
-    if (update !== undefined) this.#recentEntries.add(expected, id, update.finish());
+    update?.finish();
+    finishRecord?.(expected, id);
     state.put(VERSION, id);
     this.#floors.follow(expected, id, effects, now);
     for (const [op, object] of effects)
@@ -299,10 +291,6 @@ function rowLength([, , rows = ""]: Change): number {
   return rows.length;
 }
 
-function keyLength([key]: EntryChange): number {
-  return key.length;
-}
-
 function versionOf(state: StateReader): Version {
   return (state.get(VERSION) as Version | undefined) ?? ABSENT;
 }
@@ -310,8 +298,11 @@ function versionOf(state: StateReader): Version {
 /** An executor before format 4 cannot read small objects, nor run timers with cron or a retry policy. */
 function refuseRecentFormats({ pages, changes = [], timers }: View): void {
   const hasSmall = [...pages, ...changes].some(([, , rows = ""]) => rows.startsWith(`${WHOLE_KEY}\t`));
-  if (!hasSmall && !timers.some(([, , timer]) => isRecentTimer(timer))) return;
-  throw new Error(
+  if (hasSmall || timers.some(([, , timer]) => isRecentTimer(timer))) throw tooOld();
+}
+
+function tooOld(): Error {
+  return new Error(
     `a newer version of flotilla has stored objects in format ${STORE_FORMAT}, which this process cannot read: upgrade it`,
   );
 }

@@ -1,7 +1,10 @@
 import type { ErrorDetails } from "../../base/thrown.ts";
 import type { IndexDefinition } from "../classes/index-definition.ts";
+import type { EncodedFilter } from "../classes/index-key.ts";
+import type { Rate } from "../schedules/rate.ts";
 import type { RetryPolicy } from "../schedules/retry.ts";
 import type { Lines } from "../state/lines.ts";
+import type { ExactSum } from "./exact-sum.ts";
 import type { Gap } from "./positions.ts";
 
 // The commands and queries of the object store. Commands are arrays that begin with a number, which distinguishes them
@@ -9,9 +12,12 @@ import type { Gap } from "./positions.ts";
 
 /**
  * The format of the store. Format 4 has added small objects, 5 indexes, cron and retry policies, 6 tasks, 7 expiry, 8
- * timers that keep their next occurrence, and the codes and causes of errors, and 9 commits that require free keys.
+ * timers that keep their next occurrence, and the codes and causes of errors, 9 commits that require free
+ * keys, and 10 indexes with `each`, rates, and postponed attempts.
  */
-export const STORE_FORMAT = 9;
+export const STORE_FORMAT = 10;
+export const EACH_FORMAT = 10;
+export const RATE_FORMAT = 10;
 export const FREE_KEYS_FORMAT = 9;
 export const TERMS_FORMAT = 9;
 /** From this format on, a page of timers or tasks is bounded by all their bytes, not by their arguments alone. */
@@ -46,6 +52,8 @@ export interface Timer {
   readonly retry?: RetryPolicy;
   /** With `retry`: when the first of `failures` happened. */
   readonly failingSince?: number;
+  /** With `retry.forMs`: when it first failed or was postponed, once it has been postponed. */
+  readonly postponedSince?: number;
   /** Whether it runs only once for all intervals that have passed. */
   readonly skipsMissed?: boolean;
   /** How many attempts have failed in a row, and the error of the last one. */
@@ -95,7 +103,9 @@ export interface TaskError extends ErrorDetails {
 export type Report =
   | readonly [key: string, lease: string, state: "running" | "released"]
   | readonly [key: string, lease: string, state: "succeeded", result: string]
-  | readonly [key: string, lease: string, state: "failed" | "failed for good", error: TaskError];
+  | readonly [key: string, lease: string, state: "failed" | "failed for good", error: TaskError]
+  /** From format 10 on. The error counts only if the task's `forMs` has passed. */
+  | readonly [key: string, lease: string, state: "postponed", error: TaskError, ms: number];
 
 /**
  * A worker reports, and requests up to `wanted` tasks under this lease. `now` is its wall clock. With `releasesLost` it
@@ -116,7 +126,10 @@ export type Exchange = readonly [
   terms?: ExchangeTerms,
 ];
 
-export type ExchangeTerms = Record<string, never>;
+/** With a `rate`, which needs format 10, the exchange first sets or lifts that of its queue. */
+export interface ExchangeTerms {
+  readonly rate?: Rate | null;
+}
 
 /** The result of an {@link Exchange}. */
 export interface Exchanged {
@@ -127,6 +140,8 @@ export interface Exchanged {
   readonly hasMore: boolean;
   /** When the queue's next task is due; null if it has none. */
   readonly nextDue?: number | null;
+  /** If the queue's rate allows no further attempt: until when, on the worker's clock. */
+  readonly opensAt?: number;
   /** Whether it has set a timer of an object. */
   readonly hasCalledBack: boolean;
 }
@@ -364,26 +379,33 @@ export interface IndexRange {
   readonly depth: number;
   readonly from: string;
   readonly to: string;
+  readonly filter?: EncodedFilter;
 }
 
 /** Answered with a {@link FoundPage} or an {@link IndexRefusal}. */
 export interface FindQuery extends IndexRange {
-  readonly ask: "find";
+  /** A store before format 10 would ignore a filter, and refuses a "search". */
+  readonly ask: "find" | "search";
   readonly reverse: boolean;
   readonly limit: number;
   readonly select: readonly string[] | undefined;
 }
 
 export interface FoundPage {
-  /** The texts are those of state/whole.ts, and have at least the selected fields. */
-  readonly items: readonly (readonly [id: string, text: string])[];
-  /** The key of the last item; undefined if none follows. */
+  /** The texts are those of state/whole.ts, and have at least the selected fields. Only a "search" has the entries' keys. */
+  readonly items: readonly (readonly [id: string, text: string, entry?: string])[];
+  /** The key of the last entry that was read; undefined if none follows. */
   readonly last: string | undefined;
+  /** Absent before format 10. */
+  readonly version?: Version;
 }
 
 /** Answered with a {@link CountStep} or an {@link IndexRefusal}. */
 export interface CountQuery extends IndexRange {
-  readonly ask: "count";
+  /** A store before format 10 would ignore a filter and a sum, and refuses a "total". */
+  readonly ask: "count" | "total";
+  /** The path whose values are added. */
+  readonly sum?: string;
   readonly before: CountStep | undefined;
 }
 
@@ -391,6 +413,7 @@ export interface CountQuery extends IndexRange {
 export interface CountStep {
   readonly version: Version;
   readonly count: number;
+  readonly sum?: ExactSum;
   readonly next: string | undefined;
 }
 
@@ -399,6 +422,7 @@ export type IndexRefusal =
   | { readonly refusal: "unknown"; readonly names: readonly string[] }
   | { readonly refusal: "too deep"; readonly fields: readonly string[] }
   | { readonly refusal: "too large"; readonly id: string }
+  | { readonly refusal: "no number"; readonly id: string; readonly problem: string }
   | { readonly refusal: "building"; readonly visited: number; readonly progress: number }
   | {
       readonly refusal: "faulty";
@@ -411,7 +435,7 @@ export interface Head {
   /** A store before format 4 omits it. An executor may be attached to one, and must then write what it expects. */
   readonly format?: number;
   readonly version: Version;
-  /** When the first timer of the requested classes is due; null if they have none. */
+  /** When the first timer of the requested classes is due; null if they have none. For one queue, its rate counts too. */
   readonly nextDue: number | null;
   /** The number of the latest event. */
   readonly lastEvent: number;

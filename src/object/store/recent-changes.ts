@@ -12,8 +12,8 @@ interface Commit<Change> {
 }
 
 /**
- * The latest commits, from which an executor catches up with what others have written, and a count with the entries of
- * an index. It is a cache in a replica's memory: a reader that is further behind starts over.
+ * The latest commits, from which an executor catches up with what others have written, and a count or a sum with the
+ * changes to an index. It is a cache in a replica's memory: a reader that is further behind starts over.
  */
 export class RecentChanges<Change> {
   /** By the version that the commit replaced, oldest first. */

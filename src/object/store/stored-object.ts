@@ -1,5 +1,5 @@
 import type { StateReader } from "../../machine/state-machine.ts";
-import { stepsOf } from "../classes/index-key.ts";
+import { type FieldReader, stepsOf } from "../classes/index-key.ts";
 import { joinRows } from "../state/join-rows.ts";
 import { WHOLE_KEY } from "../state/lines.ts";
 import { withPages } from "../state/pages.ts";
@@ -16,7 +16,9 @@ const INSTANCE: Tagged = { $: "ref", of: INSTANCE_ID };
 const CONTAINERS: readonly string[] = ["Object", "dictionary", "instance", "sparse", "Array"];
 
 /** Reads the fields of an object from the store, without the user's code. Of a large one it reads only the rows it needs. */
-export class StoredObject {
+export class StoredObject implements FieldReader {
+  /** How many characters it has read. */
+  length: number;
   readonly #state: StateReader;
   readonly #name: string;
   /** The text of a small object. */
@@ -28,22 +30,23 @@ export class StoredObject {
     this.#state = state;
     this.#name = name;
     this.#text = state.get(rowPrefix(name) + WHOLE_KEY) as string | undefined;
+    this.length = this.#text?.length ?? 0;
   }
 
-  /** The primitive or the date at a path, an empty object for any other value, or undefined. See also `valueAt` of a runner. */
-  readonly valueAt = (path: string): unknown => {
-    let json: Json = INSTANCE;
-    for (const step of stepsOf(path)) {
-      const tagged = tagOf(json);
-      if (tagged?.$ === "ref" && tagged.of === INSTANCE_ID) json = this.#field(step);
-      else if (tagged?.class?.endsWith(ENCODED)) return OPAQUE;
-      else if (tagged === undefined) json = propertyOf(json, step);
-      else if (tagged.$ === "sparse" && step === "length") json = tagged.length;
-      else json = CONTAINERS.includes(tagged.$) ? propertyOf(tagged.of, step) : undefined;
-      const found = tagOf(json);
-      if (found?.$ === "ref" && found.of !== INSTANCE_ID) json = this.#node(found.of as number);
-    }
-    return leafOf(json);
+  /** The primitive or the date at a path, an empty object for any other value, or undefined. See also runner/instance-reader.ts. */
+  readonly valueAt = (path: string): unknown => leafOf(this.#resolved(this.#jsonAt(path)));
+
+  /** The elements are as {@link valueAt} returns them. */
+  readonly elementsAt = (path: string): readonly unknown[] | undefined => {
+    const found = this.#jsonAt(path);
+    const json = this.#resolved(found);
+    const { $: kind, of } = Array.isArray(json) ? { $: "Array", of: json } : (tagOf(json) ?? {});
+    let elements: Json[] | undefined;
+    if (kind === "Array" || kind === "Set") elements = of as Json[];
+    else if (kind === "sparse")
+      elements = Object.entries(of as object).flatMap(([key, item]) => (isArrayIndex(key) ? [item] : []));
+    else if (kind === "table" && of === "Set") elements = this.#itemsOf(tagOf(found)?.of as number);
+    return elements?.map((element) => leafOf(this.#resolved(element)));
   };
 
   /**
@@ -82,6 +85,35 @@ export class StoredObject {
     return stringifyWhole(joinRows(sorted, this.#name));
   }
 
+  /** The JSON at a path, which may be a reference. */
+  #jsonAt(path: string): Json {
+    let json: Json = INSTANCE;
+    for (const step of stepsOf(path)) {
+      json = this.#resolved(json);
+      const tagged = tagOf(json);
+      if (tagged?.$ === "ref") json = this.#field(step);
+      else if (tagged?.class?.endsWith(ENCODED)) return OPAQUE;
+      else if (tagged === undefined) json = propertyOf(json, step);
+      else if (tagged.$ === "sparse" && step === "length") json = tagged.length;
+      else json = CONTAINERS.includes(tagged.$) ? propertyOf(tagged.of, step) : undefined;
+    }
+    return json;
+  }
+
+  /** Follows a reference, unless it is to the instance. */
+  #resolved(json: Json): Json {
+    const tagged = tagOf(json);
+    return tagged?.$ === "ref" && tagged.of !== INSTANCE_ID ? this.#node(tagged.of as number) : json;
+  }
+
+  /** The items of a Set whose entries are rows. */
+  #itemsOf(table: number): Json[] {
+    const prefix = rowPrefix(this.#name);
+    return Array.from(this.#state.entries({ prefix: `${prefix}${table}.` }), ([key, text]) => {
+      return (JSON.parse(this.#joined(key.slice(prefix.length), text as string)) as Json[])[0];
+    });
+  }
+
   #field(name: string): Json {
     if (this.#text !== undefined) return propertyOf(this.#small().fields, name);
     const field = this.#rootRow().fields.find(([other]) => other === name);
@@ -111,12 +143,18 @@ export class StoredObject {
   }
 
   #joined(key: string, text: string): string {
-    return withPages(key, text, (page) => this.#state.get(rowPrefix(this.#name) + page) as string);
+    const joined = withPages(key, text, (page) => this.#state.get(rowPrefix(this.#name) + page) as string);
+    this.length += joined.length + ROW_LENGTH;
+    return joined;
   }
 }
 
 /** The overhead charged for a row on top of its text: reading it costs as much as this many characters. */
 const ROW_LENGTH = 64;
+
+function isArrayIndex(key: string): boolean {
+  return String(Number(key) >>> 0) === key && key !== "4294967295";
+}
 
 function isTable(json: Json): boolean {
   return isRecord(json) && json.$ === "table";

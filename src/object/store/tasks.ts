@@ -1,20 +1,22 @@
 import { detailsOf } from "../../base/thrown.ts";
 import { beginStep } from "../../machine/command-clock.ts";
 import { erase, insert } from "../../machine/erase.ts";
-import type { StateWriter } from "../../machine/state-machine.ts";
+import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { classIn, queueObject } from "../common/object-names.ts";
-import { nextAttempt } from "../schedules/retry.ts";
+import { failingSince, nextAttempt, postponed } from "../schedules/retry.ts";
 import type { Json } from "../values/format.ts";
 import { mapReferences } from "../values/references.ts";
 import { type Floors, lowerFloor } from "./due-floors.ts";
 import { callbackKey, groupKey, integerAt, sortable, TIMERS, waitingPrefix } from "./keys.ts";
 import type { Callback, Exchange, Exchanged, Report, Task, TaskError, Timer } from "./protocol.ts";
 import { addToSizes } from "./queue-sizes.ts";
+import { declareRate, opensAt, withinRate } from "./rates.ts";
 import {
   argumentLength,
   bytesOf,
   dueNames,
   emptySlot,
+  nextDue,
   PAGE_LENGTH,
   PAGE_TIMERS,
   readSlot,
@@ -36,6 +38,26 @@ const EXPIRED: TaskError = {
   name: "Error",
   message: "its lease has expired: the process has died, was cut off, or has blocked its event loop",
 };
+
+/** Applies a worker's command. @param time the log's. */
+export function exchange(state: StateWriter, floors: Floors, command: Exchange, time: number): Exchanged {
+  const [, queue, now] = command;
+  const [object, terms] = [queueObject(queue), command[9]];
+  if (terms?.rate !== undefined) declareRate(state, object, terms.rate);
+  const tasks = new Tasks(state, floors);
+  const exchanged = tasks.exchange(command, time);
+  tasks.finish();
+  if (terms === undefined) return exchanged;
+  const opens = opensAt(state, object);
+  const held = opens !== undefined && { opensAt: now + opens - time };
+  return { ...exchanged, nextDue: nextDue(state, [classIn(object)], floors), ...held };
+}
+
+/** When a queue can next hand out a task; null if it has none. @param object its pseudo-object. */
+export function nextTaskDue(state: StateReader, object: string, floors?: Floors): number | null {
+  const due = nextDue(state, [classIn(object)], floors);
+  return due === null ? null : Math.max(due, opensAt(state, object) ?? due);
+}
 
 /** Changes tasks for one command. Call `finish` afterwards. */
 export class Tasks {
@@ -78,12 +100,13 @@ export class Tasks {
     const task = this.#get(object, key);
     if (task?.due !== null) return;
     this.#count(object).failed--;
-    this.#admit(object, key, { ...task, due: now, failures: 0 });
+    const { postponedSince: _since, ...rest } = task;
+    this.#admit(object, key, { ...rest, due: now, failures: 0 });
   }
 
-  /** Applies a worker's reports, and then leases it the tasks that are due. */
-  exchange([, queue, now, lease, leaseMs, reports, wanted, releasesLost, countsAllBytes]: Exchange): Exchanged {
-    const measure = countsAllBytes ? bytesOf : argumentLength;
+  /** Applies a worker's reports, and then leases it the tasks that are due. @param time the log's. */
+  exchange(command: Exchange, time: number): Exchanged {
+    const [, queue, now, , leaseMs, reports, wanted, releasesLost] = command;
     const object = queueObject(queue);
     const lost: string[] = [];
     for (const report of reports) {
@@ -97,7 +120,22 @@ export class Tasks {
       else lost.push(key);
     }
     const leased: [key: string, task: Task][] = [];
-    const limit = Math.min(wanted, PAGE_TIMERS);
+    let hasMore = false;
+    withinRate(this.#state, object, time, (allowed) => {
+      hasMore = this.#lease(command, Math.min(wanted, PAGE_TIMERS, allowed), leased);
+      return leased.length;
+    });
+    return { leased, lost, hasMore, hasCalledBack: this.#hasCalledBack };
+  }
+
+  /** Looks at up to `limit` due tasks, and appends those that it leases. @returns whether there were any. */
+  #lease(
+    [, queue, now, lease, leaseMs, , , , countsAllBytes]: Exchange,
+    limit: number,
+    leased: [string, Task][],
+  ): boolean {
+    const measure = countsAllBytes ? bytesOf : argumentLength;
+    const object = queueObject(queue);
     const due = limit === 0 ? [] : dueNames(this.#state, [classIn(object)], this.#floors, now, limit);
     let length = 0;
     for (const name of due) {
@@ -112,7 +150,7 @@ export class Tasks {
         leased.push([key, task]);
       }
     }
-    return { leased, lost, hasMore: due.length > 0, hasCalledBack: this.#hasCalledBack };
+    return due.length > 0;
   }
 
   finish(): void {
@@ -135,6 +173,13 @@ export class Tasks {
         this.#callBack(key, task.onSuccess, report[3], now);
         this.#remove(object, key, task);
         break;
+      case "postponed": {
+        const { lease: _lease, ...free } = task;
+        const later = postponed(task, report[4], now);
+        if (later === undefined) this.#fail(object, key, task, report[3], true, now);
+        else this.#set(object, key, { ...free, ...later });
+        break;
+      }
       default:
         this.#fail(object, key, task, report[3], report[2] === "failed for good", now);
     }
@@ -144,7 +189,7 @@ export class Tasks {
   #fail(object: string, key: string, task: Task, error: TaskError, isPermanent: boolean, now: number): void {
     const { lease: _lease, errorDetails: _earlier, ...free } = task;
     const failures = (task.failures ?? 0) + 1;
-    const since = failures === 1 ? now : (task.failingSince ?? now);
+    const since = failingSince(task, now);
     const due = isPermanent ? null : nextAttempt(task.retry ?? {}, { count: failures, since, subject: key }, now);
     if (due === null && task.onFailure !== undefined) {
       this.#callBack(key, task.onFailure, JSON.stringify([[error]]), now);

@@ -116,8 +116,9 @@ export class Timers {
   /** If a timer has failed permanently: makes it due again or, with null, cancels it. */
   resolveFailed(object: string, key: string, due: number | null): void {
     const slot = readSlot(this.#state, object, key);
-    if (slot.stored?.[1].due === null)
-      this.replace(slot, due === null ? null : { ...slot.stored[1], due, failures: 0 });
+    if (slot.stored?.[1].due !== null) return;
+    const { postponedSince: _since, ...timer } = slot.stored[1];
+    this.replace(slot, due === null ? null : { ...timer, due, failures: 0 });
   }
 
   finish(): void {

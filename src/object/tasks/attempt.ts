@@ -5,7 +5,7 @@ import type { Description } from "../classes/description.ts";
 import { classesOf } from "../classes/description.ts";
 import { classIn } from "../common/object-names.ts";
 import { tracePromise } from "../common/tracing.ts";
-import { isPermanent, PermanentError } from "../schedules/retry.ts";
+import { delayOf, isPermanent, PermanentError } from "../schedules/retry.ts";
 import type { Report, Task } from "../store/protocol.ts";
 import { deserialize, serialize } from "../values/copy.ts";
 
@@ -108,10 +108,9 @@ export class Attempt {
   }
 
   #fail(thrown: unknown): void {
-    this.#end(
-      [this.key, this.lease, isPermanent(thrown) ? "failed for good" : "failed", describeThrown(thrown)],
-      thrown,
-    );
+    const [ms, error] = [delayOf(thrown), describeThrown(thrown)];
+    if (ms !== undefined) this.#end([this.key, this.lease, "postponed", error, ms]);
+    else this.#end([this.key, this.lease, isPermanent(thrown) ? "failed for good" : "failed", error], thrown);
   }
 
   #end(report: Report, thrown?: unknown): void {

@@ -9,6 +9,9 @@ import { quote } from "../common/limits.ts";
 import { classIn, queueObject } from "../common/object-names.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { CHECK_OPTIONS, watchOf } from "../executor/store-watch.ts";
+import { asOption } from "../methods/plan-task.ts";
+import { type Rate, readRate } from "../schedules/rate.ts";
+import { oldOwner } from "../store/format-errors.ts";
 import {
   EXCHANGE,
   type Exchange,
@@ -16,6 +19,7 @@ import {
   FULL_SIZE_FORMAT,
   type Head,
   type Query,
+  RATE_FORMAT,
   type Report,
   TERMS_FORMAT,
 } from "../store/protocol.ts";
@@ -55,6 +59,11 @@ export interface WorkOptions {
   readonly leaseMs?: number | undefined;
   /** For how many milliseconds `stop()` lets running handlers finish. Default 5,000. */
   readonly stopMs?: number | undefined;
+  /**
+   * Limits the attempts of the queue's tasks in all processes together, retries included. The store keeps the rate that
+   * was declared last, until `null` lifts it. Default: the stored rate stays as it is.
+   */
+  readonly rate?: Rate | null | undefined;
 }
 
 /** A worker in this process; see `work`. */
@@ -71,13 +80,31 @@ const schema = optionsObject("", {
   timeoutMs: v.optional(integerIn(1, MAX_TIMER_MS), 60_000),
   leaseMs: v.optional(integerIn(100, MAX_TIMER_MS), 10_000),
   stopMs: v.optional(integerIn(0, MAX_TIMER_MS), 5_000),
+  rate: v.optional(v.unknown()),
 });
 
-type WorkSettings = v.InferOutput<typeof schema>;
+type WorkSettings = Omit<v.InferOutput<typeof schema>, "rate">;
 
 /** @throws RaftError `ERR_INVALID_OPTION` */
-export function parseWorkOptions(options: WorkOptions): WorkSettings {
-  return parseStrictly(schema, options);
+export function parseWorkOptions(options: WorkOptions): WorkSettings & Pick<WorkOptions, "rate"> {
+  const { rate, ...settings } = parseStrictly(schema, options);
+  return { ...settings, rate: rate === undefined || rate === null ? rate : asOption("work", () => readRate(rate)) };
+}
+
+/**
+ * Sets or lifts the rate of a queue.
+ * @param format that of the store.
+ * @throws RaftError `ERR_MACHINE_MODULE` if that has no rates; the errors of `Session`.
+ */
+export async function declareRate(
+  { session }: WorkerHost,
+  queue: string,
+  rate: Rate | null,
+  format: number,
+): Promise<void> {
+  if (format >= RATE_FORMAT)
+    await session.propose([EXCHANGE, queue, 0, "", 0, [], 0, true, true, { rate }] satisfies Exchange);
+  else if (rate !== null) throw oldOwner("rates");
 }
 
 /** What a worker needs of its objects. */
@@ -104,6 +131,8 @@ export class RunningWorker implements TaskWorker {
   #commands = 0;
   /** When the first task is due as far as this worker knows, on the wall clock. */
   #nextDue = 0;
+  /** Until when the queue's rate allowed no attempt, as of the last exchange. */
+  #opensAt = 0;
   /** When the leases must be renewed, and when a stopping worker abandons its handlers, on the monotonic clock. */
   #renewAt = Number.POSITIVE_INFINITY;
   #stopAt = Number.POSITIVE_INFINITY;
@@ -251,9 +280,10 @@ export class RunningWorker implements TaskWorker {
     });
     this.#reports.splice(0, ended.length);
     if (mustRenew || this.#running.size === 0) this.#renewAt = sentAt + leaseMs / 3;
+    this.#opensAt = result.opensAt ?? 0;
     // An earlier store does not say.
     if (result.nextDue === undefined) watchOf(this.#host.session).notify(queueObject(this.queue));
-    else this.#nextDue = Math.min(this.#nextDue, result.nextDue ?? Number.POSITIVE_INFINITY);
+    else this.#nextDue = Math.min(this.#nextDue, Math.max(result.nextDue ?? Number.POSITIVE_INFINITY, this.#opensAt));
     if (result.hasCalledBack || this.#isInDoubt) this.#host.refresh();
     this.#isInDoubt = false;
     for (const attempt of renewed) attempt.heldUntil = heldUntil;
@@ -323,7 +353,10 @@ export class RunningWorker implements TaskWorker {
     const check = async (due: number | undefined) => {
       // The next exchange reports the queue's state anyway.
       if (signal.aborted || this.#nextDue <= this.#clock.wall()) return signal.aborted || undefined;
-      const nextDue = due ?? (await this.#readHead()).nextDue ?? Number.POSITIVE_INFINITY;
+      const nextDue =
+        due === undefined
+          ? ((await this.#readHead()).nextDue ?? Number.POSITIVE_INFINITY)
+          : Math.max(due, this.#opensAt);
       if (nextDue >= this.#nextDue) return undefined;
       this.#nextDue = nextDue;
       this.#wake();
@@ -353,7 +386,9 @@ export class RunningWorker implements TaskWorker {
   #onEnd(attempt: Attempt, report: Report, thrown: unknown): void {
     const { key, number } = attempt;
     this.#retire(attempt);
-    this.#reports.push(report);
+    // An earlier store can only count the attempt.
+    const isUnknown = report[2] === "postponed" && (this.#format ?? 0) < RATE_FORMAT;
+    this.#reports.push(isUnknown ? [key, attempt.lease, "failed", report[3]] : report);
     this.#wake();
     if (report[2] !== "failed" && report[2] !== "failed for good") return;
     const message = `attempt ${number} of the task ${key} in the queue ${quote(this.queue)} has failed: ${report[3].message}`;

@@ -5,7 +5,7 @@ import { strictOptions } from "../../base/option-names.ts";
 import { type Objects, objectsOf } from "../../object/api/open-handle.ts";
 import { describe, readCatalog } from "../../object/classes/catalog.ts";
 import type { ClassesByName, Openable } from "../../object/classes/types.ts";
-import { classIn, queueObject, SINGLETON } from "../../object/common/object-names.ts";
+import { queueObject, SINGLETON } from "../../object/common/object-names.ts";
 import { callBuiltin } from "../../object/executor/stubs.ts";
 import type { OpenOptions } from "../../object/open.ts";
 import { InstanceRunner } from "../../object/runner/instance-runner.ts";
@@ -14,6 +14,7 @@ import { objectOptionsSchema, parseObjectOptions } from "../../object/serving/op
 import { serve } from "../../object/serving/serve.ts";
 import { consumersIn } from "../../object/store/consumers.ts";
 import { keptIn } from "../../object/store/event-log.ts";
+import { nextTaskDue } from "../../object/store/tasks.ts";
 import { nextDue } from "../../object/store/timers.ts";
 import { RunningWorker } from "../../object/tasks/worker.ts";
 import { parseOptions } from "../../options/supervisor-options.ts";
@@ -68,7 +69,7 @@ export async function serveInMemory<Classes extends ClassesByName & Openable<Cla
   const workers = () => [...served.handlers.values()].filter((one) => one instanceof RunningWorker);
   /** A task is not due before its worker has a slot for it. */
   const taskDue = ({ queue, blockedUntil }: RunningWorker) => {
-    const due = nextDue(store.state, [classIn(queueObject(queue))]);
+    const due = nextTaskDue(store.state, queueObject(queue));
     return due === null ? null : Math.max(due, blockedUntil ?? due);
   };
   const firstDue = () => {

@@ -36,6 +36,8 @@ const EXPECTED: readonly RaftErrorCode[] = [
   "ERR_NOT_LEADER",
   "ERR_PEER_DOWN",
 ];
+/** The share of a running method's reads that get no answer in time. */
+const LATE_LOOKUPS = 0.2;
 const UNLIMITED = Number.POSITIVE_INFINITY;
 /** Longer than any run. */
 const IDEMPOTENCY_MS = 2 ** 40;
@@ -196,8 +198,11 @@ export class App {
 
   #channel(): Channel {
     const { channel, onCommand } = this.#options;
+    const { scheduler, ledger } = this.#shared;
     return {
       read: (query, options) => channel.read(query, options),
+      // No virtual time can pass while a method runs.
+      readNow: (query) => (scheduler.draw.chance(LATE_LOOKUPS) ? undefined : ledger.answer(query)),
       propose: (command, options) => {
         if (command[0] !== RELEASE) this.#runner.committing(command[2] as string);
         onCommand();

@@ -53,6 +53,7 @@ export class AttemptChecks {
       succeeded: outcome === "succeeded",
       failed: hasFailed,
       "failed for good": outcome !== undefined,
+      postponed: false,
     }[state];
     expectThat(isTrue, "replies are true", () => `${nameOf(attempt)} is wrongly reported as ${state}`);
   }

@@ -12,6 +12,7 @@ import {
   EXCHANGE,
   type Exchanged,
   FINISH,
+  type Query,
   STAGE,
   type Version,
 } from "../../../object/store/protocol.ts";
@@ -47,6 +48,11 @@ export class Ledger extends ObjectStore {
     }
     this.#check(() => this.#follow(command, result));
     return result;
+  }
+
+  /** Answers a query from the latest state. */
+  answer(query: Query): unknown {
+    return this.#state && this.query(query, this.#state);
   }
 
   /** Forwards a command and its result to the task model. */

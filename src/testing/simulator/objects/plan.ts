@@ -65,7 +65,7 @@ export function drawObjectPlan(seed: number, initialBytes: number): ObjectPlan {
 export interface TaskPlan {
   /** How many workers an app has for each queue. */
   readonly workers: number;
-  readonly settings: Record<keyof WorkOptions, number>;
+  readonly settings: Record<Exclude<keyof WorkOptions, "rate">, number>;
   /** The longest time that a handler takes, unless it hangs. */
   readonly workMs: number;
   /** The relative weights of a handler's behaviours. One that kills terminates its app. */

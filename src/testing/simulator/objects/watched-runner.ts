@@ -2,7 +2,16 @@ import { beginCommand, endCommand } from "../../../machine/command-clock.ts";
 import type { Catalog } from "../../../object/classes/catalog.ts";
 import { SINGLETON } from "../../../object/common/object-names.ts";
 import type { Call } from "../../../object/executor/call-queue.ts";
-import type { Aside, Batch, Invocation, Outcome, Update, Visibility, Work } from "../../../object/runner/runner.ts";
+import type {
+  Aside,
+  Batch,
+  Invocation,
+  Outcome,
+  Source,
+  Update,
+  Visibility,
+  Work,
+} from "../../../object/runner/runner.ts";
 import { ROWS, type Version } from "../../../object/store/protocol.ts";
 import { isObject } from "../../../object/values/format.ts";
 import { Misuse } from "../../../object/values/refusal.ts";
@@ -71,13 +80,13 @@ export class WatchedRunner extends InspectedRunner {
     this.#hook = hook;
   }
 
-  override run(work: Work): Batch {
+  override run(work: Work, source?: Source): Batch {
     const { timers, calls } = work;
     const { scheduler } = this.#options;
     const called = calls.map(({ object }) => object);
     this.#sample([...this.#recent, ...called]);
     this.#hook.entered.clear();
-    const batch = super.run(work);
+    const batch = super.run(work, source);
     for (const [at, [object, , { method, due }]] of timers.entries()) {
       const earlyMs = (due ?? Number.POSITIVE_INFINITY) - scheduler.wallNow();
       if (earlyMs > 0 && this.#hook.entered.has(at))

@@ -1,0 +1,28 @@
+import { types } from "node:util";
+import { type FieldReader, stepsOf } from "../classes/index-key.ts";
+import type { Classes } from "../values/classes.ts";
+import { isObject } from "../values/format.ts";
+
+/** Reads an instance as `StoredObject` does once the instance is stored. Without one, the object is absent. */
+export function readerOf(instance: object | undefined, classes: Classes): FieldReader {
+  const isEncoded = (value: object) => classes.hasCodecs && classes.codecOf(value, true) !== undefined;
+  const valueAt = (path: string): unknown => {
+    let value: unknown = instance;
+    for (const step of stepsOf(path)) {
+      if (!isObject(value) || ArrayBuffer.isView(value)) return undefined;
+      if (value !== instance && isEncoded(value)) return value;
+      value = Object.hasOwn(value, step) ? Reflect.get(value, step) : undefined;
+    }
+    return value;
+  };
+  return {
+    valueAt,
+    elementsAt(path) {
+      const value = valueAt(path);
+      if (!isObject(value) || isEncoded(value)) return undefined;
+      if (types.isSet(value)) return [...Set.prototype.values.call(value)];
+      // An array may be very sparse.
+      return Array.isArray(value) ? value.filter(() => true) : undefined;
+    },
+  };
+}
