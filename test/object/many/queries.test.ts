@@ -2,7 +2,7 @@ import { describe, expect, expectTypeOf, test } from "vitest";
 import { find } from "../../../src/index.ts";
 import { openInMemory } from "../../../src/testing/memory/open-in-memory.ts";
 import classes, { Ticket } from "../fixtures/help-desk.ts";
-import { MemoryCluster } from "../memory-cluster.ts";
+import { MemoryCluster, poseAsFormat7 } from "../memory-cluster.ts";
 import { all } from "./classes.ts";
 
 type Tickets = Awaited<ReturnType<typeof openInMemory<typeof classes>>>["Ticket"];
@@ -201,4 +201,19 @@ describe("find in a method", () => {
   test("is refused outside a method", () => {
     expect(() => find(Ticket, "byNumber")).toThrow(TypeError);
   });
+});
+
+test("an owner with an earlier format is asked for nothing that it would ignore", async () => {
+  class Plain extends Ticket {
+    static override indexes = { byNumber: ["number"] } as never;
+    first() {
+      return find(Plain as typeof Ticket, "byNumber");
+    }
+  }
+  const cluster = new MemoryCluster();
+  poseAsFormat7(cluster);
+  await expect(cluster.openMany(classes)).rejects.toThrow("which has no indexes with `each`");
+  await using app = await cluster.openMany({ Plain });
+  await expect(app.Plain.get("a").first()).rejects.toThrow("which has no queries in methods");
+  await expect(app.work("mail", () => {}, { rate: { max: 1, perMs: 1 } })).rejects.toThrow("which has no rates");
 });
