@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
 import { classIn, idIn, nameOf, queueIn, SINGLETON } from "../../object/common/object-names.ts";
-import { consumersOf, indexesOf, objectLines, positionsOf, timerLines } from "../../object/data/export.ts";
+import { consumersOf, indexesOf, objectLines, positionsOf, rateLines, timerLines } from "../../object/data/export.ts";
 import type { TimerLine } from "../../object/data/lines.ts";
 import { STAND_INS } from "../../object/data/stand-ins.ts";
 import type { StoredObjects } from "../../object/data/stored-objects.ts";
@@ -38,8 +38,10 @@ export async function* showOverview(stored: StoredObjects, isJson: boolean): Asy
   });
   const backlog = await stored.ask<Backlog>({ ask: "backlog" });
   const queues = backlog.queues.map(({ object, pending, failed }) => ({ queue: queueIn(object), pending, failed }));
-  if (isJson)
-    return yield `${jsonOf({ classes, ...(indexes.length > 0 && { indexes }), ...(queues.length > 0 && { queues }), failed, lastEvent, consumers })}\n`;
+  const rates: { queue: string; max: number; perMs: number }[] = [];
+  for await (const { queue, max, perMs } of rateLines(stored)) rates.push({ queue, max, perMs });
+  const optional = Object.entries({ indexes, queues, rates }).filter(([, items]) => items.length > 0);
+  if (isJson) return yield `${jsonOf({ classes, ...Object.fromEntries(optional), failed, lastEvent, consumers })}\n`;
   if (classes.length === 0) yield "no objects\n";
   else {
     const rows = classes.map((row) => [row.class || '""', row.objects, row.pendingTimers, row.failedTimers]);
@@ -61,6 +63,7 @@ export async function* showOverview(stored: StoredObjects, isJson: boolean): Asy
     yield `  ${printable(name)} ${jsonOf(id)}, timer ${jsonOf(key)}: ${printable(error ?? "")}\n`;
   }
   if (queues.length > 0) yield `\n${table(["queue", "pending tasks", "failed tasks"], queues.map(Object.values))}`;
+  if (rates.length > 0) yield `\n${table(["queue with a rate", "max", "perMs"], rates.map(Object.values))}`;
   yield `\nlast event: ${lastEvent}\n`;
   if (consumers.length > 0) yield `\n${table(["consumer", "position", "lag"], consumers.map(Object.values))}`;
 }

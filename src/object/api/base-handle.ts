@@ -159,7 +159,8 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
     if (rate !== undefined && !served.handlers.has(key)) await declareRate(served, queue, rate, format);
     while (!served.handlers.has(key) && this.#allHandlers.has(key)) await this.#allHandlers.get(key)?.stop();
     if (this.#stopped !== undefined) throw new RaftError("ERR_STOPPED", STOPPED);
-    if (served.handlers.has(key)) throw invalidOption("queue", "one on which this handle does not work yet", queue);
+    if (served.handlers.has(key))
+      throw invalidOption("queue", "one on which this app does not work yet (stop its worker first)", queue);
     return this.#add(key, new RunningWorker(served, served.backend.clock, queue, handler, settings));
   }
 

@@ -312,7 +312,7 @@ export class ClassObjects<Class extends Replicable> {
   /** A path that the class lacks is no error, since objects that it has not migrated yet may have it. */
   #warnOfPaths(paths: readonly string[]): void {
     for (const path of paths) {
-      const mistake = mistakeOfPath(this.#name, this.#description.fields, path);
+      const mistake = mistakeOfPath(this.#name, this.#description, path);
       if (mistake !== undefined) this.#served.warnOnce(new RaftError("ERR_INVALID_OPTION", mistake));
     }
   }

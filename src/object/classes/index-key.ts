@@ -62,6 +62,7 @@ export function placementsOf(index: IndexDefinition, { valueAt, elementsAt }: Fi
   for (const element of elements) {
     if (element === undefined) continue;
     const placement = placementOf(index, (path) => (path === each ? element : values.get(path))) as Placement;
+    if (encodeValue(element) === undefined) return [misplaced(`an element of ${each} is ${describe(element)}`)];
     if (placement.problem !== undefined) return [placement];
     if (byKey.set(placement.key, placement).size <= MAX_ELEMENTS) continue;
     return [{ ...misplaced(`${each} has more than ${MAX_ELEMENTS} distinct elements`), excess: "elements" }];

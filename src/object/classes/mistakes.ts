@@ -63,8 +63,16 @@ export function mistakeOfSelect(className: string, fields: ClassFields, name: st
 }
 
 /** The mistake in a path of a filter or a sum, if it is one. */
-export function mistakeOfPath(className: string, fields: ClassFields, path: string): string | undefined {
-  const problem = whyMissing(fields, stepsOf(path)[0] as string);
+export function mistakeOfPath(
+  className: string,
+  { fields, indexes }: { readonly fields: ClassFields; readonly indexes: readonly IndexDefinition[] },
+  path: string,
+): string | undefined {
+  const index = indexes.find(({ each }) => each === path);
+  const problem =
+    index === undefined
+      ? whyMissing(fields, stepsOf(path)[0] as string)
+      : `it is a list; to look for an element, use \`where\` with the index ${index.name}`;
   return problem && `${className}: a query finds nothing at ${quote(path)}: ${problem}`;
 }
 

@@ -136,7 +136,8 @@ async function* taskLines(stored: StoredObjects): AsyncGenerator<TaskLine> {
   }
 }
 
-async function* rateLines(stored: StoredObjects): AsyncGenerator<RateLine> {
+/** The rates of the queues. */
+export async function* rateLines(stored: StoredObjects): AsyncGenerator<RateLine> {
   for await (const page of stored.records(RATE_PREFIX)) {
     for (const [key, rate] of page) {
       const [object, { max, perMs }] = [key.slice(RATE_PREFIX.length), rate as StoredRate];

@@ -148,6 +148,7 @@ export function planRange(className: string, index: string, options: RangeOption
   }
   const depth = where.length + ([from, to, prefix].some((bound) => bound !== undefined) ? 1 : 0);
   const filter = options.filter === undefined ? [] : encodeFilter(options.filter);
+  if (filter.some(([, values]) => values.length === 0)) upper.push(fixed);
   const bounds = { from: lower.sort().at(-1) as string, to: upper.sort()[0] as string };
   return { class: className, index, depth, ...bounds, ...(filter.length > 0 && { filter }) };
 }

@@ -124,7 +124,8 @@ function nextOfCron(failed: Timer & CronRule, after: number): Timer | null {
 
 /**
  * What replaces a timer whose method has thrown. If this process's code cannot run it, as during a deployment or after
- * a rollback, that does not count as an attempt: the timer is postponed by a quarter of the time that it is overdue.
+ * a rollback, or an index cannot answer it yet, that does not count as an attempt: the timer is postponed by a quarter of the
+ * time that it is overdue.
  */
 export function afterFailure([object, key, timer]: KeyedTimer, thrown: unknown, now: number): Timer {
   const { error: _error, errorDetails: _details, ...rest } = timer;
@@ -132,7 +133,8 @@ export function afterFailure([object, key, timer]: KeyedTimer, thrown: unknown, 
   const later = ms === undefined ? undefined : postponed(timer, ms, now);
   if (later !== undefined) return { ...rest, ...later };
   const failed = { ...rest, ...errorOf(thrown) };
-  if (isInstance(thrown, RaftError) && failed.errorDetails?.code === "ERR_MACHINE_MODULE") {
+  const code = isInstance(thrown, RaftError) ? failed.errorDetails?.code : undefined;
+  if (code === "ERR_MACHINE_MODULE" || code === "ERR_INDEX_UNAVAILABLE") {
     return {
       ...failed,
       due: now + Math.ceil(Math.min(MAX_WAIT_MS, Math.max(MIN_WAIT_MS, (now - timer.at) / 4))),

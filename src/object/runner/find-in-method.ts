@@ -60,8 +60,8 @@ export function findInMethod({ query, cursorOf }: PagePlan, context: FindContext
     const hasMore = last !== undefined || known.length > limit;
     return { items: page.map(({ copy }) => copy()), next: hasMore ? cursorOf(page.at(-1)?.entry ?? "") : undefined };
   }
-  const problem = `find: the index ${query.index} of ${query.class} has neither ${limit} matches nor its end within ${MAX_STEPS} steps`;
-  const advice = "narrow the query with `where`, or lower `limit`";
+  const problem = `find: the index ${query.index} of ${query.class} gives neither a full page nor its end within ${MAX_STEPS} steps`;
+  const advice = "narrow the query with `where`, or add an index that has the fields of the filter";
   throw context.abort(new RaftError("ERR_LIMIT_EXCEEDED", `${problem} of up to 1,000 entries or 1 MiB: ${advice}`));
 }
 

@@ -79,14 +79,14 @@ export class MethodScope implements Scope {
     FIND.check(options);
     const plan = planPage(name, index, options);
     const batch = this.#batch();
-    const { classes, fields } = this.#catalog.get(name) as ObjectClass;
+    const loaded = this.#catalog.get(name) as ObjectClass;
     for (const [path] of plan.query.filter ?? []) {
-      const mistake = mistakeOfPath(name, fields, path);
+      const mistake = mistakeOfPath(name, loaded, path);
       if (mistake !== undefined) batch.warnings.once(mistake, "ERR_INVALID_OPTION", mistake);
     }
     return findInMethod(plan, {
       index: batch.indexes?.named(name, index),
-      classes,
+      classes: loaded.classes,
       changed: transaction.overriding(batch.cache.used.filter((object) => classIn(object.name) === name)),
       ask: (query) => batch.search(query),
       abort: (error) => transaction.abort(error),

@@ -5,7 +5,7 @@ import type { Description } from "../classes/description.ts";
 import { classesOf } from "../classes/description.ts";
 import { classIn } from "../common/object-names.ts";
 import { tracePromise } from "../common/tracing.ts";
-import { delayOf, isPermanent, PermanentError } from "../schedules/retry.ts";
+import { delayOf, isPermanent, PermanentError, postponed } from "../schedules/retry.ts";
 import type { Report, Task } from "../store/protocol.ts";
 import { deserialize, serialize } from "../values/copy.ts";
 
@@ -109,8 +109,9 @@ export class Attempt {
 
   #fail(thrown: unknown): void {
     const [ms, error] = [delayOf(thrown), describeThrown(thrown)];
-    if (ms !== undefined) this.#end([this.key, this.lease, "postponed", error, ms]);
-    else this.#end([this.key, this.lease, isPermanent(thrown) ? "failed for good" : "failed", error], thrown);
+    const isOver = ms === undefined ? isPermanent(thrown) : !postponed(this.#task, ms, this.#host.clock.wall());
+    if (ms !== undefined && !isOver) this.#end([this.key, this.lease, "postponed", error, ms]);
+    else this.#end([this.key, this.lease, isOver ? "failed for good" : "failed", error], thrown);
   }
 
   #end(report: Report, thrown?: unknown): void {

@@ -1,11 +1,14 @@
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { restore } from "../../../src/actors/backups.ts";
+import { showOverview } from "../../../src/cli/objects/show.ts";
 import { startEtcd } from "../../../src/etcd/index.ts";
 import { open } from "../../../src/index.ts";
+import { readObjects } from "../../../src/object/data/stored-objects.ts";
 import { temporaryFolder } from "../../actors/fixtures/cluster.ts";
 import classes from "../fixtures/help-desk.ts";
 import { exportOf, importOf } from "../transfer.ts";
+import { all } from "./classes.ts";
 
 // Queries, rates and RetryLater in each way to run objects, and in each copy of their data.
 
@@ -74,4 +77,8 @@ test("indexes and rates survive a restart, a backup and an export", async () => 
     expect(handler).toHaveBeenCalledTimes(1);
   }
   expect(await exportOf(imported)).toContainEqual(expect.stringMatching(/^{"type":"rate","queue":"mail","max":3,/));
+  const overview = await readObjects(imported, new AbortController().signal, (stored) =>
+    all(showOverview(stored, false)),
+  );
+  expect(overview.join("")).toMatch(/queue with a rate +max +perMs\nmail +3 +3600000\n/);
 });

@@ -1,5 +1,5 @@
-import { describe, expect, expectTypeOf, test } from "vitest";
-import { find } from "../../../src/index.ts";
+import { describe, expect, expectTypeOf, test, vi } from "vitest";
+import { find, schedule } from "../../../src/index.ts";
 import { openInMemory } from "../../../src/testing/memory/open-in-memory.ts";
 import classes, { Ticket } from "../fixtures/help-desk.ts";
 import { MemoryCluster, poseAsFormat7 } from "../memory-cluster.ts";
@@ -44,7 +44,7 @@ describe("each", () => {
 
   test.each([
     ["red", "tags is a string, and not an array or a Set"],
-    [[{}], "tags is an object"],
+    [[{}], "an element of tags is an object"],
     [range(4_097), "tags has more than 4096 distinct elements"],
   ])("a call fails if the value cannot be indexed (%#)", async (tags, message) => {
     await using app = await openInMemory(classes);
@@ -100,12 +100,17 @@ describe("filter", () => {
     await expect(app.Ticket.get("a").search("byNumber", { filter })).rejects.toThrow(message);
   });
 
-  test("a misspelt field gets a warning", async () => {
+  test("a misspelt field and a list get a warning", async () => {
     const cluster = new MemoryCluster();
     await using app = await cluster.openMany(classes);
     // @ts-expect-error There is no such field.
     await app.Ticket.count("byNumber", { filter: { staus: "open" } });
-    expect(cluster.warnings).toEqual([expect.stringContaining("a query finds nothing at 'staus'")]);
+    // @ts-expect-error A list equals no value.
+    await app.Ticket.find("byNumber", { filter: { tags: "red" } });
+    expect(cluster.warnings).toEqual([
+      expect.stringContaining("a query finds nothing at 'staus'"),
+      expect.stringContaining("use `where` with the index byTag"),
+    ]);
   });
 });
 
@@ -189,6 +194,7 @@ describe("find in a method", () => {
     const options = { filter: { number: 2 }, limit: 1, select: [] };
     const search = (more: object) => app.Ticket.get("a", PATIENT).search("byTag", { ...options, ...more });
     expect(idsOf(await search({ from: "tenant 10", to: "tenant 3" }))).toEqual(["2"]);
+    expect(idsOf(await search({ filter: { number: [] } }))).toEqual([]);
     await expect(search({ filter: { number: -1 } })).rejects.toMatchObject({ code: "ERR_LIMIT_EXCEEDED" });
   });
 
@@ -196,6 +202,34 @@ describe("find in a method", () => {
     await using app = await openInMemory(classes, { objectCacheBytes: 0 });
     await fill(app.Ticket, 3, () => ({ status: "open" }));
     expect(await app.Ticket.get("0").countAll()).toBe(3);
+  });
+
+  test("postpones a timer while its index is unavailable, without using up an attempt", async () => {
+    class Before {
+      name: unknown = {};
+      found = 0;
+      rename(name: unknown) {
+        this.name = name;
+      }
+      plan() {
+        schedule(this, "look", { in: 0, retry: { attempts: 1 } });
+      }
+      look() {}
+    }
+    class After extends Before {
+      static indexes = { byName: ["name"] } as const;
+      override look() {
+        this.found = find(After, "byName").items.length;
+      }
+    }
+    const cluster = new MemoryCluster();
+    await using before = await cluster.openMany({ Note: Before }, { runTimers: false });
+    await before.Note.get("a").rename([]);
+    await before.Note.get("a").plan();
+    await using after = await cluster.openMany({ Note: After });
+    const waiting = [{ due: expect.any(Date), error: expect.stringContaining("answers no queries") }];
+    await vi.waitFor(async () => expect(await all(after.Note.timers("a"))).toMatchObject(waiting), 20_000);
+    expect(await all(after.failedTimers())).toEqual([]);
   });
 
   test("is refused outside a method", () => {

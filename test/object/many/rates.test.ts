@@ -9,12 +9,13 @@ const logger = { debug() {}, info() {}, warn() {}, error() {} };
 
 /** An app with tasks in the queue `mail`, and the times of their runs since its start. */
 async function withTasks(count: number, options = {}) {
-  const app = await openInMemory(classes, { logger });
+  const warn = vi.fn();
+  const app = await openInMemory(classes, { logger: { ...logger, warn } });
   const start = app.clock.now();
   for (let at = 0; at < count; at++) await app.enqueue("mail", at, options);
   const times: number[] = [];
   const run = () => times.push(app.clock.now() - start);
-  return { app, times, run, [Symbol.asyncDispose]: () => app.stop() };
+  return { app, times, run, warn, [Symbol.asyncDispose]: () => app.stop() };
 }
 
 describe("a rate", () => {
@@ -100,6 +101,7 @@ describe("RetryLater", () => {
     await app.clock.advance(5_000);
     const [failed] = await all(app.failedTasks());
     expect(failed?.error).toContain("try again in 700 ms");
+    expect(subject.warn).toHaveBeenCalledOnce();
     await app.retryTask("mail", failed?.key ?? "");
     await app.clock.advance(5_000);
     expect(times).toEqual([0, 700, 1_000, 5_000, 5_700, 6_000]);
