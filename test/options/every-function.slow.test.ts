@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { serveEtcd, startEtcd } from "../../src/etcd/index.ts";
 import { Host, moveFromEtcd, moveToEtcd } from "../../src/hosts/index.ts";
-import { backup, enqueue, KeyValueMap, open, replicate, restore, Supervisor, schedule } from "../../src/index.ts";
+import { backup, enqueue, find, KeyValueMap, open, replicate, restore, Supervisor, schedule } from "../../src/index.ts";
 import { KvClient } from "../../src/kv.ts";
 import { openPage } from "../../src/page/index.ts";
 import { Raft } from "../../src/raft/index.ts";
@@ -36,6 +36,10 @@ const UNUSED = {} as never;
 class Account {
   static indexes = { byName: ["name"] } as const;
   name = "";
+  balance = 0;
+  find(options: never) {
+    find(Account, "byName", options);
+  }
   schedule(when: never) {
     schedule(this, "ring", when);
   }
@@ -98,6 +102,8 @@ beforeAll(async () => {
       "ClassObjects.find(options)": (options) => app.Account.find("byName", options),
       "ClassObjects.findAll(options)": (options) => app.Account.findAll("byName", options).next(),
       "ClassObjects.count(options)": (options) => app.Account.count("byName", options),
+      "ClassObjects.sum(options)": (options) => app.Account.sum("byName", "balance", options),
+      "find(options)": (options) => app.Account.get("a").find(options),
       "ClassObjects.waitForIndex(options)": (options) => app.Account.waitForIndex("byName", options),
       "ClassObjects.migrateAll(options)": (options) => app.Account.migrateAll(options),
       "ObjectHandle.enqueue(options)": (options) => app.enqueue("mail", 1, options),
@@ -224,6 +230,7 @@ const MISTAKES = [
   /^drawNemesis\(options\): client$/,
   /Objects?\.events\(options\): from$/,
   /Raft\(options\): in$/,
+  /^LmdbStore\.open\(options\): rate$/,
   /^KvClient\.scan\(range\): limits$/,
   /^serveEtcd\(options\): (limit|hosts)$/,
 ];

@@ -1,3 +1,4 @@
+import { strictOptions } from "../../base/option-names.ts";
 import { quote } from "../common/limits.ts";
 import { isObject } from "../values/format.ts";
 
@@ -13,12 +14,14 @@ export interface Rate {
 const MAX_ATTEMPTS = 10_000;
 const MAX_PERIOD_MS = 366 * 86_400_000;
 
+const RATE = strictOptions<Rate>("rate.", { max: true, perMs: true });
+
 /** A copy of a valid rate. @throws Error, which says what is wrong. */
 export function readRate(rate: unknown): Rate {
-  const { max, perMs, ...others } = isObject(rate) ? (rate as Rate) : ({} as Rate);
+  if (isObject(rate)) RATE.check(rate);
+  const { max, perMs } = isObject(rate) ? (rate as Rate) : ({} as Rate);
   const isUpTo = (value: number, limit: number) => Number.isInteger(value) && value >= 1 && value <= limit;
-  if (isUpTo(max, MAX_ATTEMPTS) && isUpTo(perMs, MAX_PERIOD_MS) && Object.keys(others).length === 0)
-    return { max, perMs };
+  if (isUpTo(max, MAX_ATTEMPTS) && isUpTo(perMs, MAX_PERIOD_MS)) return { max, perMs };
   const expected = `{ max, perMs } with whole numbers from 1 to ${MAX_ATTEMPTS} and from 1 to ${MAX_PERIOD_MS}`;
   throw new Error(`rate: expected ${expected}, got ${quote(rate)}`);
 }

@@ -65,7 +65,7 @@ describe("a rate", () => {
   test.each([
     [{ max: 0, perMs: 1 }, "got { max: 0, perMs: 1 }"],
     [{ max: 10_001, perMs: 1 }, "from 1 to 10000"],
-    [{ max: 1, perMS: 1 }, "got { max: 1, perMS: 1 }"],
+    [{ max: 1, perMS: 1 }, "rate.perMS: no such option: did you mean perMs?"],
     [{ max: "1", perMs: 1 }, "got { max: '1', perMs: 1 }"],
     [5, "got 5"],
   ])("%o is refused, and changes nothing", async (rate, message) => {
