@@ -43,12 +43,12 @@ function setUp(machine: StateMachine<string> | DurableStateMachine, { snapshotEv
 
 describe("a log of few large entries", () => {
   it.each([
-    ["in memory", () => machineOf(0)],
-    ["that is durable", () => new DurableKeyValueMap()],
-  ])("is compacted after 64 MiB, with a state machine %s", (_kind, create) => {
+    [64, "in memory", () => machineOf(0)],
+    [8, "that is durable", () => new DurableKeyValueMap()],
+  ])("is compacted after %i MiB, with a state machine %s", (mib, _kind, create) => {
     const peer = setUp(create());
-    expect(peer.write(150)).toBeLessThan(80);
-    expect(peer.snapshots()).toBe(2);
+    expect(peer.write(150)).toBeLessThan(mib + 16);
+    expect(peer.snapshots()).toBe(Math.floor(150 / mib));
   });
 
   it("is not compacted with `snapshotEvery: 0`", () => {
