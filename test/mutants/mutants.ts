@@ -771,16 +771,16 @@ const OBJECTS: readonly Mutant[] = [
     "this.#runner.keep();",
   ]),
   mutant(EXECUTOR, "objects: outcomes are released after a conflict", [
-    "return await this.#commit(batch, began, timeouts);",
-    "return (await this.#commit(batch, began, timeouts)) ?? [];",
+    "const answers = await committed;",
+    "const answers = (await committed) ?? [];",
   ]),
   mutant(EXECUTOR, "objects: calls run again after an unknown outcome", [
     "for (const call of calls) if (!call.isRead) this.#queue.fail(call, error);",
     "",
   ]),
   mutant(EXECUTOR, "objects: a sole owner ignores a commit of unknown outcome", [
-    'if ((error as RaftError).outcome === "unknown") this.#standing = "indeterminate";',
-    "",
+    'if ((error as RaftError).outcome === "unknown") { this.#standing = "indeterminate";',
+    'if ((error as RaftError).outcome === "unknown") {',
   ]),
   mutant("object/executor/call-queue.ts", "objects: a call that is abandoned during its commit counts as not applied", [
     "!call.isRead && this.#taken.includes(call)",

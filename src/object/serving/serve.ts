@@ -83,8 +83,9 @@ export async function serve(
   for (const { mistakes } of descriptions.values()) {
     for (const mistake of mistakes) warnOnce(new RaftError("ERR_MACHINE_MODULE", mistake));
   }
-  const executor = new Executor({
-    ...{ runner, session, clock, maxPendingBytes, isAlone },
+  const shared = withCommitFeed(session, () => executor.commitFeed);
+  const executor: Executor = new Executor({
+    ...{ runner, session: shared, clock, maxPendingBytes, isAlone },
     store: new StoreClient(session, randomId(), commandBytes),
     timerClasses: runTimers ? [...descriptions.keys()] : [],
     onTimerFailure: (timer) => warn(failureOf(timer)),
@@ -94,7 +95,7 @@ export async function serve(
   const stopping = new AbortController();
   const served: Served = {
     ...{ executor, descriptions, maxCommandBytes, idempotencyMs, backend, warn, warnOnce },
-    session: withCommitFeed(session, executor),
+    session: shared,
     isAlone: () => isAlone?.() === true,
     handlers: new Map(),
     retention:
@@ -127,12 +128,13 @@ export async function serve(
   }
 }
 
-function withCommitFeed(session: Backend["session"], { commitFeed }: Executor): Served["session"] {
+/** The session of the executor and all its waiters. They must use this one object to share a watch. */
+function withCommitFeed(session: Backend["session"], commitFeed: () => Executor["commitFeed"]): Served["session"] {
   return {
     read: (query, options) => session.read(query, options),
     propose: (command, options) => session.propose(command, options),
     ...(session.restarts && { restarts: session.restarts }),
-    commitFeed: () => commitFeed,
+    commitFeed,
   };
 }
 

@@ -52,7 +52,7 @@ function lifecycle(emit: (event: EventData) => void, restart: PeerLifecycleOptio
     watermarks: { load: async () => {}, of: () => undefined, raise() {} },
     firstElection: new FirstElection(["p1"], () => {}),
     preloads: new Preloads([]),
-    data: () => ({}) as ReturnType<PeerLifecycleOptions["data"]>,
+    data: () => ({ settings: { machine: {} } }) as ReturnType<PeerLifecycleOptions["data"]>,
   });
 }
 

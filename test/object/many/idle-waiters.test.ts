@@ -73,7 +73,8 @@ test.each([true, false])(
     await run.queriesOf(() => app.enqueue("queue 7", null));
     expect(seen).toEqual(["queue 7"]);
     const asked = run.read.mock.calls.flatMap(([query]) => (query as { classes?: string[] }).classes ?? []);
-    expect(new Set(asked.filter((name) => name.startsWith("#")))).toEqual(new Set(isAlone ? [] : ["#queue 7"]));
+    // The executor tells the worker. In a shared store, the poll may also report that queue.
+    expect(asked.filter((name) => name.startsWith("#") && (isAlone || name !== "#queue 7"))).toEqual([]);
 
     await counter.announce();
     await until(() => expect(seen).toHaveLength(41));
