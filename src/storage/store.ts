@@ -82,10 +82,10 @@ export interface GradualTable extends MachineTable {
    */
   beginReplacement(): Replacement;
   /**
-   * Does the part of saving a change that writes nothing, so that the `save` of the same object is shorter.
-   * @throws RaftError as `save` does.
+   * The steps of saving a change that write nothing. Each `next` takes one, and shortens the `save` of the same object.
+   * @throws RaftError from `next`, as `save` does.
    */
-  prepare?(change: MachineChange): void;
+  prepare?(change: MachineChange): Iterator<void>;
 }
 
 /** A new state that is being written alongside the old one. It does not survive a crash. */

@@ -96,6 +96,15 @@ export interface DriverOptions {
   readonly onSnapshotFailed: (error: RaftError) => void;
 }
 
+/** A save of the durable state that has begun. */
+interface PreparedSave {
+  readonly change: MachineChange | undefined;
+  /** The store's remaining steps before the write. */
+  readonly steps: Iterator<void> | undefined;
+  /** The duration of the longest step so far. */
+  readonly longestMs: number;
+}
+
 /**
  * Drives one Raft instance. The caller passes in all queued messages; then `iterate` saves, sends, applies and replies.
  * Threads and the simulator run the same driver.
@@ -122,8 +131,8 @@ export class Driver {
   readonly #flushes: FlushSchedule;
   /** Whether the last iteration has prepared a save of the durable state, which the next one makes. */
   #isSaveNext = false;
-  /** The change that the store has prepared, and how long that took. Nothing is applied until it is saved. */
-  #prepared: { readonly change: MachineChange | undefined; readonly tookMs: number } | undefined;
+  /** Nothing is applied until this change is saved. */
+  #prepared: PreparedSave | undefined;
   readonly #snapshots: OwnSnapshots;
   readonly #outgoing: OutgoingState;
   /** When the store should delete obsolete records without waiting for a save. Infinity if it has none. */
@@ -301,10 +310,10 @@ export class Driver {
     const bytes = this.#replica.unsavedBytes;
     if (bytes === undefined) return;
     const began = this.#now();
-    const { change, tookMs } = this.#prepared ?? { change: this.#replica.change(), tookMs: 0 };
+    const { change, longestMs } = this.#prepared ?? { change: this.#replica.change(), longestMs: 0 };
     this.#prepared = undefined;
     this.#options.store.save(EMPTY_SAVE, change);
-    this.#flushes.saved(bytes, Math.max(tookMs, this.#now() - began));
+    this.#flushes.saved(bytes, Math.max(longestMs, this.#now() - began));
     this.#replica.saved();
   }
 
@@ -471,8 +480,9 @@ export class Driver {
     // Clients can proceed while this peer writes.
     this.#flushReplies();
     this.#replica.settle();
-    // Sorting, preparing and writing run in separate iterations, so that messages and heartbeats are handled in between.
-    if (this.#prepared !== undefined) this.saveState();
+    // Each step of a save has an iteration of its own, so that messages and heartbeats are handled in between.
+    if (this.#prepared?.steps !== undefined) this.#prepareSave();
+    else if (this.#prepared !== undefined) this.saveState();
     else if (this.#flushes.isDue(this.#replica.unsavedBytes, this.#now())) {
       this.#isSaveNext = this.#replica.prepareChange();
       if (!this.#isSaveNext && this.#flushes.tryLock(this.#now())) this.#prepareSave();
@@ -481,9 +491,11 @@ export class Driver {
 
   #prepareSave(): void {
     const began = this.#now();
-    const change = this.#replica.change();
-    if (change !== undefined) this.#options.store.machine.prepare?.(change);
-    this.#prepared = { change, tookMs: this.#now() - began };
+    const change = this.#prepared?.change ?? this.#replica.change();
+    const steps = this.#prepared?.steps ?? (change && this.#options.store.machine.prepare?.(change));
+    const isLast = steps?.next().done;
+    const longestMs = Math.max(this.#prepared?.longestMs ?? 0, this.#now() - began);
+    this.#prepared = { change, steps: isLast ? undefined : steps, longestMs };
     this.#isSaveNext = true;
   }
 

@@ -13,7 +13,7 @@ export function fencedStore(store: PeerStore, pass: () => void): PeerStore {
       get: (key) => machine.get(key),
       page: (range) => machine.page(range),
       freeze: () => machine.freeze(),
-      prepare: (change) => machine.prepare?.(change),
+      prepare: (change) => machine.prepare?.(change) ?? [].values(),
       // The store writes these records in many steps, so the fence is checked before each.
       replace: (records, applied) => machine.replace(eachAfter(pass, records), applied),
       beginReplacement() {

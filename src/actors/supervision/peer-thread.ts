@@ -11,7 +11,7 @@ import type { AdminAnswer, PeerControl, PeerData, PeerEvent } from "../shared/pr
 import { WatermarkCell } from "../shared/watermark-cell.ts";
 
 /** The object store's changes survive until a save, which makes V8 grow the young generation to its limit, by default 48 MB. */
-const OBJECT_LIMITS = { maxYoungGenerationSizeMb: 12 };
+const OBJECT_LIMITS = { maxYoungGenerationSizeMb: 24 };
 
 export interface PeerThreadOptions
   extends Pick<SupervisedThreadOptions<PeerEvent>, "preloads" | "calls" | "stuckMs" | "onMessage" | "onExit"> {

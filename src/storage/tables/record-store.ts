@@ -85,7 +85,7 @@ export class RecordStore implements PeerStore {
       freeze: () => this.#freeze(),
       replace: (content, applied) => this.#replace(content, applied),
       beginReplacement: () => this.#beginReplacement(),
-      prepare: (change) => this.#write(() => this.#prepare(change)),
+      prepare: (change) => this.#prepare(change),
     };
   }
 
@@ -225,10 +225,12 @@ export class RecordStore implements PeerStore {
     }
   }
 
-  #prepare(change: MachineChange): void {
-    const writes = changeWrites(this.#bounds.machine, change, this.#scratchFor([], change));
+  /** Seals the records, and then checks the pages that they will change. Each takes about as long as the commit. */
+  *#prepare(change: MachineChange): Generator<void> {
+    const writes = this.#write(() => changeWrites(this.#bounds.machine, change, this.#scratchFor([], change)));
     this.#prepared = { change, writes };
-    this.#records.prepare?.(writes);
+    yield;
+    this.#write(() => this.#records.prepare?.(writes));
   }
 
   #plan(save: Save, change: MachineChange | undefined): { writes: RecordWrite[]; bounds: Bounds } {
