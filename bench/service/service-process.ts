@@ -1,8 +1,8 @@
 import { randomUUID } from "node:crypto";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { forEachIndex } from "../../src/cli/bench/harness/clients.ts";
-import { type ClosedLoop, closedLoop } from "../../src/cli/bench/harness/loops.ts";
+import { forEachIndex, runBurst } from "../../src/cli/bench/harness/clients.ts";
+import type { ClosedLoop } from "../../src/cli/bench/harness/loops.ts";
 import { anonymousMb } from "../../src/cli/bench/harness/meter.ts";
 import { serveSubject } from "../subject.ts";
 import { openFlotilla } from "./flotilla.ts";
@@ -43,13 +43,17 @@ async function openSubject({ series, path, directory, orders }: Setup) {
   };
   await forEachIndex(orders, 1_000, () => create("fill"));
   return {
-    async run({ load, ...loop }: ClosedLoop & { readonly load: keyof typeof LOADS }) {
+    async run({ load, outstanding, warmUpSeconds, seconds }: ClosedLoop & { readonly load: keyof typeof LOADS }) {
       const kinds = LOADS[load];
-      const { done, span, failure } = await closedLoop(() => requests[kinds[below(kinds.length)] ?? "view"](), loop);
-      if (failure !== undefined) throw new Error(failure);
+      const request = () => requests[kinds[below(kinds.length)] ?? "view"]();
+      // Bursts need no timers, which SQLite's reads would starve.
+      await runBurst(request, { outstanding, seconds: warmUpSeconds });
+      const before = process.cpuUsage();
+      const { calls, rate } = await runBurst(request, { outstanding, seconds });
+      const { user, system } = process.cpuUsage(before);
       return {
-        "requests/s": done / span.seconds,
-        "CPU µs a request": (1e6 * span.cpuSeconds) / done,
+        "requests/s": rate,
+        "CPU µs a request": (user + system) / calls,
         "memory MB": anonymousMb([process.pid]),
         "disk MB": diskMb(directory),
       };
