@@ -111,9 +111,12 @@ async function bringBack(lab: Lab, id: string): Promise<void> {
   else await lab.restart(id);
 }
 
-/** The commands of the log up to the index `last`. Waits until all five peers have applied them. */
-async function readLog(cluster: LabHelpers, last: number): Promise<readonly unknown[]> {
+/** The commands of the log up to the index `last`, which is applied. Waits until all five peers have applied them. */
+export async function readLog(cluster: LabHelpers, last: number): Promise<readonly unknown[]> {
+  // The first leader's no-op may be applied before the cluster is watched. Only a restart would then report it.
+  let first = 1;
+  while (first < last && (await cluster.committed(first)).count === 0) first++;
   const commands: unknown[] = [];
-  for (let index = 1; index <= last; index++) commands.push((await cluster.wait(index, 5))?.command);
+  for (let index = first; index <= last; index++) commands.push((await cluster.wait(index, 5))?.command);
   return commands;
 }
