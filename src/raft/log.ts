@@ -110,6 +110,11 @@ export class Log {
     return index < this.#firstIndex ? this.#firstPosition : batchPosition(this.#batchContaining(index + 1));
   }
 
+  /** The timestamp of an entry that the log has, in wall-clock milliseconds. May read from the store. */
+  timeAt(index: number): number {
+    return this.#batchContaining(index).time;
+  }
+
   /**
    * The term of the entry at `index`; undefined if the log has no such entry. The term of the last compacted entry is known,
    * since AppendEntries compares it (§7). The term of index 0, before the first entry of every log, is 0.

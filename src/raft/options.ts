@@ -42,6 +42,11 @@ export interface RaftOptions {
    * send than the snapshot. After a snapshot with 0 chunks, live followers get eight times as much. Default: no limit.
    */
   readonly snapshotTailBytes?: number | undefined;
+  /**
+   * Shortens the tail of a snapshot with 0 chunks to the entries of its last this many milliseconds, but not below an eighth
+   * of `snapshotTailBytes`. A leader does so only if all followers have the snapshot's entries. Default: no limit.
+   */
+  readonly streamedTailMs?: number | undefined;
   /** How many bytes of the most recent entries are kept in memory. Older entries are read from the store on demand. */
   readonly cacheBytes: number;
   /**
@@ -95,6 +100,7 @@ export const RAFT_OPTIONS = lenientOptions<RaftOptions>("Raft: ", {
   snapshotTail: true,
   snapshotTailMax: true,
   snapshotTailBytes: true,
+  streamedTailMs: true,
   cacheBytes: true,
   leaseMs: true,
   probeMs: true,

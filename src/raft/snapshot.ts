@@ -5,10 +5,9 @@ import type { Progress } from "./progress.ts";
 import { acknowledgeRound } from "./reads.ts";
 import { becomeFollower } from "./role.ts";
 import { isStreamed, type SnapshotInfo } from "./snapshot-info.ts";
+import { compactionIndex } from "./snapshot-tail.ts";
 import { currentTerm, resetElectionTimer, type State, sendAfterSave } from "./state.ts";
 
-/** The size of a streamed snapshot is unknown, so live followers get this multiple of `snapshotTailBytes` instead. */
-const STREAMED_TAIL_FACTOR = 8;
 /** The fraction of `maxMessageBytes` in a run of streamed chunks. Encoding them blocks the leader. */
 const STREAMED_RUN_FRACTION = 1 / 4;
 
@@ -34,11 +33,7 @@ function mayBegin(state: State): boolean {
   return state.completed === undefined;
 }
 
-/**
- * Makes the staged chunks the current snapshot with the next save, and compacts the log. The last `snapshotTail` entries that
- * the snapshot covers stay, for followers that are slightly behind. A leader also keeps the entries that live followers still
- * need, up to `snapshotTailMax`: they are cheaper to send than a whole state. `snapshotTailBytes` limits both.
- */
+/** Makes the staged chunks the current snapshot with the next save, and compacts the log. */
 export function completeSnapshot(state: State, written: SnapshotInfo, now: number): void {
   // The latest configuration may be later than the snapshot, and uncommitted.
   const info = { ...written, configuration: state.configurations.at(written.index) };
@@ -58,31 +53,7 @@ export function completeSnapshot(state: State, written: SnapshotInfo, now: numbe
   state.isBuilding = false;
   state.snapshot = info;
   state.completed = info;
-  const { snapshotTail, snapshotTailMax, snapshotTailBytes = Number.POSITIVE_INFINITY, electionMs } = state.options;
-  let needed = info.index;
-  for (const progress of state.progress.values()) {
-    const isLive = now - progress.lastContact <= electionMs[1];
-    if (isLive) needed = Math.min(needed, Math.max(progress.matchIndex, info.index - snapshotTailMax));
-  }
-  const maxBytes = Math.max(snapshotTailBytes, info.bytes);
-  let keepFrom = limitTail(state, info, Math.min(needed, info.index - snapshotTail), maxBytes);
-  if (isStreamed(info) && needed < keepFrom) keepFrom = limitTail(state, info, needed, STREAMED_TAIL_FACTOR * maxBytes);
-  state.log.compactTo(Math.max(0, keepFrom));
-}
-
-/** The lowest index from `keepFrom` on after which the entries up to the snapshot fit into `maxBytes`. */
-function limitTail({ log }: State, info: SnapshotInfo, keepFrom: number, maxBytes: number): number {
-  if (log.bytes <= maxBytes) return keepFrom;
-  const minPosition = log.positionAfter(info.index) - maxBytes;
-  if (log.positionAfter(keepFrom) >= minPosition) return keepFrom;
-  let low = keepFrom;
-  let high = info.index;
-  while (low < high) {
-    const middle = Math.floor((low + high) / 2);
-    if (log.positionAfter(middle) < minPosition) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  state.log.compactTo(Math.max(0, compactionIndex(state, info, now)));
 }
 
 // ---- the leader's side of InstallSnapshot (Figure 13)

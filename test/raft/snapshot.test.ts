@@ -226,6 +226,30 @@ describe("§7 how much of the log a leader keeps", () => {
   });
 });
 
+describe("§7 the tail of a streamed snapshot", () => {
+  /** How many of 100 entries stay, which are 1 ms apart. `snapshotTailBytes` has room for 40. */
+  function kept(streamedTailMs: number | undefined, matchIndex = 100): number {
+    const entryBytes = batch(1, 1, "x").bytes.byteLength;
+    const tails = { snapshotTail: 1_000, snapshotTailMax: 1_000, snapshotTailBytes: 40 * entryBytes, streamedTailMs };
+    const peer = leader(2, { ...tails, cacheBytes: 0 });
+    const { raft } = peer;
+    for (let index = 3; index <= 100; index++) {
+      peer.now++;
+      peer.propose("x");
+      acknowledge(peer, "b", index);
+    }
+    acknowledge(peer, "c", matchIndex);
+    const head = { index: 100, term: raft.currentTerm, time: peer.now, version: 0, configuration: raft.configuration };
+    raft.completeSnapshot({ ...head, chunks: 0, bytes: 0 }, peer.now);
+    return 101 - raft.log.firstIndex;
+  }
+
+  it("has the entries of the last streamedTailMs", () => expect(kept(19)).toBe(20));
+  it("has at least an eighth of the size limit", () => expect(kept(0)).toBe(5));
+  it("has at most the size limit", () => expect([kept(80), kept(undefined)]).toEqual([40, 40]));
+  it("is not shortened while a follower lags", () => expect([kept(0, 99), kept(0, 30)]).toEqual([40, 70]));
+});
+
 describe("§7 a peer that starts with a snapshot", () => {
   const chunks = [Buffer.from("applied=4;0=7;"), Buffer.from("1=8")];
   const disk = (terms: readonly number[], compactTo?: number) =>

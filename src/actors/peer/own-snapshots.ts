@@ -11,7 +11,7 @@ import type { OutgoingState } from "./outgoing-state.ts";
 const LONG_LOG_BYTES = 64 << 20;
 const EXPANSION_FACTOR = 4;
 /** The snapshot of a durable state machine costs nothing, so it is due at this size unless a follower lags. */
-const DURABLE_LOG_BYTES = 8 << 20;
+const DURABLE_LOG_BYTES = 4 << 20;
 
 /**
  * A snapshot is not replaced while it is being sent to a follower, unless this multiple of `snapshotEvery` entries has

@@ -14,6 +14,12 @@ const SNAPSHOT_TAIL_FRACTION = 0.1;
 const SNAPSHOT_TAIL_BYTES = 16 << 20;
 
 /**
+ * Their age limit for a durable state machine, in maximum election timeouts. It compacts so often that the tail would
+ * be most of its log. A follower that becomes leader can still serve the others if they lag by no more than this.
+ */
+const STREAMED_TAIL_ELECTIONS = 5;
+
+/**
  * The interval between a sleeping leader's probes, in maximum election timeouts. By default that is 6 seconds, so a
  * leader that hangs is replaced within 10 even if nobody calls it.
  */
@@ -35,5 +41,6 @@ export function timingOf({ heartbeatMs, electionMs, maxClockDrift, snapshotEvery
     snapshotTail: Math.floor(snapshotEvery * SNAPSHOT_TAIL_FRACTION),
     snapshotTailMax: snapshotEvery,
     snapshotTailBytes: SNAPSHOT_TAIL_BYTES,
+    streamedTailMs: STREAMED_TAIL_ELECTIONS * electionMs[1],
   } satisfies Partial<RaftOptions>;
 }

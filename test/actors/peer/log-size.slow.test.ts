@@ -44,7 +44,7 @@ function setUp(machine: StateMachine<string> | DurableStateMachine, { snapshotEv
 describe("a log of few large entries", () => {
   it.each([
     [64, "in memory", () => machineOf(0)],
-    [8, "that is durable", () => new DurableKeyValueMap()],
+    [4, "that is durable", () => new DurableKeyValueMap()],
   ])("is compacted after %i MiB, with a state machine %s", (mib, _kind, create) => {
     const peer = setUp(create());
     expect(peer.write(150)).toBeLessThan(mib + 16);

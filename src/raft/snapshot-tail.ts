@@ -1,0 +1,57 @@
+import { isStreamed, type SnapshotInfo } from "./snapshot-info.ts";
+import type { State } from "./state.ts";
+
+/**
+ * The size of a streamed snapshot is unknown, so live followers get this multiple of `snapshotTailBytes` instead. While
+ * no follower lags, the tail may shrink by the same factor.
+ */
+const STREAMED_TAIL_FACTOR = 8;
+
+/**
+ * The index up to which the log is compacted after a snapshot (§7). The last `snapshotTail` entries that the snapshot
+ * covers stay, for followers that are slightly behind. A leader also keeps the entries that live followers still need, up
+ * to `snapshotTailMax`: they are cheaper to send than a whole state. `snapshotTailBytes` limits both.
+ */
+export function compactionIndex(state: State, info: SnapshotInfo, now: number): number {
+  const { snapshotTail, snapshotTailMax, snapshotTailBytes = Number.POSITIVE_INFINITY, electionMs } = state.options;
+  let needed = info.index;
+  let isReplicated = true;
+  for (const { lastContact, matchIndex } of state.progress.values()) {
+    const isLive = now - lastContact <= electionMs[1];
+    if (isLive) needed = Math.min(needed, Math.max(matchIndex, info.index - snapshotTailMax));
+    isReplicated &&= matchIndex >= info.index;
+  }
+  const maxBytes = Math.max(snapshotTailBytes, info.bytes);
+  const keepFrom = limitSize(state, info, Math.min(needed, info.index - snapshotTail), maxBytes);
+  if (!isStreamed(info)) return keepFrom;
+  if (needed < keepFrom) return limitSize(state, info, needed, STREAMED_TAIL_FACTOR * maxBytes);
+  return isReplicated ? limitAge(state, info, keepFrom, maxBytes / STREAMED_TAIL_FACTOR) : keepFrom;
+}
+
+/** The lowest index from `keepFrom` on after which the entries up to the snapshot fit into `maxBytes`. */
+function limitSize({ log }: State, info: SnapshotInfo, keepFrom: number, maxBytes: number): number {
+  if (log.bytes <= maxBytes) return keepFrom;
+  const minPosition = log.positionAfter(info.index) - maxBytes;
+  return lowestIndex(keepFrom, info.index, (index) => log.positionAfter(index) >= minPosition);
+}
+
+/** The lowest index from `keepFrom` on after which those entries are within `streamedTailMs`, or fit into `minBytes`. */
+function limitAge(state: State, info: SnapshotInfo, keepFrom: number, minBytes: number): number {
+  const { log, options } = state;
+  if (options.streamedTailMs === undefined) return keepFrom;
+  const minTime = info.time - options.streamedTailMs;
+  const isRecent = (index: number) => log.timeAt(Math.max(log.firstIndex, index + 1)) >= minTime;
+  return lowestIndex(keepFrom, limitSize(state, info, keepFrom, minBytes), isRecent);
+}
+
+/** The lowest index from `from` on that passes a monotonic test; `to` if none below it does. */
+function lowestIndex(from: number, to: number, passes: (index: number) => boolean): number {
+  if (from === to || passes(from)) return from;
+  let [low, high] = [from, to];
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2);
+    if (passes(middle)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}
