@@ -106,7 +106,8 @@ export { PermanentError, RetryLater, type RetryPolicy } from "./object/schedules
 export type { TaskError } from "./object/store/protocol.ts";
 export type { TaskContext, TaskHandler } from "./object/tasks/attempt.ts";
 export type { FailedTask } from "./object/tasks/task-info.ts";
-export type { TaskWorker, WorkOptions } from "./object/tasks/worker.ts";
+export type { WorkOptions } from "./object/tasks/work-options.ts";
+export type { TaskWorker } from "./object/tasks/worker.ts";
 export type { TimerAddress, TimerInfo } from "./object/timers/timer-info.ts";
 export type { ClassCodec } from "./object/values/codec.ts";
 export type { Trace } from "./options/settings.ts";

@@ -18,6 +18,7 @@ import {
 } from "../store/protocol.ts";
 import { BATCH_CALLS, type Call, CallQueue, isLocal } from "./call-queue.ts";
 import { CommitFeed } from "./commit-feed.ts";
+import { DirectLeases } from "./direct-leases.ts";
 import { EarlyReads } from "./early-reads.ts";
 import { Prefetcher } from "./prefetcher.ts";
 import { notApplied, type StoreClient, type Timeouts } from "./store-client.ts";
@@ -103,6 +104,8 @@ export interface ExecutorOptions {
  */
 export class Executor {
   readonly commitFeed: CommitFeed;
+  /** Undefined if the store is shared. */
+  readonly directLeases: DirectLeases | undefined;
   readonly #options: ExecutorOptions;
   readonly #runner: Runner;
   readonly #store: StoreClient;
@@ -142,6 +145,7 @@ export class Executor {
     this.#store = options.store;
     this.#clock = options.clock;
     this.commitFeed = new CommitFeed(options.isAlone !== undefined, options.clock);
+    this.directLeases = options.isAlone && new DirectLeases();
     this.#queue = new CallQueue(options.clock, options.maxPendingBytes, options.stallCause);
     const { timerClasses, clock, onTimerFailure = () => {} } = options;
     this.#timers = new TimerWatch(timerClasses, clock, onTimerFailure);
@@ -499,19 +503,21 @@ export class Executor {
 
   /** Commits a batch, or rolls it back. @param began when the batch began to run. @returns as `StoreClient.commit` does. */
   async #commit(
-    effects: readonly Effect[],
+    planned: readonly Effect[],
     began: number,
     timeouts: Timeouts,
   ): Promise<readonly boolean[] | undefined> {
     invariant(this.#standing !== "indeterminate", () => "a commit follows one whose outcome is unknown");
     const last = this.#queue.last;
     const commitLeaseMs = Math.ceil(COMMIT_LEASE_MS + 2 * Math.max(this.#attemptMs, this.#clock.now() - began));
+    const now = this.#clock.wall();
+    const { effects, leases } = this.directLeases?.grant(planned, now) ?? { effects: planned, leases: [] };
     let answers: readonly boolean[] | undefined;
     let isApplied = false;
     try {
       this.#inFlight = { isFinal: false };
       if (this.#queue.first !== undefined) this.#workAheadSoon();
-      answers = await this.#store.commit(effects, commitLeaseMs, this.#clock.wall(), timeouts);
+      answers = await this.#store.commit(effects, commitLeaseMs, now, timeouts);
       isApplied = answers !== undefined;
       timeouts.progress();
       this.#standing = isApplied ? "clear" : "queued";
@@ -527,6 +533,7 @@ export class Executor {
     } finally {
       this.#inFlight = undefined;
       this.#yieldedAt = this.#clock.now();
+      for (const { settle } of leases) settle(isApplied);
       if (isApplied) this.#prefetcher.committed(effects);
       else this.#prefetcher.clear();
       if (isApplied) this.#runner.keep();

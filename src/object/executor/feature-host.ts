@@ -1,6 +1,7 @@
 import type { RaftError } from "../../base/errors.ts";
 import type { Session } from "../../client/session.ts";
 import type { Description } from "../classes/description.ts";
+import type { DirectLeases } from "./direct-leases.ts";
 import type { WatchedSession } from "./store-watch.ts";
 
 /** What indexes, timers, tasks and events need of the objects that a process has opened. */
@@ -12,6 +13,8 @@ export interface FeatureHost {
   readonly stopping: AbortSignal;
   /** Whether no other process can have the objects open. */
   readonly isAlone: () => boolean;
+  /** Those of the present executor; undefined if the store is shared. */
+  readonly directLeases: () => Pick<DirectLeases, "offerTo"> | undefined;
   /** Reports progress to the logger. */
   readonly inform: (message: string) => void;
   readonly warn: (error: RaftError) => void;

@@ -52,6 +52,7 @@ export class Forwarder {
         commitFeed: () => group.served?.session.commitFeed?.(),
         stopped: this.#stopped.signal,
       },
+      directLeases: () => group.served?.directLeases(),
       isAlone: () => group.served?.isAlone() === true,
       tally: () => (group.served ?? own).tally(),
       refresh: () => group.served?.refresh(),

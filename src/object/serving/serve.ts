@@ -96,6 +96,7 @@ export async function serve(
   const served: Served = {
     ...{ executor, descriptions, maxCommandBytes, idempotencyMs, backend, warn, warnOnce },
     session: shared,
+    directLeases: () => executor.directLeases,
     isAlone: () => isAlone?.() === true,
     handlers: new Map(),
     retention:

@@ -61,6 +61,7 @@ import {
 } from "./protocol.ts";
 import { QueueChanges } from "./queue-changes.ts";
 import { splitQueueSizes } from "./queue-sizes.ts";
+import { rateOf } from "./rates.ts";
 import { readReceipts } from "./receipts.ts";
 import { RecentChanges } from "./recent-changes.ts";
 import { readRecords } from "./records.ts";
@@ -233,6 +234,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       format: STORE_FORMAT,
       version,
       nextDue: due,
+      ...(isQueue && rateOf(state, nameOf(first, "")) !== undefined && { hasRate: true as const }),
       lastEvent: keptIn(state)[1],
       ...(indexes.length > 0 && { indexes }),
     };

@@ -437,6 +437,8 @@ export interface Head {
   readonly version: Version;
   /** When the first timer of the requested classes is due; null if they have none. For one queue, its rate counts too. */
   readonly nextDue: number | null;
+  /** Present if one queue was requested, and it has a rate. The store of an earlier version may omit it. */
+  readonly hasRate?: true;
   /** The number of the latest event. */
   readonly lastEvent: number;
   /** Present if a {@link Begin} with this restore must precede the next event. A store of format 2 never asks for one. */

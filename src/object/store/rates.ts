@@ -20,8 +20,8 @@ export type Handout = readonly [time: number, attempts: number];
  * those of the last `perMs` by. So no window of that length has more than `max`.
  */
 
-/** @param object the queue's pseudo-object. */
-function rateOf(state: StateReader, object: string): StoredRate | undefined {
+/** A queue's rate, if it has one. @param object its pseudo-object. */
+export function rateOf(state: StateReader, object: string): StoredRate | undefined {
   return state.get(RATE_PREFIX + object) as StoredRate | undefined;
 }
 

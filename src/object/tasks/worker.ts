@@ -1,16 +1,13 @@
-import * as v from "valibot";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { RaftError } from "../../base/errors.ts";
-import { integerIn, optionsObject, parseStrictly } from "../../options/parse-strictly.ts";
-import { MAX_TIMER_MS } from "../../timers.ts";
 import { emptyContext } from "../common/async-context.ts";
 import { randomId } from "../common/ids.ts";
 import { quote } from "../common/limits.ts";
 import { classIn, queueObject } from "../common/object-names.ts";
+import type { TaskTaker } from "../executor/direct-leases.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { CHECK_OPTIONS, watchOf } from "../executor/store-watch.ts";
-import { asOption } from "../methods/plan-task.ts";
-import { type Rate, readRate } from "../schedules/rate.ts";
+import type { Rate } from "../schedules/rate.ts";
 import { oldOwner } from "../store/format-errors.ts";
 import {
   EXCHANGE,
@@ -26,6 +23,7 @@ import {
 import { PAGE_TIMERS } from "../store/timers.ts";
 import { Attempt, type AttemptHost, type TaskHandler } from "./attempt.ts";
 import { HeldSlots } from "./held-slots.ts";
+import type { WorkSettings } from "./work-options.ts";
 
 /** The pause after a request has failed, and the longest sleep before a task, in milliseconds. */
 const RETRY_MS = 200;
@@ -42,29 +40,8 @@ const COMMAND_MS = 60_000;
 const FAREWELL_MS = 5_000;
 /** The fraction of a lease during which a worker relies on it. The rest allows for clock skew. */
 const TRUSTED_SHARE = 0.9;
-
-/** The options of `work`. */
-export interface WorkOptions {
-  /**
-   * How many handlers run at a time in this process, from 1 to 10,000. Default 10. A handler whose attempt has timed
-   * out, was cancelled or has lost its lease counts until it ends, for at most ten `timeoutMs` or a minute, whichever is
-   * longer.
-   */
-  readonly concurrency?: number | undefined;
-  /** After how many milliseconds an attempt fails, and its `signal` is aborted. Default 60,000. */
-  readonly timeoutMs?: number | undefined;
-  /**
-   * After how many milliseconds without a heartbeat from this process an attempt fails, 100 or more. Default 10,000.
-   */
-  readonly leaseMs?: number | undefined;
-  /** For how many milliseconds `stop()` lets running handlers finish. Default 5,000. */
-  readonly stopMs?: number | undefined;
-  /**
-   * Limits the attempts of the queue's tasks in all processes together, retries included. The store keeps the rate that
-   * was declared last, until `null` lifts it. Default: the stored rate stays as it is.
-   */
-  readonly rate?: Rate | null | undefined;
-}
+/** The fraction of a lease after which it is renewed. */
+const RENEWAL_SHARE = 1 / 3;
 
 /** A worker in this process; see `work`. */
 export interface TaskWorker extends AsyncDisposable {
@@ -73,22 +50,6 @@ export interface TaskWorker extends AsyncDisposable {
    * tasks to the queue, which does not count as an attempt.
    */
   stop(): Promise<void>;
-}
-
-const schema = optionsObject("", {
-  concurrency: v.optional(integerIn(1, 10_000), 10),
-  timeoutMs: v.optional(integerIn(1, MAX_TIMER_MS), 60_000),
-  leaseMs: v.optional(integerIn(100, MAX_TIMER_MS), 10_000),
-  stopMs: v.optional(integerIn(0, MAX_TIMER_MS), 5_000),
-  rate: v.optional(v.unknown()),
-});
-
-type WorkSettings = Omit<v.InferOutput<typeof schema>, "rate">;
-
-/** @throws RaftError `ERR_INVALID_OPTION` */
-export function parseWorkOptions(options: WorkOptions): WorkSettings & Pick<WorkOptions, "rate"> {
-  const { rate, ...settings } = parseStrictly(schema, options);
-  return { ...settings, rate: rate === undefined || rate === null ? rate : asOption("work", () => readRate(rate)) };
 }
 
 /**
@@ -108,12 +69,23 @@ export async function declareRate(
 }
 
 /** What a worker needs of its objects. */
-export type WorkerHost = Pick<FeatureHost, "session" | "descriptions" | "warn" | "refresh">;
+export type WorkerHost = Pick<FeatureHost, "session" | "descriptions" | "warn" | "refresh" | "directLeases">;
+
+/** Tasks that a commit of this process leases to the worker; see `DirectLeases`. */
+interface Handover {
+  readonly tasks: Exchanged["leased"];
+  readonly lease: string;
+  /** When the lease began, on the wall clock and on the monotonic one. */
+  readonly leasedAt: number;
+  readonly sentAt: number;
+  /** Undefined while the commit is in flight. */
+  isApplied?: boolean;
+}
 
 /**
  * Runs the tasks of one queue; see store/tasks.ts. One command at a time reports the attempts that have ended, renews the
  * leases of the others, and leases further tasks. A report can be sent twice, since it names its lease. While the queue
- * has nothing due, the worker sends nothing until the `StoreWatch` reports a change to it.
+ * has nothing due, the worker sends nothing until the `StoreWatch` reports a change to it, or a commit hands it tasks.
  */
 export class RunningWorker implements TaskWorker {
   /** Resolves when it has stopped. */
@@ -128,7 +100,7 @@ export class RunningWorker implements TaskWorker {
   readonly #running = new Map<string, Attempt>();
   readonly #held: HeldSlots<Attempt>;
   #reports: Report[] = [];
-  #commands = 0;
+  #leases = 0;
   /** When the first task is due as far as this worker knows, on the wall clock. */
   #nextDue = 0;
   /** Until when the queue's rate allowed no attempt, as of the last exchange. */
@@ -138,6 +110,10 @@ export class RunningWorker implements TaskWorker {
   #stopAt = Number.POSITIVE_INFINITY;
   /** That of the store, once it has been read. An earlier owner of the directory may be replaced by a later one. */
   #format: number | undefined;
+  /** Whether the queue has a rate, once that has been read. A process that declares one replaces its worker. */
+  #hasRate: boolean | undefined;
+  /** While there is one, the worker asks for no tasks, so it can neither exceed its concurrency nor expire that lease. */
+  #handover: Handover | undefined;
   #isExchanging = false;
   /** Whether a command has failed since the last result. It may still have set callbacks. */
   #isInDoubt = false;
@@ -174,7 +150,7 @@ export class RunningWorker implements TaskWorker {
 
   /** Whether attempts are running, or their outcomes are not yet stored. */
   get isBusy(): boolean {
-    return this.#isExchanging || this.#running.size + this.#reports.length > 0;
+    return this.#isExchanging || this.#handover !== undefined || this.#running.size + this.#reports.length > 0;
   }
 
   /** If handlers whose attempts have ended hold every slot: when the first is free at the latest, on the wall clock. */
@@ -193,7 +169,11 @@ export class RunningWorker implements TaskWorker {
     if (this.#isStopping) return this.ended;
     const { stopMs } = this.#settings;
     this.#stopAt = this.#clock.now() + stopMs;
-    void this.ended.then(this.#clock.after(stopMs + FAREWELL_MS, () => this.#over.abort()));
+    const giveUp = () => {
+      this.#over.abort();
+      this.#wake();
+    };
+    void this.ended.then(this.#clock.after(stopMs + FAREWELL_MS, giveUp));
     this.#wake();
     return this.ended;
   }
@@ -207,18 +187,19 @@ export class RunningWorker implements TaskWorker {
   }
 
   get #room(): number {
-    if (this.#isStopping) return 0;
+    if (this.#isStopping || this.#handover !== undefined) return 0;
     return Math.min(PAGE_TIMERS, this.#settings.concurrency - this.#running.size - this.#held.size);
   }
 
   async #run(): Promise<void> {
     const clock = this.#clock;
     void this.#watch();
-    while (!this.#isStopping || this.isBusy) {
+    while (!this.#isStopping || (this.isBusy && !this.#over.signal.aborted)) {
       if (clock.now() >= this.#stopAt) this.#releaseAll();
       const mustRenew = this.#running.size > 0 && clock.now() >= this.#renewAt;
       const mayLease = this.#room > 0 && this.#nextDue <= clock.wall();
-      if (this.#reports.length === 0 && !mustRenew && !mayLease) await this.#sleep();
+      const isHandedOver = this.#handover?.isApplied !== undefined;
+      if (this.#reports.length === 0 && !mustRenew && !mayLease && !isHandedOver) await this.#sleep();
       else if (!(await this.#tryExchange(mustRenew))) break;
     }
     this.#releaseAll();
@@ -231,7 +212,7 @@ export class RunningWorker implements TaskWorker {
   async #tryExchange(mustRenew: boolean): Promise<boolean> {
     this.#isExchanging = true;
     try {
-      await this.#exchange(mustRenew);
+      await (this.#handover?.isApplied === undefined ? this.#exchange(mustRenew) : this.#endHandover(this.#handover));
       // Handlers that end at once share the next command.
       await sleep(this.#clock, 0);
     } catch (error) {
@@ -256,7 +237,7 @@ export class RunningWorker implements TaskWorker {
     const ended = this.#reports.slice(0, fittingCount(this.#reports));
     const renewed = mustRenew ? [...this.#running.values()] : [];
     const reports = [...renewed.map(({ key, lease }): Report => [key, lease, "running"]), ...ended];
-    const lease = `${this.#id}.${(++this.#commands).toString(36)}`;
+    const lease = this.#nextLease();
     const wanted = this.#room;
     const now = this.#clock.wall();
     const heldUntil = now + leaseMs * TRUSTED_SHARE;
@@ -274,12 +255,9 @@ export class RunningWorker implements TaskWorker {
     const command: Exchange = format >= TERMS_FORMAT ? [...request, {}] : request;
     // From here on the watch lowers it again, for changes that the result may not reflect.
     this.#nextDue = Number.POSITIVE_INFINITY;
-    const { result } = await this.#host.session.propose<Exchanged>(command, {
-      timeoutMs: COMMAND_MS,
-      signal: this.#over.signal,
-    });
+    const { result } = await this.#propose(command);
     this.#reports.splice(0, ended.length);
-    if (mustRenew || this.#running.size === 0) this.#renewAt = sentAt + leaseMs / 3;
+    if (mustRenew || this.#running.size === 0) this.#renewAt = sentAt + leaseMs * RENEWAL_SHARE;
     this.#opensAt = result.opensAt ?? 0;
     // An earlier store does not say.
     if (result.nextDue === undefined) watchOf(this.#host.session).notify(queueObject(this.queue));
@@ -289,6 +267,45 @@ export class RunningWorker implements TaskWorker {
     for (const attempt of renewed) attempt.heldUntil = heldUntil;
     for (const key of result.lost) this.#lose(key);
     this.#begin(result.leased, lease, heldUntil);
+  }
+
+  #propose(command: Exchange): Promise<{ readonly result: Exchanged }> {
+    return this.#host.session.propose<Exchanged>(command, { timeoutMs: COMMAND_MS, signal: this.#over.signal });
+  }
+
+  #nextLease(): string {
+    return `${this.#id}.${(++this.#leases).toString(36)}`;
+  }
+
+  /** Takes new tasks if it has room for them, and knows of no earlier one that is due. */
+  readonly #take: TaskTaker = (tasks) => {
+    const leasedAt = this.#clock.wall();
+    if (this.#hasRate !== false || tasks.length > this.#room || this.#nextDue <= leasedAt) return undefined;
+    const handover: Handover = { tasks, lease: this.#nextLease(), leasedAt, sentAt: this.#clock.now() };
+    this.#handover = handover;
+    const settle = (isApplied: boolean) => {
+      handover.isApplied = isApplied;
+      this.#wake();
+    };
+    return { lease: handover.lease, due: leasedAt + this.#settings.leaseMs, settle };
+  };
+
+  /** Begins the tasks of a handover, or releases them if its commit has failed or was slow. */
+  async #endHandover({ tasks, lease, leasedAt, sentAt, isApplied }: Handover): Promise<void> {
+    const { leaseMs } = this.#settings;
+    const renewalMs = leaseMs * RENEWAL_SHARE;
+    // The callers of that commit get their results before a handler runs.
+    await sleep(this.#clock, 0);
+    if (isApplied && this.#clock.wall() < leasedAt + renewalMs) {
+      if (this.#running.size === 0 || sentAt + renewalMs < this.#renewAt) this.#renewAt = sentAt + renewalMs;
+      this.#begin(tasks, lease, leasedAt + leaseMs * TRUSTED_SHARE);
+    } else {
+      // No handler has run, so the release is dated at the lease's start. However late it is, it costs no attempt.
+      const reports = tasks.map(([key]): Report => [key, lease, "released"]);
+      await this.#propose([EXCHANGE, this.queue, leasedAt, lease, leaseMs, reports, 0]);
+      this.#nextDue = 0;
+    }
+    this.#handover = undefined;
   }
 
   #begin(leased: Exchanged["leased"], lease: string, heldUntil: number): void {
@@ -324,12 +341,13 @@ export class RunningWorker implements TaskWorker {
     this.#cancelExpiry = Number.isFinite(next) ? this.#clock.after(next - now, () => this.#expire()) : undefined;
   }
 
-  #sleep(): Promise<void> {
+  async #sleep(): Promise<void> {
     const clock = this.#clock;
     const untilDue = this.#room > 0 ? this.#nextDue - clock.wall() : Number.POSITIVE_INFINITY;
-    const untilRenewal = this.#running.size > 0 ? this.#renewAt - clock.now() : Number.POSITIVE_INFINITY;
-    const ms = Math.min(untilDue, untilRenewal, this.#stopAt - clock.now());
-    return new Promise((resolve) => {
+    const reportAt = this.#running.size > 0 ? Math.min(this.#renewAt, this.#stopAt) : Number.POSITIVE_INFINITY;
+    const ms = Math.min(untilDue, reportAt - clock.now());
+    const endOffers = this.#host.directLeases()?.offerTo(queueObject(this.queue), this.#take);
+    await new Promise<void>((resolve) => {
       // The wall clock may jump, so a sleep that has an end is short.
       const cancel = Number.isFinite(ms) ? clock.after(Math.min(RECHECK_MS, ms), resolve) : undefined;
       this.#wake = () => {
@@ -337,6 +355,7 @@ export class RunningWorker implements TaskWorker {
         resolve();
       };
     });
+    endOffers?.();
   }
 
   async #readHead(timeoutMs: number = CHECK_OPTIONS.timeoutMs): Promise<Head> {
@@ -344,6 +363,7 @@ export class RunningWorker implements TaskWorker {
     const options = { ...CHECK_OPTIONS, timeoutMs, signal: this.#over.signal };
     const { answer } = await this.#host.session.read<Head>(query, options);
     this.#format = answer.format;
+    this.#hasRate = answer.hasRate === true;
     return answer;
   }
 

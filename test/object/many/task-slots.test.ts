@@ -3,7 +3,8 @@ import { type Clock, NODE_CLOCK } from "../../../src/base/clock.ts";
 import { deferred } from "../../../src/base/deferred.ts";
 import type { RaftError, TaskContext } from "../../../src/index.ts";
 import { EXCHANGE, type Exchanged } from "../../../src/object/store/protocol.ts";
-import { parseWorkOptions, RunningWorker, type WorkOptions } from "../../../src/object/tasks/worker.ts";
+import { parseWorkOptions, type WorkOptions } from "../../../src/object/tasks/work-options.ts";
+import { RunningWorker } from "../../../src/object/tasks/worker.ts";
 import { openInMemory } from "../../../src/testing/memory/open-in-memory.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 
@@ -31,7 +32,7 @@ async function start(options: WorkOptions) {
   };
   const warnings: RaftError[] = [];
   const warn = (error: RaftError) => warnings.push(error);
-  const host = { session: cluster.store, descriptions: new Map(), warn, refresh() {} };
+  const host = { session: cluster.store, descriptions: new Map(), warn, refresh() {}, directLeases: () => undefined };
   const clock = { ...NODE_CLOCK, wall: () => cluster.time, after };
   const settings = parseWorkOptions({ concurrency: 1, timeoutMs: 2_000, leaseMs: 100, stopMs: 0, ...options });
   const worker = new RunningWorker(host, clock, "render", handler, settings);

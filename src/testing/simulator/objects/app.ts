@@ -179,7 +179,9 @@ export class App {
     const { id, channel, onCrash: crash } = this.#options;
     const { executor, descriptions } = this.#target;
     const refresh = () => executor.refresh();
-    this.#workers = new Workers(this.#shared, { id, session: channel.session, descriptions, refresh, crash });
+    const directLeases = () => executor.directLeases;
+    const { session } = channel;
+    this.#workers = new Workers(this.#shared, { id, session, descriptions, refresh, directLeases, crash });
   }
 
   #end(call: TracedCall, completion: Completion<ObjectOutput>): void {

@@ -1,4 +1,4 @@
-import type { WorkOptions } from "../../../object/tasks/worker.ts";
+import type { WorkOptions } from "../../../object/tasks/work-options.ts";
 import { Draw } from "../draw.ts";
 
 /** The maximum number of concurrent apps. */

@@ -2,6 +2,7 @@ import { inspect } from "node:util";
 import type { RaftError } from "../../../base/errors.ts";
 import type { Proposed, QueryOptions } from "../../../client/call-options.ts";
 import type { Session } from "../../../client/session.ts";
+import type { TaskTaker } from "../../../object/executor/direct-leases.ts";
 import type { Exchange, Exchanged } from "../../../object/store/protocol.ts";
 import type { TaskContext } from "../../../object/tasks/attempt.ts";
 import { RunningWorker, type WorkerHost } from "../../../object/tasks/worker.ts";
@@ -10,7 +11,7 @@ import type { TracedAttempt } from "./attempt-checks.ts";
 import type { Shared } from "./shared.ts";
 
 /** The process in which a worker runs. */
-export interface WorkerProcess extends Pick<WorkerHost, "descriptions" | "refresh"> {
+export interface WorkerProcess extends Pick<WorkerHost, "descriptions" | "refresh" | "directLeases"> {
   readonly id: string;
   readonly session: Session;
   /** Kills the process, and with it its workers. */
@@ -45,7 +46,17 @@ export class SimWorker {
           process.session.submitQuery(query, callOptions, (answer, index) => resolve({ answer, index }), reject),
         ),
     } as WorkerHost["session"];
-    const host = { session, descriptions: process.descriptions, refresh: process.refresh, warn: () => {} };
+    const directLeases: WorkerHost["directLeases"] = () => {
+      const leases = process.directLeases();
+      return leases && { offerTo: (object, taker) => leases.offerTo(object, this.#traced(taker)) };
+    };
+    const host = {
+      session,
+      directLeases,
+      descriptions: process.descriptions,
+      refresh: process.refresh,
+      warn: () => {},
+    };
     const clock = scheduler.clock((event) => this.#deliver(event));
     const handler = (input: unknown, context: TaskContext) => this.#handle(input, context);
     scheduler.wake();
@@ -96,7 +107,7 @@ export class SimWorker {
 
   async #propose(command: Exchange, options: QueryOptions): Promise<Proposed<Exchanged>> {
     const { scheduler, attempts } = this.#shared;
-    const [, queue, , lease, , reports] = command;
+    const [, , , lease, , reports] = command;
     const askedAt = scheduler.world.queue.now;
     for (const report of reports)
       scheduler.check(() => attempts.reported(this.#attempts.get(`${report[0]} ${report[1]}`), report));
@@ -107,8 +118,22 @@ export class SimWorker {
       const attempt = this.#attempts.get(`${key} ${held}`);
       if (attempt !== undefined && state === "running" && proposed.result.lost.includes(key)) attempt.isRefused = true;
     }
-    for (const [key, { failures = 0, group }] of proposed.result.leased) {
-      const exclusion = group === undefined ? key : `${queue}/${group}`;
+    this.#leased(proposed.result.leased, lease, askedAt);
+    return proposed;
+  }
+
+  #traced(taker: TaskTaker): TaskTaker {
+    return (tasks) => {
+      const terms = this.isAwake ? taker(tasks) : undefined;
+      if (terms === undefined) return undefined;
+      this.#leased(tasks, terms.lease, this.#shared.scheduler.world.queue.now);
+      return { ...terms, settle: (isApplied) => this.#deliver(() => terms.settle(isApplied)) };
+    };
+  }
+
+  #leased(tasks: Exchanged["leased"], lease: string, askedAt: number): void {
+    for (const [key, { failures = 0, group }] of tasks) {
+      const exclusion = group === undefined ? key : `${this.#queue}/${group}`;
       const attempt = {
         key,
         lease,
@@ -121,7 +146,6 @@ export class SimWorker {
       this.#attempts.set(`${key} ${lease}`, attempt);
       this.#unused.set(key, [attempt, askedAt]);
     }
-    return proposed;
   }
 
   #request<Result>(

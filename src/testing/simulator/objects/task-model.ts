@@ -110,7 +110,10 @@ export class TaskModel {
     expectThat(!this.#usedKeys.has(key), "task keys are unique", () => `two tasks have the key ${key}`);
     this.#usedKeys.add(key);
     const targets = new Set(callbacksOf(task).map(([target]) => target));
-    const fresh = { failures: 0, failingSince: 0, lease: undefined, isCancelled: false, called: undefined };
+    expectThat(task.lease === undefined || task.group === undefined, "groups run in order", () => {
+      return `the task ${key} is leased before it has joined its group`;
+    });
+    const fresh = { failures: 0, failingSince: 0, lease: task.lease, isCancelled: false, called: undefined };
     this.#append({ object, key, task, targets, due: task.due, ...fresh });
   }
 

@@ -1,0 +1,79 @@
+import { CHANGE_TASK, type Effect, type Exchanged, RETRY_TASK, TASK, type Task } from "../store/protocol.ts";
+
+/** The terms on which a worker takes new tasks. */
+export interface DirectLease {
+  /** Names the attempts. */
+  readonly lease: string;
+  /** The end of the lease, on the wall clock. */
+  readonly due: number;
+  /** Called once, when the commit has ended. @param isApplied false also if its outcome is unknown. */
+  readonly settle: (isApplied: boolean) => void;
+}
+
+/** Offers a worker the due tasks that a commit will add to its queue. @returns undefined unless it takes them all. */
+export type TaskTaker = (tasks: Exchanged["leased"]) => DirectLease | undefined;
+
+/** The effects to commit, and the leases to settle afterwards. */
+export interface LeasedEffects {
+  readonly effects: readonly Effect[];
+  readonly leases: readonly DirectLease[];
+}
+
+/**
+ * Lets a commit store its new tasks as already leased to a waiting worker of the same process, which saves that worker a
+ * command. The store does not check such a lease, so a task that a group or a rate might hold back must not get one. Only
+ * the sole owner of a store can know that a queue has no rate.
+ */
+export class DirectLeases {
+  /** By the queue's pseudo-object. */
+  readonly #takers = new Map<string, TaskTaker>();
+
+  /** Offers a queue's new tasks to `taker`, until the returned function is called. */
+  offerTo(object: string, taker: TaskTaker): () => void {
+    this.#takers.set(object, taker);
+    return () => {
+      if (this.#takers.get(object) === taker) this.#takers.delete(object);
+    };
+  }
+
+  /** Leases the tasks among these effects that a worker takes. @param now on the wall clock. */
+  grant(effects: readonly Effect[], now: number): LeasedEffects {
+    if (this.#takers.size === 0) return { effects, leases: [] };
+    const granted = new Map<string, DirectLease>();
+    for (const [object, tasks] of leasableTasks(effects, now)) {
+      const terms = this.#takers.get(object)?.(tasks);
+      if (terms !== undefined) granted.set(object, terms);
+    }
+    const withLease = (effect: Effect): Effect => {
+      if (effect[0] !== TASK) return effect;
+      const [, object, key, task] = effect;
+      const terms = granted.get(object);
+      if (terms === undefined || task === null || !isDue(task, now)) return effect;
+      return [TASK, object, key, { lease: terms.lease, ...task, due: terms.due }];
+    };
+    return { effects: granted.size === 0 ? effects : effects.map(withLease), leases: [...granted.values()] };
+  }
+}
+
+/** The new tasks that are due, for each queue to which the effects only add tasks without a group. */
+function leasableTasks(effects: readonly Effect[], now: number): Map<string, Exchanged["leased"]> {
+  const queues = new Map<string, [key: string, task: Task][]>();
+  const excluded = new Set<string>();
+  for (const effect of effects) {
+    if (effect[0] === CHANGE_TASK || effect[0] === RETRY_TASK) excluded.add(effect[1]);
+    if (effect[0] !== TASK) continue;
+    const [, object, key, task] = effect;
+    if (task === null || task.group !== undefined) excluded.add(object);
+    else if (isDue(task, now)) {
+      const tasks = queues.get(object) ?? [];
+      tasks.push([key, task]);
+      queues.set(object, tasks);
+    }
+  }
+  for (const object of excluded) queues.delete(object);
+  return queues;
+}
+
+function isDue({ due }: Task, now: number): boolean {
+  return due !== null && due <= now;
+}
