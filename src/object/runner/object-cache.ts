@@ -201,12 +201,16 @@ export class ObjectCache {
     return true;
   }
 
-  /** Replaces the first small objects by their texts. They keep their places. */
+  /**
+   * Replaces small objects by their texts, which keep their places. Those that were not used again go even if that frees
+   * more than necessary, since V8 lets the heap grow to a multiple of what is live. The others go as the budget requires.
+   */
   #demote(): void {
     const [enough, share] = [AFTER_EVICTION * this.#maxBytes, INSTANCE_SHARE * this.#maxBytes];
     for (const object of this.#objects.values()) {
       if (typeof object === "string") continue;
-      if (this.#budgeted <= enough || this.#budgeted - this.#textBytes <= share) return;
+      const isRecent = object.queuedIn === this.#batch;
+      if ((isRecent && this.#budgeted <= enough) || this.#budgeted - this.#textBytes <= share) return;
       if (object.committedText !== undefined && !this.#spare(object)) this.#keepText(object);
     }
   }

@@ -76,3 +76,24 @@ test("the logger is told once if the objects in use keep evicting each other", a
   expect(cluster.warnings).toEqual([expect.stringContaining("evicted and soon loaded again")]);
   await cluster.store.stop();
 });
+
+test("a full cache keeps the instances that are in use, and few of the others", async () => {
+  const constructed: string[] = [];
+  class Counter {
+    count = 0;
+    constructor(id: string) {
+      constructed.push(id);
+    }
+    add(): number {
+      return ++this.count;
+    }
+  }
+  await using app = await new MemoryCluster().openMany({ Counter }, { cacheBytes: 100_000, isAlone: true });
+  const ids = Array.from({ length: 250 }, (_, at) => String(at));
+  for (const id of ids) await Promise.all([app.Counter.get("busy").add(), app.Counter.get(id).add()]);
+  constructed.length = 0;
+  expect(await app.Counter.get("busy").add()).toBe(251);
+  expect(await Promise.all(ids.map((id) => app.Counter.get(id).add()))).toEqual(ids.map(() => 2));
+  expect(constructed).not.toContain("busy");
+  expect(ids.length - new Set(constructed).size).toBeLessThan(40);
+});
