@@ -279,7 +279,7 @@ const SNAPSHOTS: readonly Mutant[] = [
     "if (stale) { const { lastIncludedIndex } = message; const refusal = { round: NO_ROUND, lastIncludedIndex, nextChunk: 0, installed: false };",
   ]),
   mutant("raft/snapshot.ts", "the log is compacted beyond the snapshot", [
-    "state.log.compactTo(Math.max(0, keepFrom));",
+    "state.log.compactTo(Math.max(0, compactionIndex(state, info, now)));",
     "state.log.compactTo(Math.min(state.log.lastIndex, info.index + 3));",
   ]),
   mutant("actors/peer/driver.ts", "the state machine is not replaced by an installed snapshot", [
@@ -881,6 +881,10 @@ const TASKS: readonly Mutant[] = [
   mutant("object/methods/plan-task.ts", "tasks: a delay is ignored", [
     "Math.max(now, now + delayMs, notBefore)",
     "Math.max(now, delayMs, notBefore)",
+  ]),
+  mutant("object/executor/direct-leases.ts", "tasks: a direct lease ignores the task's group", [
+    "task === null || task.group !== undefined",
+    "task === null",
   ]),
   mutant(TASK_STORE, "tasks: a report counts after its lease has expired", [
     "task?.lease === held && now < (task.due as number)",
