@@ -1,3 +1,4 @@
+import { nextAttempt } from "../schedules/retry.ts";
 import { CHANGE_TASK, type Effect, type Exchanged, RETRY_TASK, TASK, type Task } from "../store/protocol.ts";
 
 /** The terms on which a worker takes new tasks. */
@@ -55,7 +56,7 @@ export class DirectLeases {
   }
 }
 
-/** The new tasks that are due, for each queue to which the effects only add tasks without a group. */
+/** The new tasks that are due, for each queue to which the effects only add tasks with a retry and no group. */
 function leasableTasks(effects: readonly Effect[], now: number): Map<string, Exchanged["leased"]> {
   const queues = new Map<string, [key: string, task: Task][]>();
   const excluded = new Set<string>();
@@ -63,7 +64,7 @@ function leasableTasks(effects: readonly Effect[], now: number): Map<string, Exc
     if (effect[0] === CHANGE_TASK || effect[0] === RETRY_TASK) excluded.add(effect[1]);
     if (effect[0] !== TASK) continue;
     const [, object, key, task] = effect;
-    if (task === null || task.group !== undefined) excluded.add(object);
+    if (task === null || task.group !== undefined || !hasRetry(key, task, now)) excluded.add(object);
     else if (isDue(task, now)) {
       const tasks = queues.get(object) ?? [];
       tasks.push([key, task]);
@@ -72,6 +73,11 @@ function leasableTasks(effects: readonly Effect[], now: number): Map<string, Exc
   }
   for (const object of excluded) queues.delete(object);
   return queues;
+}
+
+/** A process that exits right after the call loses the attempt before its handler has run, so there must be another. */
+function hasRetry(key: string, { retry = {} }: Task, now: number): boolean {
+  return nextAttempt(retry, { count: 1, since: now, subject: key }, now) !== null;
 }
 
 function isDue({ due }: Task, now: number): boolean {

@@ -37,6 +37,8 @@ export interface Backend {
   readonly clock: Clock;
   /** See `ExecutorOptions.isAlone`. */
   readonly isAlone: (() => boolean) | undefined;
+  /** Whether a command takes no round trip, so that a direct lease would only delay its handler. */
+  readonly isImmediate?: boolean;
   /** Resolves when the store has stopped, for whatever reason. */
   readonly ended: Promise<void>;
   stop(): Promise<void>;
@@ -96,7 +98,7 @@ export async function serve(
   const served: Served = {
     ...{ executor, descriptions, maxCommandBytes, idempotencyMs, backend, warn, warnOnce },
     session: shared,
-    directLeases: () => executor.directLeases,
+    directLeases: () => (backend.isImmediate ? undefined : executor.directLeases),
     isAlone: () => isAlone?.() === true,
     handlers: new Map(),
     retention:

@@ -167,7 +167,9 @@ export class RunningWorker implements TaskWorker {
 
   stop(): Promise<void> {
     if (this.#isStopping) return this.ended;
-    const { stopMs } = this.#settings;
+    // Tasks whose commit is still in flight need no time to run, since they are released.
+    const onlyAwaitsCommit = this.#running.size === 0 && this.#handover && this.#handover.isApplied === undefined;
+    const stopMs = onlyAwaitsCommit ? 0 : this.#settings.stopMs;
     this.#stopAt = this.#clock.now() + stopMs;
     const giveUp = () => {
       this.#over.abort();
@@ -290,13 +292,13 @@ export class RunningWorker implements TaskWorker {
     return { lease: handover.lease, due: leasedAt + this.#settings.leaseMs, settle };
   };
 
-  /** Begins the tasks of a handover, or releases them if its commit has failed or was slow. */
+  /** Begins the tasks of a handover, or releases them if its commit has failed or has ended too late. */
   async #endHandover({ tasks, lease, leasedAt, sentAt, isApplied }: Handover): Promise<void> {
     const { leaseMs } = this.#settings;
     const renewalMs = leaseMs * RENEWAL_SHARE;
     // The callers of that commit get their results before a handler runs.
     await sleep(this.#clock, 0);
-    if (isApplied && this.#clock.wall() < leasedAt + renewalMs) {
+    if (isApplied && this.#clock.now() < this.#stopAt && this.#clock.wall() < leasedAt + renewalMs) {
       if (this.#running.size === 0 || sentAt + renewalMs < this.#renewAt) this.#renewAt = sentAt + renewalMs;
       this.#begin(tasks, lease, leasedAt + leaseMs * TRUSTED_SHARE);
     } else {

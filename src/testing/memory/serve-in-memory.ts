@@ -61,7 +61,14 @@ export async function serveInMemory<Classes extends ClassesByName & Openable<Cla
   });
   const store = new MemoryStore(now, from && stores.get(from.clock));
   const clock: Clock = { ...NODE_CLOCK, wall: now, after: afterUnreferenced };
-  const backend = { session: store, clock, isAlone: () => true, ended: store.ended, stop: () => store.stop() };
+  const backend = {
+    session: store,
+    clock,
+    isAlone: () => true,
+    isImmediate: true,
+    ended: store.ended,
+    stop: () => store.stop(),
+  };
   const served = await serve(backend, { runner, descriptions: describe(catalog) }, settings);
 
   /** Each cycle of the executor runs due timers before its calls, so a call both wakes it and waits for it. */

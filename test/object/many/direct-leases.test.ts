@@ -3,6 +3,7 @@ import { expect, test, vi } from "vitest";
 import { NODE_CLOCK } from "../../../src/base/clock.ts";
 import { cancelTask, enqueue, RaftError, type WorkOptions } from "../../../src/index.ts";
 import { COMMIT, type Command, EXCHANGE } from "../../../src/object/store/protocol.ts";
+import { openInMemory } from "../../../src/testing/index.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 
 // The commit of a sole owner leases its tasks to a waiting worker. The wall clock moves only when a test says so.
@@ -84,6 +85,22 @@ test("a task adds one command to its call, and its callback another and two quer
   expect(read).toHaveBeenCalledTimes(2);
 });
 
+test("the commit does not lease a task's only attempt", async () => {
+  await using run = await start();
+  await run.order.place(["a"], { retry: { attempts: 1 } });
+  await run.expectBegun("a 1");
+  expect(run.commands()).toEqual([COMMIT, EXCHANGE]);
+});
+
+test("in memory, a handler begins without waiting for the event loop", async () => {
+  await using app = await openInMemory({ Order });
+  const handler = vi.fn();
+  await app.work("charge", handler).then(settle);
+  await app.Order.get("a").place(["a"]);
+  for (let count = 0; count < 100; count++) await undefined;
+  expect(handler).toHaveBeenCalledOnce();
+});
+
 test("a worker of a shared store asks for its task", async () => {
   await using run = await start({}, false);
   await run.order.place(["a"]);
@@ -153,7 +170,7 @@ test("the lease is renewed", async () => {
 });
 
 test("a worker that stops during the commit returns the task", async () => {
-  await using run = await start();
+  await using run = await start({ stopMs: DAY });
   const release = run.hold();
   const placed = run.order.place(["a"]);
   await settle();
@@ -161,7 +178,7 @@ test("a worker that stops during the commit returns the task", async () => {
   await settle();
   release();
   await Promise.all([placed, stopped]);
-  run.begun.length = 0;
+  expect(run.begun).toEqual([]);
   await run.work({});
   await run.expectBegun("a 1");
 });
