@@ -343,21 +343,24 @@ export class RunningWorker implements TaskWorker {
     this.#cancelExpiry = Number.isFinite(next) ? this.#clock.after(next - now, () => this.#expire()) : undefined;
   }
 
-  async #sleep(): Promise<void> {
+  #sleep(): Promise<void> {
     const clock = this.#clock;
     const untilDue = this.#room > 0 ? this.#nextDue - clock.wall() : Number.POSITIVE_INFINITY;
     const reportAt = this.#running.size > 0 ? Math.min(this.#renewAt, this.#stopAt) : Number.POSITIVE_INFINITY;
     const ms = Math.min(untilDue, reportAt - clock.now());
     const endOffers = this.#host.directLeases()?.offerTo(queueObject(this.queue), this.#take);
-    await new Promise<void>((resolve) => {
-      // The wall clock may jump, so a sleep that has an end is short.
-      const cancel = Number.isFinite(ms) ? clock.after(Math.min(RECHECK_MS, ms), resolve) : undefined;
-      this.#wake = () => {
-        cancel?.();
+    return new Promise((resolve) => {
+      const end = () => {
+        endOffers?.();
         resolve();
       };
+      // The wall clock may jump, so a sleep that has an end is short.
+      const cancel = Number.isFinite(ms) ? clock.after(Math.min(RECHECK_MS, ms), end) : undefined;
+      this.#wake = () => {
+        cancel?.();
+        end();
+      };
     });
-    endOffers?.();
   }
 
   async #readHead(timeoutMs: number = CHECK_OPTIONS.timeoutMs): Promise<Head> {

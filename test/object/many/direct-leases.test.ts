@@ -92,12 +92,11 @@ test("the commit does not lease a task's only attempt", async () => {
   expect(run.commands()).toEqual([COMMIT, EXCHANGE]);
 });
 
-test("in memory, a handler begins without waiting for the event loop", async () => {
+test("in memory, a handler begins before the call has returned", async () => {
   await using app = await openInMemory({ Order });
   const handler = vi.fn();
   await app.work("charge", handler).then(settle);
   await app.Order.get("a").place(["a"]);
-  for (let count = 0; count < 100; count++) await undefined;
   expect(handler).toHaveBeenCalledOnce();
 });
 
