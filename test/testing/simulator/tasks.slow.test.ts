@@ -29,3 +29,7 @@ test.each([
 ])("%s is no violation", async (_name, seed) => {
   expect(await play([seed, seed], 5_000)).toMatchObject([{ violation: undefined }]);
 });
+
+test("the long polls of many idle workers leave a peer room for calls", async () => {
+  expect(await play([331, 331])).toMatchObject([{ violation: undefined }]);
+});

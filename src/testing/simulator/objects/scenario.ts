@@ -22,9 +22,9 @@ const BACKGROUND_PER_SECOND = 5;
 
 /**
  * Capacity reserved in a peer for the long polls of a queue's idle workers, which would fill the smallest limits of a
- * plan.
+ * plan. A poll takes about 350 bytes, and each of four apps may have two workers and an executor.
  */
-const POLL_BYTES = 2_000;
+const POLL_BYTES = 5_000;
 
 /** The steps of the world's own clients, probes and bursts. None of them affects the object. */
 const backgroundSteps: NextStep = (_draw, wanted) => {
