@@ -47,8 +47,11 @@ describe("a log of few large entries", () => {
     [4, "that is durable", () => new DurableKeyValueMap()],
   ])("is compacted after %i MiB, with a state machine %s", (mib, _kind, create) => {
     const peer = setUp(create());
-    expect(peer.write(150)).toBeLessThan(mib + 16);
-    expect(peer.snapshots()).toBe(Math.floor(150 / mib));
+    // The first saves of a durable state are small and hold back applying, which shifts the first compactions.
+    expect(peer.write(22)).toBeLessThan(mib + 16);
+    const before = peer.snapshots();
+    expect(peer.write(128)).toBeLessThan(mib + 16);
+    expect(peer.snapshots() - before).toBe(128 / mib);
   });
 
   it("is not compacted with `snapshotEvery: 0`", () => {

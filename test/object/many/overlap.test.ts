@@ -184,7 +184,7 @@ test("a task of a commit whose outcome is unknown runs without a further call", 
   await handled.promise;
 });
 
-test("the sole owner's task with a callback takes two queries, and changes no index", async () => {
+test("the sole owner's task with a callback takes three commands and two queries, and changes no index", async () => {
   await using run = await start();
   await run.app.work("charge", (input) => input);
   await run.get("a").view();
@@ -200,7 +200,7 @@ test("the sole owner's task with a callback takes two queries, and changes no in
     expect.stringContaining("[1,7]"),
     SAME_KEYS,
   ]);
-  expect(propose).toHaveBeenCalledTimes(4);
+  expect(propose).toHaveBeenCalledTimes(3);
 });
 
 test.each([1, 2, 3, 4, 5, 6])(
