@@ -23,6 +23,7 @@ import { EVENTS } from "../events/read-events.ts";
 import type { Subscriptions } from "../events/subscriptions.ts";
 import type { ObjectCallOptions, ObjectReadOptions } from "../executor/call-queue.ts";
 import { callBuiltin, stubMaker } from "../executor/stubs.ts";
+import { CachedPages } from "../indexes/cached-pages.ts";
 import { countAll, findPage, sumAll } from "../indexes/queries.ts";
 import type { CountOptions, FindOptions } from "../indexes/types.ts";
 import { askIndex, removeIndex, waitForIndex } from "../indexes/upkeep.ts";
@@ -69,12 +70,14 @@ export class ClassObjects<Class extends Replicable> {
   readonly #name: string;
   readonly #subscriptions: Subscriptions;
   readonly #stubsOf: ReturnType<typeof stubMaker>;
+  readonly #pages: CachedPages;
 
   /** @internal Use `open`. */
   constructor(served: Served, name: string, subscriptions: Subscriptions) {
     this.#served = served;
     this.#name = name;
     this.#subscriptions = subscriptions;
+    this.#pages = new CachedPages(served.cachedText);
     this.#stubsOf = stubMaker(served, served.descriptions.get(name) as Description);
   }
 
@@ -297,7 +300,8 @@ export class ClassObjects<Class extends Replicable> {
   async #find<Fields>(index: string, options: FindOptions = {}): Promise<IndexPage<Fields>> {
     FIND.check(options);
     const { select } = options;
-    const page = await findPage(askIndex(this.#served, waitOptionsOf(options)), this.#name, index, options);
+    const ask = this.#pages.over(askIndex(this.#served, waitOptionsOf(options)));
+    const page = await findPage(ask, this.#name, index, options);
     const { classes } = this.#description;
     const items = page.items.map(([id, text]) => ({ id, fields: fieldsOf(text, select, classes) as Fields }));
     if (options.filter !== undefined) this.#warnOfPaths(Object.keys(options.filter));

@@ -14,6 +14,7 @@ import {
   type KeyedTimer,
   type Needs,
   REQUIRE_FREE,
+  type Version,
   type View,
 } from "../store/protocol.ts";
 import { BATCH_CALLS, type Call, CallQueue, isLocal } from "./call-queue.ts";
@@ -190,6 +191,11 @@ export class Executor {
     this.#refreshes++;
     this.#wake?.();
     this.#workAheadSoon();
+  }
+
+  /** The text that a small object has in a version of the store, if the cache can tell. */
+  cachedText(object: string, version: Version): string | undefined {
+    return this.#store.isOwn(version) ? this.#runner.storedText?.(object) : undefined;
   }
 
   get tally(): Tally {

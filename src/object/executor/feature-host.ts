@@ -1,6 +1,7 @@
 import type { RaftError } from "../../base/errors.ts";
 import type { Session } from "../../client/session.ts";
 import type { Description } from "../classes/description.ts";
+import type { Version } from "../store/protocol.ts";
 import type { DirectLeases } from "./direct-leases.ts";
 import type { WatchedSession } from "./store-watch.ts";
 
@@ -15,6 +16,8 @@ export interface FeatureHost {
   readonly isAlone: () => boolean;
   /** Those of the present executor; undefined if the store is shared. */
   readonly directLeases: () => Pick<DirectLeases, "offerTo"> | undefined;
+  /** See `Executor.cachedText`. */
+  readonly cachedText: (object: string, version: Version) => string | undefined;
   /** Reports progress to the logger. */
   readonly inform: (message: string) => void;
   readonly warn: (error: RaftError) => void;

@@ -50,6 +50,10 @@ export class InstanceRunner implements Runner {
     return [...new Set(objects)].filter((name) => !this.cache.has(name)).map((name) => [name, ""]);
   }
 
+  storedText(object: string): string | undefined {
+    return this.cache.storedText(object);
+  }
+
   run(work: Work, source?: Pick<Source, "readNow">): Batch {
     const lookups = new Lookups(source?.readNow, work.version, this.#options.now);
     const batch = this.#begin(work, { interruptions: this.#interruptions, lookups });

@@ -86,6 +86,13 @@ export class ObjectCache {
     return typeof entry === "object" ? entry.next !== "" : entry !== undefined;
   }
 
+  /** See `Runner.storedText`. It does not count as a use. */
+  storedText(name: string): string | undefined {
+    const entry = this.#objects.get(name);
+    if (typeof entry !== "object") return entry;
+    return entry.isChanged || entry.state?.isSound === false ? undefined : entry.committedText;
+  }
+
   /** See `Runner.update`. */
   update({ changes, pages }: Update): void {
     if (changes === undefined) this.clear();

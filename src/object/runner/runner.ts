@@ -152,6 +152,11 @@ export interface Runner {
   update(update: Update): void | Promise<void>;
   /** What must be read of these objects before a call can use them. */
   uncached(objects: readonly string[]): readonly Cursor[] | Promise<readonly Cursor[]>;
+  /**
+   * The stored text of a small object, if it is cached and the batch in flight has not changed it. A runner in another
+   * thread lacks this method.
+   */
+  storedText?(object: string): string | undefined;
   run(work: Work, source?: Source): Batch | Promise<Batch>;
   /**
    * Runs reads on the committed state while a batch is in flight.

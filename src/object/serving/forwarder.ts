@@ -53,6 +53,7 @@ export class Forwarder {
         stopped: this.#stopped.signal,
       },
       directLeases: () => group.served?.directLeases(),
+      cachedText: (object, version) => group.served?.cachedText(object, version),
       isAlone: () => group.served?.isAlone() === true,
       tally: () => (group.served ?? own).tally(),
       refresh: () => group.served?.refresh(),

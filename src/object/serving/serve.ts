@@ -99,6 +99,7 @@ export async function serve(
     ...{ executor, descriptions, maxCommandBytes, idempotencyMs, backend, warn, warnOnce },
     session: shared,
     directLeases: () => (backend.isImmediate ? undefined : executor.directLeases),
+    cachedText: (object, version) => executor.cachedText(object, version),
     isAlone: () => isAlone?.() === true,
     handlers: new Map(),
     retention:
