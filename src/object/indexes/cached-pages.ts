@@ -1,5 +1,6 @@
 import { nameOf } from "../common/object-names.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
+import { STEP_LENGTH } from "../store/index-reads.ts";
 import type { FindQuery, FoundPage, IndexRefusal } from "../store/protocol.ts";
 import type { AskIndex } from "./queries.ts";
 
@@ -35,15 +36,17 @@ export class CachedPages {
     return isIdsOnly ? (filled ?? this.#find(ask, query)) : page;
   }
 
-  /** The page with the cache's texts; undefined if one is missing. */
+  /** The page with the cache's texts; undefined if one is missing, or if the store would end the page for its size. */
   #fill(className: string, page: FoundPage): FoundPage | undefined {
     if (page.version === undefined) return undefined;
     const items: [id: string, text: string][] = [];
+    let length = 0;
     for (const [id] of page.items) {
       const text = this.#cachedText(nameOf(className, id), page.version);
       if (text === undefined) return undefined;
       items.push([id, text]);
+      length += text.length;
     }
-    return { ...page, items };
+    return length < STEP_LENGTH ? { ...page, items } : undefined;
   }
 }

@@ -67,6 +67,15 @@ test("after a miss, pages take one request each, and return to the cache once it
   expect(await run.find()).toBe("b2 from ids");
 });
 
+test("a page ends at the same size with and without the cache", async () => {
+  await using run = await start();
+  await Promise.all(Array.from({ length: 700 }, (_, at) => run.app.Item.get(`${at}`).set(3, "x".repeat(1_800))));
+  await using cold = await run.cluster.openMany({ Item });
+  const expected = await cold.Item.find("byRank", { limit: 1_000 });
+  expect(expected.next).toBeDefined();
+  expect(await run.app.Item.find("byRank", { limit: 1_000 })).toEqual(expected);
+});
+
 test("a page has the commits of other processes", async () => {
   await using run = await start(false);
   await using other = await run.cluster.openMany({ Item });
