@@ -142,17 +142,6 @@ function lmdbRecords(
     if (value === undefined) return tables[table].removeSync(key);
     return append === true ? tables[table].putSync(key, value, APPEND) : tables[table].putSync(key, value);
   };
-  /** It is not a closure of each commit, whose optimized code V8 would discard at every full collection. */
-  const applyAll = (writes: readonly RecordWrite[], places: readonly PlaceWrite[]): unknown => {
-    const recount = keepCount(tables, writes);
-    for (const write of writes) if (apply(write) !== true) return ABORT;
-    recount();
-    for (const { key, place } of places) {
-      if (place === undefined) tables.places.removeSync(key);
-      else tables.places.putSync(key, encodePlace(key, place));
-    }
-    return undefined;
-  };
   return {
     get: (table, key) => checked.reader.get(table, key),
     floor: (table, key) => checked.reader.floor(table, key),
@@ -190,7 +179,14 @@ function lmdbRecords(
         root.transactionSync(() => {
           number = root.getWriteTxnId();
           checked.checkBefore(number, writes, places);
-          return applyAll(writes, places);
+          const recount = keepCount(tables, writes);
+          for (const write of writes) if (apply(write) !== true) return ABORT;
+          recount();
+          for (const { key, place } of places) {
+            if (place === undefined) tables.places.removeSync(key);
+            else tables.places.putSync(key, encodePlace(key, place));
+          }
+          return undefined;
         });
       let result: unknown;
       try {
