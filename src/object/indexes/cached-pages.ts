@@ -22,7 +22,7 @@ export class CachedPages {
     this.#cachedText = cachedText;
   }
 
-  /** Answers as `ask` does. A query with a filter is passed on, since the replica reads its objects anyway. */
+  /** Answers as `ask` does. A "search" is passed on, since the replica must read its objects for the filter. */
   over(ask: AskIndex): AskIndex {
     return (query) => (query.ask === "find" && query.select?.length !== 0 ? this.#find(ask, query) : ask(query));
   }

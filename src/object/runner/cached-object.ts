@@ -111,7 +111,7 @@ export class CachedObject {
     return state instanceof SmallState && state.length > SMALL_LENGTH;
   }
 
-  /** Unless the batch has changed it: its text, if it is small and no rows are buffered. */
+  /** Its text, if it is small and no rows are buffered. Valid only while `isChanged` is false. */
   get committedText(): string | undefined {
     const { state, text, rows } = this.#content;
     if (rows.length > 0) return undefined;
