@@ -11,7 +11,11 @@ export async function objectMetrics({ session, backend, tally: current }: Served
   const calls = (["ok", "failed"] as const).map((outcome) => ({ labels: { outcome }, value: tally[outcome] }));
   const counted = [
     metric("flotilla_object_calls_total", "The calls that have settled.", calls),
-    metric("flotilla_object_conflicts_total", "The commits that lost to another process's.", tally.conflicts),
+    metric(
+      "flotilla_object_conflicts_total",
+      "The commits that lost to another process's, or found a unique key taken.",
+      tally.conflicts,
+    ),
     metric("flotilla_object_loads_total", "The objects that were read into the cache.", tally.loads),
     metric("flotilla_object_evictions_total", "The objects that were evicted from the cache.", tally.evictions),
   ];
