@@ -101,8 +101,8 @@ interface PreparedSave {
   readonly change: MachineChange | undefined;
   /** The store's remaining steps before the write. */
   readonly steps: Iterator<void> | undefined;
-  /** The duration of the longest step so far. */
-  readonly longestMs: number;
+  /** The durations of the steps so far. */
+  readonly stepsMs: readonly number[];
 }
 
 /**
@@ -310,10 +310,10 @@ export class Driver {
     const bytes = this.#replica.unsavedBytes;
     if (bytes === undefined) return;
     const began = this.#now();
-    const { change, longestMs } = this.#prepared ?? { change: this.#replica.change(), longestMs: 0 };
+    const { change, stepsMs } = this.#prepared ?? { change: this.#replica.change(), stepsMs: [] };
     this.#prepared = undefined;
     this.#options.store.save(EMPTY_SAVE, change);
-    this.#flushes.saved(bytes, Math.max(longestMs, this.#now() - began));
+    this.#flushes.saved(bytes, ...stepsMs, this.#now() - began);
     this.#replica.saved();
   }
 
@@ -494,8 +494,8 @@ export class Driver {
     const change = this.#prepared?.change ?? this.#replica.change();
     const steps = this.#prepared?.steps ?? (change && this.#options.store.machine.prepare?.(change));
     const isLast = steps?.next().done;
-    const longestMs = Math.max(this.#prepared?.longestMs ?? 0, this.#now() - began);
-    this.#prepared = { change, steps: isLast ? undefined : steps, longestMs };
+    const stepsMs = [...(this.#prepared?.stepsMs ?? []), this.#now() - began];
+    this.#prepared = { change, steps: isLast ? undefined : steps, stepsMs };
     this.#isSaveNext = true;
   }
 

@@ -81,14 +81,20 @@ export class FlushSchedule {
     return this.#hasLock;
   }
 
-  /** Records that a save has written all changes, which had this size. */
-  saved(bytes: number, tookMs: number): void {
+  /**
+   * Records that a save has written all changes, which had this size.
+   * @param stepsMs the durations of its steps. Their sum is the cost of the save, and sets the next wait. The longest
+   * one delays heartbeats, and sets the next size.
+   */
+  saved(bytes: number, ...stepsMs: number[]): void {
+    const totalMs = stepsMs.reduce((sum, ms) => sum + ms, 0);
+    const longestMs = Math.max(...stepsMs);
     if (this.#hasLock) Atomics.store(this.#saving, 0, 0);
     this.#hasLock = false;
     this.clear();
     const isLarge = bytes >= MIN_BYTES;
-    this.#waitMs = Math.min(MAX_WAIT_MS, Math.max(this.#minWaitMs, isLarge ? PAUSE_FACTOR * tookMs : 0));
-    if (isLarge) this.#maxBytes = Math.max(MIN_BYTES, Math.min(MAX_BYTES, this.#nextSize(bytes, tookMs)));
+    this.#waitMs = Math.min(MAX_WAIT_MS, Math.max(this.#minWaitMs, isLarge ? PAUSE_FACTOR * totalMs : 0));
+    if (isLarge) this.#maxBytes = Math.max(MIN_BYTES, Math.min(MAX_BYTES, this.#nextSize(bytes, longestMs)));
   }
 
   /** Records that no unsaved changes remain. */

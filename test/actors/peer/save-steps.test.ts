@@ -59,6 +59,22 @@ describe("a save of the durable state", () => {
     );
   });
 
+  it("is followed by a wait in proportion to the sum of its steps", () => {
+    const peer = setUp(20);
+    peer.write(600_000);
+    while (peer.savedIndexes().length === 0) peer.driver.iterate();
+    const savedAt = peer.time.now;
+    expect(peer.steps).toHaveBeenCalledTimes(2);
+    peer.write(1);
+    const savesAfter = (ms: number) => {
+      peer.time.now = savedAt + ms;
+      do peer.driver.iterate();
+      while (peer.driver.isBusy);
+      return peer.savedIndexes().length;
+    };
+    expect([savesAfter(1_999), savesAfter(2_000)]).toEqual([1, 2]);
+  });
+
   it("is sized by its longest step, and not by their sum", () => {
     /** How many more entries the second save has than the first. A step may take 40 ms. */
     const growth = (stepMs: number) => {
