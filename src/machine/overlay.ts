@@ -1,8 +1,7 @@
 import { inspect } from "node:util";
 import { SortedKeys } from "../base/sorted-keys.ts";
+import { type BuiltInWriter, DEFER, ERASE, INSERT, PUT_TEXT } from "./built-in-writer.ts";
 import { decodeWithin, encode } from "./codec.ts";
-import { DEFER, type DeferringWriter } from "./defer.ts";
-import { ERASE, type ErasingWriter, INSERT } from "./erase.ts";
 import type { StateRange, StateReader, StateWriter } from "./state-machine.ts";
 import { isWellFormed } from "./well-formed.ts";
 
@@ -41,8 +40,11 @@ export interface StateTable {
   onUndecodable?(key: string, error: unknown): void;
 }
 
-/** The new value of a key, which the table does not have yet. Undefined removes the key. */
-type Change = Uint8Array | undefined;
+/**
+ * The new value of a key, which the table does not have yet: encoded, or a string from `putText`. Undefined removes the
+ * key.
+ */
+type Change = Uint8Array | string | undefined;
 
 /**
  * A durable state as its state machine sees it: a table of the store, overlaid with the changes that commands have made
@@ -82,10 +84,13 @@ export class Overlay {
     return this.#bytes;
   }
 
-  /** The changes that the table does not have yet. Their bytes are never changed. */
+  /** The encoded changes that the table does not have yet, valid until the next command. Their bytes never change. */
   get changes(): ReadonlyMap<string, Uint8Array | undefined> {
     this.settle();
-    return this.#changes;
+    this.#changes.forEach((change, key) => {
+      if (typeof change === "string") this.#place(key, encodeValue(change));
+    });
+    return this.#changes as Map<string, Uint8Array | undefined>;
   }
 
   /** The keys of the changes, in order. */
@@ -126,16 +131,16 @@ export class Overlay {
   };
 
   /** Reads the state, and changes it while a command is running. */
-  readonly #writer: ErasingWriter & DeferringWriter = {
+  readonly #writer: BuiltInWriter = {
     ...this.reader,
     put: (key, value) => {
       this.#check(key);
       if (value === undefined) throw new Error(`${inspect(key)}: undefined cannot be stored; use delete`);
-      this.#set(key, encode(value, "value", MAX_VALUE_BYTES));
+      this.#set(key, encodeValue(value));
     },
     delete: (key) => {
       this.#check(key);
-      const exists = this.#bytesAt(key) !== undefined;
+      const exists = this.#valueAt(key) !== undefined;
       if (exists) this.#set(key, undefined);
       return exists;
     },
@@ -146,6 +151,10 @@ export class Overlay {
     [INSERT]: (key, value) => {
       if (!this.#changes.has(key)) this.#inserted.add(key);
       this.#writer.put(key, value);
+    },
+    [PUT_TEXT]: (key, text) => {
+      this.#check(key);
+      this.#set(key, text);
     },
     [DEFER]: (write) => {
       this.#deferred = write;
@@ -180,21 +189,22 @@ export class Overlay {
   #get(key: string): unknown {
     checkKey(key);
     this.settle();
-    const bytes = this.#bytesAt(key);
-    return bytes === undefined ? undefined : this.#decode(key, bytes);
+    const value = this.#valueAt(key);
+    return value === undefined ? undefined : this.#decode(key, value);
   }
 
-  #decode(key: string, bytes: Uint8Array): unknown {
+  #decode(key: string, value: Uint8Array | string): unknown {
+    if (typeof value === "string") return value;
     try {
-      return decodeWithin(bytes, 0, bytes.length, this.#isBorrowed);
+      return decodeWithin(value, 0, value.length, this.#isBorrowed);
     } catch (error) {
       this.#table.onUndecodable?.(key, error);
       throw error;
     }
   }
 
-  /** The encoded value at a key; undefined if there is none. */
-  #bytesAt(key: string): Uint8Array | undefined {
+  /** The value at a key, not yet decoded; undefined if there is none. */
+  #valueAt(key: string): Change {
     return this.#changes.get(key) ?? (this.#changes.has(key) ? undefined : this.#table.get(key));
   }
 
@@ -236,8 +246,8 @@ export class Overlay {
       const record = records.at(next);
       const key = smaller(record?.key ?? AFTER_ALL_KEYS, this.sortedKeys.first(next) ?? AFTER_ALL_KEYS);
       if (key >= end) return;
-      const bytes = this.#changes.has(key) ? this.#changes.get(key) : record?.value;
-      if (bytes !== undefined) yield [key, this.#decode(key, bytes)];
+      const value = this.#changes.has(key) ? this.#changes.get(key) : record?.value;
+      if (value !== undefined) yield [key, this.#decode(key, value)];
       // The smallest string after `key`.
       next = `${key}\0`;
     }
@@ -255,8 +265,8 @@ export class Overlay {
       const key = changed === undefined || (record !== undefined && record.key > changed) ? record?.key : changed;
       if (key === undefined || key < from) return;
       if (key === record?.key) at++;
-      const bytes = this.#changes.has(key) ? this.#changes.get(key) : record?.value;
-      if (bytes !== undefined) yield [key, this.#decode(key, bytes)];
+      const value = this.#changes.has(key) ? this.#changes.get(key) : record?.value;
+      if (value !== undefined) yield [key, this.#decode(key, value)];
       end = key;
     }
   }
@@ -322,12 +332,16 @@ function shortened(bound: string): string {
   return bound.slice(0, length);
 }
 
+function encodeValue(value: unknown): Uint8Array {
+  return encode(value, "value", MAX_VALUE_BYTES);
+}
+
 function smaller(left: string, right: string): string {
   return left < right ? left : right;
 }
 
 function sizeOf(key: string, change: Change): number {
-  return CHANGE_OVERHEAD + key.length + (change?.byteLength ?? 0);
+  return CHANGE_OVERHEAD + key.length + (change?.length ?? 0);
 }
 
 function checkKey(key: string): void {

@@ -1,9 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { FlushSchedule } from "../../src/actors/peer/flush-schedule.ts";
+import { defer, erase, putText } from "../../src/machine/built-in-writer.ts";
 import { encode } from "../../src/machine/codec.ts";
-import { defer } from "../../src/machine/defer.ts";
-import { erase } from "../../src/machine/erase.ts";
 import { Overlay, type StateTable } from "../../src/machine/overlay.ts";
 
 /** A table in memory. */
@@ -29,9 +28,10 @@ function flush(overlay: Overlay, content: Map<string, Uint8Array>): void {
 }
 
 const keys = fc.constantFrom("", "a", "aa", "ab", "b", "b\0", "é", "\ud83d\ude00", "\uffff");
+const texts = fc.constantFrom("", "text", "\ufeffé\0", "\ud83d\ude00".repeat(200));
 const steps = fc.array(
   fc.oneof(
-    fc.record({ kind: fc.constant("put" as const), key: keys, value: fc.nat(9) }),
+    fc.record({ kind: fc.constant("put" as const), key: keys, value: fc.oneof(fc.nat(9), texts) }),
     fc.record({ kind: fc.constant("delete" as const), key: keys }),
     fc.record({ kind: fc.constant("flush" as const) }),
     fc.record({ kind: fc.constant("end" as const), kept: fc.boolean() }),
@@ -57,7 +57,7 @@ describe("an overlay", () => {
         (all, range) => {
           const content = new Map<string, Uint8Array>();
           const overlay = new Overlay(tableOf(content));
-          let kept = new Map<string, number>();
+          let kept = new Map<string, number | string>();
           /** The steps of one command. */
           let command: typeof all = [];
           for (const step of [...all, { kind: "end", kept: true } as const]) {
@@ -74,7 +74,8 @@ describe("an overlay", () => {
             overlay.change(
               (state) => {
                 for (const one of write) {
-                  if (one.kind === "put") state.put(one.key, one.value);
+                  if (one.kind === "put" && typeof one.value === "string") putText(state, one.key, one.value);
+                  else if (one.kind === "put") state.put(one.key, one.value);
                   if (one.kind === "delete") expect(state.delete(one.key)).toBe(twin.has(one.key));
                   if (one.kind === "put") twin.set(one.key, one.value);
                   if (one.kind === "delete") twin.delete(one.key);
@@ -120,6 +121,25 @@ describe("an overlay", () => {
     flush(overlay, content);
     expect(overlay.bytes).toBe(0);
     expect(overlay.reader.get("k")).toBe("v");
+  });
+
+  it("saves the same bytes for `putText` as for `put`", () => {
+    fc.assert(
+      fc.property(fc.oneof(texts, fc.string({ unit: "binary" })), (text) => {
+        const [eager, lazy] = [new Overlay(tableOf(new Map())), new Overlay(tableOf(new Map()))];
+        eager.change(
+          (state) => state.put("k", text),
+          () => true,
+        );
+        lazy.change(
+          (state) => putText(state, "k", text),
+          () => true,
+        );
+        expect(lazy.changes).toEqual(eager.changes);
+        expect(lazy.bytes).toBe(eager.bytes);
+        expect(lazy.reader.get("k")).toBe(text);
+      }),
+    );
   });
 
   it("is due for a save after 10,000 keys, however small they are", () => {
@@ -248,6 +268,6 @@ function read(entries: Iterable<readonly [string, unknown]>): [string, unknown][
   return Array.from(entries, ([key, value]) => [key, value]);
 }
 
-function sorted(entries: Iterable<[string, number]>): [string, number][] {
+function sorted(entries: Iterable<[string, unknown]>): [string, unknown][] {
   return [...entries].sort(([left], [right]) => (left < right ? -1 : 1));
 }

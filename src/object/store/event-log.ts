@@ -1,4 +1,4 @@
-import { erase } from "../../machine/erase.ts";
+import { erase } from "../../machine/built-in-writer.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { consumersIn } from "./consumers.ts";
 import { EVENTS, eventKey, TIMED_SINCE } from "./keys.ts";

@@ -1,5 +1,5 @@
+import { erase } from "../../machine/built-in-writer.ts";
 import { beginStep } from "../../machine/command-clock.ts";
-import { erase } from "../../machine/erase.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import type { IndexDefinition } from "../classes/index-definition.ts";
 import { entryOf, type Placement, placementsBeyond, placementsOf } from "../classes/index-key.ts";

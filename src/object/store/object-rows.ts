@@ -1,5 +1,5 @@
+import { erase, putText } from "../../machine/built-in-writer.ts";
 import { beginStep } from "../../machine/command-clock.ts";
-import { erase } from "../../machine/erase.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { isWellFormed } from "../../machine/well-formed.ts";
 import { forEachLine, type Lines, lineOf, REMOVED, WHOLE_KEY } from "../state/lines.ts";
@@ -37,7 +37,7 @@ export function areSmallWrites(effects: readonly Effect[]): effects is readonly 
 /** Does the same as `writeRows` for each of them. */
 export function writeSmall(state: StateWriter, writes: readonly RowChange[]): void {
   for (const [, object, line] of writes)
-    state.put(rowPrefix(object) + WHOLE_KEY, line.slice(SMALL_START.length - 1, -1));
+    putText(state, rowPrefix(object) + WHOLE_KEY, line.slice(SMALL_START.length - 1, -1));
 }
 
 function isSmallWrite(effect: Effect): boolean {

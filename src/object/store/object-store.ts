@@ -1,7 +1,7 @@
 import { inspect } from "node:util";
 import { CannotApply } from "../../machine/apply.ts";
+import { defer } from "../../machine/built-in-writer.ts";
 import { decode } from "../../machine/codec.ts";
-import { defer } from "../../machine/defer.ts";
 import { noteBuiltIn } from "../../machine/kinds.ts";
 import { IMPORT_SNAPSHOT, OBJECT_VERSIONS, type SnapshotImport } from "../../machine/offers.ts";
 import { SET_RESTORE } from "../../machine/restores.ts";

@@ -1,4 +1,4 @@
-import { erase } from "../../machine/erase.ts";
+import { erase } from "../../machine/built-in-writer.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { EXPIRY_PREFIX, integerAt, RECEIPT_PREFIX, sortable } from "./keys.ts";
 import type { Receipt, Version } from "./protocol.ts";

@@ -1,6 +1,6 @@
 import { detailsOf } from "../../base/thrown.ts";
+import { erase, insert } from "../../machine/built-in-writer.ts";
 import { beginStep } from "../../machine/command-clock.ts";
-import { erase, insert } from "../../machine/erase.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { classIn, queueObject } from "../common/object-names.ts";
 import { failingSince, nextAttempt, postponed } from "../schedules/retry.ts";

@@ -1,5 +1,5 @@
+import { erase, insert } from "../../machine/built-in-writer.ts";
 import { beginStep } from "../../machine/command-clock.ts";
-import { erase, insert } from "../../machine/erase.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { classIn, QUEUE_MARK } from "../common/object-names.ts";
 import type { Floors } from "./due-floors.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { StateChunks } from "../../../src/actors/peer/state-chunks.ts";
-import { DEFER, type DeferringWriter } from "../../../src/machine/defer.ts";
+import { type BuiltInWriter, DEFER } from "../../../src/machine/built-in-writer.ts";
 import type { DurableStateMachine, StateReader, StateWriter } from "../../../src/machine/state-machine.ts";
 import { EMPTY_SAVE } from "../../../src/raft/effects.ts";
 import { DurableState } from "../../../src/replica/durable-state.ts";
@@ -32,7 +32,7 @@ class Careless implements DurableStateMachine<string, unknown, string> {
   readonly version: number = 0;
 
   apply(command: string, _context: unknown, state: StateWriter): unknown {
-    if (command === "deferred") return (state as DeferringWriter)[DEFER]((later) => later.put("y", later.get("x")));
+    if (command === "deferred") return (state as BuiltInWriter)[DEFER]((later) => later.put("y", later.get("x")));
     if (command === "recurse") return [state.get("unsaved"), this.apply(command, _context, state)];
     if (command in READS || command === "getter") return this.query(command, state);
     return state.put(command, command);
