@@ -13,9 +13,9 @@ import type { Gap } from "./positions.ts";
 /**
  * The format of the store. Format 4 has added small objects, 5 indexes, cron and retry policies, 6 tasks, 7 expiry, 8
  * timers that keep their next occurrence, and the codes and causes of errors, 9 commits that require free
- * keys, and 10 indexes with `each`, rates, and postponed attempts.
+ * keys, 10 indexes with `each`, rates, and postponed attempts, and 11 the verification of indexes.
  */
-export const STORE_FORMAT = 10;
+export const STORE_FORMAT = 11;
 export const EACH_FORMAT = 10;
 export const RATE_FORMAT = 10;
 export const FREE_KEYS_FORMAT = 9;
