@@ -1,12 +1,10 @@
-import { createRequire } from "node:module";
-import { isAbsolute } from "node:path";
-import { pathToFileURL } from "node:url";
 import { RaftError } from "../base/errors.ts";
 import { describeThrown, isError, isInstance, messageOf } from "../base/thrown.ts";
 import { construct, whileLoading } from "./command-clock.ts";
-import { type Compiled, importCompiled, requestCompiled } from "./import-compiled.ts";
 import { replaceClocks } from "./replace-clocks.ts";
 import type { AnyStateMachine, DurableStateMachine, StateMachine, StateMachineClass } from "./state-machine.ts";
+import { findTsx, registerTsx } from "./tsx.ts";
+import { mayNeedTsx, threadLoader, tsxFor } from "./typescript.ts";
 
 /** The state machine that the peers of a cluster run. */
 export interface MachineSpec {
@@ -65,7 +63,7 @@ export async function importFactory(
 }
 
 /** Begins the message of a module's error that tsx's loader may avoid. Only the message reaches the thread's parent. */
-const COMPILED_FAILED = "the state machine's module cannot be loaded without tsx's loader";
+const NEEDS_LOADER = "the state machine's module cannot be loaded without tsx's loader";
 
 /**
  * Whether a state machine that failed to load might load in a new thread that has tsx's loader or the app's preloads.
@@ -75,9 +73,9 @@ export function mayLoadOnRetry(error: unknown, leftOut: readonly string[]): bool
   return isInstance(error, RaftError) && (needsLoader(error) || (leftOut.length > 0 && mayLackHooks(error.cause)));
 }
 
-/** Whether the error comes from a module that was compiled for the thread, and that tsx's loader might load. */
+/** Whether the error comes from a module that Node.js cannot load by itself, and that tsx's loader might load. */
 export function needsLoader(error: RaftError): boolean {
-  return error.message.startsWith(COMPILED_FAILED);
+  return error.message.startsWith(NEEDS_LOADER);
 }
 
 /**
@@ -124,90 +122,33 @@ export async function importDefault(
   leftOut: readonly string[],
   around: Around = (load) => load(),
 ): Promise<unknown> {
-  const { compiled, tsx, withoutTsx } = needsTsx(href, leftOut) ? await prepareTypeScript(href, leftOut) : {};
+  let tsx: string | undefined;
+  let unregister: (() => Promise<void>) | undefined;
   let exports: Exports;
   try {
-    exports = await around(() => (compiled ? importCompiled(href, compiled) : import(/* @vite-ignore */ href)));
+    tsx = await tsxFor(href, leftOut);
+    if (tsx !== undefined) unregister = await registerTsx(tsx);
+    exports = await around(() => import(/* @vite-ignore */ href));
   } catch (cause) {
-    if (compiled && mayLackHooks(cause)) throw failed(`${COMPILED_FAILED}: ${href}: ${messageOf(cause)}`, cause);
-    if (withoutTsx !== undefined && describeThrown(cause).code === "ERR_UNKNOWN_FILE_EXTENSION") {
-      const advice = "compile it, install tsx beside it, or use Node 22.18 or later";
-      const problem = `is TypeScript, which Node ${process.versions.node} cannot load by itself: ${href}`;
-      throw failed(`the state machine's module ${problem}: ${advice}`, withoutTsx);
-    }
+    if (tsx === undefined && mayNeedTsx(href, cause)) throw failedWithoutTsx(href, leftOut, cause);
     throw failed(`the state machine's module cannot be loaded: ${href}: ${messageOf(cause)}`, cause);
+  } finally {
+    // The loader changes how all imports of a thread resolve, so it stays only in flotilla's threads.
+    if (threadLoader === undefined) await unregister?.();
   }
-  // A package may `require` the user's TypeScript later. Unlike the hooks for ES modules, this one needs no thread.
-  if (compiled && tsx) await registerTsx(tsx, ["./cjs/api"]);
   // The default export of a module that was compiled to CommonJS is an object that wraps the real one.
   const outer = exports.default;
   return typeof outer === "object" && outer !== null && "default" in outer ? outer.default : outer;
 }
 
-/**
- * Whether tsx must load the module: because Node.js cannot, or because the app runs under tsx, which supports more of
- * TypeScript than Node.js does.
- */
-function needsTsx(href: string, leftOut: readonly string[]): boolean {
-  // If this file is TypeScript itself, this thread can load TypeScript already.
-  if (import.meta.url.endsWith(".ts")) return false;
-  const { typescript } = process.features as { typescript?: string | false };
-  const isTypeScript = /\.[cm]?tsx?$/.test(href);
-  if (typescript) return isTypeScript && leftOut.some(isTsx);
-  // A JavaScript module may import TypeScript. In a thread of Node.js 20, the preload of tsx has no effect.
-  return isTypeScript || process.execArgv.some(isTsx);
-}
-
-function isTsx(flag: string): boolean {
-  return /\btsx\b/.test(flag);
-}
-
-/**
- * Gets the module compiled by this thread's parent, or else registers tsx's loader in this thread.
- * @returns in `withoutTsx` the error if tsx cannot be used.
- */
-async function prepareTypeScript(
-  href: string,
-  leftOut: readonly string[],
-): Promise<{ readonly compiled?: Compiled; readonly tsx?: string; readonly withoutTsx?: unknown }> {
-  try {
-    const tsx = findTsx(href, leftOut);
-    const compiled = await requestCompiled(href, tsx);
-    if (compiled !== undefined) return { compiled, tsx };
-    await registerTsx(tsx);
-    return {};
-  } catch (withoutTsx) {
-    return { withoutTsx };
-  }
-}
-
-/** The `package.json` of the tsx installed beside the state machine's module, or else of the one that runs the app. */
-function findTsx(href: string, leftOut: readonly string[]): string {
-  const near = (file: string) => createRequire(file).resolve("tsx/package.json");
-  try {
-    return near(href);
-  } catch (error) {
-    const preloaded = [...leftOut, ...process.execArgv].filter(isTsx).map((flag) => flag.replace(/^--[\w-]+=/, ""));
-    const file = preloaded.find((path) => path.startsWith("file:") || isAbsolute(path));
-    if (file === undefined) throw error;
-    return near(file);
-  }
-}
-
-/**
- * Registers tsx in this thread. This must happen before the first import, since Node.js caches a failed one. Both the
- * ESM and the CommonJS hooks are needed, since the module may be either.
- */
-async function registerTsx(packageFile: string, halves = ["./esm/api", "./cjs/api"]): Promise<void> {
-  const manifest: { exports: Record<string, { import: { default: string } }> } =
-    createRequire(packageFile)(packageFile);
-  for (const half of halves) {
-    // `require.resolve` finds only the CommonJS build, which cannot register hooks for ES modules. So this takes the
-    // file from the package's exports.
-    const entry = manifest.exports[half]?.import.default ?? half;
-    const api: { register(): unknown } = await import(new URL(entry, pathToFileURL(packageFile)).href);
-    api.register();
-  }
+/** The error for TypeScript that Node.js has failed to load by itself. */
+function failedWithoutTsx(href: string, leftOut: readonly string[], cause: unknown): RaftError {
+  const isInstalled = findTsx(href, [...leftOut, ...process.execArgv]) !== undefined;
+  const details = `${href}: ${messageOf(cause)}`;
+  if (isInstalled && threadLoader === "node") return failed(`${NEEDS_LOADER}: ${details}`, cause);
+  const problem = `is TypeScript, which Node ${process.versions.node} cannot load by itself`;
+  const advice = isInstalled ? "start Node with --import tsx" : "install tsx beside it (npm install tsx)";
+  return failed(`the state machine's module ${problem}: ${details}; compile it, or ${advice}`, cause);
 }
 
 function failed(message: string, cause?: unknown): RaftError {

@@ -2,6 +2,7 @@ import { fileURLToPath } from "node:url";
 import { Piscina } from "piscina";
 import { forgetAbort, whenAborted } from "../base/abort.ts";
 import { checkHome, ownModule } from "../home.ts";
+import type { LoaderData } from "../machine/typescript.ts";
 import { appFlags, onlyWith } from "./app-flags.ts";
 import { asModule, loaderForThreads } from "./loader.ts";
 
@@ -35,6 +36,7 @@ export function startPool<Task, Result>(
     filename: fileURLToPath(ownModule(module)),
     minThreads: threads,
     maxThreads: threads,
+    workerData: { flotillaLoader: "probe" } satisfies LoaderData,
     ...options,
     resourceLimits: {
       ...resourceLimits,

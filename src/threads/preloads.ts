@@ -1,29 +1,32 @@
 import { RaftError } from "../base/errors.ts";
 import { needsLoader } from "../machine/load.ts";
+import type { LoaderData } from "../machine/typescript.ts";
 import { appFlags } from "./app-flags.ts";
-import { CompilationCache } from "./compilation-cache.ts";
 
 /**
- * Decides what threads run before they load the user's code. At first that is nothing, and they get TypeScript from the
- * `compiler`. If one of them fails to load the code, they use tsx's loader, and after that the app's preloads, which may
- * have module hooks that the code needs.
+ * Decides what threads run before they load the user's code. At first that is nothing. If one of them fails to load the
+ * code, they use tsx's loader, or the app's preloads, which may have module hooks that the code needs, or both.
  */
 export class Preloads {
-  readonly compiler: CompilationCache;
   readonly #flags: readonly string[];
   /** The error from loading the state machine without the preloads. Once it is set, threads run them. */
   #reason: RaftError | undefined;
   #haveWorked = false;
+  #needsLoader = false;
 
   /** @param flags see `AppFlags.preloads`. May be empty. */
   constructor(flags: readonly string[]) {
     this.#flags = flags;
-    this.compiler = new CompilationCache(flags);
   }
 
   /** The preloads that a thread started now would skip. */
   get leftOut(): readonly string[] {
     return this.#reason === undefined ? this.#flags : [];
+  }
+
+  /** Part of the `workerData` of a thread started now. */
+  get loader(): LoaderData {
+    return { flotillaLoader: this.#needsLoader ? "tsx" : "node" };
   }
 
   /** The flags for a thread started now. */
@@ -32,11 +35,10 @@ export class Preloads {
     return this.#reason === undefined ? common : [...common, ...this.#flags];
   }
 
-  /** Makes all further threads use the loader, and run the preloads unless `reason` calls only for the loader. */
+  /** Makes all further threads use tsx's loader if `reason` calls for it, and otherwise run the preloads. */
   need(reason: RaftError | undefined): void {
-    this.compiler.disable();
-    if (reason !== undefined && needsLoader(reason)) return;
-    this.#reason ??= reason ?? new RaftError("ERR_MACHINE_MODULE", "the state machine's module cannot be loaded");
+    if (reason !== undefined && needsLoader(reason)) this.#needsLoader = true;
+    else this.#reason ??= reason ?? new RaftError("ERR_MACHINE_MODULE", "the state machine's module cannot be loaded");
   }
 
   /** Records that a thread has loaded the state machine. */

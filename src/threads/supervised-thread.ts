@@ -3,7 +3,6 @@ import { deferred } from "../base/deferred.ts";
 import { type ErrorData, fromErrorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
 import { messageOf } from "../base/thrown.ts";
-import type { CompileRequest, CompilerData } from "../machine/import-compiled.ts";
 import { clearTimeout, setTimeout } from "../timers.ts";
 import { type CurrentCall, describeCall, type MachineCalls } from "./machine-calls.ts";
 import type { Preloads } from "./preloads.ts";
@@ -12,7 +11,6 @@ import { watchCalls } from "./watchdog.ts";
 
 /** The messages from a thread that {@link SupervisedThread} handles itself. */
 export type ThreadReport =
-  | CompileRequest
   /** Precedes an uncaught error, of which the `error` event of a worker would keep only the message. */
   | { readonly kind: "failed"; readonly error: ErrorData }
   /** A stopping thread is still at work. */
@@ -42,7 +40,7 @@ export interface SupervisedThreadOptions<Message> extends Pick<WorkerOptions, "t
   readonly module: ThreadModule;
   /** The name of the thread in errors and debuggers. */
   readonly name: string;
-  /** The `workerData`. The thread also receives `leftOut` and {@link CompilerData} from `preloads`. */
+  /** The `workerData`. The thread also receives `leftOut` and `loader` from `preloads`. */
   readonly data: object;
   readonly preloads: Preloads;
   /** Where the thread publishes its current call. It is cleared when the thread exits. */
@@ -71,8 +69,6 @@ export class SupervisedThread<Message extends object, Request> {
   readonly #stopped = deferred();
   #stopTimer: NodeJS.Timeout | undefined;
   #unwatch = () => {};
-  /** Resolves when the thread's last request for compiled code has been served. */
-  #compiled = Promise.resolve();
 
   /** @throws RaftError `ERR_STOPPED` if the system cannot start another thread, or is out of memory. */
   constructor(options: SupervisedThreadOptions<Message>) {
@@ -85,8 +81,7 @@ export class SupervisedThread<Message extends object, Request> {
       ...wording,
     };
     try {
-      const compiler: CompilerData = { hasFlotillaCompiler: preloads.compiler.isEnabled };
-      const workerData = { ...data, ...compiler, leftOut: preloads.leftOut };
+      const workerData = { ...data, ...preloads.loader, leftOut: preloads.leftOut };
       this.#worker = spawnThread(module, { ...workerOptions, name: `flotilla ${name}`, workerData }, preloads.flags);
     } catch (cause) {
       throw new RaftError("ERR_STOPPED", `${this.#wording.thread} cannot be started: ${messageOf(cause)}`, { cause });
@@ -94,7 +89,6 @@ export class SupervisedThread<Message extends object, Request> {
     this.watch(stuckMs);
     this.#worker.on("message", (message: ThreadReport | { readonly kind?: undefined }) => {
       if (message.kind === "failed") this.error = fromErrorData(message.error);
-      else if (message.kind === "compile") this.#compiled = preloads.compiler.serve(message);
       else if (message.kind === "progress") this.#stopTimer?.refresh();
       else if (message.kind === "stopped") this.#stopped.resolve();
       else onMessage(message as Exclude<Message, ThreadReport>);
@@ -142,10 +136,9 @@ export class SupervisedThread<Message extends object, Request> {
     clearTimeout(this.#stopTimer);
   }
 
-  /** Terminates the thread wherever it is. Resolves when it has exited, and no compilation runs for it. */
+  /** Terminates the thread wherever it is. Resolves when it has exited. */
   async terminate(): Promise<void> {
     await this.#worker.terminate();
     await this.exited;
-    await this.#compiled;
   }
 }

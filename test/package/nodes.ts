@@ -7,7 +7,8 @@ import { parseArgs, promisify } from "node:util";
 
 /*
  * Packs the package, installs it as a user would, and runs the README's programs under several versions of Node, which
- * npm installs. It needs a registry, so it is not part of the test suite. Exits with code 1 if any step fails.
+ * npm installs. Each also runs the tests of loading TypeScript, which differs between them. It needs a registry, so it
+ * is not part of the test suite. Exits with code 1 if any step fails.
  *
  *     npx tsx test/package/nodes.ts [--node 20.20,22,24]
  */
@@ -59,4 +60,6 @@ async function check(version: string, tarball: string): Promise<void> {
     const { stdout } = await run(node, program, { cwd: project });
     console.log(`Node ${version}: ${program.join(" ")}: ${stdout.trim().split("\n").at(-1)}`);
   }
+  await run(node, ["node_modules/vitest/vitest.mjs", "run", "test/package/typescript.slow.test.ts"], { cwd: ROOT });
+  console.log(`Node ${version}: the tests of loading TypeScript pass`);
 }

@@ -1,6 +1,6 @@
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdir, mkdtemp, readdir, readFile, realpath, symlink, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, readFile, realpath, writeFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -10,6 +10,7 @@ import { makeProject, type Project } from "./project.ts";
 
 // State machines in TypeScript, run by the installed package.
 
+const UNDER_TSX = ["--import", "tsx"];
 const isNative = Boolean((process.features as { typescript?: unknown }).typescript);
 
 /** Prints the result of a command, or the error of the start. */
@@ -30,6 +31,9 @@ export default class Machine { static loader = ".ts" in process.getBuiltinModule
   apply(): unknown { return { loader: Machine.loader, result: ${result} }; }
   query() {} snapshot() { return new Uint8Array(); } restore() {}
 }`;
+
+const tsconfigOf = (rest: object, options = {}) =>
+  JSON.stringify({ compilerOptions: { target: "es2022", useDefineForClassFields: false, ...options }, ...rest });
 
 const CJS = { "package.json": "{}" };
 const packageOf = (folder: string, manifest: object, files: Files): Files =>
@@ -71,24 +75,11 @@ async function run(cwd: string, flags: readonly string[] = [], env: Files = {}):
   return JSON.parse(stdout);
 }
 
-describe.skipIf(isNative)("TypeScript that is compiled for the cluster", () => {
-  it.each([
-    ["module", {}],
-    ["commonjs", CJS],
-  ])("lets a package require more of it after the start, in a project of type %s", async (_, manifest) => {
-    const folder = await appWith({
-      ...manifest,
-      "machine.ts": machineOf(`load(process.cwd() + "/rule.ts").twice(2)`, `import { load } from "lazy";`),
-      "rule.ts": "export const twice = (n: number): number => 2 * n;",
-      ...packageOf("node_modules/lazy", {}, { "index.js": "exports.load = (file) => require(file);" }),
-    });
-    expect(await run(folder)).toEqual({ loader: false, result: 4 });
-  });
-
+describe("TypeScript in an app that runs under tsx", () => {
   it.each([
     ["module", {}, "import"],
     ["commonjs", CJS, "require"],
-  ])("behaves as under the loader in a project of type %s", async (_, manifest, condition) => {
+  ])("follows tsconfig.json in a project of type %s", async (_, manifest, condition) => {
     const head = `import "./first.js";
       import { order } from "ordered";
       import { RaftError } from "flotilla";
@@ -139,93 +130,32 @@ describe.skipIf(isNative)("TypeScript that is compiled for the cluster", () => {
       meta: [pathToFileURL(things).href, dirname(things)],
       stack: expect.stringContaining(`(${things}:7:36)`),
     };
-    expect(await run(folder)).toEqual({ loader: false, result });
-    expect(await run(folder, ["--conditions=loader"])).toEqual({ loader: true, result });
+    expect(await run(folder, UNDER_TSX)).toEqual({ loader: true, result });
   });
 
-  it("is compiled once for three peers and a restart, and again when a file has changed", async () => {
+  it.each<[string, Files]>([
+    ["a pattern that ends in **", { "tsconfig.json": tsconfigOf({ include: ["**"] }) }],
+    ["an alias named like a built-in module", { "tsconfig.json": tsconfigOf({}, { paths: { os: ["./own.ts"] } }) }],
+  ])("means the same in a peer as in the app, with %s", async (_, files) => {
+    const head = `import * as os from "os"; class Item { note?: string; count = 1; }`;
     const folder = await appWith({
-      "machine.ts": machineOf("value", `import { value } from "./value.js";`),
-      "value.ts": `export const value: string = "old";`,
-      "app.mjs": `
-        import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-        import { spawnCluster } from "flotilla/testing";
-        const cluster = await spawnCluster({ peers: 3, machine: new URL("./machine.ts", import.meta.url) });
-        const seen = [];
-        const look = async () => {
-          const { result } = await cluster.propose(1, { timeoutMs: 60_000 });
-          seen.push({ ...result, compilations: readFileSync("compilations", "utf8").length });
-        };
-        const restart = async (peers) => {
-          await Promise.all(peers.map((peer) => peer.stop()));
-          await Promise.all(peers.map((peer) => peer.start()));
-        };
-        await look();
-        await restart(cluster.peers.slice(0, 1));
-        await look();
-        writeFileSync("value.ts", 'export const value: string = "new";');
-        await restart(cluster.peers);
-        await look();
-        await cluster.stop();
-        const threads = existsSync("/proc/self/task") ? readdirSync("/proc/self/task") : [];
-        const parentOf = (pid) => { try { return readFileSync("/proc/" + pid + "/stat", "utf8").split(") ")[1].split(" ")[1]; } catch {} };
-        const children = threads.length === 0 ? [] : readdirSync("/proc").filter((pid) => parentOf(pid) === String(process.pid));
-        console.log(JSON.stringify({ seen, children }));`,
-      // Each compilation loads the esbuild of this tsx anew.
-      ...packageOf(
-        "node_modules/tsx",
-        { exports: { "./package.json": "./package.json", "./cjs/api": { import: { default: "./api.mjs" } } } },
-        { "api.mjs": "export function register() {}" },
-      ),
-      "node_modules/esbuild/index.js": `require("node:fs").appendFileSync("compilations", "x");
-        const real = ${JSON.stringify(createRequire(import.meta.url).resolve("esbuild"))};
-        delete require.cache[real];
-        module.exports = require(real);`,
+      ...CJS,
+      ...files,
+      "own.ts": "export const MAX = 5;",
+      "machine.ts": machineOf("[Object.keys(new Item()), 'MAX' in os]", head),
+      "app.mjs": `import exported from "./machine.ts";
+        const own = new (exported.default ?? exported)().apply();
+        ${APP.replace("JSON.stringify((await", "JSON.stringify([own, (await").replace(".result)", ".result])")}`,
     });
-    const before = await readdir(folder);
-    expect(await run(folder)).toEqual({
-      seen: [
-        { loader: false, result: "old", compilations: 1 },
-        { loader: false, result: "old", compilations: 1 },
-        { loader: false, result: "new", compilations: 2 },
-      ],
-      children: [],
-    });
-    expect((await readdir(folder)).sort()).toEqual([...before, "compilations"].sort());
+    const [own, peer] = (await run(folder, UNDER_TSX)) as unknown[];
+    expect(peer).toEqual(own);
   });
 
-  it("sees the fixed clock while it loads, in an app that runs under tsx", async () => {
+  it("sees the fixed clock while it loads", async () => {
     const folder = await appWith({
       "machine.ts": machineOf("loadedAt", `import "flotilla"; const loadedAt: number = Date.now();`),
     });
-    expect(await run(folder, ["--import", "tsx"])).toEqual({ loader: false, result: Date.UTC(2000, 0) });
-  });
-
-  it("loads native addons", async () => {
-    const addons = dirname(createRequire(import.meta.url).resolve(`@lmdb/lmdb-${process.platform}-${process.arch}`));
-    const addon = (await readdir(addons)).find((name) => /^node\.napi\.(glibc\.)?node$/.test(name)) ?? "";
-    const head = `import { open } from "lmdb"; const addon = require("./addon.node");`;
-    const folder = await appWith({ ...CJS, "machine.ts": machineOf("[typeof open, typeof addon.Env]", head) });
-    await symlink(join(addons, addon), join(folder, "addon.node"));
-    expect(await run(folder)).toEqual({ loader: false, result: ["function", "function"] });
-  });
-
-  it("runs in the thread of replicated objects, which keeps the app's esbuild running", async () => {
-    const folder = await appWith({
-      "classes.ts": `const loader = ".ts" in process.getBuiltinModule("module")._extensions;
-      class Counter {
-        hasLoader(): boolean { return loader; }
-      }
-      export default { Counter };`,
-      "app.mjs": `
-        import { context } from "esbuild";
-        import { open } from "flotilla";
-        const build = await context({ stdin: { contents: "1" }, write: false });
-        const app = await open(new URL("./classes.ts", import.meta.url), { directory: "data", peers: 1 });
-        console.log(JSON.stringify([await app.Counter.get("a").hasLoader(), (await build.rebuild()).errors]));
-        await Promise.all([app.stop(), build.dispose()]);`,
-    });
-    expect(await run(folder)).toEqual([false, []]);
+    expect(await run(folder, UNDER_TSX)).toEqual({ loader: true, result: Date.UTC(2000, 0) });
   });
 
   it("is watched by tsx watch", async () => {
@@ -240,9 +170,9 @@ describe.skipIf(isNative)("TypeScript that is compiled for the cluster", () => {
       output += chunk;
     });
     try {
-      await expect.poll(() => output).toContain(`{"loader":false,"result":"old"}`);
+      await expect.poll(() => output).toContain(`{"loader":true,"result":"old"}`);
       await writeFile(join(folder, "value.ts"), `export const value = "new";`);
-      await expect.poll(() => output).toContain(`{"loader":false,"result":"new"}`);
+      await expect.poll(() => output).toContain(`{"loader":true,"result":"new"}`);
     } finally {
       watcher.kill();
       await once(watcher, "exit");
@@ -250,51 +180,92 @@ describe.skipIf(isNative)("TypeScript that is compiled for the cluster", () => {
   });
 });
 
-describe.skipIf(isNative)("TypeScript that needs tsx's loader", () => {
+// Node.js 22.18 and later try by themselves first. test/package/nodes.ts runs this file with those too.
+describe("TypeScript in an app that does not run under tsx", () => {
   const VALUE = { "value.ts": `export const value: string = "found";` };
-  it.each<[string, string, Files]>([
-    ["top-level await", `const value = await Promise.resolve("found");`, {}],
-    ["a dynamic import", `const name = "./value.js"; const value = "found"; void import(name);`, VALUE],
+  const ENUM = `enum Kind { found } const value = Kind[0];`;
+  const CASES: [string, string, Files][] = [
+    ["an enum", ENUM, {}],
+    ["./x.js for x.ts", `import { value } from "./value.js";`, VALUE],
     [
-      "a require of its own",
-      `import { createRequire } from "node:module"; const { value } = createRequire(import.meta.url)("./value.ts");`,
-      VALUE,
+      "__dirname in a project of CommonJS",
+      `const value = __dirname && "found";`,
+      { "package.json": `{ "type": "commonjs" }` },
     ],
     [
-      "a cycle",
-      `import { value } from "./a.js";`,
-      { "a.ts": `export * from "./value.js"; import "./machine.js";`, ...VALUE },
+      "an entry point in JavaScript",
+      ENUM,
+      { "app.mjs": APP.replace("machine.ts", "entry.js"), "entry.js": `export { default } from "./machine.js";` },
     ],
-    ["two module formats", `import { value } from "./a.cjs";`, { "a.cjs": `exports.value = "found";` }],
-    [
-      "a source beside its output",
-      `import { value } from "./value.js";`,
-      { ...VALUE, "value.js": `export const value = "stale";` },
-    ],
-    [
-      "a package that Node.js cannot load",
-      `import { value } from "lax";`,
-      packageOf(
-        "node_modules/lax",
-        { type: "module", exports: "./index.js" },
-        { "index.js": `export * from "./value";`, "value.js": `export const value = "found";` },
-      ),
-    ],
-  ])("runs with %s, and without the app's preloads", async (_, head, files) => {
+  ];
+
+  it.each(CASES)("uses tsx for %s, without the app's preloads", async (_, head, files) => {
     const preload = `if (!process.getBuiltinModule("worker_threads").isMainThread) throw new Error("preloaded");`;
     const folder = await appWith({ "machine.ts": machineOf("value", head), "preload.mjs": preload, ...files });
-    expect(await run(folder, ["--import", "./preload.mjs"])).toEqual({ loader: true, result: "found" });
+    const flags = ["--no-warnings", "--import", "./preload.mjs"];
+    expect(await run(folder, flags)).toEqual({ loader: true, result: "found" });
+  });
+
+  it.each(CASES)("says to install tsx for %s", async (_, head, files) => {
+    const outside = await mkdtemp(join(project.folder, "../outside"));
+    const all = {
+      "package.json": `{ "type": "module" }`,
+      "machine.ts": machineOf("value", head),
+      "app.mjs": APP,
+      ...files,
+    };
+    for (const [name, text] of Object.entries(all)) await writeFile(join(outside, name), text);
+    const app = all["app.mjs"].replace("import.meta.url", JSON.stringify(`${pathToFileURL(outside)}/`));
+    expect(await run(await appWith({ "app.mjs": app }), ["--no-warnings"])).toEqual({
+      code: "ERR_MACHINE_MODULE",
+      message: expect.stringMatching(/is TypeScript, .*install tsx beside it/s),
+    });
+  });
+
+  it("is left to Node.js if that can load it, and otherwise lets a package require more of it", async () => {
+    const folder = await appWith({
+      "machine.ts": machineOf(`load(process.cwd() + "/rule.ts").twice(2)`, `import { load } from "lazy";`),
+      "rule.ts": "export const twice = (n: number): number => 2 * n;",
+      ...packageOf("node_modules/lazy", {}, { "index.js": "exports.load = (file) => require(file);" }),
+    });
+    expect(await run(folder)).toEqual({ loader: !isNative, result: 4 });
+  });
+
+  it("runs objects and simulations, and leaves the app's imports as they were", async () => {
+    const folder = await appWith({
+      ...VALUE,
+      "money.js": "export class Money { cents = 1; }",
+      "classes.ts": `import { Money } from "./money.js"; ${ENUM}
+        class Till { static classes = { Money }; take(money: Money) { return money instanceof Money && value; } }
+        export default { Till };`,
+      "machine.ts": `${machineOf("value", ENUM)}
+        export const simulation = { command: () => 1 };`,
+      "app.mjs": `
+        import { createRequire } from "node:module";
+        import { open } from "flotilla";
+        import { simulate } from "flotilla/testing";
+        import { Money } from "./money.js";
+        const url = (name) => new URL(name, import.meta.url);
+        const app = await open(url("./classes.ts"), { directory: "data", peers: 1, durability: "process" });
+        const taken = await app.Till.get("a").take(new Money());
+        await app.stop();
+        for (const threads of [0, 1]) await simulate({ machine: url("./machine.ts"), seeds: [1, 1], forMs: 100, threads });
+        const resolvers = [() => import("./value.js"), async () => createRequire(import.meta.url)("./value")];
+        const codes = await Promise.all(resolvers.map((resolve) => resolve().catch(({ code }) => code)));
+        console.log(JSON.stringify([taken, ...codes, process.sourceMapsEnabled]));`,
+    });
+    expect(await run(folder)).toEqual(["found", "ERR_MODULE_NOT_FOUND", "MODULE_NOT_FOUND", false]);
   });
 
   it("gets the app's preloads if it needs them", async () => {
     const folder = await appWith({
-      "machine.ts": machineOf("value", "const value: string = polyfill();"),
+      "machine.ts": machineOf("value", "enum Unused {} const value: string = polyfill();"),
       "preload.mjs": `globalThis.polyfill = () => "found";`,
     });
     expect(await run(folder, ["--import", "./preload.mjs"])).toEqual({ loader: true, result: "found" });
   });
 
-  it("appears in coverage with its source", async () => {
+  it.skipIf(isNative)("appears in coverage with its source", async () => {
     const folder = await appWith({ "machine.ts": machineOf("1") });
     await run(folder, [], { NODE_V8_COVERAGE: "coverage" });
     const reports = await readdir(join(folder, "coverage"));
@@ -317,13 +288,5 @@ describe.skipIf(isNative)("TypeScript that needs tsx's loader", () => {
     expect(code).toBe("ERR_MACHINE_MODULE");
     expect(message).toMatch(/^the state machine's module cannot be loaded: file:\S*machine\.ts: /);
     expect(message).toMatch(cause);
-  });
-
-  it("says what to do without tsx", async () => {
-    const folder = await appWith({ "app.mjs": APP.replace("./machine.ts", "../../machine.ts") });
-    await project.write("../machine.ts", machineOf("1"));
-    expect(await run(folder)).toMatchObject({
-      message: expect.stringMatching(/is TypeScript, .*install tsx beside it/),
-    });
   });
 });
