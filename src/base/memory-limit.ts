@@ -1,6 +1,6 @@
 import { getEnvironmentData, type ResourceLimits, setEnvironmentData } from "node:worker_threads";
 
-// Fits the defaults of caches, buffers and heaps to the memory limit of the process, which a container usually sets.
+// Fits the defaults of caches, buffers and young generations to the memory limit of the process, which a container usually sets.
 
 const MIB = 1 << 20;
 /** The usual sizes suit a process with at least this much memory. */
@@ -31,16 +31,12 @@ export function fitted(usualBytes: number): number {
 }
 
 /**
- * The heap limits of a new thread; none from 2 GiB on. V8's flags, such as `--max-old-space-size`, override them.
+ * The heap limits of a new thread; none from 2 GiB on. The young generation is small, since every busy thread fills its
+ * own. `--max-semi-space-size` overrides that.
  *
- * The old generation may take half of the memory, since one thread may hold most of the state. V8 also collects a heap
- * with a low limit sooner. The young generation is small, since every busy thread fills its own.
+ * The old generation must get no limit here: if one large allocation crosses it, V8 aborts the process, not the thread.
+ * A full young generation only causes a collection.
  */
 export function heapLimits(): ResourceLimits {
-  const limitMb = memoryLimit() / MIB;
-  if (limitMb >= AMPLE_BYTES / MIB) return {};
-  return {
-    maxOldGenerationSizeMb: Math.max(64, Math.floor(limitMb / 2)),
-    maxYoungGenerationSizeMb: Math.max(3, Math.floor(fitted(24))),
-  };
+  return memoryLimit() >= AMPLE_BYTES ? {} : { maxYoungGenerationSizeMb: Math.max(3, Math.floor(fitted(24))) };
 }

@@ -45,12 +45,13 @@ test("the default of maxPendingBytes has room for the largest command", () => {
   expect(parseOptions({ maxCommandBytes: 20 * MIB }).maxPendingBytes).toBe(20 * MIB);
 });
 
-test("a new thread gets the heap limits", async () => {
+test("a new thread gets a small young generation, and Node's own limit for the old one", async () => {
   limitTo(256 * MIB);
+  expect(heapLimits()).toEqual({ maxYoungGenerationSizeMb: 3 });
   const worker = spawnThread("threads/task-thread", { workerData: { module: "version" } }).on("error", () => {});
   const { resourceLimits } = worker;
   await worker.terminate();
-  expect(resourceLimits).toMatchObject({ maxOldGenerationSizeMb: 128, maxYoungGenerationSizeMb: 3 });
+  expect(resourceLimits).toMatchObject({ maxYoungGenerationSizeMb: 3 });
 });
 
 test("a thread fits its own caches to the limit that its parent has read", async () => {
