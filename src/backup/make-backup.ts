@@ -6,6 +6,7 @@ import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { removeFile } from "../base/busy-files.ts";
 import { RaftError } from "../base/errors.ts";
+import { ANY_FILE } from "../base/special-files.ts";
 import type { StoredCluster } from "../directory/stored-cluster.ts";
 import { type Directories, findCluster, pathsOf } from "../directory/stored-cluster.ts";
 import type { PeerId } from "../raft/message.ts";
@@ -219,7 +220,7 @@ class FileOutput implements Output {
 
   /** Checks that the file may be written. @returns its real path, so that a symbolic link is preserved. */
   #checkTarget(file: string): string {
-    const found = statSync(file, { throwIfNoEntry: false });
+    const found = statSync(file, ANY_FILE);
     if (found === undefined && !existsSync(dirname(file))) {
       throw new RaftError("ERR_STORAGE_FAILED", `the folder ${dirname(file)} does not exist: create it first`);
     }

@@ -1,7 +1,9 @@
 import { type RmOptions, renameSync, rmSync } from "node:fs";
 import { rm } from "node:fs/promises";
+import { dirname } from "node:path";
 import { delay } from "../timers.ts";
 import { platform } from "./platform.ts";
+import { replaceLastStat, unlinkSpecialFiles } from "./special-files.ts";
 
 /*
  * Windows refuses to replace a file that any process has open, to rename a folder with an open file, and to delete a
@@ -30,6 +32,7 @@ export function removeTreeSync(path: string): void {
 
 /** Like {@link removeTreeSync}, without blocking. */
 export async function removeTree(path: string): Promise<void> {
+  await unlinkSpecialFiles(path);
   for (let attempt = 0; ; attempt++) {
     try {
       return await rm(path, RECURSIVE);
@@ -40,7 +43,11 @@ export async function removeTree(path: string): Promise<void> {
 }
 
 function remove(path: string, options: RmOptions): void {
-  whileBusy(() => rmSync(path, options));
+  try {
+    whileBusy(() => rmSync(path, options));
+  } finally {
+    replaceLastStat(dirname(path));
+  }
 }
 
 function whileBusy(change: () => void): void {

@@ -1,6 +1,7 @@
 import { readdir, rm, writeFile } from "node:fs/promises";
 import type { Socket } from "node:net";
 import { join } from "node:path";
+import { removeTree } from "../../base/busy-files.ts";
 import { RaftError } from "../../base/errors.ts";
 import { sharesPidNamespace } from "../../storage/lock/holder.ts";
 import { type LivenessSocket, openLivenessSocket } from "../../storage/lock/liveness-socket.ts";
@@ -50,7 +51,7 @@ export class Sockets {
     this.#isClosed = true;
     clearInterval(this.#timer);
     const remove = async (directory: string, socket: LivenessSocket) => {
-      await rm(join(directory, this.#name), { force: true });
+      await removeTree(join(directory, this.#name));
       socket.close();
     };
     await Promise.allSettled(Array.from(this.#open, ([path, socket]) => serially(path, () => remove(path, socket))));

@@ -1,5 +1,6 @@
 import fs, { lstatSync, statSync } from "node:fs";
 import { dirname } from "node:path";
+import { ANY_FILE } from "../../base/special-files.ts";
 
 /**
  * Gives a new file, folder or socket to the owner of the folder that holds it. Otherwise a script of root would leave
@@ -8,7 +9,7 @@ import { dirname } from "node:path";
 export function inheritOwner(path: string): void {
   if (process.geteuid?.() !== 0) return;
   const { uid, gid } = statSync(dirname(path));
-  if (uid === 0 || lstatSync(path).uid === uid) return;
+  if (uid === 0 || lstatSync(path, ANY_FILE)?.uid === BigInt(uid)) return;
   try {
     // Some versions of Deno lack the named export, and would fail before flotilla can refuse them.
     fs.lchownSync(path, uid, gid);

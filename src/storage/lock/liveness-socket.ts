@@ -1,8 +1,10 @@
 import { randomUUID } from "node:crypto";
-import { chmodSync, closeSync, lstatSync, openSync, renameSync, rmSync, symlinkSync, unlinkSync } from "node:fs";
+import { chmodSync, closeSync, lstatSync, openSync, renameSync, symlinkSync, unlinkSync } from "node:fs";
 import type { Socket } from "node:net";
 import { join, resolve } from "node:path";
+import { removeFile } from "../../base/busy-files.ts";
 import { platform } from "../../base/platform.ts";
+import { ANY_FILE } from "../../base/special-files.ts";
 import { inheritOwner } from "../files/owner.ts";
 
 /*
@@ -53,7 +55,7 @@ export function openLivenessSocket(
   server.on("error", () => {});
   const file = join(folder, name);
   const remove = (path: string) => {
-    if (!platform.hasNamedPipes) rmSync(path, { force: true });
+    if (!platform.hasNamedPipes) removeFile(path);
   };
   try {
     withAddress(folder, bound, (address) => {
@@ -88,7 +90,7 @@ export function openLivenessSocket(
 /** Whether the file of a socket has been removed, as cleaners of temporary files do. */
 export function isRemoved(folder: string, name: string): boolean {
   try {
-    return !platform.hasNamedPipes && lstatSync(join(folder, name), { throwIfNoEntry: false }) === undefined;
+    return !platform.hasNamedPipes && lstatSync(join(folder, name), ANY_FILE) === undefined;
   } catch {
     return false;
   }

@@ -5,6 +5,7 @@ import { RaftError } from "../../base/errors.ts";
 import { type Moment, momentNow } from "../../base/moment.ts";
 import { monotonicNow } from "../../base/monotonic.ts";
 import { isSystemFile } from "../../base/platform.ts";
+import { ANY_FILE } from "../../base/special-files.ts";
 import { delay } from "../../timers.ts";
 import { createSynced } from "../files/durable-files.ts";
 import { inheritOwner } from "../files/owner.ts";
@@ -224,7 +225,7 @@ function beatOf(directory: string, { beat }: Holder): string {
     (entry) => entry.isDirectory() && !isSystemFile(entry.name),
   );
   const files = folders.flatMap(({ name }) => readdirSync(join(directory, name)).map((file) => join(name, file)));
-  return files.map((file) => statSync(join(directory, file), { throwIfNoEntry: false })?.mtimeMs).join();
+  return files.map((file) => statSync(join(directory, file), ANY_FILE)?.mtimeNs).join();
 }
 
 /**
