@@ -11,6 +11,7 @@ import type * as etcd from "../../src/etcd/index.ts";
 import type * as hosts from "../../src/hosts/index.ts";
 import type * as flotilla from "../../src/index.ts";
 import { fillMill, millOf } from "./mill.ts";
+import { fillRoster, Member } from "./roster.ts";
 import { fillShop, partsIn, SHOP_OPTIONS, shopOf } from "./shop.ts";
 import {
   ARGUMENT,
@@ -169,6 +170,35 @@ if (existsSync(join(checkout, "dist/object/tasks"))) {
     await fillMill(mill);
     await mill.stop();
     await writeAndKill("mill", at(OBJECT_PREFIXES.killed));
+    // Until the lease of the killed host has expired.
+    await delay(12_000);
+    await server.stop();
+  });
+}
+
+// Later versions leave no stale entries, so these are made only when they are named.
+if (wanted.some((name) => name.startsWith("roster"))) {
+  const built: typeof flotilla = await load("index.js");
+  await make("roster", async (folder) => {
+    const parts = partsIn(folder);
+    const roster = await built.open({ Member }, { directory: parts.directory });
+    await fillRoster(roster);
+    await roster.supervisor.backup(parts.backup);
+    await roster.stop();
+    const command = [join(checkout, "dist/cli/main.js"), "objects", parts.directory, "--export", parts.export];
+    execFileSync(process.execPath, command);
+  });
+
+  await make("roster-killed", (directory) => writeAndKill("roster", { directory }));
+
+  await make("roster-on-hosts", async (directory) => {
+    const { startEtcd }: typeof etcd = await load("etcd/index.js");
+    const server = await startEtcd({ peers: 1, directory });
+    const at = (prefix: string) => ({ name: "host", etcd: { hosts: server.hosts, prefix } });
+    const roster = await built.open({ Member }, at(OBJECT_PREFIXES.stopped));
+    await fillRoster(roster);
+    await roster.stop();
+    await writeAndKill("roster", at(OBJECT_PREFIXES.killed));
     // Until the lease of the killed host has expired.
     await delay(12_000);
     await server.stop();

@@ -3,12 +3,13 @@ import { setTimeout as delay } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import type * as flotilla from "../../src/index.ts";
 import { fillMill, millOf } from "./mill.ts";
+import { fillRoster, Member } from "./roster.ts";
 import { fillShop, SHOP_OPTIONS, shopOf } from "./shop.ts";
 import { ARGUMENT, fillLedger, LEDGER, type Ledger, SPINNER, type Spinner } from "./states.ts";
 
 // Writes an object with the flotilla of a checkout, and then kills its own process. `make-states.ts` runs it.
 //
-//   object-writer.ts <checkout> <ledger | spinner | shop | mill> <options as JSON> [file for a backup]
+//   object-writer.ts <checkout> <ledger | spinner | shop | mill | roster> <options as JSON> [file for a backup]
 
 const [checkout = "", name, json = "", backupFile] = process.argv.slice(2);
 const built: typeof flotilla = await import(pathToFileURL(join(checkout, "dist/index.js")).href);
@@ -29,6 +30,8 @@ if (name === "ledger") {
   await fillShop(await built.open(shopOf(built), { ...(options as flotilla.SupervisorOptions), ...SHOP_OPTIONS }));
 } else if (name === "mill") {
   await fillMill(await built.open(millOf(built), options as flotilla.SupervisorOptions));
+} else if (name === "roster") {
+  await fillRoster(await built.open({ Member }, options as flotilla.SupervisorOptions));
 } else {
   const { object } = await replicate<typeof Spinner>(SPINNER, JSON.parse(json));
   await object.add("a");

@@ -4,7 +4,7 @@ import { consumersOf, indexesOf, objectLines, positionsOf, rateLines, timerLines
 import type { TimerLine } from "../../object/data/lines.ts";
 import { STAND_INS } from "../../object/data/stand-ins.ts";
 import type { StoredObjects } from "../../object/data/stored-objects.ts";
-import type { Backlog } from "../../object/store/protocol.ts";
+import { type Backlog, needsVerification } from "../../object/store/protocol.ts";
 import { Decoder } from "../../object/values/decoder.ts";
 import type { Json } from "../../object/values/format.ts";
 import { jsonOf, printable } from "./printable.ts";
@@ -33,8 +33,10 @@ export async function* showOverview(stored: StoredObjects, isJson: boolean): Asy
   const { lastEvent } = await positionsOf(stored);
   const consumers = await consumersOf(stored);
   const classes = [...counts.values()];
-  const indexes = (await indexesOf(stored)).map(({ class: of, name, fields, unique, each, phase, problems }) => {
-    return { class: of, name, fields, unique, ...(each && { each }), isBuilt: phase === "ready", problems };
+  const indexes = (await indexesOf(stored)).map((index) => {
+    const { class: of, name, fields, unique, each, phase, problems } = index;
+    const status = { isBuilt: phase === "ready", ...(needsVerification(index) && { isVerified: false }), problems };
+    return { class: of, name, fields, unique, ...(each && { each }), ...status };
   });
   const backlog = await stored.ask<Backlog>({ ask: "backlog" });
   const queues = backlog.queues.map(({ object, pending, failed }) => ({ queue: queueIn(object), pending, failed }));
@@ -49,11 +51,12 @@ export async function* showOverview(stored: StoredObjects, isJson: boolean): Asy
   }
   if (counts.has(SINGLETON)) yield '\nThis is the object of replicate(). To see it, give "" as the class.\n';
   if (indexes.length > 0) yield "\nindexes:\n";
-  for (const { class: of, name, fields, unique, each, isBuilt, problems } of indexes) {
+  for (const { class: of, name, fields, unique, each, isBuilt, isVerified, problems } of indexes) {
     const facts = [
       unique && "unique",
       each !== undefined && `each ${printable(each)}`,
       !isBuilt && "being built",
+      isVerified === false && "not verified yet",
       problems > 0 && `duplicate or invalid keys: ${problems}`,
     ];
     yield `  ${printable([`${of} ${name} (${fields.join(", ")})`, ...facts.filter(Boolean)].join(", "))}\n`;

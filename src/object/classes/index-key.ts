@@ -158,7 +158,58 @@ function encodeBigint(value: bigint): string {
   const digits = (value < 0n ? -value : value).toString(16);
   // A longer bigint is rejected by the limit on key length.
   const text = Math.min(digits.length, MAX_DIGITS).toString(16).padStart(3, "0") + digits;
-  return value < 0n ? `e${text.replace(/./g, (digit) => (15 - Number.parseInt(digit, 16)).toString(16))}` : `f${text}`;
+  return value < 0n ? `e${complement(text)}` : `f${text}`;
+}
+
+function complement(hex: string): string {
+  return hex.replace(/./g, (digit) => (15 - Number.parseInt(digit, 16)).toString(16));
+}
+
+/** The first `count` values of a key or an entry: the inverse of {@link encodeValue}. */
+export function valuesOfKey(key: string, count: number): unknown[] {
+  const values: unknown[] = [];
+  for (let at = 0; values.length < count; ) {
+    const tag = key[at++];
+    let end = at;
+    if (tag === "s") {
+      end = key.indexOf("\0", at) + 1;
+      values.push(decodeString(key.slice(at, end - 1)));
+    } else if (tag === "d" || tag === "g") {
+      end += 16;
+      values.push(tag === "d" ? decodeNumber(key, at) : new Date(decodeNumber(key, at)));
+    } else if (tag === "e" || tag === "f") {
+      const length = integerOf(key, at, 3);
+      end += 3 + (tag === "e" ? MAX_DIGITS - length : length);
+      const digits = key.slice(at + 3, end);
+      values.push(tag === "e" ? -BigInt(`0x${complement(digits)}`) : BigInt(`0x${digits}`));
+    } else values.push(tag === NULL ? null : tag === "c");
+    at = end;
+  }
+  return values;
+}
+
+function decodeString(text: string): string {
+  if (!text.includes("\x01")) return text;
+  // From the left, each \x01 begins a pair.
+  return text.replaceAll("\x01\x01", "\0").replaceAll("\x01\x02", "\x01");
+}
+
+function decodeNumber(key: string, at: number): number {
+  const [high, low] = [integerOf(key, at, 8), integerOf(key, at + 8, 8)];
+  const isNegative = high >= 0;
+  bits.setInt32(0, isNegative ? ~high : high ^ (1 << 31));
+  bits.setInt32(4, isNegative ? ~low : low);
+  return bits.getFloat64(0);
+}
+
+/** Up to eight lower-case hexadecimal digits as a signed 32-bit integer. */
+function integerOf(text: string, from: number, digits: number): number {
+  let word = 0;
+  for (let at = from; at < from + digits; at++) {
+    const code = text.charCodeAt(at);
+    word = (word << 4) | (code < 97 ? code - 48 : code - 87);
+  }
+  return word;
 }
 
 /** The kind of a stored value, for an error. */

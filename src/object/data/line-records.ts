@@ -7,7 +7,14 @@ import type { KeptEvents, StoredEvent } from "../store/event-log.ts";
 import { newIndex } from "../store/indexes.ts";
 import * as keys from "../store/keys.ts";
 import { type Gap, numberOf, positionOf } from "../store/positions.ts";
-import type { Callback, Consumer, Receipt, StoredIndex, Task } from "../store/protocol.ts";
+import {
+  type Callback,
+  type Consumer,
+  type Receipt,
+  type StoredIndex,
+  type Task,
+  VERIFIED,
+} from "../store/protocol.ts";
 import type { QueueSizes } from "../store/queue-sizes.ts";
 import type { StoredRate } from "../store/rates.ts";
 import { expiryKey } from "../store/receipts.ts";
@@ -89,9 +96,8 @@ export class LineRecords {
 
   #index({ class: className, name, fields, unique, each }: IndexLine): StateRecord[] {
     this.#once(`${keys.INDEXES}/${className}/${name}`, () => `the index ${name} of ${className}`);
-    this.#indexes.push(
-      newIndex(this.#indexes, className, { name, fields, unique, ...(each !== undefined && { each }) }),
-    );
+    const definition = { name, fields, unique, ...(each !== undefined && { each }), verification: VERIFIED };
+    this.#indexes.push(newIndex(this.#indexes, className, unique ? { ...definition, isAwaited: true } : definition));
     return [];
   }
 

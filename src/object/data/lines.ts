@@ -129,7 +129,7 @@ export interface ConsumerLine {
   readonly position: number;
 }
 
-/** The definition of an index. Its entries are built when the app starts. */
+/** The definition of an index. Its entries are built when the app starts; if it is unique, before the first call. */
 export interface IndexLine extends IndexDefinition {
   readonly type: "index";
   readonly class: string;

@@ -8,9 +8,10 @@ import { OPEN_MS } from "../executor/executor.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { ask } from "../executor/store-reads.ts";
 import { oldOwner, UNKNOWN_QUERY } from "../store/format-errors.ts";
-import { findIndex } from "../store/indexes.ts";
+import { findIndex, nextToBuild } from "../store/indexes.ts";
 import {
   DEFINE_INDEX,
+  DEFINE_VERIFIED_INDEX,
   DROP_INDEX,
   EACH_FORMAT,
   HEAD,
@@ -19,11 +20,14 @@ import {
   INDEX_STEP,
   type IndexCommand,
   type IndexRefusal,
+  needsVerification,
   type StoredIndex,
+  VERIFICATION_FORMAT,
+  VERIFY_STEP,
 } from "../store/protocol.ts";
 import { type AskIndex, findPage } from "./queries.ts";
 
-// Defines, builds and removes the indexes of a process. The steps are commands, so any process can continue them.
+// Defines, builds, verifies and removes the indexes of a process. The steps are commands, so any process can continue them.
 
 /** How often progress is logged, how often a waiting query is retried, and the pause after a failed step. */
 const PROGRESS_MS = 2_000;
@@ -31,20 +35,23 @@ const POLL_MS = 20;
 const RETRY_MS = 200;
 
 /**
- * Stores the indexes that the classes declare, unless the store has them.
+ * Stores the indexes that the classes declare, unless the store has them. After an import it builds the unique ones, so that
+ * they are enforced from the first call.
  * @returns all stored indexes.
  * @throws RaftError `ERR_MACHINE_MODULE` if one is stored with another definition; the errors of `Session`.
  */
-export async function defineIndexes({ session, descriptions }: FeatureHost): Promise<readonly StoredIndex[]> {
+export async function defineIndexes(host: FeatureHost): Promise<readonly StoredIndex[]> {
+  const { session, descriptions } = host;
   const options = { timeoutMs: OPEN_MS };
   const { format = 0, indexes = [] } = await ask<Head>(session, HEAD, options);
+  const define = format < VERIFICATION_FORMAT ? DEFINE_INDEX : DEFINE_VERIFIED_INDEX;
   let all = indexes;
   for (const [className, { indexes: declared }] of descriptions) {
     for (const definition of declared) {
       if (format < INDEX_FORMAT) throw oldOwner("indexes");
       if (format < EACH_FORMAT && definition.each !== undefined) throw oldOwner("indexes with `each`");
       if (findIndex(all, className, definition.name) === undefined) {
-        all = await send(session, [DEFINE_INDEX, randomId(), className, definition], options);
+        all = await send(session, [define, randomId(), className, definition], options);
       }
       const stored = findIndex(all, className, definition.name) as StoredIndex;
       if (isSameIndex(stored, definition)) continue;
@@ -53,6 +60,11 @@ export async function defineIndexes({ session, descriptions }: FeatureHost): Pro
       throw new RaftError("ERR_MACHINE_MODULE", `${problem}: ${advice}`);
     }
   }
+  // An import before format 11 does not set `isAwaited`. Only an import leaves a build that has not begun.
+  const awaited = all.filter(({ unique, isAwaited, visited }) => isAwaited || (unique && visited === 0));
+  const isPending = ({ id, phase }: StoredIndex) => phase === "building" && awaited.some((index) => index.id === id);
+  const progress = progressOf(host);
+  while (all.some(isPending)) all = await buildStep(host, all, progress, options);
   // Methods cannot wait for a build. After an import, that of a small class thus ends before the first call.
   const unbegun = format < EACH_FORMAT ? [] : all.filter(({ phase, visited }) => phase === "building" && visited === 0);
   for (const _ of unbegun) all = await send(session, [INDEX_STEP], options);
@@ -70,30 +82,115 @@ export async function removeIndex(host: FeatureHost, className: string, name: st
 }
 
 /**
- * Runs steps until every index is built or removed, or the objects stop. It logs progress and problems, and never
- * rejects.
+ * Runs steps until every index is built and verified or is removed, or the objects stop. It logs progress and problems,
+ * and never rejects.
  */
 export async function finishIndexes(host: FeatureHost, indexes: readonly StoredIndex[]): Promise<void> {
-  const { session, stopping: signal, inform, warn } = host;
+  const { session, stopping: signal } = host;
+  const progress = progressOf(host);
+  const pause = (ms: number) => delay(ms, undefined, { signal }).catch(() => {});
   let all = indexes;
-  let reportedAt = Number.NEGATIVE_INFINITY;
-  while (!signal.aborted && all.some(({ phase }) => phase !== "ready")) {
-    const before = all.find(({ phase }) => phase === "building");
-    if (before !== undefined && performance.now() - reportedAt >= PROGRESS_MS) {
-      inform(`building the index ${before.name} of ${before.class}: ${before.visited} objects so far`);
-      reportedAt = performance.now();
+  const stepWhile = async (isPending: (index: StoredIndex) => boolean, step: typeof buildStep) => {
+    while (!signal.aborted && all.some(isPending)) {
+      try {
+        all = await step(host, all, progress, { signal });
+        await nextIteration();
+      } catch {
+        await pause(RETRY_MS);
+      }
     }
-    try {
-      all = await send(session, [INDEX_STEP], { signal });
-      await nextIteration();
-    } catch {
-      await delay(RETRY_MS, undefined, { signal }).catch(() => {});
-    }
-    const after = all.find(({ id }) => id === before?.id);
-    if (after?.phase === "ready")
-      inform(`the index ${after.name} of ${after.class} is built from ${after.visited} objects`);
+  };
+  await stepWhile(({ phase }) => phase !== "ready", buildStep);
+  const unverified = new Set(all.filter(needsVerification).map(({ id }) => id));
+  const warnOf = (isUnverified: boolean) =>
+    warnOfProblems(
+      host,
+      all.filter(({ id }) => unverified.has(id) === isUnverified),
+    );
+  await warnOf(false);
+  if (unverified.size === 0) return;
+  // An owner with an earlier version cannot verify, and this process may outlive it.
+  const canVerify = () =>
+    ask<Head>(session, HEAD, { signal }).then(
+      ({ format = 0 }) => format >= VERIFICATION_FORMAT,
+      () => false,
+    );
+  for (let attempt = 0; !signal.aborted && !(await canVerify()); attempt++) {
+    if (attempt === 0) await warnOf(true);
+    await pause(PROGRESS_MS);
   }
-  for (const { class: className, name, problems } of all) {
+  await stepWhile(needsVerification, verifyStep);
+  await warnOf(true);
+}
+
+/**
+ * Waits until an index answers queries, and its keys are checked in every later commit. For a unique index that includes
+ * its verification, as far as `timeoutMs` allows: the index serves meanwhile, so that is no reason to fail.
+ * @throws as `findPage` does.
+ */
+export async function waitForIndex(
+  host: FeatureHost,
+  className: string,
+  name: string,
+  options: Pick<QueryOptions, "timeoutMs" | "signal">,
+): Promise<void> {
+  const patienceMs = options.timeoutMs ?? Number.POSITIVE_INFINITY;
+  const until = performance.now() + patienceMs;
+  const query = askIndex(host, options, patienceMs);
+  // The problems of an index count only once it is verified, since they may be stale.
+  await probe(query, className, name).catch((error: RaftError) => error.objects ?? Promise.reject(error));
+  const { format = 0, indexes = [] } = await ask<Head>(host.session, HEAD, options);
+  const isPending = (index: StoredIndex | undefined) =>
+    index !== undefined && needsVerification(index) && (index.unique || index.problems !== 0);
+  let all = indexes;
+  while (format >= VERIFICATION_FORMAT && isPending(findIndex(all, className, name)) && performance.now() < until)
+    all = await verifyStep(host, all, () => {}, options);
+  // A batch in flight may have found a key free before the build reached its holder. The steps of a build keep the
+  // store's version, so change it: that batch then has a conflict, and runs again. No index has the empty name.
+  await send(host.session, [DROP_INDEX, randomId(), className, ""], options);
+  host.refresh();
+  await probe(query, className, name);
+}
+
+type Progress = (message: string) => void;
+
+/** Logs a message unless it has just logged one. */
+function progressOf({ inform }: FeatureHost): Progress {
+  let reportedAt = Number.NEGATIVE_INFINITY;
+  return (message) => {
+    if (performance.now() - reportedAt < PROGRESS_MS) return;
+    inform(message);
+    reportedAt = performance.now();
+  };
+}
+
+/** Takes a step of a build or a removal. @returns all indexes afterwards. */
+async function buildStep(host: FeatureHost, all: readonly StoredIndex[], progress: Progress, options: object) {
+  const before = nextToBuild(all);
+  if (before !== undefined) progress(`building ${titleOf(before)}: ${before.visited} objects so far`);
+  const indexes = await send(host.session, [INDEX_STEP], options);
+  const after = indexes.find(({ id }) => id === before?.id);
+  if (after?.phase === "ready") host.inform(`${titleOf(after)} is built from ${after.visited} objects`);
+  return indexes;
+}
+
+/** Takes a step of a verification. @returns all indexes afterwards. */
+async function verifyStep(host: FeatureHost, all: readonly StoredIndex[], progress: Progress, options: object) {
+  const pending = all.filter(needsVerification);
+  progress(`verifying the indexes of an earlier version of flotilla: ${pending.length} left`);
+  const indexes = await send(host.session, [VERIFY_STEP, randomId()], options);
+  for (const index of indexes) {
+    if (index.verification?.pass !== "done" || !pending.some(({ id }) => id === index.id)) continue;
+    const { repairs } = index.verification;
+    host.inform(`${titleOf(index)} is verified; records repaired: ${repairs}`);
+    if (repairs > 0) host.refresh();
+  }
+  return indexes;
+}
+
+async function warnOfProblems(host: FeatureHost, indexes: readonly StoredIndex[]): Promise<void> {
+  const { stopping: signal, warn } = host;
+  for (const { class: className, name, problems } of indexes) {
     if (problems === 0 || signal.aborted) continue;
     await probe(askIndex(host, { signal }), className, name).catch(
       (error: RaftError) => error.code === "ERR_INDEX_UNAVAILABLE" && warn(error),
@@ -101,20 +198,8 @@ export async function finishIndexes(host: FeatureHost, indexes: readonly StoredI
   }
 }
 
-/** Waits until an index answers queries, and its keys are checked in every later commit. @throws as `findPage` does. */
-export async function waitForIndex(
-  host: FeatureHost,
-  className: string,
-  name: string,
-  options: Pick<QueryOptions, "timeoutMs" | "signal">,
-): Promise<void> {
-  const query = askIndex(host, options, options.timeoutMs ?? Number.POSITIVE_INFINITY);
-  await probe(query, className, name);
-  // A batch in flight may have found a key free before the build reached its holder. The steps of a build keep the
-  // store's version, so change it: that batch then has a conflict, and runs again. No index has the empty name.
-  await send(host.session, [DROP_INDEX, randomId(), className, ""], options);
-  host.refresh();
-  await probe(query, className, name);
+function titleOf({ class: className, name }: StoredIndex): string {
+  return `the index ${name} of ${className}`;
 }
 
 /** The cheapest query of an index. */

@@ -1,11 +1,10 @@
 import type { StateReader } from "../../machine/state-machine.ts";
 import { matches } from "../classes/index-key.ts";
 import { MAX_FOUND_LENGTH } from "../common/limits.ts";
-import { nameOf } from "../common/object-names.ts";
+import { EntryReader } from "./entry-reader.ts";
 import { findIndex, indexesIn } from "./indexes.ts";
 import { DUPLICATE, entryPrefix, problemPrefix } from "./keys.ts";
 import type { FindQuery, FoundPage, IndexRange, IndexRefusal, StoredIndex, Version } from "./protocol.ts";
-import { StoredObject } from "./stored-object.ts";
 
 /** A step that reads objects ends after this many entries, or once it has read this many characters. */
 export const STEP_ENTRIES = 1_000;
@@ -23,17 +22,16 @@ export function find(state: StateReader, query: FindQuery, version: Version): Fo
   for (const [key, value] of state.entries({ from: prefix + from, to: prefix + to, reverse })) {
     if (items.length === limit || read++ === STEP_ENTRIES || length >= STEP_LENGTH) return { items, last, version };
     const id = value as string;
-    const object =
-      filter === undefined && select?.length === 0 ? undefined : new StoredObject(state, nameOf(index.class, id));
     last = key.slice(prefix.length);
-    if (filter !== undefined && !matches(filter, (object as StoredObject).valueAt)) {
-      length += object?.length ?? 0;
+    const reader = new EntryReader(state, index, last, id);
+    if (filter !== undefined && !matches(filter, reader.valueAt)) {
+      length += reader.length;
       continue;
     }
-    const text = select?.length === 0 ? "[0,{}]" : object?.textOf(select, MAX_FOUND_LENGTH);
+    const text = select?.length === 0 ? "[0,{}]" : reader.object.textOf(select, MAX_FOUND_LENGTH);
     if (text === undefined) return { refusal: "too large", id };
     items.push(ask === "search" ? [id, text, last] : [id, text]);
-    length += filter === undefined ? text.length : (object?.length ?? 0);
+    length += filter === undefined ? text.length : reader.length;
   }
   return { items, last: undefined, version };
 }

@@ -2,11 +2,21 @@ import { erase } from "../../machine/built-in-writer.ts";
 import { beginStep } from "../../machine/command-clock.ts";
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
 import type { IndexDefinition } from "../classes/index-definition.ts";
-import { entryOf, type Placement, placementsBeyond, placementsOf } from "../classes/index-key.ts";
+import { type Placement, placementsBeyond, placementsOf } from "../classes/index-key.ts";
 import { classIn, idIn, nameOf } from "../common/object-names.ts";
-import { DUPLICATE, entryPrefix, INDEXES, INVALID, indexPrefix, problemPrefix } from "./keys.ts";
+import { type IndexWriter, writerOf } from "./index-writer.ts";
+import { INDEXES, indexPrefix } from "./keys.ts";
 import { listObjects } from "./object-rows.ts";
-import { DELETE, type Effect, NO_KEYS_BEFORE, REQUIRE_FREE, ROWS, SAME_KEYS, type StoredIndex } from "./protocol.ts";
+import {
+  DELETE,
+  type Effect,
+  type IndexHint,
+  NO_KEYS_BEFORE,
+  REQUIRE_FREE,
+  ROWS,
+  SAME_KEYS,
+  type StoredIndex,
+} from "./protocol.ts";
 import { StoredObject } from "./stored-object.ts";
 
 /*
@@ -22,19 +32,21 @@ const STEP = 512;
 /** A step of a build also ends with the object that brings it to this many entries. */
 const STEP_ENTRIES = 2_048;
 
+type NewIndex = IndexDefinition & Pick<StoredIndex, "verification" | "isAwaited">;
+
 /** All indexes, including those that are being removed. */
 export function indexesIn(state: StateReader): readonly StoredIndex[] {
   return (state.get(INDEXES) as StoredIndex[] | undefined) ?? [];
 }
 
 /** An index whose build has not begun. */
-export function newIndex(others: readonly StoredIndex[], className: string, definition: IndexDefinition): StoredIndex {
+export function newIndex(others: readonly StoredIndex[], className: string, definition: NewIndex): StoredIndex {
   const id = Math.max(0, ...others.map((index) => index.id)) + 1;
   return { ...definition, class: className, id, phase: "building", last: "", visited: 0, problems: 0 };
 }
 
 /** Adds an index unless its name is taken. A class with few objects is built at once. */
-export function defineIndex(state: StateWriter, className: string, definition: IndexDefinition): void {
+export function defineIndex(state: StateWriter, className: string, definition: NewIndex): void {
   const all = indexesIn(state);
   if (findIndex(all, className, definition.name) !== undefined) return;
   saveIndexes(state, [...all, build(state, newIndex(all, className, definition))]);
@@ -53,13 +65,19 @@ export function dropIndex(state: StateWriter, className: string, name: string): 
 /** Takes one bounded step of a build or, if there is none, of a removal. */
 export function advanceIndexes(state: StateWriter): void {
   const all = indexesIn(state);
-  const index = all.find(({ phase }) => phase === "building") ?? all.find(({ phase }) => phase === "dropping");
+  const index = nextToBuild(all) ?? all.find(({ phase }) => phase === "dropping");
   if (index === undefined) return;
   const after = index.phase === "building" ? [build(state, index)] : sweep(state, index) ? [] : [index];
   saveIndexes(
     state,
     all.flatMap((other) => (other === index ? after : [other])),
   );
+}
+
+/** The index that the next step builds. */
+export function nextToBuild(all: readonly StoredIndex[]): StoredIndex | undefined {
+  const building = all.filter(({ phase }) => phase === "building");
+  return building.find(({ isAwaited }) => isAwaited) ?? building[0];
 }
 
 export function findIndex(all: readonly StoredIndex[], className: string, name: string): StoredIndex | undefined {
@@ -86,14 +104,14 @@ export class IndexUpdate {
     this.#state = state;
     this.#all = all;
     for (const [op, object, , hint] of effects) {
-      if ((op !== ROWS && op !== DELETE) || hint === SAME_KEYS || this.#before.has(object)) continue;
-      const covering = all.filter((index) => covers(index, object));
+      if ((op !== ROWS && op !== DELETE) || this.#before.has(object)) continue;
+      const covering = all.filter((index) => covers(index, object) && hintFor(index, hint) !== SAME_KEYS);
       if (covering.length === 0) continue;
       beginStep();
-      const stored = hint === NO_KEYS_BEFORE ? undefined : new StoredObject(state, object);
+      const stored = new StoredObject(state, object);
       this.#before.set(
         object,
-        covering.map((index) => [index, stored === undefined ? [] : placementsOf(index, stored)]),
+        covering.map((index) => [index, hintFor(index, hint) === NO_KEYS_BEFORE ? [] : placementsOf(index, stored)]),
       );
     }
   }
@@ -103,7 +121,7 @@ export class IndexUpdate {
   }
 
   finish(): void {
-    const writers = new Map(this.#all.map((index) => [index, new IndexWriter(this.#state, index)]));
+    const writers = new Map(this.#all.map((index) => [index, writerOf(this.#state, index)]));
     const additions: (readonly [IndexWriter, id: string, Placement])[] = [];
     for (const [object, keysBefore] of this.#before) {
       beginStep();
@@ -117,67 +135,14 @@ export class IndexUpdate {
     }
     // After all removals, since objects may swap keys.
     for (const [writer, id, placement] of additions) writer.add(id, placement);
-    if ([...writers].some(([index, { problems }]) => problems !== index.problems)) {
-      saveIndexes(
-        this.#state,
-        Array.from(writers, ([index, { problems }]) => ({ ...index, problems })),
-      );
-    }
+    const updated = Array.from(writers.values(), (writer) => writer.result());
+    if (updated.some((index, at) => index !== this.#all[at])) saveIndexes(this.#state, updated);
   }
 }
 
-/** Changes the entries and problems of one index. */
-class IndexWriter {
-  problems: number;
-  readonly #state: StateWriter;
-  readonly #entries: string;
-  readonly #problems: string;
-
-  constructor(state: StateWriter, index: StoredIndex) {
-    this.#state = state;
-    this.#entries = entryPrefix(index.id);
-    this.#problems = problemPrefix(index.id);
-    this.problems = index.problems;
-  }
-
-  add(id: string, placement: Placement): void {
-    const { key, isExclusive, problem } = placement;
-    const entry = this.#entries + entryOf(placement, id);
-    if (problem !== undefined) this.#addProblem(INVALID + id, [id, problem]);
-    else if (isExclusive && this.#state.get(entry) !== undefined) this.#addProblem(DUPLICATE + key + id, [id, key]);
-    else this.#state.put(entry, id);
-  }
-
-  remove(id: string, placement: Placement): void {
-    const { key, isExclusive, problem } = placement;
-    const entry = this.#entries + entryOf(placement, id);
-    const mayBeShared = isExclusive && this.problems > 0;
-    if (problem !== undefined) this.#removeProblem(INVALID + id);
-    else if (mayBeShared && this.#state.get(entry) !== id) this.#removeProblem(DUPLICATE + key + id);
-    else {
-      erase(this.#state, entry);
-      if (mayBeShared) this.#passOn(key);
-    }
-  }
-
-  /** Assigns a freed key to the first of the objects that share it. */
-  #passOn(key: string): void {
-    const [first] = this.#state.entries({ prefix: this.#problems + DUPLICATE + key });
-    if (first === undefined) return;
-    const [id] = first[1] as [string];
-    this.#removeProblem(DUPLICATE + key + id);
-    this.add(id, { key, isExclusive: true });
-  }
-
-  #addProblem(key: string, problem: readonly [id: string, detail: string]): void {
-    this.#state.put(this.#problems + key, problem);
-    this.problems++;
-  }
-
-  #removeProblem(key: string): void {
-    erase(this.#state, this.#problems + key);
-    this.problems--;
-  }
+/** The hint, if the index follows hints. */
+function hintFor({ verification }: StoredIndex, hint: IndexHint | undefined): IndexHint | undefined {
+  return verification === undefined ? hint : undefined;
 }
 
 /** A build scans the objects in order, so commits maintain only those that it has passed. */
@@ -189,7 +154,7 @@ function covers(index: StoredIndex, object: string): boolean {
 /** Indexes the next objects. */
 function build(state: StateWriter, index: StoredIndex): StoredIndex {
   const objects = listObjects(state, nameOf(index.class, ""), index.last || undefined, STEP);
-  const writer = new IndexWriter(state, index);
+  const writer = writerOf(state, index);
   let [visited, entries] = [0, 0];
   for (const object of objects) {
     beginStep();
@@ -199,7 +164,7 @@ function build(state: StateWriter, index: StoredIndex): StoredIndex {
     entries += placements.length;
     if (entries >= STEP_ENTRIES) break;
   }
-  const progress = { visited: index.visited + visited, problems: writer.problems };
+  const progress = { visited: index.visited + visited, problems: writer.result().problems };
   if (visited === objects.length && visited < STEP) return { ...index, ...progress, phase: "ready", last: "" };
   return { ...index, ...progress, last: objects[visited - 1] as string };
 }
@@ -214,7 +179,7 @@ function sweep(state: StateWriter, { id }: StoredIndex): boolean {
   return true;
 }
 
-function saveIndexes(state: StateWriter, all: readonly StoredIndex[]): void {
+export function saveIndexes(state: StateWriter, all: readonly StoredIndex[]): void {
   if (all.length > 0) state.put(INDEXES, all);
   else state.delete(INDEXES);
 }

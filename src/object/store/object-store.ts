@@ -17,6 +17,7 @@ import { keptIn, readEventPage } from "./event-log.ts";
 import { expire, nextExpiry } from "./expiry.ts";
 import { NEEDS_IMPORT, NEEDS_REPLAY, SEE_MANUAL, UNKNOWN_QUERY } from "./format-errors.ts";
 import { find } from "./index-reads.ts";
+import { verifyIndexes } from "./index-verification.ts";
 import { advanceIndexes, areKeysFree, defineIndex, dropIndex, IndexUpdate, indexesIn } from "./indexes.ts";
 import { FAILED_TASK_PREFIX, FORMAT, HEIR, VERSION } from "./keys.ts";
 import { areSmallWrites, listObjects, readPages, writeSmall } from "./object-rows.ts";
@@ -31,6 +32,7 @@ import {
   type Commit,
   type Consumer,
   DEFINE_INDEX,
+  DEFINE_VERIFIED_INDEX,
   DELETE,
   DROP_INDEX,
   EACH_FORMAT,
@@ -56,6 +58,8 @@ import {
   STORE_FORMAT,
   type StoredIndex,
   TASK,
+  VERIFIED,
+  VERIFY_STEP,
   type Version,
   type View,
 } from "./protocol.ts";
@@ -166,11 +170,11 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
         expire(state, command);
         return nextExpiry(state, command[2]);
       case DEFINE_INDEX:
+      case DEFINE_VERIFIED_INDEX:
       case DROP_INDEX:
-        this.#changeIndexes(command, state);
-        return indexesIn(state);
       case INDEX_STEP:
-        advanceIndexes(state);
+      case VERIFY_STEP:
+        this.#changeIndexes(command, state);
         return indexesIn(state);
       default:
         throw new TypeError(`${inspect(command)} is not a command of the object store: call the object's methods`);
@@ -281,9 +285,23 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
     return answers.length === 0 || answers;
   }
 
-  #changeIndexes(command: Exclude<IndexCommand, { 0: typeof INDEX_STEP }>, state: StateWriter): void {
-    if (command[0] === DEFINE_INDEX) defineIndex(state, command[2], command[3]);
-    else dropIndex(state, command[2], command[3]);
+  #changeIndexes(command: IndexCommand, state: StateWriter): void {
+    switch (command[0]) {
+      case DEFINE_INDEX:
+        defineIndex(state, command[2], command[3]);
+        break;
+      case DEFINE_VERIFIED_INDEX:
+        defineIndex(state, command[2], { ...command[3], verification: VERIFIED });
+        break;
+      case DROP_INDEX:
+        dropIndex(state, command[2], command[3]);
+        break;
+      case INDEX_STEP:
+        advanceIndexes(state);
+        return;
+      case VERIFY_STEP:
+        if (!verifyIndexes(state)) return;
+    }
     this.#recent.add(versionOf(state), command[1], []);
     state.put(VERSION, command[1]);
   }

@@ -16,6 +16,7 @@ import type { Gap } from "./positions.ts";
  * keys, 10 indexes with `each`, rates, and postponed attempts, and 11 the verification of indexes.
  */
 export const STORE_FORMAT = 11;
+export const VERIFICATION_FORMAT = 11;
 export const EACH_FORMAT = 10;
 export const RATE_FORMAT = 10;
 export const FREE_KEYS_FORMAT = 9;
@@ -184,8 +185,8 @@ export const CHANGE_TASK = 11;
 export const REQUIRE_FREE = 12;
 
 /**
- * What an executor knows of an object's keys in all indexes: they stay as they are, or the object did not exist. It only
- * saves work, so a replica that ignores it reaches the same state.
+ * What an executor before format 11 believes of an object's keys in all indexes: they stay as they are, or the object did
+ * not exist. It can be wrong, so only an index without a {@link Verification} follows it, as its replicas once did.
  */
 export type IndexHint = typeof SAME_KEYS | typeof NO_KEYS_BEFORE;
 export const SAME_KEYS = 0;
@@ -280,16 +281,47 @@ export interface StoredIndex extends IndexDefinition {
   readonly visited: number;
   /** How many objects have a duplicate or invalid key. */
   readonly problems: number;
+  /** Absent if a format before 11 has defined the index, until its verification begins. */
+  readonly verification?: Verification;
+  /** Set if an import has defined a unique index. No process serves calls until it is built. */
+  readonly isAwaited?: true;
+}
+
+/** How far an index has been compared with the rows; see index-verification.ts. */
+export interface Verification {
+  readonly pass: "problems" | "objects" | "entries" | "done";
+  /** The last record or object that the pass has checked, or empty. */
+  readonly last: string;
+  /** In the first pass: how many problems there are up to `last`. */
+  readonly counted: number;
+  /** How many records the passes have written or removed. */
+  readonly repairs: number;
+}
+
+/** That of an index that has never followed a hint. */
+export const VERIFIED: Verification = { pass: "done", last: "", counted: 0, repairs: 0 };
+
+export function isVerified({ verification }: StoredIndex): boolean {
+  return verification?.pass === "done";
+}
+
+/** Whether a verification can run, and has not ended. */
+export function needsVerification(index: StoredIndex): boolean {
+  return index.phase === "ready" && !isVerified(index);
 }
 
 /**
  * Defines or drops an index, or takes a step of a build or a removal. The result is all indexes afterwards. The first two
  * give the store a new version, so that executors check their calls against the new definitions.
+ *
+ * From format 11 on, 12 defines an index that ignores hints, and 13 takes a step of a verification. The step that ends one
+ * gives the store a new version if anything was repaired, so that nobody relies on what they read before.
  */
 export type IndexCommand =
-  | readonly [op: 7, id: Version, className: string, definition: IndexDefinition]
+  | readonly [op: 7 | 12, id: Version, className: string, definition: IndexDefinition]
   | readonly [op: 8, id: Version, className: string, name: string]
-  | readonly [op: 9];
+  | readonly [op: 9]
+  | readonly [op: 13, id: Version];
 
 /** Removes what has expired; see expiry.ts. `now` is the sender's wall clock. The result is that of the query "expiry". */
 export type Expire = readonly [op: 11, now: number, retentionMs: number];
@@ -318,6 +350,8 @@ export const DROP_INDEX = 8;
 export const INDEX_STEP = 9;
 export const EXCHANGE = 10;
 export const EXPIRE = 11;
+export const DEFINE_VERIFIED_INDEX = 12;
+export const VERIFY_STEP = 13;
 
 /** An executor that has lost a conflict, and how long the others wait for it, in milliseconds. */
 export type CommitLease = readonly [executor: string, ms: number];

@@ -10,7 +10,7 @@ import { isRecord, mapReferences } from "../values/references.ts";
 import { rowPrefix } from "./keys.ts";
 
 /** Stands for any value that is neither a primitive nor a date. */
-const OPAQUE = {};
+export const OPAQUE = {};
 const INSTANCE: Tagged = { $: "ref", of: INSTANCE_ID };
 /** The kinds whose `of` has their properties. */
 const CONTAINERS: readonly string[] = ["Object", "dictionary", "instance", "sparse", "Array"];

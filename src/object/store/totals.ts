@@ -1,7 +1,8 @@
 import { beginStep } from "../../machine/command-clock.ts";
 import type { StateReader } from "../../machine/state-machine.ts";
 import { describeValue, entryOf, matches, placementsOf } from "../classes/index-key.ts";
-import { classIn, idIn, nameOf } from "../common/object-names.ts";
+import { classIn, idIn } from "../common/object-names.ts";
+import { EntryReader, isInKey } from "./entry-reader.ts";
 import { addToSum, type ExactSum, emptySum } from "./exact-sum.ts";
 import { STEP_ENTRIES, STEP_LENGTH, usableIndex } from "./index-reads.ts";
 import { indexesIn } from "./indexes.ts";
@@ -13,14 +14,13 @@ import {
   type Effect,
   type IndexRefusal,
   ROWS,
-  SAME_KEYS,
   type StoredIndex,
   type Version,
 } from "./protocol.ts";
 import { RecentChanges } from "./recent-changes.ts";
 import { StoredObject } from "./stored-object.ts";
 
-/** How many entries one step of a plain count reads. That takes a replica a few milliseconds. */
+/** How many entries one step reads if it needs no objects. That takes a replica a few milliseconds. */
 const COUNT_STEP = 4_096;
 /** Commits are recorded until no count or sum has taken a step for this many milliseconds of the log's time. */
 const WATCH_MS = 5_000;
@@ -62,7 +62,7 @@ export class Totals {
     const paths = [...(query.filter ?? []).map(([path]) => path), ...(query.sum === undefined ? [] : [query.sum])];
     const tally = this.#resume(query, index.id, paths, version) ?? new Tally(query, undefined);
     const prefix = entryPrefix(index.id);
-    const limit = paths.length === 0 ? COUNT_STEP : STEP_ENTRIES;
+    const limit = paths.every((path) => isInKey(index, path)) ? COUNT_STEP : STEP_ENTRIES;
     let [read, length] = [0, 0];
     for (const [key, id] of state.entries({ from: prefix + tally.from, to: prefix + query.to })) {
       if (tally.refusal !== undefined) break;
@@ -70,9 +70,9 @@ export class Totals {
         this.#watch(index.id, paths);
         return tally.stepAt(version, key.slice(prefix.length));
       }
-      const object = paths.length === 0 ? undefined : new StoredObject(state, nameOf(index.class, id as string));
-      tally.add(id as string, (path) => object?.valueAt(path), 1);
-      length += object?.length ?? 0;
+      const reader = new EntryReader(state, index, key.slice(prefix.length), id as string);
+      tally.add(id as string, reader.valueAt, 1);
+      length += reader.length;
     }
     return tally.refusal ?? tally.stepAt(version, undefined);
   }
@@ -97,7 +97,7 @@ export class Totals {
     }
     const changed = indexesIn(state).flatMap((index) => {
       const paths = watched.get(index.id);
-      return paths === undefined ? [] : objectsIn(effects, index, paths).map((object) => ({ index, paths, object }));
+      return paths === undefined ? [] : objectsIn(effects, index).map((object) => ({ index, paths, object }));
     });
     const imagesOf = (sign: 1 | -1) =>
       changed.map(({ index, paths, object }) => imageOf(state, index, paths, object, sign));
@@ -168,11 +168,10 @@ class Tally {
 }
 
 /** The objects whose images in an index these effects may change. */
-function objectsIn(effects: readonly Effect[], index: StoredIndex, paths: readonly string[]): string[] {
+function objectsIn(effects: readonly Effect[], index: StoredIndex): string[] {
   const objects = new Set<string>();
-  for (const [op, object, , hint] of effects) {
-    const mayMatter = op === DELETE || (op === ROWS && (hint !== SAME_KEYS || paths.length > 0));
-    if (mayMatter && classIn(object) === index.class) objects.add(object);
+  for (const [op, object] of effects) {
+    if ((op === DELETE || op === ROWS) && classIn(object) === index.class) objects.add(object);
   }
   return [...objects];
 }
