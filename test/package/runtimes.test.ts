@@ -35,6 +35,16 @@ it.each(["1.4.0", "1.10.2", "2.0.0-canary.1"])("Bun %s is accepted", (version) =
   expect(checkRuntime).not.toThrow();
 });
 
+it.each(["arm", "ia32"])("a 32-bit Node.js is refused (%s)", (arch) => {
+  vi.spyOn(process, "arch", "get").mockReturnValue(arch as NodeJS.Architecture);
+  expect(checkRuntime).toThrow(`need a 64-bit Node.js, and this one is 32-bit (${arch})`);
+});
+
+it.each(["arm64", "x64"])("a 64-bit Node.js is accepted (%s)", (arch) => {
+  vi.spyOn(process, "arch", "get").mockReturnValue(arch as NodeJS.Architecture);
+  expect(checkRuntime).not.toThrow();
+});
+
 it.each(["index", "storage/index", "etcd/index", "hosts/index", "testing/index"])(
   "importing %s under Deno fails with the reason",
   async (module) => {
