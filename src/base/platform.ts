@@ -5,8 +5,6 @@ import { wallNow } from "../timers.ts";
 /*
  * What differs between operating systems, and the probes that only some of them answer. No other module reads
  * `process.platform`, so a test can imitate a system by replacing `platform`.
- *
- * Flushing needs no branch for macOS: libuv and LMDB both use F_FULLFSYNC there, which empties the drive's cache.
  */
 
 /** The behaviour of an operating system. */
@@ -21,6 +19,11 @@ export interface Platform {
   readonly locksOpenFiles: boolean;
   /** The flags with which a file or a folder must be opened in order to flush it. */
   readonly flushFlags: "r" | "r+";
+  /**
+   * Whether a write with O_DSYNC survives a power failure. On macOS it can stay in the drive's cache, which only
+   * F_FULLFSYNC empties. The flushes of libuv and LMDB use that.
+   */
+  readonly hasDurableDsync: boolean;
   /** Whether the usual file systems treat names that differ only in case as the same. */
   readonly ignoresCase: boolean;
   /** Matches the names that a folder cannot have, among those made of letters, digits, `_`, `-` and `.`. */
@@ -45,6 +48,7 @@ export function platformOf(name: NodeJS.Platform): Platform {
     refusesWhenBacklogIsFull: !isLinux && !isWindows,
     locksOpenFiles: isWindows,
     flushFlags: isWindows ? "r+" : "r",
+    hasDurableDsync: name !== "darwin",
     ignoresCase: isWindows || name === "darwin",
     // Windows drops a final dot, so that "a." is the folder "a". The others are devices, with any extension.
     reservedNames: isWindows ? /\.$|^(con|prn|aux|nul|com\d|lpt\d)(\.|$)/i : undefined,
@@ -130,6 +134,20 @@ export function processOf(pid: number): { processStart?: string | undefined; isD
 export function readBootId(): string | undefined {
   try {
     return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
+  } catch {
+    return undefined;
+  }
+}
+
+/** A C library of Linux. */
+export type Libc = "glibc" | "musl";
+
+/** The C library of this process. Undefined without /proc. */
+export function readLibc(): Libc | undefined {
+  try {
+    return /\/(ld-musl-|libc\.musl-|musl\/.*libc\.so)/.test(readFileSync("/proc/self/maps", "latin1"))
+      ? "musl"
+      : "glibc";
   } catch {
     return undefined;
   }

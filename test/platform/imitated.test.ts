@@ -21,14 +21,18 @@ import { openCluster } from "../../src/directory/open-cluster.ts";
 import { checkPeerName } from "../../src/directory/peer-names.ts";
 import { countsAsEmpty } from "../../src/directory/unfinished-restore.ts";
 import { parseOptions } from "../../src/options/supervisor-options.ts";
+import { BookmarkWriter, readBookmark } from "../../src/storage/files/bookmark.ts";
 import { makeDirectorySynced, replaceSynced, syncNames } from "../../src/storage/files/durable-files.ts";
 import { isPermanent } from "../../src/storage/files/permanent-errors.ts";
 import { isShortage } from "../../src/storage/files/shortage.ts";
-import { lockFile, renewLockFile } from "../../src/storage/lmdb/lmdb-file.ts";
+import { noGate } from "../../src/storage/gate.ts";
+import { dataFile, lockFile, prepareFolder, renewLockFile } from "../../src/storage/lmdb/lmdb-file.ts";
+import { openEnvironment } from "../../src/storage/lmdb/lmdb-records.ts";
 import { adoptLock, lockDirectory } from "../../src/storage/lock/directory-lock.ts";
 import { holderHere, silenceTimeoutOf } from "../../src/storage/lock/holder.ts";
 import { openLivenessSocket, probe } from "../../src/storage/lock/liveness-socket.ts";
 import { becomeHolder } from "../../src/storage/lock/lock-chain.ts";
+import { metaWrite } from "../../src/storage/tables/layout.ts";
 import { imitate, system, systemError } from "./fixtures/imitation.ts";
 
 vi.mock("node:fs", async (original) => (await import("./fixtures/imitation.ts")).imitatingFs(await original()));
@@ -93,6 +97,27 @@ describe.runIf(process.platform === "linux")("imitated macOS", () => {
     rmSync(marker);
     await (await open()).release();
   });
+
+  test.each([
+    ["disk", 1],
+    ["process", 0],
+  ] as const)(
+    'with durability "%s", a commit is followed by %i flushes before its bookmark',
+    async (durability, count) => {
+      prepareFolder(root);
+      const bookmark = new BookmarkWriter(root);
+      onTestFinished(() => bookmark.close());
+      const records = await openEnvironment({ path: root, durability, gate: noGate, bookmark });
+      onTestFinished(() => records.close());
+      const metaPages = () => readFileSync(dataFile(root)).subarray(0, 2 << 14);
+      const flushes: { path: string; metaPages: Buffer; bookmark: number }[] = [];
+      system.onFlush = (path) =>
+        flushes.push({ path, metaPages: metaPages(), bookmark: readBookmark(root).transaction });
+      records.commit([metaWrite("incarnation", 1)]);
+      expect(readBookmark(root).transaction).toBeGreaterThan(0);
+      expect(flushes).toEqual(Array(count).fill({ path: dataFile(root), metaPages: metaPages(), bookmark: 0 }));
+    },
+  );
 
   test("a refused connection does not prove that a holder is dead, since its backlog may be full", async () => {
     failConnections("ECONNREFUSED");

@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { removeTree } from "../../base/busy-files.ts";
 import { RaftError } from "../../base/errors.ts";
 import { copyFiles, filesOf } from "../backup/copy-store.ts";
-import { dataFile, lockFile } from "../lmdb/lmdb-file.ts";
+import { codeOf } from "../files/sync.ts";
+import { dataFile, FOREIGN_LOCK, lockFile } from "../lmdb/lmdb-file.ts";
 import { readStore, type StoreReader } from "./read-store.ts";
 import type { ReadingOptions, ReadingTask } from "./reading-task.ts";
 import type { StoreReport } from "./store-report.ts";
@@ -30,11 +31,21 @@ export async function inspectStore(
   const task = { depth, entries, backup, answerer };
   const read = (path: string) =>
     reader ? reader.read({ path, depth }, options) : readStore({ ...task, path }, options);
-  if (!isStore(path) || canLock(path)) return read(path);
-  // LMDB would have to create a lock file here. Such a store is rarely in use, so a copy of it can be read instead.
+  let obstacle = `its readers need write access to ${lockFile(path)}`;
+  if (!isStore(path) || canLock(path)) {
+    try {
+      return await read(path);
+    } catch (error) {
+      // Only the child can look into the lock file, since this process may have the store open.
+      const { cause } = error as Error;
+      if (codeOf(cause) !== FOREIGN_LOCK) throw error;
+      obstacle = (cause as Error).message;
+    }
+  }
+  // LMDB's lock file cannot be used. Unless the store is being written to, a copy of it can be read instead.
   const copy = await mkdtemp(join(tmpdir(), "flotilla-inspect-"));
   try {
-    await copyUnchanged(path, copy);
+    await copyUnchanged(path, copy, obstacle);
     return await read(copy);
   } finally {
     await removeTree(copy);
@@ -48,14 +59,14 @@ export function isStore(path: string): boolean {
 
 /**
  * Copies the files one by one.
+ * @param obstacle why the store cannot be read in place.
  * @throws RaftError `ERR_STORAGE_FAILED` if the store is written to during the copy.
  */
-async function copyUnchanged(path: string, copy: string): Promise<void> {
+async function copyUnchanged(path: string, copy: string, obstacle: string): Promise<void> {
   const before = fileStamps(path);
   await copyFiles(path, copy);
   if (fileStamps(path) === before) return;
-  const text = `${path} is being written to, and its readers need write access to ${lockFile(path)}`;
-  throw new RaftError("ERR_STORAGE_FAILED", text);
+  throw new RaftError("ERR_STORAGE_FAILED", `${path} is being written to, and ${obstacle}`);
 }
 
 /** A fingerprint that changes with every write to the store. */

@@ -11,7 +11,7 @@ import { ValueLocations } from "../journal/value-locations.ts";
 import type { CheckedReader } from "../lmdb/checked-reader.ts";
 import { CheckedTables } from "../lmdb/checked-tables.ts";
 import { withoutCommits } from "../lmdb/commit-lock.ts";
-import { dataFile, lockFile } from "../lmdb/lmdb-file.ts";
+import { dataFile, FOREIGN_LOCK, foreignLibc, lockFile } from "../lmdb/lmdb-file.ts";
 import { brokenFile } from "../lmdb/lmdb-records.ts";
 import { MAX_TABLES } from "../lmdb/lmdb-tables.ts";
 import { loadLmdb } from "../lmdb/load-lmdb.ts";
@@ -40,13 +40,18 @@ export interface RecordReader extends ReadableRecords {
  * @param isShared whether a writer, in this process or another, may have the store open. Its commits then wait until
  * this call has opened the store.
  * @throws RaftError `ERR_STORAGE_CORRUPT` if the file is damaged; `ERR_STORAGE_FAILED` if another process does
- * not finish its commit; LMDB and file system errors.
+ * not finish its commit; an error with the code {@link FOREIGN_LOCK}; LMDB and file system errors.
  */
 export async function openForReading(path: string, isShared = true): Promise<RecordReader> {
   const { open } = await loadLmdb();
   const openRoot = () => {
     // The `lmdb` package creates a missing folder, even that of a removed peer or below an empty mount point.
     accessSync(dataFile(path));
+    const libc = foreignLibc(path);
+    if (libc !== undefined) {
+      const text = `its readers must use the same C library as its writer, ${libc}. Run this in the app's container`;
+      throw Object.assign(new Error(text), { code: FOREIGN_LOCK });
+    }
     return withBrokenFile(() =>
       open<Uint8Array, string | number>({
         path,

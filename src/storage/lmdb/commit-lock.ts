@@ -148,6 +148,7 @@ async function mayBeCommitting(path: string, pid: number): Promise<boolean> {
     : (await patienceWith(directory, holder)) > 0;
 }
 
-function pause(): void {
+/** Blocks the thread until the next attempt at a lock. */
+export function pause(): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, POLL_MS);
 }

@@ -13,6 +13,8 @@ import {
 
 const MODE = { cacheBytes: Number.POSITIVE_INFINITY, isForWriting: true };
 const NONE = new Uint8Array();
+/** The most pages that a list may take to be checked in full before each commit. */
+const SHORT_PAGES = 32;
 
 /** What a page of the free list's tree, or a value on overflow pages, contributes. */
 interface Part {
@@ -27,6 +29,11 @@ interface Part {
 /**
  * Follows LMDB's list of free pages from one transaction to the next. Only the parts that have changed are read: a
  * page that is in use in two consecutive versions is the same in both.
+ *
+ * If the list came to name a live page unnoticed, LMDB could use that page twice in one transaction, and leave a valid
+ * tree that lacks records. So a short list is compared with the file before each commit. After many deletions that would
+ * cost more than the commit, and which parts LMDB will load cannot be foreseen. It replaces all that it loads, though,
+ * and leaves their pages intact, so those of a long list are compared afterwards.
  */
 export class FreeList {
   /** Holds the pages among the parts. */
@@ -35,6 +42,8 @@ export class FreeList {
   #scratch = Buffer.alloc(0);
   #parts = new Map<number, Part>();
   #free = new Uint8Array();
+  /** Whether the commit in progress relies on parts that were not checked. */
+  #isUnchecked = false;
 
   constructor(descriptor: number, meta: Meta) {
     this.#descriptor = descriptor;
@@ -99,27 +108,35 @@ export class FreeList {
     }
     for (const [number, part] of before) {
       if (parts.has(number)) continue;
+      if (this.#isUnchecked) this.#compare(number, part);
       this.#mark(part, 0);
       file.forget(number, 1);
     }
     for (const [number, part] of parts) if (!before.has(number)) this.#mark(part, 1);
     this.#parts = parts;
+    this.#isUnchecked = false;
     return { meta, free: this.#free };
   }
 
   /**
-   * Checks that the whole list is still in the file as it was read. If it came to name a live page unnoticed, LMDB
-   * could use that page twice in one transaction, and leave a valid tree that lacks records.
+   * Call this before a commit. It checks that a short list is still in the file as it was read, and leaves a long one
+   * to the next `update`.
    * @throws RaftError `ERR_STORAGE_CORRUPT`.
    */
   check(): void {
     const { pageSize } = this.#file.version.meta;
-    for (const [number, { bytes }] of this.#parts) {
-      if (this.#scratch.length < bytes.length) this.#scratch = Buffer.alloc(bytes.length);
-      const buffer = this.#scratch.subarray(0, bytes.length);
-      if (readBytes(this.#descriptor, number * pageSize, bytes.length, buffer).equals(bytes)) continue;
-      throw damaged(`page ${number} of the list of free pages has changed since it was read`);
-    }
+    let pages = 0;
+    for (const { bytes } of this.#parts.values()) pages += Math.ceil(bytes.length / pageSize);
+    this.#isUnchecked = pages > SHORT_PAGES;
+    if (!this.#isUnchecked) for (const [number, part] of this.#parts) this.#compare(number, part);
+  }
+
+  #compare(number: number, { bytes }: Part): void {
+    if (this.#scratch.length < bytes.length) this.#scratch = Buffer.alloc(bytes.length);
+    const buffer = this.#scratch.subarray(0, bytes.length);
+    const at = number * this.#file.version.meta.pageSize;
+    if (readBytes(this.#descriptor, at, bytes.length, buffer).equals(bytes)) return;
+    throw damaged(`page ${number} of the list of free pages has changed since it was read`);
   }
 
   #mark({ runs }: Part, value: 0 | 1): void {

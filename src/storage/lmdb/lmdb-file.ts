@@ -1,6 +1,6 @@
 import { accessSync, closeSync, constants, mkdirSync, openSync, readSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { platform } from "../../base/platform.ts";
+import { type Libc, platform, readLibc } from "../../base/platform.ts";
 import { checkFreeSpace, writeZeros } from "../files/free-space.ts";
 import { inheritOwner } from "../files/owner.ts";
 import { corrupt } from "../tables/codec.ts";
@@ -41,13 +41,47 @@ export function renewLockFile(path: string): void {
   writeZeros(lockFile(path), LOCK_BYTES);
 }
 
+/*
+ * LMDB's lock file begins with the magic number, and has a mutex after 24 bytes. Both C libraries mark a mutex that
+ * processes share with the same bit: musl in its first word, and glibc in its fifth, which musl leaves at zero.
+ */
+const MUSL_KIND_AT = 24;
+const GLIBC_KIND_AT = 40;
+const SHARED_MUTEX = 128;
+
+/**
+ * The C library that last initialized LMDB's lock file in the folder `path`, if it is not that of this process. LMDB
+ * cannot tell their mutexes apart, and would wait forever for one while a process with that library has the store open.
+ *
+ * This process must not have the store open: closing any descriptor of a file releases the process's locks on it.
+ * @throws file system errors.
+ */
+export function foreignLibc(path: string): Libc | undefined {
+  if (!platform.isLinux || !exists(lockFile(path))) return undefined;
+  const words = new Uint32Array(GLIBC_KIND_AT / 4 + 1);
+  const descriptor = openSync(lockFile(path), "r");
+  try {
+    readSync(descriptor, words, 0, words.byteLength, 0);
+  } finally {
+    closeSync(descriptor);
+  }
+  const isShared = (at: number) => ((words[at / 4] ?? 0) & SHARED_MUTEX) !== 0;
+  if (words[0] !== LMDB_MAGIC || !(isShared(GLIBC_KIND_AT) || isShared(MUSL_KIND_AT))) return undefined;
+  const libc = isShared(GLIBC_KIND_AT) ? "glibc" : "musl";
+  return libc === (readLibc() ?? libc) ? undefined : libc;
+}
+
+/** The code of the error with which a reader refuses a store that has a {@link foreignLibc}. */
+export const FOREIGN_LOCK = "FOREIGN_LOCK";
+
 function exists(file: string): boolean {
   return statSync(file, { throwIfNoEntry: false }) !== undefined;
 }
 
 /**
  * Creates a store's folder if it is missing, and checks that LMDB can open its content. LMDB can crash the whole
- * process if it cannot, so everything that can be checked in advance is checked here.
+ * process if it cannot, so everything that can be checked in advance is checked here. Only the store's writer may
+ * call this, before it opens the store.
  * @throws RaftError `ERR_STORAGE_CORRUPT` if the data file is truncated or not an LMDB file; a file system error if
  * access is denied or the disk is full.
  */
@@ -57,6 +91,7 @@ export function prepareFolder(path: string): void {
   checkFreeSpace(path);
   if (exists(lockFile(path))) accessSync(lockFile(path), constants.R_OK | constants.W_OK);
   else writeZeros(lockFile(path), LOCK_BYTES);
+  if (foreignLibc(path) !== undefined) renewLockFile(path);
   if (!hasDataFile(path)) return;
   const descriptor = openSync(dataFile(path), "r+");
   try {

@@ -1,8 +1,10 @@
-import type { RootDatabase } from "lmdb";
 import { invariant, RaftError } from "../../base/errors.ts";
+import { platform } from "../../base/platform.ts";
 import type { BookmarkWriter } from "../files/bookmark.ts";
+import { markDivergedSync } from "../files/divergence.ts";
 import { diskFullError } from "../files/free-space.ts";
 import { inheritOwner } from "../files/owner.ts";
+import { syncFile } from "../files/sync.ts";
 import type { Gate } from "../gate.ts";
 import type { PlaceWrite, ValueLocation } from "../journal/value-locations.ts";
 import type { Durability } from "../store.ts";
@@ -13,6 +15,7 @@ import { CommitLock } from "./commit-lock.ts";
 import { dataFile } from "./lmdb-file.ts";
 import { encodePlace, MAX_TABLES, openTables, type Tables } from "./lmdb-tables.ts";
 import { loadLmdb } from "./load-lmdb.ts";
+import { openForWriting, type Root, waitForLocks, withReaderLock } from "./lock-limit.ts";
 import { transientKeyBytes } from "./machine-keys.ts";
 import { keepCount } from "./record-count.ts";
 
@@ -21,6 +24,18 @@ import { keepCount } from "./record-count.ts";
  * separate writes, which larger pages reduce. An existing store keeps its size.
  */
 const PAGE_BYTES = 16 << 10;
+
+/**
+ * How much of the free list LMDB has in memory, in entries, each of which is a page or a run of pages. Each commit goes
+ * through all of them, in worse than linear time: with lmdb's defaults, 50,000 and 75,000, that can take 300 ms. The
+ * others stay in the file, and are loaded as these are used up.
+ */
+const FREE_LIST_LIMITS = {
+  /** The search for a run of pages gives up at this length. With much less, files with long values keep growing. */
+  maxFreeSpaceToLoad: 4_000,
+  /** A longer list is dropped after its commit. The next one begins with the pages that were freed last. */
+  maxFreeSpaceToRetain: 300,
+};
 
 /** The LMDB errors that mean its file is damaged: page not found, corrupted, version mismatch, invalid. */
 const BROKEN_FILE = new Set<unknown>([-30797, -30796, -30794, -30793]);
@@ -70,13 +85,13 @@ export async function openEnvironment({ path, durability, gate, bookmark }: Envi
   /** Makes a native call inside the gate. Errors that mean a damaged file become `ERR_STORAGE_CORRUPT`. */
   const native = <T>(call: () => T): T => {
     try {
-      return gate.run(call);
+      return waitForLocks(() => gate.run(call));
     } catch (error) {
       throw brokenFile(error) ?? error;
     }
   };
-  const root = native(() =>
-    open<Uint8Array, string | number>({
+  const openRoot = native(() =>
+    openForWriting(open, {
       path,
       // Otherwise lmdb mistakes a folder with a dot in its name for a file.
       noSubdir: false,
@@ -85,20 +100,31 @@ export async function openEnvironment({ path, durability, gate, bookmark }: Envi
       overlappingSync: false,
       noSync: durability === "process",
       maxDbs: MAX_TABLES,
+      ...FREE_LIST_LIMITS,
       ...(durability === "disk" && { pageSize: PAGE_BYTES }),
     }),
   );
+  const root = native(openRoot);
   let commitLock: CommitLock | undefined;
   let checked: CheckedTables | undefined;
   try {
     inheritOwner(dataFile(path));
     const lock = new CommitLock(path);
     commitLock = lock;
+    const transact: Transact = (action) =>
+      native(() => {
+        // A reader that was killed stays in LMDB's list, and would keep all pages that were freed since from being reused.
+        withReaderLock(() => root.readerCheck());
+        const result = lock.run(() => root.transactionSync(action));
+        // LMDB flushes a transaction's pages, but only writes its meta page with O_DSYNC.
+        if (durability === "disk" && !platform.hasDurableDsync) syncFile(dataFile(path));
+        return result;
+      });
     // This comes first, since LMDB would create an empty table in place of one whose name is damaged.
     checked = new CheckedTables(dataFile(path));
-    const tables = native(() => lock.run(() => root.transactionSync(() => openTables(root))));
+    const tables = transact(() => openTables(root));
     checked.advance();
-    return lmdbRecords(root, tables, checked, native, ABORT, path, lock, bookmark);
+    return lmdbRecords({ root, tables, checked, native, transact, ABORT, path, commitLock, bookmark });
   } catch (error) {
     checked?.close();
     commitLock?.close();
@@ -107,17 +133,24 @@ export async function openEnvironment({ path, durability, gate, bookmark }: Envi
   }
 }
 
-/** LMDB writes the tables, and `checked` reads them. */
-function lmdbRecords(
-  root: RootDatabase<Uint8Array, string | number>,
-  tables: Tables,
-  checked: CheckedTables,
-  native: <T>(call: () => T) => T,
-  ABORT: unknown,
-  path: string,
-  commitLock: CommitLock,
-  bookmark: BookmarkWriter | undefined,
-): TableRecords {
+/** Runs `action` in a write transaction. With durability `disk`, that is on disk when this returns. */
+type Transact = <T>(action: () => T) => T;
+
+/** An open environment. LMDB writes the tables, and `checked` reads them. */
+interface Environment {
+  readonly root: Root;
+  readonly tables: Tables;
+  readonly checked: CheckedTables;
+  readonly native: <T>(call: () => T) => T;
+  readonly transact: Transact;
+  readonly ABORT: unknown;
+  readonly path: string;
+  readonly commitLock: CommitLock;
+  readonly bookmark: BookmarkWriter | undefined;
+}
+
+function lmdbRecords(environment: Environment): TableRecords {
+  const { root, tables, checked, native, transact, ABORT, path, commitLock, bookmark } = environment;
   /**
    * Makes a native call on a read transaction, and then resets lmdb's own. lmdb would otherwise do that from a timer,
    * which would be a native call outside the gate.
@@ -151,7 +184,7 @@ function lmdbRecords(
     leafEnd: (key) => checked.reader.leafEnd(key),
     freeze(): FrozenTable {
       // The transaction keeps LMDB from reusing the pages of this version.
-      const transaction = reading(() => root.useReadTransaction());
+      const transaction = reading(() => withReaderLock(() => root.useReadTransaction()));
       const reader = checked.freeze();
       const frozen: FrozenTable = {
         page(range) {
@@ -169,28 +202,27 @@ function lmdbRecords(
     hasReaders: () =>
       native(() => {
         // Removes the readers of dead processes from the list.
-        root.readerCheck();
+        withReaderLock(() => root.readerCheck());
         return (root.readerList().match(OPEN_READER)?.length ?? 0) > new Set(views.values()).size;
       }),
     prepare: (writes) => checked.checkAhead(writes),
     commit(writes, places = []) {
       let number = 0;
-      const transaction = () =>
-        root.transactionSync(() => {
-          number = root.getWriteTxnId();
-          checked.checkBefore(number, writes, places);
-          const recount = keepCount(tables, writes);
-          for (const write of writes) if (apply(write) !== true) return ABORT;
-          recount();
-          for (const { key, place } of places) {
-            if (place === undefined) tables.places.removeSync(key);
-            else tables.places.putSync(key, encodePlace(key, place));
-          }
-          return undefined;
-        });
+      const transaction = () => {
+        number = root.getWriteTxnId();
+        checked.checkBefore(number, writes, places);
+        const recount = keepCount(tables, writes);
+        for (const write of writes) if (apply(write) !== true) return ABORT;
+        recount();
+        for (const { key, place } of places) {
+          if (place === undefined) tables.places.removeSync(key);
+          else tables.places.putSync(key, encodePlace(key, place));
+        }
+        return undefined;
+      };
       let result: unknown;
       try {
-        result = native(() => commitLock.run(transaction));
+        result = transact(transaction);
       } catch (error) {
         // LMDB reports a short write on a full disk as an I/O error.
         throw error instanceof RaftError ? error : (diskFullError(path) ?? error);
@@ -198,7 +230,14 @@ function lmdbRecords(
       if (result === ABORT) throw corrupt("the tables on disk have changed since the store was opened");
       // A transaction that only removes keys may change nothing, and then LMDB does not count it.
       const isCounted = writes.some(({ value }) => value !== undefined);
-      checked.advance(isCounted ? number : undefined);
+      try {
+        checked.advance(isCounted ? number : undefined);
+      } catch (error) {
+        // The commit has relied on damaged pages. What it left may pass every check at the next start.
+        if (error instanceof RaftError)
+          markDivergedSync(path, `a commit may have overwritten records: ${error.message}`);
+        throw error;
+      }
       if (isCounted) bookmark?.afterTransaction(number);
     },
     async close() {
