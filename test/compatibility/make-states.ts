@@ -13,6 +13,7 @@ import type * as flotilla from "../../src/index.ts";
 import { fillMill, millOf } from "./mill.ts";
 import { fillRoster, Member } from "./roster.ts";
 import { fillShop, partsIn, SHOP_OPTIONS, shopOf } from "./shop.ts";
+import { farmOf } from "./staggered.ts";
 import {
   ARGUMENT,
   ETCD_COMMANDS,
@@ -25,6 +26,7 @@ import {
   type Ledger,
   OBJECT_PREFIXES,
 } from "./states.ts";
+import { unpackFile } from "./versions.ts";
 
 // Makes a version of flotilla write the directories that `states.slow.test.ts` reads; see README.md.
 //
@@ -202,6 +204,26 @@ if (wanted.some((name) => name.startsWith("roster"))) {
     // Until the lease of the killed host has expired.
     await delay(12_000);
     await server.stop();
+  });
+}
+
+await make("staggered-map", (directory) => writeAndKill("map", { directory }));
+
+if (existsSync(join(checkout, "dist/etcd"))) {
+  await make("staggered-etcd", (directory) => writeAndKill("etcd", { directory }));
+}
+
+if (existsSync(join(checkout, "dist/object/open.js"))) {
+  await make("staggered-objects", (directory) => writeAndKill("objects", { directory }));
+}
+
+if (version === "efff7d5") {
+  const built: typeof flotilla = await load("index.js");
+  await make("staggered-upgraded", async (directory) => {
+    unpackFile(new URL("staggered-objects.a59e1bf.tar.br", import.meta.url), directory);
+    const farm = await built.open(farmOf(built, 7), { directory, runTimers: false });
+    await Promise.all(farm.supervisor.peers.map((peer) => peer.snapshot()));
+    await farm.stop();
   });
 }
 

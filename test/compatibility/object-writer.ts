@@ -5,11 +5,12 @@ import type * as flotilla from "../../src/index.ts";
 import { fillMill, millOf } from "./mill.ts";
 import { fillRoster, Member } from "./roster.ts";
 import { fillShop, SHOP_OPTIONS, shopOf } from "./shop.ts";
+import { STAGGERED_WRITERS } from "./staggered.ts";
 import { ARGUMENT, fillLedger, LEDGER, type Ledger, SPINNER, type Spinner } from "./states.ts";
 
 // Writes an object with the flotilla of a checkout, and then kills its own process. `make-states.ts` runs it.
 //
-//   object-writer.ts <checkout> <ledger | spinner | shop | mill | roster> <options as JSON> [file for a backup]
+//   object-writer.ts <checkout> <name of what to write> <options as JSON> [file for a backup]
 
 const [checkout = "", name, json = "", backupFile] = process.argv.slice(2);
 const built: typeof flotilla = await import(pathToFileURL(join(checkout, "dist/index.js")).href);
@@ -32,6 +33,11 @@ if (name === "ledger") {
   await fillMill(await built.open(millOf(built), options as flotilla.SupervisorOptions));
 } else if (name === "roster") {
   await fillRoster(await built.open({ Member }, options as flotilla.SupervisorOptions));
+} else if (name === "objects" || name === "map" || name === "etcd") {
+  const load = (module: string) => import(pathToFileURL(join(checkout, "dist", module)).href);
+  const format = name === "objects" ? ((await load("object/store/protocol.js")).STORE_FORMAT ?? 2) : 0;
+  const machine = name === "etcd" ? (await load("etcd/index.js")).etcdMachine : undefined;
+  await STAGGERED_WRITERS[name](built, options.directory ?? "", format, machine);
 } else {
   const { object } = await replicate<typeof Spinner>(SPINNER, JSON.parse(json));
   await object.add("a");

@@ -2,8 +2,14 @@ import { classIn } from "../common/object-names.ts";
 import { sortable } from "./keys.ts";
 import { type Effect, RENEW, RETRY, TIMER, type Version } from "./protocol.ts";
 
-/** For each class, a position in its index of timers before which there is no entry. */
+/**
+ * For each class, a position in its index of timers before which there is no entry. Likewise for the key prefix of the
+ * tasks that wait in a group.
+ */
 export type Floors = Map<string, string>;
+
+/** An app can have any number of groups, so the floors are forgotten when there are this many. */
+const MAX_FLOORS = 1 << 16;
 
 /**
  * Where a replica starts to read the indexes of due timers. An index is a queue, and a range read steps over every
@@ -42,4 +48,10 @@ export function lowerFloor(floors: Floors, object: string, due: number, number =
   const className = classIn(object);
   const position = sortable(due) + sortable(number);
   if (position < (floors.get(className) ?? "")) floors.set(className, position);
+}
+
+/** Sets the floor of a group. It is never lowered, since tasks join a group at its end. */
+export function setGroupFloor(floors: Floors, waitingPrefix: string, position: string): void {
+  if (floors.size >= MAX_FLOORS) floors.clear();
+  floors.set(waitingPrefix, position);
 }

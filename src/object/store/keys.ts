@@ -15,7 +15,7 @@
  *     d/<class>/<due><number>    the timers of a class in the order in which they are due: <object>\0<key>
  *     f/<object>\0<key>          the timers that have failed permanently: <object>\0<key>
  *     g/<queue>\0<key>           the same for tasks, which are timers of the pseudo-object <queue>. Format 5 has none
- *     h/<queue>\0<group>         a group that has a pending task: a lower bound on the <n> of those that wait
+ *     h/<queue>\0<group>         a group that has a pending task: 0. See `clearGroupPositions`
  *     w/<queue>\0<group>\0<n>    the tasks that wait for the head of their group, in order: <queue>\0<key>
  *     c/<object>\0<key>          a task that is to call this object back
  *     q/<queue>                  the `QueueSizes` of a queue that has tasks
@@ -46,6 +46,7 @@ export const TIMER_PREFIX = "t/";
 export const TIMERS = "timers";
 export const FAILED_PREFIX = "f/";
 export const FAILED_TASK_PREFIX = "g/";
+export const GROUP_PREFIX = "h/";
 export const DUE_PREFIX = "d/";
 export const QUEUE_PREFIX = "q/";
 export const RATE_PREFIX = "l/";
@@ -95,7 +96,7 @@ export function callbackKey(object: string, key: string): string {
 }
 
 export function groupKey(queue: string, group: string): string {
-  return `h/${queue}\0${group}`;
+  return `${GROUP_PREFIX}${queue}\0${group}`;
 }
 
 export function waitingPrefix(queue: string, group: string): string {

@@ -71,7 +71,7 @@ import { RecentChanges } from "./recent-changes.ts";
 import { readRecords } from "./records.ts";
 import { beginHistory, historyToBegin } from "./restore-gaps.ts";
 import { dropStaged, stage, takeStaged } from "./staging.ts";
-import { exchange, nextTaskDue } from "./tasks.ts";
+import { clearGroupPositions, exchange, nextTaskDue } from "./tasks.ts";
 import { argumentLength, bytesOf, dueTimers, listTimers, nextDue } from "./timers.ts";
 import { Totals } from "./totals.ts";
 
@@ -100,6 +100,8 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
   #queueChanges = new QueueChanges(0);
   /** See {@link SET_RESTORE}. */
   #restore = "";
+  /** The log's time at the last command. Until one has been applied it is infinite, so that no rate seems to hold. */
+  #time = Number.POSITIVE_INFINITY;
 
   constructor({ isShared, format = STORE_FORMAT }: ObjectStoreOptions = { isShared: false }) {
     noteBuiltIn("objects");
@@ -116,6 +118,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
     this.#recent = new RecentChanges(rowLength);
     this.#totals = new Totals();
     this.#floors = new DueFloors();
+    this.#time = Number.POSITIVE_INFINITY;
   }
 
   /** Only legacy/importing-store.ts has the code for that. */
@@ -131,9 +134,21 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
     if (from < OBJECT_VERSIONS && state.get(FORMAT) === undefined)
       throw new Error("it is not that of a replicated object");
     splitQueueSizes(state);
+    clearGroupPositions(state);
   }
 
   apply(command: Command, context: ApplyContext, state: StateWriter): Result {
+    this.#time = context.time;
+    try {
+      return this.#apply(command, context, state);
+    } catch (error) {
+      // The command's writes are undone, so the floors that it has raised may be too high.
+      this.#floors = new DueFloors();
+      throw error;
+    }
+  }
+
+  #apply(command: Command, context: ApplyContext, state: StateWriter): Result {
     const { index, time } = context;
     if (state.get(FORMAT) !== 2) {
       if (typeof command?.[0] !== "number")
@@ -191,7 +206,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       }
       case "head": {
         const heir = state.get(HEIR) as string | undefined;
-        const head: Head = { ...this.#head(state, query.classes), ...(heir !== undefined && { heir }) };
+        const head: Head = { ...this.#head(state, query.classes, query.now), ...(heir !== undefined && { heir }) };
         const changedQueues =
           query.changedAfter === undefined ? undefined : this.#queueChanges.since(query.changedAfter);
         return changedQueues === undefined ? head : { ...head, changedQueues };
@@ -227,12 +242,13 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
     }
   }
 
-  #head(state: StateReader, classes: readonly string[]): Head {
+  #head(state: StateReader, classes: readonly string[], now?: number): Head {
     const version = versionOf(state);
     const floors = this.#floors.of(version);
     const [first = ""] = classes;
     const isQueue = classes.length === 1 && first.startsWith(QUEUE_MARK);
-    const due = isQueue ? nextTaskDue(state, nameOf(first, ""), floors) : nextDue(state, classes, floors);
+    const aheadMs = now === undefined ? 0 : this.#time - now;
+    const due = isQueue ? nextTaskDue(state, nameOf(first, ""), floors, aheadMs) : nextDue(state, classes, floors);
     const indexes = indexesIn(state);
     const head = {
       format: STORE_FORMAT,

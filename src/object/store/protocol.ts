@@ -373,8 +373,11 @@ export interface Needs {
 export type Query =
   /** Answered with a {@link View}. `format` is the one that the executor reads; those before format 4 omit it. */
   | ({ readonly ask: "view"; readonly since: Version; readonly format?: number } & Needs)
-  /** Answered with a {@link Head}. `changedAfter` is a log index; see `Head.changedQueues`. */
-  | { readonly ask: "head"; readonly classes: readonly string[]; readonly changedAfter?: number }
+  /**
+   * Answered with a {@link Head}. `changedAfter` is a log index; see `Head.changedQueues`. With `now`, which is a worker's
+   * wall clock, the time at which a rate allows the next task is on that clock instead of the log's.
+   */
+  | { readonly ask: "head"; readonly classes: readonly string[]; readonly changedAfter?: number; readonly now?: number }
   /** Answered with the names of up to `limit` objects, in order. */
   | { readonly ask: "objects"; readonly prefix: string; readonly after: string | undefined; readonly limit: number }
   /** Answered with a {@link TimerPage}: the timers of one object, or all that have failed permanently. */

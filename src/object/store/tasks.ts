@@ -6,8 +6,8 @@ import { classIn, queueObject } from "../common/object-names.ts";
 import { failingSince, nextAttempt, postponed } from "../schedules/retry.ts";
 import type { Json } from "../values/format.ts";
 import { mapReferences } from "../values/references.ts";
-import { type Floors, lowerFloor } from "./due-floors.ts";
-import { callbackKey, groupKey, integerAt, sortable, TIMERS, waitingPrefix } from "./keys.ts";
+import { type Floors, lowerFloor, setGroupFloor } from "./due-floors.ts";
+import { callbackKey, GROUP_PREFIX, groupKey, sortable, TIMERS, waitingPrefix } from "./keys.ts";
 import type { Callback, Exchange, Exchanged, Report, Task, TaskError, Timer } from "./protocol.ts";
 import { addToSizes } from "./queue-sizes.ts";
 import { declareRate, opensAt, withinRate } from "./rates.ts";
@@ -53,10 +53,23 @@ export function exchange(state: StateWriter, floors: Floors, command: Exchange, 
   return { ...exchanged, nextDue: nextDue(state, [classIn(object)], floors), ...held };
 }
 
-/** When a queue can next hand out a task; null if it has none. @param object its pseudo-object. */
-export function nextTaskDue(state: StateReader, object: string, floors?: Floors): number | null {
+/**
+ * When a queue can next hand out a task; null if it has none.
+ * @param object its pseudo-object.
+ * @param aheadMs how far the log's time, by which its rate runs, is ahead of the clock on which the result counts.
+ */
+export function nextTaskDue(state: StateReader, object: string, floors?: Floors, aheadMs = 0): number | null {
   const due = nextDue(state, [classIn(object)], floors);
-  return due === null ? null : Math.max(due, opensAt(state, object) ?? due);
+  const opens = opensAt(state, object);
+  return due === null || opens === undefined ? due : Math.max(due, opens - aheadMs);
+}
+
+/**
+ * For the same commands, formats 8 to 10 may store a position in the record of a group, and all others store 0. Peers
+ * replay the log from different entries after an upgrade, so only this keeps their replicas equal.
+ */
+export function clearGroupPositions(state: StateWriter): void {
+  for (const [key, position] of state.entries({ prefix: GROUP_PREFIX })) if (position !== 0) state.put(key, 0);
 }
 
 /** Changes tasks for one command. Call `finish` afterwards. */
@@ -215,9 +228,13 @@ export class Tasks {
   }
 
   #admit(object: string, key: string, task: Task): void {
-    const head = task.group === undefined ? undefined : groupKey(object, task.group);
-    const isBlocked = head !== undefined && this.#state.get(head) !== undefined;
-    if (head !== undefined && !isBlocked) this.#state.put(head, this.#state.get(TIMERS) ?? 0);
+    const { group } = task;
+    const isBlocked = group !== undefined && this.#state.get(groupKey(object, group)) !== undefined;
+    if (group !== undefined && !isBlocked) {
+      this.#state.put(groupKey(object, group), 0);
+      const latest = (this.#state.get(TIMERS) as number | undefined) ?? 0;
+      setGroupFloor(this.#floors, waitingPrefix(object, group), sortable(latest));
+    }
     this.#set(object, key, isBlocked ? { ...task, isBlocked } : task);
     this.#count(object).pending++;
   }
@@ -233,13 +250,13 @@ export class Tasks {
   #leave(object: string, { group, isBlocked }: Task): void {
     this.#count(object).pending--;
     if (group === undefined || isBlocked) return;
-    const head = groupKey(object, group);
     const prefix = waitingPrefix(object, group);
-    // From the start of the prefix, the read would step over every task that has left since the last save.
-    const [next] = this.#state.entries({ prefix, from: prefix + sortable(this.#state.get(head) as number) });
-    if (next === undefined) erase(this.#state, head);
-    else {
-      this.#state.put(head, integerAt(next[0], prefix.length));
+    const [next] = this.#state.entries({ prefix, from: prefix + (this.#floors.get(prefix) ?? "") });
+    if (next === undefined) {
+      erase(this.#state, groupKey(object, group));
+      this.#floors.delete(prefix);
+    } else {
+      setGroupFloor(this.#floors, prefix, next[0].slice(prefix.length));
       const key = (next[1] as string).slice(object.length + 1);
       const { isBlocked: _isBlocked, ...first } = this.#get(object, key) as Task;
       this.#set(object, key, first);
