@@ -44,8 +44,9 @@ export class SessionPipeline implements Pipeline {
   #current: Registration | undefined;
   /** The command that registers the next session, until it is done. */
   #registering: Call | undefined;
-  /** By the wall clock, as are the leader's time stamps by which the session expires. */
-  #lastUsed = 0;
+  /** When the session was last used, on the wall clock and on the monotonic one. */
+  #usedAtWall = 0;
+  #usedAt = 0;
 
   /** @param onIndex receives the log index of each result. */
   constructor(host: SessionHost, route: Route, expireMs: number, onIndex: (index: number) => void) {
@@ -130,12 +131,23 @@ export class SessionPipeline implements Pipeline {
 
   /** Notes a use of the session. Drops it if it was idle for so long that the cluster may have done so. */
   #touch(): void {
-    const now = this.#host.proposer.clock.wall();
-    const mayHaveExpired = now - this.#lastUsed > this.#expireMs / 2;
+    const mayHaveExpired = this.#noteUse() > this.#expireMs / 2;
     if (mayHaveExpired && this.#current?.isBroken === false && !this.#current.window.some(isAwaited)) {
       this.#current = undefined;
     }
-    this.#lastUsed = now;
+  }
+
+  /**
+   * @returns the milliseconds since the last use. The wall clock may be set back, and the monotonic one stands still while
+   * the machine is suspended. The log's time advances in both cases.
+   */
+  #noteUse(): number {
+    const { clock } = this.#host.proposer;
+    const [wall, now] = [clock.wall(), clock.now()];
+    const idleMs = Math.max(wall - this.#usedAtWall, now - this.#usedAt);
+    this.#usedAtWall = wall;
+    this.#usedAt = now;
+    return idleMs;
   }
 
   /** Registers a session in the cluster. If several attempts succeed, the other sessions are never used, and expire. */
@@ -145,7 +157,7 @@ export class SessionPipeline implements Pipeline {
     const owner = drawOwner();
     const registered = ({ result }: Proposed<number>) => {
       this.#registering = undefined;
-      this.#lastUsed = proposer.clock.wall();
+      this.#noteUse();
       const window = new Fifo<Call>();
       const counters = { windowBytes: 0, nextSequence: 1, isBroken: false };
       this.#current = { id: result, owner, restarts: restarts?.count, window, ...counters };

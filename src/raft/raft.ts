@@ -176,6 +176,7 @@ export class Raft {
     | "firstIndex"
     | "lastIndex"
     | "lastTerm"
+    | "lastTime"
     | "bytes"
     | "positionAfter"
     | "termAt"

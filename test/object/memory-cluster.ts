@@ -17,7 +17,9 @@ import { MemoryStore } from "../../src/testing/memory/memory-store.ts";
 export class MemoryCluster {
   /** The wall clock of all executors. */
   time = Date.now();
-  readonly store = new MemoryStore(() => this.time);
+  /** How far the log's time is ahead of that. */
+  logAheadMs = 0;
+  readonly store = new MemoryStore(() => this.time + this.logAheadMs);
   /** The bytes of all commands. */
   logBytes = 0;
   /** Takes the place of the next command's way to the store and back. */

@@ -31,6 +31,7 @@ import { type Delivery, decodeFrames } from "../transport/wire.ts";
 import { type AppliedListener, Applier } from "./applier.ts";
 import { ChunkRequests } from "./chunk-requests.ts";
 import { DebugStateSampler } from "./debug-state-sampler.ts";
+import { EntryClock } from "./entry-clock.ts";
 import { FlushSchedule } from "./flush-schedule.ts";
 import { asMigrated, OutgoingState } from "./outgoing-state.ts";
 import { OwnSnapshots } from "./own-snapshots.ts";
@@ -119,6 +120,8 @@ export class Driver {
   readonly #options: DriverOptions;
   readonly #raft: TracedRaft;
   readonly #now = () => this.#options.clock.now();
+  readonly #entryClock: EntryClock;
+  readonly #stamp = () => this.#entryClock.stamp(this.#raft.log.lastTime);
   #watch: { readonly reporter: StepReporter; readonly sampler: TraceSampler } | undefined;
   /** Undefined unless a watcher is attached. */
   #debugStates: DebugStateSampler | undefined;
@@ -156,6 +159,7 @@ export class Driver {
   constructor(options: DriverOptions) {
     this.#options = options;
     const { store, raft, clock, trace, machine, calls, createRaft = createTraced } = options;
+    this.#entryClock = new EntryClock(clock);
     this.#replies = new Replies(options.reply);
     this.#flushes = new FlushSchedule(raft.electionMs[0], options.saving);
     this.#chunkRequests = new ChunkRequests(raft.heartbeatMs);
@@ -287,7 +291,7 @@ export class Driver {
 
   /** See `Raft.changeMembership`. */
   changeMembership(change: MembershipChange): Appended | Refusal {
-    return this.#raft.changeMembership(change, this.#options.clock.wall(), this.#now());
+    return this.#raft.changeMembership(change, this.#stamp(), this.#now());
   }
 
   /** See `Raft.transferLeadership`. */
@@ -302,7 +306,7 @@ export class Driver {
 
   /** Appends the entry at which the replicas are compared, if this peer accepts commands; see {@link StateHasher}. */
   appendMark(token: string): void {
-    this.#raft.propose(packMark(token), this.#options.clock.wall());
+    this.#raft.propose(packMark(token), this.#stamp());
   }
 
   /** Saves the changes of a durable state machine now, if there are any. */
@@ -537,7 +541,7 @@ export class Driver {
       this.#heldBytes += bytes;
       return;
     }
-    const appended = this.#raft.propose(packed, this.#options.clock.wall());
+    const appended = this.#raft.propose(packed, this.#stamp());
     if (appended === undefined) {
       this.#refuse(client, firstId, count);
       return;

@@ -46,17 +46,18 @@ const LATER = Symbol.for("flotilla.RetryLater");
  */
 export class RetryLater extends Error {
   override name = "RetryLater";
-  /** The delay in milliseconds. */
+  /** The delay in milliseconds, 0 or more. */
   readonly ms: number;
 
   /**
-   * @param ms the delay in milliseconds, from 0 to a century.
+   * @param ms the delay in milliseconds, up to a century. A negative one, as for a time that has just passed, means now.
    * @throws RaftError `ERR_INVALID_OPTION`
    */
   constructor(ms: number, options?: ErrorOptions) {
-    if (!isDelay(ms)) throw invalidOption("RetryLater", `a number of milliseconds from 0 to ${MAX_VALUE}`, ms);
-    super(`try again in ${ms} ms`, options);
-    this.ms = ms;
+    const delay = Number.isFinite(ms) ? Math.max(0, ms) : ms;
+    if (!isDelay(delay)) throw invalidOption("RetryLater", `a number of milliseconds up to ${MAX_VALUE}`, ms);
+    super(`try again in ${delay} ms`, options);
+    this.ms = delay;
   }
 }
 

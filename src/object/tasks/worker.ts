@@ -105,6 +105,7 @@ export class RunningWorker implements TaskWorker {
   #nextDue = 0;
   /** Until when the queue's rate allowed no attempt, as of the last exchange. */
   #opensAt = 0;
+  #lastWall = 0;
   /** When the leases must be renewed, and when a stopping worker abandons its handlers, on the monotonic clock. */
   #renewAt = Number.POSITIVE_INFINITY;
   #stopAt = Number.POSITIVE_INFINITY;
@@ -198,6 +199,7 @@ export class RunningWorker implements TaskWorker {
     void this.#watch();
     while (!this.#isStopping || (this.isBusy && !this.#over.signal.aborted)) {
       if (clock.now() >= this.#stopAt) this.#releaseAll();
+      this.#followClock();
       const mustRenew = this.#running.size > 0 && clock.now() >= this.#renewAt;
       const mayLease = this.#room > 0 && this.#nextDue <= clock.wall();
       const isHandedOver = this.#handover?.isApplied !== undefined;
@@ -208,6 +210,13 @@ export class RunningWorker implements TaskWorker {
     this.#held.freeAll();
     this.#cancelExpiry?.();
     this.#over.abort();
+  }
+
+  /** When the wall clock is set back, the end of a rate's hold is wrong on it. An exchange gets the right one. */
+  #followClock(): void {
+    const wall = this.#clock.wall();
+    if (wall < this.#lastWall) this.#nextDue = 0;
+    this.#lastWall = wall;
   }
 
   /** @returns false if the cluster has stopped, or a stopping worker has waited long enough. */
@@ -364,7 +373,7 @@ export class RunningWorker implements TaskWorker {
   }
 
   async #readHead(timeoutMs: number = CHECK_OPTIONS.timeoutMs): Promise<Head> {
-    const query: Query = { ask: "head", classes: [classIn(queueObject(this.queue))] };
+    const query: Query = { ask: "head", classes: [classIn(queueObject(this.queue))], now: this.#clock.wall() };
     const options = { ...CHECK_OPTIONS, timeoutMs, signal: this.#over.signal };
     const { answer } = await this.#host.session.read<Head>(query, options);
     this.#format = answer.format;

@@ -62,6 +62,33 @@ describe("a rate", () => {
     await vi.waitFor(() => expect(handler).toHaveBeenCalledTimes(7), 20_000);
   });
 
+  test("keeps its pace while the log's time is ahead of the workers' clocks", async () => {
+    const cluster = new MemoryCluster();
+    cluster.logAheadMs = 3_600_000;
+    await using app = await cluster.openMany(classes);
+    const handler = vi.fn();
+    await app.work("mail", handler, { rate: { max: 1, perMs: 20 } });
+    for (const count of [1, 2, 3]) {
+      // Each task arrives while the rate holds the queue back, and the worker has nothing else to wait for.
+      await app.enqueue("mail", count);
+      if (count > 1) cluster.time += 20;
+      await vi.waitFor(() => expect(handler).toHaveBeenCalledTimes(count), 20_000);
+    }
+  });
+
+  test("keeps its pace when the clock is set back while it holds a task", async () => {
+    const cluster = new MemoryCluster();
+    await using app = await cluster.openMany(classes);
+    const handler = vi.fn();
+    await Promise.all([1, 2].map((input) => app.enqueue("mail", input)));
+    cluster.time += 3_600_000;
+    await app.work("mail", handler, { rate: { max: 1, perMs: 20 } });
+    await vi.waitFor(() => expect(handler).toHaveBeenCalledTimes(1), 20_000);
+    cluster.time -= 3_600_000;
+    cluster.logAheadMs = 3_600_020;
+    await vi.waitFor(() => expect(handler).toHaveBeenCalledTimes(2), 20_000);
+  });
+
   test.each([
     [{ max: 0, perMs: 1 }, "got { max: 0, perMs: 1 }"],
     [{ max: 10_001, perMs: 1 }, "from 1 to 10000"],
@@ -118,7 +145,16 @@ describe("RetryLater", () => {
     expect(await all(app.failedTimers())).toMatchObject([{ id: "b" }]);
   });
 
-  test.each([-1, Number.NaN, "5", undefined])("refuses the delay %o", (ms) => {
+  test("with a time that has passed runs the task again at once, and uses up no attempt", async () => {
+    await using subject = await withTasks(1, { retry: { attempts: 1 } });
+    const { app, times, run } = subject;
+    await app.work("mail", () => (run() === 1 ? Promise.reject(new RetryLater(-250)) : undefined));
+    await app.clock.advance(10);
+    expect(times).toEqual([0, 1]);
+    expect(await all(app.failedTasks())).toEqual([]);
+  });
+
+  test.each([Number.NEGATIVE_INFINITY, Number.NaN, "5", undefined])("refuses the delay %o", (ms) => {
     expect(() => new RetryLater(ms as number)).toThrow("RetryLater: expected a number of milliseconds");
   });
 });

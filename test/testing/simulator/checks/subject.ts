@@ -8,6 +8,7 @@ export function subject(incarnation: number, more: Partial<Subject["raft"]> = {}
   const log = {
     firstIndex: 1,
     lastIndex: 3,
+    lastTime: 0,
     lastTerm: 1,
     bytes: 0,
     firstIndexOfTermAt: () => 1,

@@ -1,0 +1,32 @@
+import type { Clock } from "../../base/clock.ts";
+
+/** How fast the log's time runs while it is ahead of the wall clock, relative to the monotonic clock. */
+const SLOW_PACE = 0.9;
+
+/**
+ * The time with which a leader stamps entries. It is the wall clock, unless that is behind the log, as after a clock
+ * that was ahead has been corrected. The log's time cannot go back, and if it stood still, no duration that is measured
+ * by it would end: no session would expire, and no rate would allow another task. So it keeps running, a little slowly,
+ * until the wall clock has caught up. Hosts do the same; see hosts/log-time.ts.
+ */
+export class EntryClock {
+  readonly #clock: Pick<Clock, "now" | "wall">;
+  /** The latest stamp with its fraction, and when it was taken, on the monotonic clock. */
+  #last: { readonly time: number; readonly at: number } | undefined;
+
+  constructor(clock: Pick<Clock, "now" | "wall">) {
+    this.#clock = clock;
+  }
+
+  /** @param lastTime that of the log's last entry. The result is never earlier. */
+  stamp(lastTime: number): number {
+    const at = this.#clock.now();
+    const last = this.#last;
+    // If another leader has appended entries since, the time continues from those.
+    const isOwn = last !== undefined && Math.floor(last.time) === lastTime;
+    const running = isOwn ? last.time + SLOW_PACE * (at - last.at) : Math.ceil(lastTime);
+    const time = Math.max(this.#clock.wall(), running);
+    this.#last = { time, at };
+    return Math.floor(time);
+  }
+}
