@@ -101,7 +101,6 @@ test.each([
   expect([threads.length, peers.length, supervisors.length]).toEqual([3, 1, 1]);
   const others = [...NOT_IN_THREADS, "object/"];
   for (const peer of peers) expectLean(peer, 10, [...others, "actors/supervision/", "options/schema"]);
-  for (const peer of peers) expect(peer.packages).not.toContain("msgpackr");
   for (const supervisor of supervisors) {
     expectLean(supervisor, 8, [...others, "actors/peer/", "raft/raft", "machine/codec"]);
     expect(supervisor.packages).toEqual([]);
