@@ -17,21 +17,6 @@ for (let bit = 128, remainder = 1; bit > 0; bit >>= 1) {
   for (let higher = 0; higher < 256; higher += 2 * bit) TABLE[higher + bit] = remainder ^ (TABLE[higher] as number);
 }
 
-/** The remainders of each byte followed by 0 to 3 zeros ("slicing by four"). A start needs too few checksums for it to pay. */
-let slices: Int32Array | undefined;
-let checksums = 0;
-const CHECKSUMS_BEFORE_SLICING = 1_000;
-
-function createSlices(): Int32Array {
-  const created = new Int32Array(4 * 256);
-  created.set(TABLE);
-  for (let at = 256; at < created.length; at++) {
-    const before = created[at - 256] as number;
-    created[at] = (TABLE[before & 0xff] as number) ^ (before >>> 8);
-  }
-  return created;
-}
-
 /** Equals `crc32(value.subarray(from), crc32(key, initial))`. */
 export function keyedChecksum(initial: number, key: string, value: Uint8Array, from = 0): number {
   let state = ~initial;
@@ -48,15 +33,6 @@ export function keyedChecksum(initial: number, key: string, value: Uint8Array, f
 export function checksumOfRange(initial: number, bytes: Uint8Array, from: number, to: number): number {
   if (to - from > MAX_BYTES) return crc32(bytes.subarray(from, to), initial);
   let state = ~initial;
-  let at = from;
-  if (slices === undefined && ++checksums === CHECKSUMS_BEFORE_SLICING) slices = createSlices();
-  for (const table = slices; table !== undefined && at + 4 <= to; at += 4) {
-    state =
-      (table[768 + ((state ^ (bytes[at] as number)) & 0xff)] as number) ^
-      (table[512 + (((state >>> 8) ^ (bytes[at + 1] as number)) & 0xff)] as number) ^
-      (table[256 + (((state >>> 16) ^ (bytes[at + 2] as number)) & 0xff)] as number) ^
-      (table[(state >>> 24) ^ (bytes[at + 3] as number)] as number);
-  }
-  for (; at < to; at++) state = (TABLE[(state ^ (bytes[at] as number)) & 0xff] as number) ^ (state >>> 8);
+  for (let at = from; at < to; at++) state = (TABLE[(state ^ (bytes[at] as number)) & 0xff] as number) ^ (state >>> 8);
   return ~state >>> 0;
 }
