@@ -4,7 +4,6 @@ import { noteBuiltIn } from "../machine/kinds.ts";
 import { BORROWS_BYTES } from "../machine/offers.ts";
 import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../machine/state-machine.ts";
 import { EtcdError } from "./errors.ts";
-import { decodePut } from "./proto/frequent-messages.ts";
 import {
   type Fields,
   METHODS,
@@ -105,7 +104,7 @@ function needsPermit({ index }: View, user: Requester): user is string {
 const COMMANDS = {
   // Not built with `method`, whose code all the others share, so that V8 specializes this function for puts.
   Put(transaction, bytes, user) {
-    const request = decodePut(bytes);
+    const request = decode("PutRequest", bytes);
     if (needsPermit(transaction, user)) PERMITS.Put(new Access(transaction, user), request);
     checkLease(transaction, request);
     checkKeptKey(transaction, request);

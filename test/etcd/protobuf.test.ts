@@ -2,7 +2,6 @@ import type { MethodDefinition, ServiceDefinition } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { decodePut, encodeKeyValue, withHeader } from "../../src/etcd/proto/frequent-messages.ts";
 import type { Fields, MessageName } from "../../src/etcd/proto/messages.ts";
 import { decode, encode } from "../../src/etcd/proto/protobuf.ts";
 import { PROTO } from "./client.ts";
@@ -43,44 +42,24 @@ describe("the messages of a put, field by field", () => {
   const key = bytes.map((some) => Buffer.from(some).toString("latin1"));
   const int = fc.oneof(fc.constantFrom(0, 127, 128, 2 ** 31 - 1, 2 ** 31), fc.nat(), fc.maxSafeNat());
   const lease = fc.oneof(fc.constant(0n), fc.bigInt(0n, 2n ** 64n - 1n));
-  const outcome = (read: () => unknown) => {
-    try {
-      return read();
-    } catch (error) {
-      return String(error);
-    }
-  };
 
-  it("are read like any other, also when nonsense follows", () => {
+  it("survive encoding and decoding", () => {
     const flag = fc.boolean();
-    const put = fc.record({ key, value: bytes, lease, prev_kv: flag, ignore_value: flag, ignore_lease: flag });
-    const same = fc.property(put, fc.uint8Array({ maxLength: 4, max: 60 }), (request, more) => {
-      const message = Buffer.concat([encode("PutRequest", request), more]);
-      expect(outcome(() => decodePut(message))).toEqual(outcome(() => decode("PutRequest", message)));
+    const value = bytes.map((some) => Buffer.from(some));
+    const put = fc.record({ key, value, lease, prev_kv: flag, ignore_value: flag, ignore_lease: flag });
+    const version = fc.record({ key, create_revision: int, mod_revision: int, version: int, value, lease });
+    const same = fc.property(put, version, (request, kv) => {
+      expect(decode("PutRequest", encode("PutRequest", request))).toEqual(request);
+      expect(decode("KeyValue", encode("KeyValue", kv))).toEqual(kv);
     });
     fc.assert(same, SEEDED);
   });
 
-  it("are written like any other", () => {
-    const version = fc.record({ key, create_revision: int, mod_revision: int, version: int, value: bytes, lease });
-    const same = fc.property(version, int, int, (prev_kv, revision, raft_term) => {
-      expect(Buffer.from(encodeKeyValue(prev_kv))).toEqual(encode("KeyValue", prev_kv));
-      expect(decode("KeyValue", encode("KeyValue", prev_kv))).toEqual({
-        ...prev_kv,
-        value: Buffer.from(prev_kv.value),
-      });
-      const ids = { cluster_id: 2n ** 62n, member_id: 7n };
-      const response = withHeader(
-        encode("ResponseHeader", ids),
-        revision,
-        raft_term,
-        encode("PutResponse", { prev_kv }),
-      );
-      expect(Buffer.from(response)).toEqual(
-        encode("PutResponse", { header: { ...ids, revision, raft_term }, prev_kv }),
-      );
-    });
-    fc.assert(same, SEEDED);
+  it("keep the bytes that stores have", () => {
+    const kv = { key: KEY, create_revision: 2, mod_revision: 300, version: 1, value: VALUE, lease: 7n };
+    expect(encode("KeyValue", kv).toString("hex")).toBe("0a036b00ff100218ac0220012a030001ff3007");
+    const deleted = { ...kv, create_revision: 0, version: 0, value: new Uint8Array(), lease: 0n };
+    expect(encode("KeyValue", deleted).toString("hex")).toBe("0a036b00ff18ac02");
   });
 });
 

@@ -9,7 +9,6 @@ import { performance } from "../../timers.ts";
 import { refusal, refusalOf } from "../errors.ts";
 import type { Limits } from "../limits.ts";
 import type { EtcdCommand, EtcdQuery, EtcdResult, EtcdStep, Requester } from "../machine.ts";
-import { withHeader } from "../proto/frequent-messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
 import { Semaphore } from "../semaphore.ts";
 import type { KeyRange } from "../store/key-index.ts";
@@ -337,7 +336,8 @@ export class Member {
 
   readonly #respond = ([revision, response]: EtcdResult): Uint8Array => {
     this.#reported = Math.max(this.#reported, revision);
-    return withHeader(this.#ids, revision, this.term, response);
+    // Every response has its header in field 1, as a PutResponse does.
+    return Buffer.concat([encode("PutResponse", { header: this.header(revision) }), response]);
   };
 }
 

@@ -169,11 +169,6 @@ class FieldWriter {
     return new Uint8Array(this.#memory, this.#at, this.#end - this.#at);
   }
 
-  /** Writes fields that are encoded already. */
-  raw(bytes: Uint8Array): void {
-    if (bytes.length > 0) this.#claim(bytes.length).set(bytes, this.#at);
-  }
-
   gap(gap: Gap): void {
     gap.fromEnd = this.#end - this.#at;
     this.#gapBytes += gap.bytes;
@@ -190,7 +185,7 @@ class FieldWriter {
   }
 
   bytes(tag: number, bytes: Uint8Array): void {
-    this.raw(bytes);
+    if (bytes.length > 0) this.#claim(bytes.length).set(bytes, this.#at);
     this.enclose(tag, bytes.length);
   }
 

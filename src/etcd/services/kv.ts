@@ -1,6 +1,5 @@
 import { authorize } from "../auth/authorize.ts";
 import type { Member } from "../member/member.ts";
-import { decodePut } from "../proto/frequent-messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
 import { checkKey, checkPutRequest, checkRangeRequest, checkTxnRequest } from "../store/requests.ts";
 import { isReadOnly } from "../store/txn.ts";
@@ -20,7 +19,7 @@ export function kvService(member: Member) {
     },
     Put(request, user, client) {
       member.alarms.checkCorruption();
-      const put = decodePut(request);
+      const put = decode("PutRequest", request);
       checkPutRequest(put);
       if (!put.prev_kv) return member.put("Put", request, user);
       return member.withSpace(request, () => member.write("Put", { request, user, client, hasRanges: false }));

@@ -1,5 +1,4 @@
 import { refusal } from "../errors.ts";
-import { encodeKeyValue } from "../proto/frequent-messages.ts";
 import type { Fields, Message } from "../proto/messages.ts";
 import { encode } from "../proto/protobuf.ts";
 import { EMPTY, fieldBytes, Gap, writer } from "../proto/protobuf-fields.ts";
@@ -90,5 +89,5 @@ function messageOf(view: View, version: Version, keysOnly: boolean): Uint8Array 
 }
 
 function withoutValue({ key, create_revision, mod_revision, version, lease }: Version): Uint8Array {
-  return encodeKeyValue({ key, create_revision, mod_revision, version, value: EMPTY, lease });
+  return encode("KeyValue", { key, create_revision, mod_revision, version, lease });
 }

@@ -1,6 +1,6 @@
 import { reportProgress } from "../../machine/command-clock.ts";
 import type { StateWriter } from "../../machine/state-machine.ts";
-import { encodeKeyValue } from "../proto/frequent-messages.ts";
+import { encode } from "../proto/protobuf.ts";
 import type { Position, Version } from "./key-history.ts";
 import type { KeyIndex } from "./key-index.ts";
 import type { NewVersions } from "./versions.ts";
@@ -53,7 +53,7 @@ export class Transaction extends View {
     const change = this.#changes++;
     const mod_revision = this.index.revision + (change === 0 ? 1 : 0);
     const create_revision = created ?? mod_revision;
-    const message = encodeKeyValue({ key, create_revision, mod_revision, version, value, lease });
+    const message = encode("KeyValue", { key, create_revision, mod_revision, version, value, lease });
     const bytes = message.length;
     const added = { key, create_revision, mod_revision, version, lease, bytes, change, record: "", place: 0 };
     this.#newVersions.add(added, message, change);

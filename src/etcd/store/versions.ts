@@ -1,5 +1,5 @@
 import type { StateReader, StateWriter } from "../../machine/state-machine.ts";
-import { decodeWithoutValue } from "../proto/frequent-messages.ts";
+import { decode } from "../proto/protobuf.ts";
 import type { Version } from "./key-history.ts";
 
 /*
@@ -149,7 +149,7 @@ export function* recordsFrom(state: StateReader, from: string): Generator<Stored
       const message = messages[place] as Uint8Array;
       const bytes = message.length;
       if (bytes === 0) continue;
-      const { key, create_revision, mod_revision, version, lease } = decodeWithoutValue(message);
+      const { key, create_revision, mod_revision, version, lease } = decode("KeyValue", message);
       versions.push([{ key, create_revision, mod_revision, version, lease, bytes, change: 0, record, place }, message]);
     }
     yield [record, versions];

@@ -1,6 +1,5 @@
-import { decodeWithoutValue } from "../proto/frequent-messages.ts";
 import type { Message } from "../proto/messages.ts";
-import { encode } from "../proto/protobuf.ts";
+import { decode, encode } from "../proto/protobuf.ts";
 import type { KeyRange } from "../store/key-index.ts";
 import { passes } from "../store/watch-events.ts";
 import { ByKey } from "./by-key.ts";
@@ -22,7 +21,7 @@ export class Batch {
   constructor(events: readonly Message<"Change">[], revision: number) {
     this.revision = revision;
     this.changes = events.map(({ type, kv, prev_kv }) => {
-      const { key, mod_revision } = decodeWithoutValue(kv);
+      const { key, mod_revision } = decode("KeyValue", kv);
       return { type, kv, prev_kv, key, revision: mod_revision };
     });
     this.#byKey = new ByKey(this.changes);
