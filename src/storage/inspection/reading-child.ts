@@ -1,9 +1,11 @@
 import { type ChildProcess, fork } from "node:child_process";
+import { dirname } from "node:path";
 import { deferred } from "../../base/deferred.ts";
 import { RaftError } from "../../base/errors.ts";
 import { wasTerminated } from "../../base/platform.ts";
 import { performance } from "../../timers.ts";
 import { tellsOfShortage } from "../files/shortage.ts";
+import { findHolder } from "../lock/holder.ts";
 import { readingProgram } from "./reading-program.ts";
 import type { ReadingEvent, ReadingOptions, ReadingRequest, ReadingTask } from "./reading-task.ts";
 import { EMPTY_REPORT, type StoreReport } from "./store-report.ts";
@@ -123,6 +125,12 @@ function start(task: ReadingTask, output: ReadingOptions["output"]): ChildProces
       serialization: "advanced",
       stdio: ["ignore", typeof output === "function" ? "pipe" : (output ?? "ignore"), "pipe", "ipc"],
     });
+    // LMDB knows a reader only by its pid, which the store's writer may have too, in another container. The writer
+    // would take that reader for itself, and never remove it from the list if it was killed.
+    if (child.pid !== undefined && child.pid === findHolder(dirname(task.path))?.pid) {
+      child.kill("SIGKILL");
+      return start(task, output);
+    }
     if (typeof output === "function" && child.stdout !== null) output(child.stdout);
     return child;
   } catch (cause) {
