@@ -165,27 +165,53 @@ function complement(hex: string): string {
   return hex.replace(/./g, (digit) => (15 - Number.parseInt(digit, 16)).toString(16));
 }
 
-/** The first `count` values of a key or an entry: the inverse of {@link encodeValue}. */
-export function valuesOfKey(key: string, count: number): unknown[] {
-  const values: unknown[] = [];
-  for (let at = 0; values.length < count; ) {
-    const tag = key[at++];
-    let end = at;
-    if (tag === "s") {
-      end = key.indexOf("\0", at) + 1;
-      values.push(decodeString(key.slice(at, end - 1)));
-    } else if (tag === "d" || tag === "g") {
-      end += 16;
-      values.push(tag === "d" ? decodeNumber(key, at) : new Date(decodeNumber(key, at)));
-    } else if (tag === "e" || tag === "f") {
-      const length = integerOf(key, at, 3);
-      end += 3 + (tag === "e" ? MAX_DIGITS - length : length);
-      const digits = key.slice(at + 3, end);
-      values.push(tag === "e" ? -BigInt(`0x${complement(digits)}`) : BigInt(`0x${digits}`));
-    } else values.push(tag === NULL ? null : tag === "c");
-    at = end;
+/** The text of one value of a key or an entry. @param position counts from 0. */
+export function textInKey(key: string, position: number): string {
+  const start = startOfValue(key, position);
+  return key.slice(start, endOfValue(key, start));
+}
+
+/** One value of a key or an entry: the inverse of {@link encodeValue}. @param position counts from 0. */
+export function valueInKey(key: string, position: number): unknown {
+  const start = startOfValue(key, position);
+  switch (key[start]) {
+    case "d":
+      return decodeNumber(key, start + 1);
+    case "g":
+      return new Date(decodeNumber(key, start + 1));
+    case "s":
+      return decodeString(key.slice(start + 1, endOfValue(key, start) - 1));
+    case "e":
+      return -BigInt(`0x${complement(key.slice(start + 4, endOfValue(key, start)))}`);
+    case "f":
+      return BigInt(`0x${key.slice(start + 4, endOfValue(key, start))}`);
+    case NULL:
+      return null;
+    default:
+      return key[start] === "c";
   }
-  return values;
+}
+
+function startOfValue(key: string, position: number): number {
+  let start = 0;
+  for (let skipped = 0; skipped < position; skipped++) start = endOfValue(key, start);
+  return start;
+}
+
+function endOfValue(key: string, start: number): number {
+  switch (key[start]) {
+    case "s":
+      return key.indexOf("\0", start) + 1;
+    case "d":
+    case "g":
+      return start + 17;
+    case "e":
+      return start + 4 + MAX_DIGITS - integerOf(key, start + 1, 3);
+    case "f":
+      return start + 4 + integerOf(key, start + 1, 3);
+    default:
+      return start + 1;
+  }
 }
 
 function decodeString(text: string): string {

@@ -144,7 +144,7 @@ export async function waitForIndex(
     index !== undefined && needsVerification(index) && (index.unique || index.problems !== 0);
   let all = indexes;
   while (format >= VERIFICATION_FORMAT && isPending(findIndex(all, className, name)) && performance.now() < until)
-    all = await verifyStep(host, all, () => {}, options);
+    all = await send(host.session, [VERIFY_STEP, randomId()], options);
   // A batch in flight may have found a key free before the build reached its holder. The steps of a build keep the
   // store's version, so change it: that batch then has a conflict, and runs again. No index has the empty name.
   await send(host.session, [DROP_INDEX, randomId(), className, ""], options);

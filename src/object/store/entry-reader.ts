@@ -1,5 +1,5 @@
 import type { StateReader } from "../../machine/state-machine.ts";
-import { valuesOfKey } from "../classes/index-key.ts";
+import { type EncodedFilter, matches, textInKey, valueInKey } from "../classes/index-key.ts";
 import { nameOf } from "../common/object-names.ts";
 import { isVerified, type StoredIndex } from "./protocol.ts";
 import { OPAQUE, StoredObject } from "./stored-object.ts";
@@ -13,7 +13,6 @@ export class EntryReader {
   readonly #index: StoredIndex;
   readonly #entry: string;
   readonly #id: string;
-  #values: readonly unknown[] | undefined;
   #object: StoredObject | undefined;
 
   constructor(state: StateReader, index: StoredIndex, entry: string, id: string) {
@@ -33,14 +32,24 @@ export class EntryReader {
     return this.#object?.length ?? 0;
   }
 
-  readonly valueAt = (path: string): unknown => {
-    const { fields, each } = this.#index;
-    if (!isInKey(this.#index, path)) return this.object.valueAt(path);
+  valueAt(path: string): unknown {
+    const index = this.#index;
+    if (!isInKey(index, path)) return this.object.valueAt(path);
     // The key has one element, and the path stands for the whole list.
-    if (path === each) return OPAQUE;
-    this.#values ??= valuesOfKey(this.#entry, fields.length);
-    return this.#values[fields.indexOf(path)];
-  };
+    return path === index.each ? OPAQUE : valueInKey(this.#entry, index.fields.indexOf(path));
+  }
+
+  /** Tests the key first, so that an entry which fails there costs no read. */
+  matches(filter: EncodedFilter): boolean {
+    const index = this.#index;
+    let needsObject = false;
+    for (const [path, values] of filter) {
+      if (!isInKey(index, path)) needsObject = true;
+      else if (path === index.each || !values.includes(textInKey(this.#entry, index.fields.indexOf(path))))
+        return false;
+    }
+    return !needsObject || matches(filter, this.object.valueAt);
+  }
 }
 
 /** Whether the entries have the value at a path. Before the verification, they may have an outdated one. */

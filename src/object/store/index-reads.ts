@@ -1,5 +1,4 @@
 import type { StateReader } from "../../machine/state-machine.ts";
-import { matches } from "../classes/index-key.ts";
 import { MAX_FOUND_LENGTH } from "../common/limits.ts";
 import { EntryReader } from "./entry-reader.ts";
 import { findIndex, indexesIn } from "./indexes.ts";
@@ -24,7 +23,7 @@ export function find(state: StateReader, query: FindQuery, version: Version): Fo
     const id = value as string;
     last = key.slice(prefix.length);
     const reader = new EntryReader(state, index, last, id);
-    if (filter !== undefined && !matches(filter, reader.valueAt)) {
+    if (filter !== undefined && !reader.matches(filter)) {
       length += reader.length;
       continue;
     }

@@ -1,6 +1,6 @@
 import { beginStep } from "../../machine/command-clock.ts";
 import type { StateWriter } from "../../machine/state-machine.ts";
-import { entryOf, type FieldReader, type Placement, placementsOf, valuesOfKey } from "../classes/index-key.ts";
+import { entryOf, type FieldReader, type Placement, placementsOf, valueInKey } from "../classes/index-key.ts";
 import { idIn, nameOf } from "../common/object-names.ts";
 import { RepairingWriter } from "./index-writer.ts";
 import { indexesIn, saveIndexes } from "./indexes.ts";
@@ -148,11 +148,11 @@ class Pass {
 
   /** Whether an object's fields yield this entry. It skips the other elements of a list, which may have thousands. */
   #hasEntry(id: string, entry: string): boolean {
-    const { fields, each } = this.#index;
+    const { fields } = this.#index;
     const narrowed = ({ valueAt, elementsAt }: FieldReader): FieldReader => ({
       valueAt,
       elementsAt(path) {
-        const wanted = valuesOfKey(entry, fields.length)[fields.indexOf(each as string)];
+        const wanted = valueInKey(entry, fields.indexOf(path));
         return elementsAt(path)?.filter((element) =>
           element instanceof Date ? wanted instanceof Date && +element === +wanted : element === wanted,
         );

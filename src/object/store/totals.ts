@@ -39,6 +39,8 @@ interface Image {
   readonly values: readonly unknown[];
 }
 
+type Values = Pick<EntryReader, "valueAt" | "matches">;
+
 interface Recorded {
   readonly watched: Watched;
   readonly images: readonly Image[];
@@ -71,7 +73,7 @@ export class Totals {
         return tally.stepAt(version, key.slice(prefix.length));
       }
       const reader = new EntryReader(state, index, key.slice(prefix.length), id as string);
-      tally.add(id as string, reader.valueAt, 1);
+      tally.add(id as string, reader, 1);
       length += reader.length;
     }
     return tally.refusal ?? tally.stepAt(version, undefined);
@@ -114,9 +116,9 @@ export class Totals {
       const recorded = watched.get(index);
       if (recorded === undefined || !paths.every((path) => recorded.includes(path))) return undefined;
       for (const { id, sign, entries, values } of images.filter((image) => image.index === index)) {
-        for (const entry of entries) {
-          if (entry >= query.from && entry < tally.from) tally.add(id, (path) => values[recorded.indexOf(path)], sign);
-        }
+        const valueAt = (path: string) => values[recorded.indexOf(path)];
+        const reader: Values = { valueAt, matches: (filter) => matches(filter, valueAt) };
+        for (const entry of entries) if (entry >= query.from && entry < tally.from) tally.add(id, reader, sign);
       }
     }
     return tally;
@@ -148,11 +150,11 @@ class Tally {
   }
 
   /** Adds an entry if its object passes the filter, or with -1 takes it out. */
-  add(id: string, valueAt: (path: string) => unknown, sign: 1 | -1): void {
+  add(id: string, reader: Values, sign: 1 | -1): void {
     const { filter, sum: path } = this.#query;
-    if (filter !== undefined && !matches(filter, valueAt)) return;
+    if (filter !== undefined && !reader.matches(filter)) return;
     this.#count += sign;
-    const value = path === undefined ? null : (valueAt(path) ?? null);
+    const value = path === undefined ? null : (reader.valueAt(path) ?? null);
     if (value === null) return;
     const isNumber = typeof value === "number" && !Number.isNaN(value);
     if (isNumber || typeof value === "bigint") addToSum(this.#sum, value, sign);

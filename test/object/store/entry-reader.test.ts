@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { encodeValue, valuesOfKey } from "../../../src/object/classes/index-key.ts";
+import { encodeValue, textInKey, valueInKey } from "../../../src/object/classes/index-key.ts";
 import type { RangeOptions } from "../../../src/object/classes/index-types.ts";
 import { planPage, planRange } from "../../../src/object/methods/plan-query.ts";
 import { resultOf } from "../../../src/object/store/exact-sum.ts";
@@ -23,7 +23,10 @@ test("the values of a key are those that it was made from", () => {
     fc.string({ unit: fc.constantFrom("\0", "\x01", "\x02", "s", "é", "😀") }),
   );
   const property = fc.property(fc.array(value), (values) => {
-    expect(valuesOfKey(`${values.map(encodeValue).join("")}id`, values.length)).toEqual(values);
+    const texts = values.map(encodeValue);
+    const entry = `${texts.join("")}id`;
+    expect(values.map((_, at) => valueInKey(entry, at))).toEqual(values);
+    expect(values.map((_, at) => textInKey(entry, at))).toEqual(texts);
   });
   fc.assert(property, { numRuns: 500 });
 });
@@ -74,7 +77,7 @@ test("a page reads only the objects that pass a filter on the key", () => {
   store.define(DEFINE_VERIFIED_INDEX, BY_GROUP);
   store.commit([1, 2, 3].map((amount) => write(`${amount}`, { group: "g", amount, more: true })));
   store.objectReads = 0;
-  const { items } = store.ask<FoundPage>(planPage("Item", "index", { filter: { amount: 2, more: true } }).query);
+  const { items } = store.ask<FoundPage>(planPage("Item", "index", { filter: { more: true, amount: 2 } }).query);
   expect([items.map(([id]) => id), store.objectReads]).toEqual([["2"], 1]);
 });
 
