@@ -724,6 +724,7 @@ const MEMBERSHIP: readonly Mutant[] = [
 ];
 
 const EXECUTOR = "object/executor/executor.ts";
+const CACHE_SYNC = "object/executor/cache-sync.ts";
 
 const QUIESCENCE: readonly Mutant[] = [
   mutant("raft/quiescence.ts", "quiescence: a follower that wakes keeps its long election timer", [
@@ -754,33 +755,33 @@ const OBJECTS: readonly Mutant[] = [
     "|| queue.some(([waiting]) => waiting === executor);",
     ";",
   ]),
-  mutant(EXECUTOR, "objects: unchanged calls are released without a check of the version", [
+  mutant(CACHE_SYNC, "objects: unchanged calls are released without a check of the version", [
     "call.number > this.#current && !isLocal(call)",
     "false",
   ]),
-  mutant(EXECUTOR, "objects: reads catch up with a local query", [
+  mutant(CACHE_SYNC, "objects: reads catch up with a local query", [
     'const consistency = freshness === "read-first" && !queue.isEmpty ? "linearizable" : "local";',
     'if (freshness === "read-first") this.#current = queue.last; const consistency = "local";',
   ]),
-  mutant(EXECUTOR, "objects: calls made during a query count as checked by it", [
+  mutant(CACHE_SYNC, "objects: calls made during a query count as checked by it", [
     'if (consistency !== "local") this.#current = Math.max(this.#current, last);',
-    'if (consistency !== "local") this.#current = this.#queue.last;',
+    'if (consistency !== "local") this.#current = queue.last;',
   ]),
   mutant(EXECUTOR, "objects: no rollback after a conflict", [
-    "if (isApplied) this.#runner.keep(); else await this.#runner.rollBack();",
-    "this.#runner.keep();",
+    "this.#prefetcher.clear(); await this.#runner.rollBack();",
+    "this.#prefetcher.clear(); this.#runner.keep();",
   ]),
   mutant(EXECUTOR, "objects: outcomes are released after a conflict", [
     "const answers = await committed;",
     "const answers = (await committed) ?? [];",
   ]),
   mutant(EXECUTOR, "objects: calls run again after an unknown outcome", [
-    "for (const call of calls) if (!call.isRead) this.#queue.fail(call, error);",
+    "for (const call of calls) if (!call.isRead) queue.fail(call, error);",
     "",
   ]),
-  mutant(EXECUTOR, "objects: a sole owner ignores a commit of unknown outcome", [
-    'if ((error as RaftError).outcome === "unknown") { this.#standing = "indeterminate";',
-    'if ((error as RaftError).outcome === "unknown") {',
+  mutant("object/executor/committer.ts", "objects: a sole owner ignores a commit of unknown outcome", [
+    '(error as RaftError).outcome === "unknown" ? "indeterminate" : before',
+    '(error as RaftError).outcome === undefined ? "indeterminate" : before',
   ]),
   mutant("object/executor/call-queue.ts", "objects: a call that is abandoned during its commit counts as not applied", [
     "!call.isRead && this.#taken.includes(call)",
@@ -788,7 +789,7 @@ const OBJECTS: readonly Mutant[] = [
   ]),
   mutant("object/runner/instance-runner.ts", "objects: local reads see the batch in flight", [
     'this.cache.show("before");',
-    "",
+    "void calls;",
   ]),
   mutant("object/state/large-state.ts", "objects: a call that throws is not undone", [
     "graph.stamps.returnBorrowed(); this.#undo();",

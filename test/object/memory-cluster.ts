@@ -1,4 +1,5 @@
 import { NODE_CLOCK } from "../../src/base/clock.ts";
+import { deferred } from "../../src/base/deferred.ts";
 import { RaftError } from "../../src/base/errors.ts";
 import { pack } from "../../src/machine/codec.ts";
 import { objectsOf } from "../../src/object/api/open-handle.ts";
@@ -7,6 +8,7 @@ import type { ClassesByName, Methods, Replicable } from "../../src/object/classe
 import { SINGLETON } from "../../src/object/common/object-names.ts";
 import { remoteMethods } from "../../src/object/executor/stubs.ts";
 import { InstanceRunner } from "../../src/object/runner/instance-runner.ts";
+import { loadClasses } from "../../src/object/runner/load-classes.ts";
 import { type Backend, serve, stopServing } from "../../src/object/serving/serve.ts";
 import { readEventPage } from "../../src/object/store/event-log.ts";
 import { rowPrefix } from "../../src/object/store/keys.ts";
@@ -40,6 +42,16 @@ export class MemoryCluster {
     return readEventPage(this.store.state, after);
   }
 
+  /** Keeps the next command from the store until `release` is called. */
+  holdNext(): { held: Promise<void>; release: () => void } {
+    const [held, released] = [deferred(), deferred()];
+    this.fault = (apply) => {
+      held.resolve();
+      return released.promise.then(apply);
+    };
+    return { held: held.promise, release: () => released.resolve() };
+  }
+
   /** Starts another executor, as `replicate` does. */
   async open<Class extends Replicable>(Class: Class, options = {}) {
     const served = await this.#serve(Class, false, options);
@@ -48,11 +60,11 @@ export class MemoryCluster {
   }
 
   /** Starts another executor, as `open` does. */
-  async openMany<Classes extends ClassesByName>(classes: Classes, options = {}) {
+  async openMany<Classes extends ClassesByName>(classes: Classes | URL, options = {}) {
     return objectsOf<Classes, object>(await this.#serve(classes, true, options), {});
   }
 
-  #serve(
+  async #serve(
     source: unknown,
     isMany: boolean,
     {
@@ -62,13 +74,13 @@ export class MemoryCluster {
       runTimers = true,
       eventRetentionMs = undefined as number | undefined,
       holdsTimers = (): boolean => false,
+      stuckMs = 60_000,
+      answersAtOnce = false,
     },
   ) {
-    const catalog = readCatalog(source, isMany);
-    const wallNow = () => this.time;
-    const runner = new InstanceRunner({ catalog, argument: undefined, cacheBytes, now: () => 0, wallNow });
+    const readNow = (query: unknown) => this.store.readNow(query);
     const backend: Backend = {
-      session: this.#session as Backend["session"],
+      session: { ...this.#session, ...(answersAtOnce && { readNow }) } as Backend["session"],
       // While it holds its timers, an executor finds none of them due. Its methods still see the right time.
       clock: { ...NODE_CLOCK, wall: () => (holdsTimers() ? 0 : this.time) },
       isAlone: isAlone ? () => true : undefined,
@@ -78,11 +90,18 @@ export class MemoryCluster {
     const warn = (message: string) => void this.warnings.push(message);
     const logger = { debug: warn, info: warn, warn, error: warn };
     const settings = { maxCommandBytes: commandBytes, maxPendingBytes: 64 << 20, idempotencyMs: 60_000 };
-    return serve(
-      backend,
-      { runner, descriptions: describe(catalog) },
-      { ...settings, logger, cacheBytes, runTimers, eventRetentionMs },
-    );
+    const loaded =
+      source instanceof URL
+        ? await loadClasses({ source: source.href, isMany, argument: undefined }, cacheBytes, { stuckMs, logger })
+        : this.#load(source, isMany, cacheBytes);
+    return serve(backend, loaded, { ...settings, logger, cacheBytes, runTimers, eventRetentionMs });
+  }
+
+  #load(source: unknown, isMany: boolean, cacheBytes: number) {
+    const catalog = readCatalog(source, isMany);
+    const wallNow = () => this.time;
+    const runner = new InstanceRunner({ catalog, argument: undefined, cacheBytes, now: () => 0, wallNow });
+    return { runner, descriptions: describe(catalog) };
   }
 
   readonly #session = {

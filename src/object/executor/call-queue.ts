@@ -7,8 +7,9 @@ import type { QueryOptions, WaitOptions } from "../../client/call-options.ts";
 import type { StallCause } from "../../client/stall-cause.ts";
 import { currentContext } from "../common/async-context.ts";
 import { hasThrown, resultOf } from "../runner/invoke.ts";
-import type { Invocation, Outcome } from "../runner/runner.ts";
+import type { Invocation, Outcome, Peeked } from "../runner/runner.ts";
 import type { Classes } from "../values/classes.ts";
+import type { Timeouts } from "./store-client.ts";
 
 /**
  * The options of a method call. Without `timeoutMs`, a call fails once the cluster has made no progress for 5 seconds;
@@ -186,6 +187,10 @@ export class CallQueue {
     for (let at = 0; at < outcomes.length; at++) this.settle(calls[at] as Call, outcomes[at]);
   }
 
+  releasePeeked(calls: readonly Call[], peeked: Peeked): void {
+    for (const [at, outcome] of peeked) this.settle(calls[at] as Call, outcome);
+  }
+
   /** Decoding a result may run the user's `decode`, which may fail on a result that another release has stored. */
   settle(call: Call, outcome: Outcome): void {
     if (call.isSettled) return;
@@ -212,14 +217,26 @@ export class CallQueue {
     this.reject(call, error instanceof RaftError ? restated(error, timeoutOf(call)) : error);
   }
 
+  /** Rejects a call that has killed the runner's thread. */
+  blame(call: Call, error: RaftError): void {
+    const { code, message, cause } = error;
+    const options = cause === undefined ? {} : { cause };
+    this.reject(call, call.isBuiltin ? error : new RaftError(code, `${call.method}(): ${message}`, options));
+  }
+
   /** Rejects the queued calls. */
   rejectWaiting(error: unknown): void {
     for (const call of this.#waiting.splice(0)) this.reject(call, error);
   }
 
   /** Suspends the default deadlines while the executor is waiting only for its runner. */
-  pause(): void {
+  async whilePaused<Result>(work: () => Promise<Result>): Promise<Result> {
     this.#progressAt = Number.POSITIVE_INFINITY;
+    try {
+      return await work();
+    } finally {
+      this.progress();
+    }
   }
 
   /** Restarts the default deadlines, `extraMs` from now. */
@@ -234,6 +251,18 @@ export class CallQueue {
     for (const call of calls) if (!call.isSettled) latest = Math.max(latest, this.#deadlineOf(call));
     this.#requestEndsAt = latest;
     return Math.ceil(latest - now);
+  }
+
+  /** The same for a series of requests. @param hasTimers whether they are also for timers, which have no deadline. */
+  timeoutsOf(calls: readonly Call[], hasTimers: boolean): Timeouts {
+    let extraMs = 0;
+    return {
+      timeoutMs: () => Math.max(this.timeoutFor(calls), hasTimers ? DEFAULT_OPTIONS.timeoutMs + extraMs : 0),
+      progress: (ms = 0) => {
+        extraMs = ms;
+        this.progress(ms);
+      },
+    };
   }
 
   /** Rejects the overdue queued calls with the error of a failed request. */

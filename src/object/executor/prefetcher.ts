@@ -110,19 +110,18 @@ export class Prefetcher {
 
   /**
    * Fetches what the calls need that were queued since the last time, unless a prefetch is in flight.
-   * @param dueBy returns `Needs.dueBy` as of now.
    * @param onAnswer called with the answer, if it counts. It must give the pages to the runner.
    */
-  async prefetch(dueBy: () => number | undefined, onAnswer: (view: View) => Promise<void>): Promise<void> {
+  async prefetch(onAnswer: (view: View) => Promise<void>): Promise<void> {
     const isCovered = (this.#nextCalls().at(-1)?.number ?? 0) <= this.#lastCall && this.missing.length === 0;
-    const hasTimers = dueBy() === undefined || this.#due !== undefined || this.#queue.first === undefined;
+    const hasTimers = this.#timers.dueBy === undefined || this.#due !== undefined || this.#queue.first === undefined;
     if (this.#inFlight !== undefined || this.#hasBacklog || (isCovered && hasTimers)) return;
     const token = {};
     this.#inFlight = token;
     try {
       const uncached = await this.uncached();
       if (this.#inFlight !== token) return;
-      const request = this.request(uncached, dueBy());
+      const request = this.request(uncached, this.#timers.dueBy);
       const { objects, receipts } = request.needs;
       if (objects.length + receipts.length === 0 && request.needs.dueBy === undefined) {
         this.#lastCall = request.lastCall;

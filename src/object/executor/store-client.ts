@@ -3,8 +3,8 @@ import { callError, causeOf } from "../../client/call-errors.ts";
 import type { Proposed, QueryOptions } from "../../client/call-options.ts";
 import { pack } from "../../machine/codec.ts";
 import type { StateRecord } from "../../machine/offers.ts";
-import { queryForPages, unchangedPages } from "../runner/lookups.ts";
-import type { Source } from "../runner/runner.ts";
+import { queriesForHolders, queryForPages, unchangedPages } from "../runner/lookups.ts";
+import type { Source, Work } from "../runner/runner.ts";
 import {
   ABSENT,
   BEGIN,
@@ -40,12 +40,10 @@ const FINISH_MS_PER_MIB = 1_000;
 /** Upper bounds in bytes: the encoding overhead of a command, and a number or the header of another value. */
 const COMMAND_OVERHEAD = 192;
 const VALUE_OVERHEAD = 9;
-/** How many entries one request looks up. They fit into it at any length. */
-const KEYS_PER_REQUEST = 1_024;
 /** How long a running method waits for an answer. That covers a save of the leader. */
 const LOOKUP_MS = 100;
 const PATIENT_LOOKUP_MS = 1_000;
-const NO_HOLDERS: ReadonlyMap<string, string> = new Map();
+const NO_HOLDERS: Work["holders"] = new Map();
 
 /** What an executor uses of a `Session`. It has one command in flight at a time. */
 export interface Channel {
@@ -84,8 +82,8 @@ export class StoreClient {
   keepsRows = false;
   /** See `Work.indexes`. */
   indexes: readonly StoredIndex[] = [];
-  /** The entries that `areFree` has found, and in which version. */
-  #found = { version: ABSENT, holders: new Map<string, string>() };
+  /** The entries that `areFree` has looked up, and in which version. */
+  #found = { version: ABSENT, holders: new Map<string, string | null>() };
   /** By request, the answers that `answerAhead` has got, and for which version. */
   #answered = { version: ABSENT, answers: new Map<string, unknown>() };
 
@@ -129,32 +127,31 @@ export class StoreClient {
     return true;
   }
 
-  /** Drops the answers of `answerAhead`. The progress of a build changes some without changing the version. */
+  /** Drops the answers of `answerAhead` and `areFree`. The progress of a build changes some without changing the version. */
   forgetAnswers(): void {
     if (this.#answered.answers.size > 0) this.#answered.answers = new Map();
+    if (this.#found.holders.size > 0) this.#found.holders = new Map();
   }
 
   /** See `Work.holders`. */
-  get holders(): ReadonlyMap<string, string> {
+  get holders(): Work["holders"] {
     return this.#found.version === this.version ? this.#found.holders : NO_HOLDERS;
   }
 
   /**
-   * Whether `version` has none of these entries of unique indexes. Those that it has are added to `holders`.
+   * Whether `version` has none of these entries of unique indexes. The answers are added to `holders`.
    * @returns undefined if the store has a later version.
    */
   async areFree(keys: readonly string[], timeouts: Timeouts): Promise<boolean | undefined> {
     if (this.#found.version !== this.version) this.#found = { version: this.version, holders: new Map() };
     const { holders, version: expected } = this.#found;
-    const { size } = holders;
-    for (let from = 0; from < keys.length; from += KEYS_PER_REQUEST) {
-      const query = { ask: "holders", keys: keys.slice(from, from + KEYS_PER_REQUEST) } as const;
+    for (const query of queriesForHolders(keys)) {
       const read = await this.#channel.read(query, { consistency: "local", timeoutMs: timeouts.timeoutMs() });
       const { version, ids } = read.answer as Holders;
       if (version !== expected) return undefined;
-      for (const [at, id] of ids.entries()) if (id !== null) holders.set(query.keys[at] as string, id);
+      for (const [at, key] of query.keys.entries()) holders.set(key, ids[at] ?? null);
     }
-    return holders.size === size;
+    return keys.every((key) => holders.get(key) === null);
   }
 
   async head(classes: readonly string[], options: QueryOptions): Promise<Head> {

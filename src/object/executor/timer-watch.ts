@@ -16,15 +16,14 @@ export class TimerWatch {
   readonly classes: readonly string[];
   /** See `Work.crashed`. */
   readonly crashed = new Map<string, string>();
-  /**
-   * See `Work.mayChain`. It is false after a timer that its own batch had set has killed the runner's thread: only one
-   * that was read from the store can be identified.
-   */
-  mayChain = true;
   readonly #clock: Clock;
   readonly #onFailure: (timer: KeyedTimer) => void;
   /** A lower bound on the due time of the first timer that this executor knows of, on the wall clock. */
   #nextDue = Number.POSITIVE_INFINITY;
+  readonly #stopping = new AbortController();
+  /** How many times `refresh` was called, and how many of those calls were followed by a read. */
+  refreshes = 0;
+  #refreshed = 0;
   /** Makes `follow` read the store again. */
   #recheck = () => {};
 
@@ -35,8 +34,10 @@ export class TimerWatch {
     this.#onFailure = onFailure;
   }
 
-  /** The time up to which timers are to run; undefined if none is due. */
+  /** The time up to which timers are to run; undefined if none can be due. */
   get dueBy(): number | undefined {
+    if (this.#stopping.signal.aborted) return undefined;
+    if (this.#refreshed < this.refreshes) return this.#clock.wall();
     if (this.#nextDue === Number.POSITIVE_INFINITY) return undefined;
     const now = this.#clock.wall();
     return this.#nextDue <= now ? now : undefined;
@@ -49,11 +50,12 @@ export class TimerWatch {
   }
 
   /**
-   * Learns of the timers that other executors set, until the signal is aborted. It sends nothing while the log stands
+   * Learns of the timers that other executors set, until `stop`. It sends nothing while the log stands
    * still. Its reads are concurrent with the executor's commits, so they only ever lower the next due time.
    * @param onEarlier called when it has done so.
    */
-  async follow(session: WatchedSession, signal: AbortSignal, onEarlier: () => void): Promise<void> {
+  async follow(session: WatchedSession, onEarlier: () => void): Promise<void> {
+    const { signal } = this.#stopping;
     const watch = watchOf(session);
     const query = { ask: "head", classes: this.classes } as const;
     this.#recheck = () => watch.notify(NEW_ENTRIES);
@@ -74,6 +76,21 @@ export class TimerWatch {
     }
   }
 
+  /** No timer is due from now on. */
+  stop(): void {
+    this.#stopping.abort();
+  }
+
+  /** Any timer may be due until the executor has read the store again. */
+  refresh(): void {
+    this.refreshes++;
+  }
+
+  /** Records a read of the due timers. @param refreshes as it was before that read. */
+  refreshed(refreshes: number): void {
+    this.#refreshed = refreshes;
+  }
+
   /** Updates the next due time from the executor's read of the store. */
   read({ nextDue }: Head): void {
     const before = this.#nextDue;
@@ -88,7 +105,7 @@ export class TimerWatch {
       if (effect[0] === RETRY) this.#expect(effect[1], 0);
       if (effect[0] !== TIMER && effect[0] !== RENEW) continue;
       const [, object, key, timer] = effect;
-      if (this.crashed.size > 0 && this.crashed.delete(timerName(object, key))) this.mayChain = true;
+      if (this.crashed.size > 0) this.crashed.delete(timerName(object, key));
       if (timer?.due != null) this.#expect(object, timer.due);
       if (timer?.error !== undefined) this.#onFailure([object, key, timer]);
     }
@@ -96,6 +113,7 @@ export class TimerWatch {
 
   /** Postpones all timers after an error that an immediate retry would hit again. */
   postpone(): void {
+    this.#refreshed = this.refreshes;
     this.#nextDue = Math.max(this.#nextDue, this.#clock.wall() + RECHECK_MS);
   }
 

@@ -3,11 +3,11 @@ import { type Placement, placementsBeyond, placementsOf } from "../classes/index
 import { quote } from "../common/limits.ts";
 import { classIn, idIn, nameOf } from "../common/object-names.ts";
 import { entryPrefix } from "../store/keys.ts";
-import { type IndexHint, NO_KEYS_BEFORE, SAME_KEYS, type StoredIndex } from "../store/protocol.ts";
+import type { StoredIndex } from "../store/protocol.ts";
 import { Misuse } from "../values/refusal.ts";
 import type { CachedObject } from "./cached-object.ts";
-import { readerOf } from "./instance-reader.ts";
-import type { Work } from "./runner.ts";
+import type { Holders, Work } from "./runner.ts";
+import { storedFormOf } from "./stored-form.ts";
 
 /** An object's keys in each index of its class. */
 export type IndexKeys = readonly (readonly Placement[])[];
@@ -15,71 +15,82 @@ export type IndexKeys = readonly (readonly Placement[])[];
 const KEYS =
   "a key may be a string, a number, a bigint, a boolean, a date or null, and with `each` an array or a Set of those";
 
+/** What the checks need of their batch. */
+export interface KeySource {
+  /** @returns undefined if the keys are to be assumed free. @throws to interrupt the call. */
+  holdersOf(keys: readonly string[]): Holders | undefined;
+  /** See `OpenBatch.requireFirst`. */
+  requireFirst(): void;
+}
+
+/** An exclusive key that a call has given an object. */
+type Claim = readonly [object: CachedObject, index: StoredIndex, key: string];
+
 /**
- * Checks the keys that the calls of one batch give their objects. The store maintains the entries; see store/indexes.ts.
- * An exclusive key whose holder in the store is not known is assumed to be free, which the executor checks afterwards.
+ * Checks the keys that the calls of one batch give their objects. It derives them from the encoded rows, as the store does
+ * when it maintains the entries; see store/indexes.ts.
  */
 export class BatchIndexes {
-  /** See `Batch.assumedKeys`. */
-  readonly assumed: string[] = [];
+  /** See `Batch.freeKeys`. */
+  readonly freeKeys = new Set<string>();
+  readonly #source: KeySource;
   readonly #byClass = new Map<string, StoredIndex[]>();
-  readonly #holders: Work["holders"];
+  /** What is known of the store's entries, or assumed. */
+  readonly #holders: Map<string, string | null>;
   /** The exclusive keys of each object whose keys the batch may have changed. They override its keys in the store. */
   readonly #keys = new Map<string, readonly string[]>();
-  /** For each exclusive key, the object that claimed it last in this batch. */
-  readonly #claims = new Map<string, string>();
-  /** For each object that a call or its loading may have changed, whether that has left all its keys as they were. */
-  readonly #hasSameKeys = new Map<CachedObject, boolean>();
+  /** For each exclusive key, the objects that have had it in this batch. Migrations can give it to several at once. */
+  readonly #claimants = new Map<string, string[]>();
+  /** The indexes in which a migration of this batch may have caused a problem. */
+  readonly #unchecked = new Set<StoredIndex>();
 
-  constructor({ indexes, holders }: Work) {
-    this.#holders = holders;
+  constructor({ indexes, holders }: Work, source: KeySource) {
+    this.#source = source;
+    this.#holders = new Map(holders);
     for (const index of indexes) this.#byClass.set(index.class, [...(this.#byClass.get(index.class) ?? []), index]);
   }
 
   /** An object's current index keys. Undefined if its class has no indexes. None of its methods may be running. */
-  keysOf({ name, state, class: { classes } }: CachedObject): IndexKeys | undefined {
+  keysOf({ name, state }: CachedObject): IndexKeys | undefined {
     const indexes = this.#byClass.get(classIn(name));
     if (indexes === undefined) return undefined;
-    const reader = readerOf(state?.instance, classes);
-    return indexes.map((index) => placementsOf(index, reader));
+    const stored = state && storedFormOf(state);
+    return indexes.map((index) => (stored === undefined ? [] : placementsOf(index, stored)));
   }
 
-  named(className: string, name: string): StoredIndex | undefined {
-    return this.#byClass.get(className)?.find((index) => index.name === name);
+  /** The index of a query. @throws to defer the call, if only a commit can show whether the index still answers. */
+  forQuery(className: string, name: string): StoredIndex | undefined {
+    const index = this.#byClass.get(className)?.find((other) => other.name === name);
+    if (index !== undefined && this.#unchecked.has(index)) this.#source.requireFirst();
+    return index;
   }
 
   /** Records the keys of an object if loading has changed it. A migration is kept, whatever its keys are. */
   loaded(object: CachedObject): void {
     const indexKeys = object.isChanged ? this.keysOf(object) : undefined;
     if (indexKeys === undefined) return;
-    this.#hasSameKeys.set(object, false);
     this.#record(object.name, this.#exclusiveKeys(object.name, indexKeys));
-  }
-
-  /** What the replicas need not find out for themselves. Call it before the object is sealed. */
-  hintFor(object: CachedObject): IndexHint | undefined {
-    const hasSameKeys = this.#hasSameKeys.get(object);
-    if (hasSameKeys === undefined) return undefined;
-    if (object.isNew) return NO_KEYS_BEFORE;
-    return hasSameKeys && object.inBatch !== "replaced" ? SAME_KEYS : undefined;
+    for (const [at, index] of this.#indexesOf(object.name).entries()) {
+      if (indexKeys[at]?.some(({ isExclusive, problem }) => isExclusive || problem !== undefined))
+        this.#unchecked.add(index);
+    }
   }
 
   /**
    * Accepts the keys that a call has left. Only those that it has changed are checked.
    * @param before the objects that it may have changed, and their previous keys.
-   * @throws TypeError for an invalid key; RaftError `ERR_LIMIT_EXCEEDED`, `ERR_DUPLICATE_KEY`. Nothing is recorded
-   * then.
+   * @throws TypeError for an invalid key; RaftError `ERR_LIMIT_EXCEEDED`, `ERR_DUPLICATE_KEY`; what the source throws.
+   * None of its keys is recorded then.
    */
   accept(before: ReadonlyMap<CachedObject, IndexKeys>): void {
     const keys = new Map<string, readonly string[]>();
-    const claims: (readonly [CachedObject, StoredIndex, key: string])[] = [];
+    const claims: Claim[] = [];
     for (const [object, old] of before) {
       // Its deletion was undone, and no method has run on it.
       if (object.exists && object.state === undefined) continue;
       const indexKeys = this.keysOf(object) as IndexKeys;
       const added = indexKeys.map((placements, at) => placementsBeyond(placements, old[at] ?? []));
       const isSame = indexKeys.every(({ length }, at) => length === old[at]?.length && added[at]?.length === 0);
-      this.#hasSameKeys.set(object, isSame && this.#hasSameKeys.get(object) !== false);
       if (isSame && object.inBatch !== "replaced") continue;
       keys.set(object.name, this.#exclusiveKeys(object.name, indexKeys));
       for (const [at, index] of this.#indexesOf(object.name).entries()) {
@@ -89,26 +100,37 @@ export class BatchIndexes {
         }
       }
     }
+    if (claims.length > 0) this.#check(claims, keys);
+    for (const [name, own] of keys) this.#record(name, own);
+  }
+
+  /** @param keys the exclusive keys of the objects that the call has changed. */
+  #check(claims: readonly Claim[], keys: ReadonlyMap<string, readonly string[]>): void {
+    const unknown = claims.map(([, , key]) => key).filter((key) => !this.#holders.has(key));
+    const found = unknown.length > 0 ? this.#source.holdersOf(unknown) : undefined;
+    for (const key of unknown) this.#holders.set(key, found?.get(key) ?? null);
+    for (const [, , key] of claims) if (this.#holders.get(key) === null) this.freeKeys.add(key);
     const claimed = new Map<string, string>();
     for (const [object, index, key] of claims) {
-      const stored = this.#holders.get(key);
-      const candidates = [
-        claimed.get(key),
-        this.#claims.get(key),
-        stored === undefined ? stored : nameOf(index.class, stored),
-      ];
+      const id = this.#holders.get(key) ?? undefined;
+      const stored = id === undefined ? id : nameOf(index.class, id);
+      const candidates = [claimed.get(key), stored, ...(this.#claimants.get(key) ?? [])];
       const holds = (name: string) => (keys.get(name) ?? this.#keys.get(name))?.includes(key) !== false;
       const other = candidates.find((name) => name !== undefined && name !== object.name && holds(name));
       if (other !== undefined) throw duplicateKey(object, index, other);
+      // The store passes a key that its holder has given up to a duplicate, of which only it knows.
+      if (stored !== undefined && index.problems > 0) this.#source.requireFirst();
       claimed.set(key, object.name);
     }
-    for (const key of claimed.keys()) if (!this.#holders.has(key)) this.assumed.push(key);
-    for (const [name, own] of keys) this.#record(name, own);
   }
 
   #record(name: string, keys: readonly string[]): void {
     this.#keys.set(name, keys);
-    for (const key of keys) this.#claims.set(key, name);
+    for (const key of keys) {
+      const names = this.#claimants.get(key);
+      if (names === undefined) this.#claimants.set(key, [name]);
+      else if (!names.includes(name)) names.push(name);
+    }
   }
 
   #exclusiveKeys(name: string, indexKeys: IndexKeys): string[] {

@@ -118,11 +118,6 @@ export class CachedObject {
     return state instanceof SmallState && state.isStored ? state.text : text;
   }
 
-  /** Whether the batch has created it, and it is small. The batch may have deleted it before that. */
-  get isNew(): boolean {
-    return this.state instanceof SmallState && !this.state.isStored;
-  }
-
   /** Between transactions: whether the batch may have changed it. */
   get isChanged(): boolean {
     return this.inBatch === "replaced" || (this.inBatch !== "no" && this.state?.isChanged === true);

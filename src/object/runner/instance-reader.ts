@@ -3,8 +3,8 @@ import { type FieldReader, stepsOf } from "../classes/index-key.ts";
 import type { Classes } from "../values/classes.ts";
 import { isObject } from "../values/format.ts";
 
-/** Reads an instance as `StoredObject` does once the instance is stored. Without one, the object is absent. */
-export function readerOf(instance: object | undefined, classes: Classes): FieldReader {
+/** Reads an instance whose method is running, and which therefore has no rows yet, as `StoredObject` would read those. */
+export function readerOf(instance: object, classes: Classes): FieldReader {
   const isEncoded = (value: object) => classes.hasCodecs && classes.codecOf(value, true) !== undefined;
   const valueAt = (path: string): unknown => {
     let value: unknown = instance;

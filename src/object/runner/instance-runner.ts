@@ -5,14 +5,34 @@ import { Lookups } from "./lookups.ts";
 import { MethodScope } from "./method-scope.ts";
 import { ObjectCache } from "./object-cache.ts";
 import { type Environment, type Mode, OpenBatch } from "./open-batch.ts";
-import type { Aside, Batch, Invocation, Outcome, Runner, Source, Update, Visibility, Work } from "./runner.ts";
+import type {
+  Aside,
+  AsideWork,
+  Batch,
+  Invocation,
+  Outcome,
+  Peeked,
+  Runner,
+  Source,
+  Update,
+  Visibility,
+  Work,
+} from "./runner.ts";
 import { Warnings } from "./warnings.ts";
 
 /** The maximum number of objects per request. */
 const MAX_MISSING = 1_024;
 
 export const NO_WORK: Work = {
-  ...{ id: "", version: ABSENT, format: STORE_FORMAT, timers: [], dueBy: 0, mayChain: false, crashed: new Map() },
+  ...{
+    id: "",
+    version: ABSENT,
+    format: STORE_FORMAT,
+    timers: [],
+    dueBy: 0,
+    strategy: "optimistic",
+    crashed: new Map(),
+  },
   ...{ calls: [], receipts: new Map(), lastEvent: 0, keepsRows: false, indexes: [], holders: new Map() },
 };
 
@@ -61,11 +81,11 @@ export class InstanceRunner implements Runner {
     const forTimers = batch.runTimers();
     const forCalls = batch.runCalls(outcomes);
     const { effects, assumed, independent } = batch;
-    const assumedKeys = batch.indexes?.assumed ?? [];
+    const freeKeys = [...(batch.indexes?.freeKeys ?? [])];
     this.#batch = undefined;
     this.#mayEvict = outcomes.length > 0 || !this.#interruptions.isStuck;
-    this.cache.seal(effects, work.keepsRows, batch.indexes);
-    if (effects.length + assumed.length + assumedKeys.length === 0) this.keep();
+    this.cache.seal(effects, work.keepsRows);
+    if (effects.length + assumed.length + freeKeys.length === 0) this.keep();
     this.#areTimersFirst = !this.#areTimersFirst;
     const missing = this.#areTimersFirst ? forTimers.concat(forCalls) : forCalls.concat(forTimers);
     return {
@@ -73,7 +93,9 @@ export class InstanceRunner implements Runner {
       independent,
       effects,
       assumed,
-      assumedKeys,
+      freeKeys,
+      timers: batch.timers,
+      isDeferred: batch.isDeferred,
       missing: missing.slice(0, MAX_MISSING),
       warnings: this.#warnings.take(),
       unanswered: batch.unanswered,
@@ -82,21 +104,20 @@ export class InstanceRunner implements Runner {
     };
   }
 
-  peek(calls: readonly Invocation[], visibility: Visibility): readonly Outcome[] {
-    const outcomes: Outcome[] = [];
+  peek(calls: readonly Invocation[], visibility: Visibility): Peeked {
     if (visibility === "committed") this.cache.show("before");
-    this.#begin({ ...NO_WORK, calls }, { visibility }).runCalls(outcomes);
+    const peeked = this.#begin({ ...NO_WORK, calls }, { visibility }).peekCalls();
     this.#batch = undefined;
     if (visibility === "committed") this.cache.show("after");
-    return outcomes;
+    return peeked;
   }
 
-  runAside(calls: readonly Invocation[], pages: Update["pages"]): Aside {
+  runAside({ pages, ...work }: AsideWork, source?: Pick<Source, "readNow">): Aside {
     const runner = new InstanceRunner({ ...this.#options, cacheBytes: Number.POSITIVE_INFINITY });
     runner.update({ changes: [], pages });
-    const { outcomes, missing } = runner.run({ ...NO_WORK, calls });
+    const { outcomes, missing, unanswered } = runner.run({ ...NO_WORK, ...work, strategy: "pessimistic" }, source);
     runner.close();
-    return { outcomes, missing };
+    return { outcomes, missing, unanswered };
   }
 
   keep(): void {

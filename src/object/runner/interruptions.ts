@@ -14,6 +14,9 @@ export function siteOf({ object, method }: Invocation, reach: number, reached: s
   return `${classIn(object)} ${method} ${reach} ${classIn(reached)}`;
 }
 
+/** Why a method needs another object in each run: it generates ids, or picks among stored objects. */
+type Variation = "generates" | "picks";
+
 /** An object for which a call was interrupted. */
 interface CacheMiss {
   readonly site: string;
@@ -32,16 +35,16 @@ class Attempts {
   /** The object that the lane was missing in the latest batch, and in the one before. */
   miss: CacheMiss | undefined;
   previousMiss: CacheMiss | undefined;
-  /** The sites at which it generates ids. */
-  readonly generatedIdSites = new Set<string>();
+  /** The sites at which it needs another object in each run. */
+  readonly sites = new Map<string, Variation>();
 }
 
 /**
  * Ensures that interrupted calls terminate. Loading what a call was missing is not enough: a method that generates an
  * id, such as a random one, misses a different object in each run. Once it has done so at one site, an unknown object
  * at that site is assumed to be absent, which the executor checks afterwards. All other objects are loaded: a method
- * that is shown a stored object as a new one might not return. One that picks different stored objects in each run is
- * eventually refused.
+ * that is shown a stored object as a new one might not return. One that picks different stored objects in each run has
+ * them loaded while it waits, and is eventually refused if the store does not answer in time.
  */
 export class Interruptions {
   readonly #lanes = { timers: new Attempts(), calls: new Attempts() };
@@ -51,9 +54,9 @@ export class Interruptions {
     return this.#lanes.timers.isStuck || this.#lanes.calls.isStuck;
   }
 
-  /** The sites at which an unknown object is assumed to be absent. */
-  generatedIdSites(lane: Lane): ReadonlySet<string> {
-    return this.#lanes[lane].generatedIdSites;
+  /** The sites at which the lane's head has needed another object in each run. */
+  varyingSites(lane: Lane): ReadonlyMap<string, Variation> {
+    return this.#lanes[lane].sites;
   }
 
   /** Whether the lane's head must fail if it is interrupted again. */
@@ -70,7 +73,7 @@ export class Interruptions {
 
   begin(): void {
     for (const lane of Object.values(this.#lanes)) {
-      if (++lane.count > MAX_INTERRUPTIONS) lane.generatedIdSites.clear();
+      if (++lane.count > MAX_INTERRUPTIONS) lane.sites.clear();
       lane.isStuck = false;
       lane.previousMiss = lane.miss;
       lane.miss = undefined;
@@ -87,8 +90,8 @@ export class Interruptions {
     lane.isStuck = isFirst;
     if (miss === undefined) return;
     const { site, object } = miss;
-    if (isFirst && previousMiss?.isAbsent && previousMiss.site === site && previousMiss.object !== object)
-      lane.generatedIdSites.add(site);
+    if (isFirst && previousMiss?.site === site && previousMiss.object !== object)
+      lane.sites.set(site, previousMiss.isAbsent ? "generates" : "picks");
     lane.miss = { ...miss, isAbsent: false };
   }
 
@@ -111,7 +114,7 @@ export class Interruptions {
     for (const lane of Object.values(this.#lanes)) {
       if (lane.isStuck) continue;
       lane.count = 0;
-      if (lane.generatedIdSites.size > 0) lane.generatedIdSites.clear();
+      if (lane.sites.size > 0) lane.sites.clear();
     }
   }
 

@@ -2,6 +2,7 @@ import {
   type Cursor,
   type FindQuery,
   type FoundPage,
+  type Holders as HoldersAnswer,
   type IndexRefusal,
   type Query,
   type RowPage,
@@ -10,10 +11,12 @@ import {
   type View,
 } from "../store/protocol.ts";
 import type { CachedObject } from "./cached-object.ts";
-import type { ReadNow } from "./runner.ts";
+import type { Holders, ReadNow } from "./runner.ts";
 
 /** How long one batch may go on loading objects synchronously, in milliseconds. It blocks its thread meanwhile. */
 const LOADING_MS = 250;
+/** How many entries one request looks up. They fit into it at any length. */
+const KEYS_PER_REQUEST = 1_024;
 
 /** Reads the store for the running methods of one batch, synchronously. */
 export class Lookups {
@@ -47,6 +50,23 @@ export class Lookups {
   search(query: FindQuery): FoundPage | IndexRefusal | undefined {
     const answer = this.#readNow?.(query) as FoundPage | IndexRefusal | undefined;
     return answer === undefined || "refusal" in answer || answer.version === this.#version ? answer : undefined;
+  }
+
+  /** Undefined as for `search`. */
+  holdersOf(keys: readonly string[]): Holders | undefined {
+    const holders = new Map<string, string | null>();
+    for (const query of queriesForHolders(keys)) {
+      const answer = this.#readNow?.(query) as HoldersAnswer | undefined;
+      if (answer?.version !== this.#version) return undefined;
+      for (const [at, key] of query.keys.entries()) holders.set(key, answer.ids[at] ?? null);
+    }
+    return holders;
+  }
+}
+
+export function* queriesForHolders(keys: readonly string[]): Generator<Query & { ask: "holders" }> {
+  for (let from = 0; from < keys.length; from += KEYS_PER_REQUEST) {
+    yield { ask: "holders", keys: keys.slice(from, from + KEYS_PER_REQUEST) };
   }
 }
 

@@ -85,10 +85,11 @@ export class MethodScope implements Scope {
       if (mistake !== undefined) batch.warnings.once(mistake, "ERR_INVALID_OPTION", mistake);
     }
     return findInMethod(plan, {
-      index: batch.indexes?.named(name, index),
+      index: batch.indexes?.forQuery(name, index),
       classes: loaded.classes,
-      changed: transaction.overriding(batch.cache.used.filter((object) => classIn(object.name) === name)),
+      overrides: transaction.overriding(batch.cache.used.filter((object) => classIn(object.name) === name)),
       ask: (query) => batch.search(query),
+      requireFirst: () => batch.requireFirst(),
       abort: (error) => transaction.abort(error),
     });
   }

@@ -3,7 +3,6 @@ import type { Catalog } from "../classes/catalog.ts";
 import type { ObjectClass } from "../classes/class-definition.ts";
 import { classIn } from "../common/object-names.ts";
 import { type Effect, ROWS } from "../store/protocol.ts";
-import type { BatchIndexes } from "./batch-indexes.ts";
 import { CachedObject } from "./cached-object.ts";
 import type { Update } from "./runner.ts";
 import type { Warnings } from "./warnings.ts";
@@ -108,11 +107,10 @@ export class ObjectCache {
   }
 
   /** Ends the open batch, and appends its changed rows. @param keepsRows see `Work`. */
-  seal(effects: Effect[], keepsRows: boolean, indexes: BatchIndexes | undefined): void {
+  seal(effects: Effect[], keepsRows: boolean): void {
     for (const object of this.#used) {
-      const hint = indexes?.hintFor(object);
       const rows = object.seal(keepsRows);
-      if (rows) effects.push(hint === undefined ? [ROWS, object.name, rows] : [ROWS, object.name, rows, hint]);
+      if (rows) effects.push([ROWS, object.name, rows]);
     }
   }
 

@@ -30,7 +30,7 @@ import { PAGE_TIMERS } from "../store/timers.ts";
 import { NO_CLASSES } from "../values/classes.ts";
 import { serialize } from "../values/copy.ts";
 import { isObject } from "../values/format.ts";
-import { BatchIndexes } from "./batch-indexes.ts";
+import { BatchIndexes, type KeySource } from "./batch-indexes.ts";
 import type { CachedObject } from "./cached-object.ts";
 import { type DueTimer, DueTimers } from "./due-timers.ts";
 import { hasSameArguments, type Idempotency, receiptOf } from "./idempotency.ts";
@@ -38,7 +38,16 @@ import { type Interruptions, type Lane, siteOf } from "./interruptions.ts";
 import { hasThrown } from "./invoke.ts";
 import type { Lookups } from "./lookups.ts";
 import type { ObjectCache } from "./object-cache.ts";
-import { type Builtin, type Invocation, type Outcome, timerName, type Visibility, type Work } from "./runner.ts";
+import {
+  type Builtin,
+  type Holders,
+  type Invocation,
+  type Outcome,
+  type Peeked,
+  timerName,
+  type Visibility,
+  type Work,
+} from "./runner.ts";
 import { Transaction, type TransactionHost } from "./transaction.ts";
 import type { Warnings } from "./warnings.ts";
 
@@ -73,8 +82,11 @@ export interface Environment {
   readonly now: () => number;
   /** Milliseconds since 1970. */
   readonly wallNow: () => number;
-  /** Runs the user's code for the item at this position in the batch: timers first, then calls. */
-  readonly enter?: <Result>(position: number, code: () => Result) => Result;
+  /**
+   * Runs the user's code for the item at this position in the batch: timers first, then calls.
+   * @param isSpeculative whether the code may see a state that it would not see after the earlier items.
+   */
+  readonly enter?: <Result>(position: number, code: () => Result, isSpeculative: boolean) => Result;
 }
 
 /** A batch either runs work, or peeks: it runs reads while another batch is in flight, and changes nothing. */
@@ -83,7 +95,7 @@ export type Mode =
   | { readonly interruptions?: undefined; readonly lookups?: undefined; readonly visibility: Visibility };
 
 /** A batch while it runs: the transactions of its timers and calls, in order, and their effects. */
-export class OpenBatch implements TransactionHost {
+export class OpenBatch implements TransactionHost, KeySource {
   readonly cache: ObjectCache;
   readonly warnings: Warnings;
   readonly argument: unknown;
@@ -94,6 +106,9 @@ export class OpenBatch implements TransactionHost {
   readonly assumed: string[] = [];
   /** See `Batch.unanswered`. */
   unanswered: FindQuery | undefined;
+  /** See `Batch.timers` and `Batch.isDeferred`. */
+  timers = 0;
+  isDeferred = false;
   /** See `Batch.independent`. */
   readonly independent: number[] = [];
   /** The running or latest call. */
@@ -115,6 +130,10 @@ export class OpenBatch implements TransactionHost {
   #lane: Lane = "timers";
   /** Whether it is the first one of its lane in this batch. */
   #isFirst = true;
+  /** How many timers and calls have completed. */
+  #completed = 0;
+  /** Whether it has assumed that an object is absent or a key is free. */
+  #hasAssumed = false;
   /** When the running timer was due. */
   #due: number | undefined;
   #isEntered = false;
@@ -132,7 +151,7 @@ export class OpenBatch implements TransactionHost {
     this.#interruptions = interruptions;
     interruptions?.begin();
     this.#work = work;
-    this.indexes = work.indexes.length > 0 ? new BatchIndexes(work) : undefined;
+    this.indexes = work.indexes.length > 0 ? new BatchIndexes(work, this) : undefined;
     this.#environment = environment;
     this.#scope = scope;
     this.#began = environment.now();
@@ -140,17 +159,19 @@ export class OpenBatch implements TransactionHost {
 
   /** Runs the first timers that are due. @returns the objects that the others need. */
   runTimers(): Cursor[] {
-    const { timers, calls, dueBy, mayChain } = this.#work;
+    const { timers, calls, dueBy } = this.#work;
     if (timers.length === 0) return [];
     const queue = new DueTimers(timers, dueBy, this.effects);
     for (let count = 0; count < PAGE_TIMERS && (count === 0 || !this.#isFull(0.5)); count++) {
       const next = queue.take();
-      if (next === undefined || (next.position === undefined && !mayChain)) break;
+      if (next === undefined || (next.position === undefined && !this.#isOptimistic)) break;
       this.#position = next.position ?? timers.length + calls.length;
       this.#isFirst = count === 0;
       if (this.#isWaiting() || !this.#runTimer(next, queue)) {
         return this.#lookAhead(timers.slice(queue.taken).map(invocationOf), queue.taken);
       }
+      this.timers++;
+      this.#completed++;
     }
     return [];
   }
@@ -164,12 +185,29 @@ export class OpenBatch implements TransactionHost {
       this.#position = timers.length + outcomes.length;
       this.#isFirst = outcomes.length === 0;
       const outcome = this.#isWaiting() ? STALLED : this.#runCall(call);
-      if (this.isPeeking && (outcome === STALLED || !this.#hasPeeked(call))) break;
-      if (outcome === STALLED) return this.#lookAhead(calls.slice(outcomes.length + 1), this.#position + 1);
+      if (outcome === STALLED) {
+        this.isDeferred = this.transaction.isDeferred;
+        return this.#lookAhead(calls.slice(outcomes.length + 1), this.#position + 1);
+      }
       if (this.#isIndependent(call)) this.independent.push(outcomes.length);
       outcomes.push(outcome);
+      this.#completed++;
     }
     return [];
+  }
+
+  /** See `Runner.peek`. */
+  peekCalls(): Peeked {
+    const peeked: Peeked[number][] = [];
+    this.#lane = "calls";
+    for (const [position, call] of this.#work.calls.entries()) {
+      if (peeked.length > 0 && this.#isFull(1)) break;
+      this.#position = position;
+      const outcome = this.#runCall(call);
+      if (outcome !== STALLED && this.#hasPeeked(call)) peeked.push([position, outcome]);
+      else if (this.#mode.visibility === "unchanged") break;
+    }
+    return peeked;
   }
 
   times(): Times {
@@ -199,7 +237,8 @@ export class OpenBatch implements TransactionHost {
     this.#isEntered = true;
     this.#thread.scope = this.#scope;
     try {
-      const entered = enter === undefined ? code : () => enter(this.#position, code);
+      const entered =
+        enter === undefined ? code : () => enter(this.#position, code, this.#hasAssumed || this.transaction.isProbing);
       const context = this.#lane === "timers" ? emptyContext() : this.#call?.context;
       return context === undefined ? entered() : context.runInAsyncScope(entered);
     } finally {
@@ -226,18 +265,42 @@ export class OpenBatch implements TransactionHost {
   onMiss(object: CachedObject): void {
     const { reach, isVoid } = this.transaction;
     const site = siteOf(this.#call as Invocation, reach, object.name);
-    if (object.next === "" && this.#interruptions?.generatedIdSites(this.#lane).has(site)) {
-      object.clear();
-      object.inBatch = "replaced";
-      this.assumed.push(object.name);
-    } else if (reach > BATCHED_REACH && !isVoid) this.#mode.lookups?.load(object);
+    const variation = this.#interruptions?.varyingSites(this.#lane).get(site);
+    const isGenerated = variation === "generates" && object.next === "";
+    const loadsNow = !this.#isOptimistic || (!isGenerated && (reach > BATCHED_REACH || variation !== undefined));
+    if (loadsNow && !isVoid) this.#mode.lookups?.load(object);
+    if (!isGenerated || object.next !== "" || !(this.#isOptimistic || this.#completed === 0)) return;
+    object.clear();
+    object.inBatch = "replaced";
+    this.assumed.push(object.name);
+    this.#hasAssumed = true;
+  }
+
+  holdersOf(keys: readonly string[]): Holders | undefined {
+    if (!this.#isOptimistic) {
+      const holders = this.#mode.lookups?.holdersOf(keys);
+      if (holders !== undefined) return holders;
+      if (this.#completed > 0 || this.#interruptions?.isHopeless(this.#lane)) throw this.transaction.defer();
+    }
+    this.#hasAssumed = true;
+    return undefined;
+  }
+
+  /**
+   * Defers the running call to the next batch, unless it is the first item of this one. That is for outcomes which depend on
+   * what the store makes of the earlier items' changes. @throws to interrupt the call.
+   */
+  requireFirst(): void {
+    if (this.#completed > 0) throw this.transaction.defer();
   }
 
   /** The store's answer to a query of the running call. @throws to interrupt the call; RaftError `ERR_LIMIT_EXCEEDED`. */
   search(query: FindQuery): FoundPage | IndexRefusal {
     const { transaction } = this;
     if (this.#work.format < EACH_FORMAT) throw transaction.abort(oldOwner("queries in methods"));
-    if (++transaction.searches > MAX_SEARCHES) {
+    // The changes of earlier calls affect how many requests a query takes.
+    if (++transaction.searches > MAX_SEARCHES / 2) this.requireFirst();
+    if (transaction.searches > MAX_SEARCHES) {
       const message = `the queries of a call may make ${MAX_SEARCHES} requests: divide the work with schedule()`;
       throw transaction.abort(new RaftError("ERR_LIMIT_EXCEEDED", message));
     }
@@ -265,7 +328,12 @@ export class OpenBatch implements TransactionHost {
     return this.transaction.reached.every((name) => !this.#copies?.get(name)?.isChanged);
   }
 
+  get #isOptimistic(): boolean {
+    return this.#work.strategy === "optimistic";
+  }
+
   #isFull(share: number): boolean {
+    if (this.#hasAssumed && !this.#isOptimistic) return true;
     if (this.assumed.length >= share * BATCH_ASSUMED) return true;
     if (this.#length >= share * BATCH_LENGTH || this.#events >= share * BATCH_EVENTS) return true;
     return this.#environment.now() - this.#began >= share * BATCH_MS;
@@ -427,8 +495,9 @@ export class OpenBatch implements TransactionHost {
    */
   #lookAhead(later: readonly Invocation[], first: number): Cursor[] {
     const missing = new Set<CachedObject>(this.transaction.missing);
-    let probes =
-      this.transaction.reach > 1 && !this.#interruptions?.generatedIdSites(this.#lane).size ? FRUITLESS_PROBES : 0;
+    const isVarying = this.#interruptions?.varyingSites(this.#lane).size !== 0;
+    const { reach, isDeferred } = this.transaction;
+    let probes = reach > 1 && this.#isOptimistic && !isVarying && !isDeferred ? FRUITLESS_PROBES : 0;
     for (const [at, call] of later.entries()) {
       const { object: name, method, args, isBuiltin } = call;
       if (isBuiltin && method !== "exists" && method !== "delete" && method !== "load") continue;

@@ -11,7 +11,8 @@ import { hasThrown } from "./invoke.ts";
 import type { Outcome, ReadNow } from "./runner.ts";
 import {
   type Lookup,
-  NO_CALL,
+  NO_ITEM,
+  NO_REQUEST,
   type RunnerData,
   type RunnerReply,
   type RunnerRequest,
@@ -28,7 +29,7 @@ async function main(data: RunnerData, app: MessagePort): Promise<void> {
   let catalog: Catalog;
   try {
     replaceTime();
-    calls.enter("load", NO_CALL);
+    calls.enter("load", NO_REQUEST);
     catalog = await importCatalog(module, isMany, leftOut);
   } catch (error) {
     reply({ failure: sendThrown(error), mayLoadOnRetry: mayLoadOnRetry(error, leftOut) });
@@ -37,9 +38,9 @@ async function main(data: RunnerData, app: MessagePort): Promise<void> {
     calls.leave();
   }
   let time = 0;
-  const enter = <Result>(position: number, code: () => Result): Result => {
+  const enter = <Result>(position: number, code: () => Result, isSpeculative: boolean): Result => {
     time = Math.max(time, wallNow());
-    calls.enter("apply", position);
+    calls.enter(isSpeculative ? "query" : "apply", position);
     beginCommand({ index: 0, time });
     try {
       return code();
@@ -61,8 +62,9 @@ async function main(data: RunnerData, app: MessagePort): Promise<void> {
   const runner = new InstanceRunner({ catalog, argument, cacheBytes, now: performance.now, wallNow, enter });
   app.on("message", (request: RunnerRequest) => {
     try {
+      calls.enter("none", NO_ITEM);
       const result = serve(runner, catalog, request, readNow);
-      calls.enter("none", NO_CALL);
+      calls.enter("none", NO_REQUEST);
       reply({ result });
     } catch (error) {
       reply({ failure: sendThrown(error), mayLoadOnRetry: false });
@@ -88,10 +90,10 @@ function serve(runner: InstanceRunner, catalog: Catalog, request: RunnerRequest,
     case "uncached":
       return runner.uncached(request[1]);
     case "peek":
-      return runner.peek(request[1], request[2]).map(sendOutcome);
+      return runner.peek(request[1], request[2]).map(([position, outcome]) => [position, sendOutcome(outcome)]);
     case "runAside": {
-      const { outcomes, missing } = runner.runAside(request[1], request[2]);
-      return { outcomes: outcomes.map(sendOutcome), missing };
+      const aside = runner.runAside(request[1], { readNow });
+      return { ...aside, outcomes: aside.outcomes.map(sendOutcome) };
     }
     default:
       return runner[request[0]]();

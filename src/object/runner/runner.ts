@@ -62,6 +62,19 @@ export type Outcome =
   | { readonly serialized: string }
   | { readonly thrown: unknown };
 
+/**
+ * How a batch runs its timers and calls:
+ * - `optimistic`: it assumes that new keys are free and generated ids unused, probes the calls behind an interrupted one,
+ *   and runs the timers that it has set itself.
+ * - `pessimistic`: it does none of that, and asks the store while the method waits. If no answer comes, only its first item
+ *   may make an assumption, and the batch ends with that item.
+ * - `serial`: the same, and it has only one item.
+ */
+export type Strategy = "optimistic" | "pessimistic" | "serial";
+
+/** By entry of a unique index, the id of its object; null if it is free. */
+export type Holders = ReadonlyMap<string, string | null>;
+
 /** The input of a batch, timers first. All of it reflects the version that the runner has. */
 export interface Work {
   /** Unique among all batches. The keys of new timers are derived from it. */
@@ -72,8 +85,7 @@ export interface Work {
   readonly timers: readonly KeyedTimer[];
   /** The time up to which `timers` were read. */
   readonly dueBy: number;
-  /** Whether the batch may run timers that it has set itself. Otherwise its timers end before the first of those. */
-  readonly mayChain: boolean;
+  readonly strategy: Strategy;
   /** By `timerName`, the errors of timers that have killed the runner's thread. They fail without running. */
   readonly crashed: ReadonlyMap<string, string>;
   readonly calls: readonly Invocation[];
@@ -84,8 +96,8 @@ export interface Work {
   readonly keepsRows: boolean;
   /** The indexes whose keys are to be checked. */
   readonly indexes: readonly StoredIndex[];
-  /** Entries of unique indexes that are known to exist, with the ids of their objects. */
-  readonly holders: ReadonlyMap<string, string>;
+  /** What the executor has looked up. */
+  readonly holders: Holders;
 }
 
 export function timerName(object: string, key: string): string {
@@ -99,6 +111,10 @@ export interface Batch {
    * not loaded. The other calls have had no effect.
    */
   readonly outcomes: readonly Outcome[];
+  /** How many timers have run. */
+  readonly timers: number;
+  /** Whether the call after the outcomes must be the first item of its batch. */
+  readonly isDeferred: boolean;
   /** The positions of the outcomes of those reads that have used nothing which the batch had changed. */
   readonly independent: readonly number[];
   readonly effects: readonly Effect[];
@@ -110,8 +126,8 @@ export interface Batch {
    * The objects that it has assumed to be absent without loading them. If one exists, the batch must be rolled back.
    */
   readonly assumed: readonly string[];
-  /** The same for entries of unique indexes that it has assumed to be free. */
-  readonly assumedKeys: readonly string[];
+  /** The same for the entries of unique indexes that it has taken to be free. */
+  readonly freeKeys: readonly string[];
   /** How many objects it has loaded synchronously, and how many were evicted since the previous batch. */
   readonly loads: number;
   readonly evictions: number;
@@ -120,7 +136,13 @@ export interface Batch {
 }
 
 /** The result of `Runner.runAside`. */
-export type Aside = Pick<Batch, "outcomes" | "missing">;
+export type Aside = Pick<Batch, "outcomes" | "missing" | "unanswered">;
+
+/** The input of `Runner.runAside`: reads, and all that they may use of the store. */
+export type AsideWork = Pick<Work, "calls" | "version" | "format" | "indexes"> & Pick<View, "pages">;
+
+/** The outcomes of those reads that had all they needed, with their positions. */
+export type Peeked = readonly (readonly [position: number, outcome: Outcome])[];
 
 /** The fields of a `RaftError`, which itself cannot cross threads. */
 export type Warning = readonly [code: RaftErrorCode, message: string];
@@ -159,12 +181,12 @@ export interface Runner {
   storedText?(object: string): string | undefined;
   run(work: Work, source?: Source): Batch | Promise<Batch>;
   /**
-   * Runs reads on the committed state while a batch is in flight.
-   * @returns the outcomes of a prefix of them.
+   * Runs reads on the committed state while a batch is in flight. With `unchanged` they keep their order, so it stops at the
+   * first that it cannot answer.
    */
-  peek(calls: readonly Invocation[], visibility: Visibility): readonly Outcome[] | Promise<readonly Outcome[]>;
-  /** Runs reads on these pages alone, at any time. Nothing is kept, and the cache is not used. */
-  runAside(calls: readonly Invocation[], pages: View["pages"]): Aside | Promise<Aside>;
+  peek(calls: readonly Invocation[], visibility: Visibility): Peeked | Promise<Peeked>;
+  /** Runs reads on their pages alone, at any time. Nothing is kept, and the cache is not used. */
+  runAside(work: AsideWork, source?: Source): Aside | Promise<Aside>;
   keep(): void;
   rollBack(): void | Promise<void>;
   /** Limits how long a call may still take, since the app is stopping. */
@@ -175,13 +197,13 @@ export interface Runner {
 /** Thrown by a runner whose thread has died. The operation had no effect, and the cache is empty. */
 export class RunnerLost {
   /**
-   * The position of the item that was running in the operation: timers first, then calls. A timer that the batch had
-   * set itself has the position after all of them.
+   * The position of the item that has certainly killed the thread: timers first, then calls. It is `unknown` if any item of
+   * the operation may have, and `other` if another operation has.
    */
-  readonly culprit: number | undefined;
+  readonly culprit: number | "unknown" | "other";
   readonly error: RaftError;
 
-  constructor(culprit: number | undefined, error: RaftError) {
+  constructor(culprit: RunnerLost["culprit"], error: RaftError) {
     this.culprit = culprit;
     this.error = error;
   }

@@ -1,7 +1,7 @@
 import type { MessagePort } from "node:worker_threads";
 import type { Description } from "../classes/description.ts";
 import type { Query } from "../store/protocol.ts";
-import type { Invocation, Update, Visibility, Work } from "./runner.ts";
+import type { AsideWork, Invocation, Update, Visibility, Work } from "./runner.ts";
 import type { SentThrown } from "./thrown.ts";
 
 /** What the thread of a module is started with. */
@@ -26,7 +26,7 @@ export type RunnerRequest =
   | readonly ["run", Work]
   | readonly ["uncached", readonly string[]]
   | readonly ["peek", readonly Invocation[], Visibility]
-  | readonly ["runAside", readonly Invocation[], Update["pages"]];
+  | readonly ["runAside", AsideWork];
 
 /** The answer to "describe", by class name. */
 export type SentDescriptions = ReadonlyMap<string, Omit<Description, "classes"> & { readonly hasClasses: boolean }>;
@@ -36,10 +36,14 @@ export type RunnerReply =
   | { readonly result: unknown }
   | { readonly failure: SentThrown; readonly mayLoadOnRetry: boolean };
 
-/** Sent during "run", by a method that waits for the store's answer. */
+/** Sent during "run" or "runAside", by a method that waits for the store's answer. */
 export interface Lookup {
   readonly query: Query;
 }
 
-/** The index of a `MachineCalls` while no call of a batch is running. */
-export const NO_CALL = -1;
+/*
+ * The thread's `MachineCalls` tells how it has died. The call is "apply" in a method, "query" in one that runs speculatively,
+ * and otherwise "none". The index is the position of the latest item in the current request, or one of these.
+ */
+export const NO_ITEM = -2;
+export const NO_REQUEST = -1;

@@ -8,9 +8,11 @@ import type { Cursor } from "../store/protocol.ts";
 import { hasThrown } from "./invoke.ts";
 import {
   type Aside,
+  type AsideWork,
   type Batch,
   type Invocation,
   type Outcome,
+  type Peeked,
   type Runner,
   RunnerLost,
   type Source,
@@ -20,7 +22,7 @@ import {
 } from "./runner.ts";
 import {
   type Lookup,
-  NO_CALL,
+  NO_REQUEST,
   type RunnerData,
   type RunnerReply,
   type RunnerRequest,
@@ -38,17 +40,31 @@ export interface ThreadRunnerOptions extends Pick<RunnerData, "module" | "isMany
   readonly onLost: (error: RaftError) => void;
 }
 
-/** Runs methods in a dedicated thread. If a method hangs or kills the thread, the next `run` starts a new one. */
+/** A request without a reply. */
+interface Pending {
+  readonly request: RunnerRequest;
+  readonly resolve: (reply: RunnerReply) => void;
+  readonly reject: (lost: RunnerLost) => void;
+}
+
+/** Runs methods in a dedicated thread. If a method hangs or kills the thread, the next method starts a new one. */
 export class ThreadRunner implements Runner {
   readonly #options: ThreadRunnerOptions;
   readonly #preloads = new Preloads(appFlags().preloads);
-  /** The requests without a reply, in order. */
-  readonly #waiting: { readonly resolve: (reply: RunnerReply) => void; readonly reject: (lost: RunnerLost) => void }[] =
-    [];
+  /** In order, so the thread serves the first. */
+  readonly #waiting: Pending[] = [];
   #stuckMs: number;
   #thread: SupervisedThread<RunnerReply | Lookup, RunnerRequest> | undefined;
-  /** That of the running batch. */
   #source: Source | undefined;
+  /**
+   * False from the loss of a thread until the next batch. Its successor must cache nothing meanwhile, since it lacks the
+   * changes of the batch that may be in flight.
+   */
+  #hasCache = true;
+  /** Whether the thread has completed an item, which may have left much in its heap. */
+  #hasWorked = false;
+  /** The loss of an idle thread, which the next batch reports. Deferred code of an undone run may be the cause. */
+  #unreported: RunnerLost | undefined;
   #isClosed = false;
 
   constructor(options: ThreadRunnerOptions) {
@@ -78,29 +94,36 @@ export class ThreadRunner implements Runner {
   }
 
   async update({ changes, pages }: Update): Promise<void> {
-    if (this.#thread !== undefined) await this.#request(["update", { changes, pages }]);
+    if (this.#hasCache) await this.#request(["update", { changes, pages }]);
   }
 
   async uncached(objects: readonly string[]): Promise<readonly Cursor[]> {
-    return this.#thread === undefined ? [] : this.#request(["uncached", objects]);
+    return this.#hasCache ? this.#request(["uncached", objects]) : [];
   }
 
   async run(work: Work, source?: Source): Promise<Batch> {
+    const lost = this.#unreported;
+    this.#unreported = undefined;
+    if (lost !== undefined) throw lost;
     this.#source = source;
     if (this.#thread === undefined) await this.start();
+    this.#hasCache = this.#thread !== undefined;
     const batch = await this.#request<Batch>(["run", { ...work, calls: work.calls.map(invocationOf) }]);
+    this.#hasWorked ||= batch.outcomes.length + batch.timers > 0;
     return { ...batch, outcomes: batch.outcomes.map(receiveOutcome) };
   }
 
-  async peek(calls: readonly Invocation[], visibility: Visibility): Promise<readonly Outcome[]> {
-    if (this.#thread === undefined) return [];
-    return (await this.#request<Outcome[]>(["peek", calls.map(invocationOf), visibility])).map(receiveOutcome);
+  async peek(calls: readonly Invocation[], visibility: Visibility): Promise<Peeked> {
+    if (!this.#hasCache) return [];
+    const peeked = await this.#request<Peeked>(["peek", calls.map(invocationOf), visibility]);
+    return peeked.map(([position, outcome]) => [position, receiveOutcome(outcome)]);
   }
 
-  async runAside(calls: readonly Invocation[], pages: Update["pages"]): Promise<Aside> {
-    if (this.#thread === undefined) return { outcomes: [], missing: [] };
-    const { outcomes, missing } = await this.#request<Aside>(["runAside", calls.map(invocationOf), pages]);
-    return { outcomes: outcomes.map(receiveOutcome), missing };
+  async runAside(work: AsideWork, source?: Source): Promise<Aside> {
+    this.#source = source;
+    if (this.#thread === undefined) await this.start();
+    const aside = await this.#request<Aside>(["runAside", { ...work, calls: work.calls.map(invocationOf) }]);
+    return { ...aside, outcomes: aside.outcomes.map(receiveOutcome) };
   }
 
   keep(): void {
@@ -137,8 +160,8 @@ export class ThreadRunner implements Runner {
 
   #send(request: RunnerRequest): Promise<RunnerReply> {
     return new Promise((resolve, reject) => {
-      if (this.#thread === undefined) throw new RunnerLost(undefined, stopped());
-      this.#waiting.push({ resolve, reject });
+      if (this.#thread === undefined) throw new RunnerLost("unknown", stopped());
+      this.#waiting.push({ request, resolve, reject });
       this.#thread.send(request);
     });
   }
@@ -147,8 +170,9 @@ export class ThreadRunner implements Runner {
     const { module, isMany, argument, cacheBytes } = this.#options;
     const memory = createMachineCalls(1);
     const calls = new MachineCalls(memory, 0);
-    calls.enter("none", NO_CALL);
+    calls.enter("none", NO_REQUEST);
     const thread = "the object's thread";
+    let stuckAt: number | undefined;
     const { port1: port, port2: ownPort } = new MessageChannel();
     const word = new Int32Array(new SharedArrayBuffer(4));
     const answer = async ({ query }: Lookup) => {
@@ -167,20 +191,53 @@ export class ThreadRunner implements Runner {
       wording: {
         thread,
         uncaught: ["ERR_MACHINE_THREW", `${thread} crashed`],
-        stuck: (stuckMs) => `${thread} was terminated: its code did not return within stuckMs, ${stuckMs} ms`,
+        stuck: (stuckMs) => {
+          stuckAt = calls.count;
+          return `${thread} was terminated: its code did not return within stuckMs, ${stuckMs} ms`;
+        },
       },
       onMessage: (message) => ("query" in message ? void answer(message) : this.#waiting.shift()?.resolve(message)),
-      onExit: (exit) => this.#onExit(exit),
+      onExit: (exit) => this.#onExit(exit, stuckAt !== undefined && stuckAt !== calls.count),
     });
   }
 
-  #onExit({ code, error: known, call: { index } }: ThreadExit): void {
+  /** @param hasMovedOn whether the code that counted as stuck has returned before the thread was terminated. */
+  #onExit(exit: ThreadExit, hasMovedOn: boolean): void {
     this.#thread = undefined;
-    const error = known ?? new RaftError("ERR_MACHINE_THREW", `the object's thread exited with code ${code}`);
-    const lost = new RunnerLost(index === NO_CALL ? undefined : index, error);
-    for (const { reject } of this.#waiting.splice(0)) reject(lost);
+    this.#hasCache = false;
+    const error = exit.error ?? new RaftError("ERR_MACHINE_THREW", `the object's thread exited with code ${exit.code}`);
+    const waiting = this.#waiting.splice(0);
+    const isAttributable = exit.call.index !== NO_REQUEST && !hasMovedOn;
+    for (const [at, { request, reject }] of waiting.entries()) {
+      reject(
+        new RunnerLost(
+          !isAttributable ? "unknown" : at > 0 ? "other" : culpritOf(request, exit, this.#hasWorked),
+          error,
+        ),
+      );
+    }
+    this.#hasWorked = false;
+    const isReported = waiting.some(
+      ({ request: [kind] }) => kind !== "keep" && kind !== "rollBack" && kind !== "uncached",
+    );
+    if (!isReported && error.code !== "ERR_STOPPED") this.#unreported = new RunnerLost("unknown", error);
     if (error.code !== "ERR_STOPPED") this.#options.onLost(error);
   }
+}
+
+/** Which item has killed the thread while it served this request. */
+function culpritOf(request: RunnerRequest, { call, error }: ThreadExit, hasWorked: boolean): RunnerLost["culprit"] {
+  // The last allocation need not be that of the item which has filled the heap.
+  const isOutOfMemory = (error?.cause as NodeJS.ErrnoException | undefined)?.code === "ERR_WORKER_OUT_OF_MEMORY";
+  if (hasOneItem(request)) return isOutOfMemory && hasWorked ? "unknown" : 0;
+  return call.call === "apply" && !isOutOfMemory ? call.index : "unknown";
+}
+
+function hasOneItem([kind, work]: RunnerRequest): boolean {
+  if (kind === "peek") return work.length === 1;
+  if (kind === "runAside") return work.calls.length === 1;
+  // A timer may have set another one, which the batch runs too.
+  return kind === "run" && (work.strategy === "serial" || (work.timers.length === 0 && work.calls.length === 1));
 }
 
 function invocationOf({ object, method, isBuiltin, args, isRead, idempotency }: Invocation): Invocation {

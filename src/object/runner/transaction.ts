@@ -9,6 +9,7 @@ import { serialize } from "../values/copy.ts";
 import { Misuse } from "../values/refusal.ts";
 import type { BatchIndexes, IndexKeys } from "./batch-indexes.ts";
 import type { CachedObject, Loader } from "./cached-object.ts";
+import type { Override } from "./find-in-method.ts";
 import { argumentsOf, invoke, outcomeOf } from "./invoke.ts";
 import type { Invocation, Outcome } from "./runner.ts";
 import type { Warnings } from "./warnings.ts";
@@ -73,6 +74,8 @@ export class Transaction {
   /** How many requests its queries have made, and the one that got no answer. It has then had no effect. */
   searches = 0;
   unanswered: FindQuery | undefined;
+  /** Whether it must be the first item of its batch, and is not. It has then had no effect. */
+  isDeferred = false;
   /** How many characters of rows it has changed. */
   changedLength = 0;
 
@@ -100,9 +103,14 @@ export class Transaction {
     return this.searches > 0 || this.#reached.some((object) => object.isChanged);
   }
 
-  /** Whether it must run again, since it lacked an object or an answer. */
+  /** Whether it must run again, since it lacked an object or an answer, or was deferred. */
   get isInterrupted(): boolean {
-    return this.missing.length > 0 || this.unanswered !== undefined;
+    return this.missing.length > 0 || this.unanswered !== undefined || this.isDeferred;
+  }
+
+  /** Whether it runs only to find out which objects it needs. */
+  get isProbing(): boolean {
+    return this.#isProbing;
   }
 
   /** Whether it runs only to find out which objects it needs, or will be discarded anyway. */
@@ -215,15 +223,22 @@ export class Transaction {
     throw this.abort(INTERRUPTED);
   }
 
-  /** Those of these objects that may differ from the store, each with its instance, or undefined if it is absent. */
-  overriding(objects: readonly CachedObject[]): Map<CachedObject, object | undefined> {
-    const found = new Map<CachedObject, object | undefined>();
+  /** Those of these objects that may differ from the store. */
+  overriding(objects: readonly CachedObject[]): Map<CachedObject, Override> {
+    const found = new Map<CachedObject, Override>();
     for (const object of objects) {
-      if (!object.isChanged && !this.#frames.some((frame) => frame.object === object)) continue;
-      if (!object.exists || this.#unborn?.get(object)?.() === false) found.set(object, undefined);
-      else if (object.isAdopted) found.set(object, object.state?.instance);
+      const isRunning = this.#frames.some((frame) => frame.object === object);
+      if (!isRunning && !object.isChanged) continue;
+      if (!object.exists || this.#unborn?.get(object)?.() === false) found.set(object, "absent");
+      else if (object.isAdopted) found.set(object, isRunning ? "running" : "changed");
     }
     return found;
+  }
+
+  /** Interrupts the call until the earlier ones are committed. @returns the error, to be thrown. */
+  defer(): Error {
+    if (!this.isInterrupted) this.isDeferred = true;
+    return this.abort(INTERRUPTED);
   }
 
   /** Interrupts the call until a request has been answered. @returns the error, to be thrown. */

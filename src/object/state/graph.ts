@@ -3,7 +3,17 @@ import { isObject } from "../values/format.ts";
 import { Misuse } from "../values/refusal.ts";
 import { objectsIn } from "./detach.ts";
 import { Field, Root } from "./fields.ts";
-import { type Encoding, INSTANCE_ID, NO_REFS, Node, type Row, type Tracker } from "./rows.ts";
+import {
+  type Encoding,
+  FIELD_PREFIX,
+  INSTANCE_ID,
+  NO_REFS,
+  NODE_PREFIX,
+  Node,
+  ROOT_KEY,
+  type Row,
+  type Tracker,
+} from "./rows.ts";
 import { Stamps } from "./stamp.ts";
 import { AFTER_RETURN } from "./state.ts";
 import { Entry, Table } from "./table.ts";
@@ -88,6 +98,13 @@ export class Graph implements Tracker {
       this.touch(node);
       if (node instanceof Table) this.touchEntries(node);
     }
+  }
+
+  /** The root, a field or a node. */
+  rowAt(key: string): Row | undefined {
+    if (key === ROOT_KEY) return this.root;
+    if (key.startsWith(FIELD_PREFIX)) return this.fields.get(Number(key.slice(FIELD_PREFIX.length)));
+    return key.startsWith(NODE_PREFIX) ? this.nodes.get(Number(key.slice(NODE_PREFIX.length))) : undefined;
   }
 
   /** The stored text of each row, by its key. What the running call has changed is not in it. */

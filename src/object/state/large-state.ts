@@ -89,6 +89,14 @@ export class LargeState implements State {
     return this.#graph.texts();
   }
 
+  rowAt(key: string): string | undefined {
+    return this.#graph.rowAt(key)?.stored?.text;
+  }
+
+  entriesOf(table: number): Iterable<readonly [key: string, text: string]> {
+    return (this.#graph.nodes.get(table) as Table).texts();
+  }
+
   /** Like `transact`, but the object may grow to any length. */
   transactWithoutLimit(work: () => void): void {
     const rules = this.#rules;

@@ -176,6 +176,14 @@ export class SmallState implements State {
     return objectsOf(this.instance);
   }
 
+  rowAt(key: string): string | undefined {
+    return key === WHOLE_KEY && this.#text !== NO_TEXT ? this.#text : undefined;
+  }
+
+  entriesOf(): [] {
+    return [];
+  }
+
   mark(): Savepoint {
     return this.#text;
   }

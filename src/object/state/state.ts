@@ -59,6 +59,11 @@ export interface State {
   /** Within a transaction: the objects of the state that it can have obtained so far, and perhaps others. */
   objects(): ReadonlySet<object>;
 
+  /** The text of a row after the last transaction, without pages. Not for the entries of tables. */
+  rowAt(key: string): string | undefined;
+  /** Between transactions: the keys and texts of a table's entries. */
+  entriesOf(table: number): Iterable<readonly [key: string, text: string]>;
+
   /** Between transactions: a savepoint for `rewind`. It differs from an earlier one if the state has changed since. */
   mark(): Savepoint;
   /** Undoes the transactions since a `mark`. */

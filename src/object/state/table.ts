@@ -110,6 +110,15 @@ export class Table extends Node implements Observer {
     for (const item of this.#entries.keys()) yield this.entryOf(item) as Entry;
   }
 
+  /** The keys and stored texts of the entries. Unlike `entries`, it leaves them compact. */
+  *texts(): Generator<readonly [key: string, text: string]> {
+    for (const [item, known] of this.#entries) {
+      const entry = typeof known === "number" ? new Entry(this, known, item) : known;
+      const text = entry === known ? entry.stored?.text : entry.textWith(this.valueAt(item));
+      if (text !== undefined) yield [entry.key, text];
+    }
+  }
+
   /** The entries that are kept as rows, among them all that hold objects. */
   *rows(): Generator<Entry> {
     for (const entry of this.#entries.values()) if (typeof entry === "object") yield entry;

@@ -1,7 +1,7 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { deferred } from "../../../src/base/deferred.ts";
-import { objectOf } from "../../../src/index.ts";
+import { find, objectOf } from "../../../src/index.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 
 class Note {
@@ -62,4 +62,51 @@ test("a local read stops loading its objects once it is settled", async () => {
   released.resolve();
   await write;
   expect(runs).toBe(10);
+});
+
+test.each([true, false])(
+  "a local read with a query is answered while a commit waits; the store answers waiting methods: %s",
+  async (answersAtOnce) => {
+    class Ticket {
+      static indexes = { byStatus: ["status"] } as const;
+      static reads = ["count"] as const;
+      status = "new";
+      set(status: string): void {
+        this.status = status;
+      }
+      count(status: string): number {
+        return find(Ticket, "byStatus", { where: [status] }).items.length;
+      }
+    }
+    const cluster = new MemoryCluster();
+    await using app = await cluster.openMany({ Ticket }, { answersAtOnce });
+    await app.Ticket.get("a").set("open");
+    const { held, release } = cluster.holdNext();
+    const write = app.Ticket.get("b", { timeoutMs: 60_000 }).set("open");
+    await held;
+    const local = app.Ticket.get("a", { consistency: "local", timeoutMs: 20_000 });
+    expect(await Promise.all([local.count("open"), local.count("closed")])).toEqual([1, 0]);
+    release();
+    await write;
+  },
+);
+
+test("a local read that cannot be answered holds up no other", async () => {
+  const cluster = new MemoryCluster();
+  const writer = await cluster.openMany({ Note });
+  await Promise.all(["cached", "stored"].map((id) => writer.Note.get(id).set(id)));
+  const app = await cluster.openMany({ Note });
+  await app.Note.get("cached").lengths();
+  const { held, release } = cluster.holdNext();
+  const write = app.Note.get("new", { timeoutMs: 60_000 }).set("xy");
+  await held;
+  // The replica no longer has this object in the executor's version.
+  await writer.Note.get("changed").set("x");
+  const [first, ...others] = ["changed", "cached", "stored"].map((id) =>
+    app.Note.get(id, { consistency: "local", timeoutMs: 20_000 }).lengths(),
+  );
+  expect(await Promise.all(others)).toEqual([[6], [6]]);
+  release();
+  expect([await write, await first]).toEqual([undefined, [1]]);
+  await cluster.store.stop();
 });

@@ -4,7 +4,7 @@ import { deferred } from "../../../src/base/deferred.ts";
 import { RaftError } from "../../../src/base/errors.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 import { enqueue, objectOf, schedule, unschedule } from "../../../src/index.ts";
-import { COMMIT, type Command, type Query, ROWS, SAME_KEYS } from "../../../src/object/store/protocol.ts";
+import { COMMIT, type Command, type Query, ROWS } from "../../../src/object/store/protocol.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 
 // What an executor does while its commit is in flight.
@@ -194,12 +194,7 @@ test("the sole owner's task with a callback takes three commands and two queries
   await iterations(20);
   expect(read.mock.calls.map(([query]) => (query as Query).ask)).toEqual(["view", "view"]);
   const last = propose.mock.lastCall?.[0] as Command;
-  expect(last[0] === COMMIT && last[6].at(-1)).toEqual([
-    ROWS,
-    "Account/a",
-    expect.stringContaining("[1,7]"),
-    SAME_KEYS,
-  ]);
+  expect(last[0] === COMMIT && last[6].at(-1)).toEqual([ROWS, "Account/a", expect.stringContaining("[1,7]")]);
   expect(propose).toHaveBeenCalledTimes(3);
 });
 

@@ -268,14 +268,19 @@ test("a method may make up the ids of new objects", async () => {
   expect(await app.Account.get("stored").total()).toBe(7);
 });
 
-test("a method that needs another stored object in each run is refused in the end", async () => {
-  await using app = await openInMemory({ Actor, Account }, { cacheBytes: 0 });
+test("a method that needs another stored object in each run gets it while it waits, or is refused in the end", async () => {
+  const cluster = new MemoryCluster();
+  const app = await cluster.openMany({ Actor, Account }, { cacheBytes: 0 });
   await Promise.all(Array.from({ length: 2_200 }, (_, id) => app.Account.get(`${id}`).add(1)));
   await app.Actor.get("a").note(1);
   let runs = 0;
   script = () => objectOf(Account, `${runs++}`).add(1);
   await expect(app.Actor.get("a").run()).rejects.toThrow("was interrupted 2048 times");
   expect(await app.Account.get("0").total()).toBe(1);
+  const other = await cluster.openMany({ Actor, Account }, { answersAtOnce: true });
+  runs = 0;
+  expect([await other.Actor.get("a").run(), runs]).toEqual([2, 3]);
+  await cluster.store.stop();
 });
 
 test.each([

@@ -4,11 +4,12 @@ import { SINGLETON } from "../../../object/common/object-names.ts";
 import type { Call } from "../../../object/executor/call-queue.ts";
 import type {
   Aside,
+  AsideWork,
   Batch,
   Invocation,
   Outcome,
+  Peeked,
   Source,
-  Update,
   Visibility,
   Work,
 } from "../../../object/runner/runner.ts";
@@ -115,21 +116,21 @@ export class WatchedRunner extends InspectedRunner {
     super.rollBack();
   }
 
-  override peek(calls: readonly Invocation[], visibility: Visibility): readonly Outcome[] {
+  override peek(calls: readonly Invocation[], visibility: Visibility): Peeked {
     // The batch in flight is undone only while the reads run, so that is when the instance is compared. Among many
     // objects, it is not undone in those that it has created.
     const names = this.#options.catalog.has(SINGLETON) && visibility === "committed" ? [SINGLETON] : [];
-    const outcomes = this.#observing(
+    const peeked = this.#observing(
       () => this.#sample(names),
       () => super.peek(calls, visibility),
     );
-    this.#record(calls, outcomes, () => false, 0);
-    return outcomes;
+    for (const [at, outcome] of peeked) this.#record(calls.slice(at, at + 1), [outcome], () => false, at);
+    return peeked;
   }
 
-  override runAside(calls: readonly Invocation[], pages: Update["pages"]): Aside {
-    const aside = super.runAside(calls, pages);
-    this.#record(calls, aside.outcomes, () => false, 0);
+  override runAside(work: AsideWork, source?: Source): Aside {
+    const aside = super.runAside(work, source);
+    this.#record(work.calls, aside.outcomes, () => false, 0);
     return aside;
   }
 

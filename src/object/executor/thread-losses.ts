@@ -1,0 +1,52 @@
+import type { RaftError } from "../../base/errors.ts";
+import { type RunnerLost, timerName, type Work } from "../runner/runner.ts";
+import type { Call, CallQueue } from "./call-queue.ts";
+import type { Suspects } from "./suspects.ts";
+import type { TimerWatch } from "./timer-watch.ts";
+
+/** The first item fails once the runner's thread has died this many times in a row, with no item identified as the cause. */
+const MAX_LOSSES = 3;
+
+/** The timers and calls for which the runner was working. */
+export interface Items extends Pick<Work, "timers" | "dueBy"> {
+  readonly calls: readonly Call[];
+}
+
+/**
+ * Decides which timer or call fails when the runner's thread dies; the others run again. If the runner cannot tell, as when
+ * it runs out of memory, they run one at a time.
+ */
+export class ThreadLosses {
+  readonly #queue: CallQueue;
+  readonly #timers: TimerWatch;
+  readonly #suspects: Suspects;
+  /** The unexplained losses since an item last completed or failed. */
+  #count = 0;
+
+  constructor(queue: CallQueue, timers: TimerWatch, suspects: Suspects) {
+    this.#queue = queue;
+    this.#timers = timers;
+    this.#suspects = suspects;
+  }
+
+  lost({ culprit, error }: RunnerLost, items: Items): void {
+    if (culprit === "other" || (culprit !== "unknown" && this.#blame(items, culprit, error))) return;
+    this.#suspects.add("serial", items, items.calls.at(-1)?.number);
+    if (++this.#count >= MAX_LOSSES && !this.#blame(items, 0, error)) this.#timers.postpone();
+  }
+
+  /** Records that an item has completed. */
+  progress(): void {
+    this.#count = 0;
+  }
+
+  /** @returns false if no item has this position, as for a timer that its own batch has set. */
+  #blame({ timers, calls }: Items, position: number, error: RaftError): boolean {
+    const [timer, call] = [timers[position], calls[position - timers.length]];
+    if (timer !== undefined) this.#timers.crashed.set(timerName(timer[0], timer[1]), error.message);
+    else if (call !== undefined) this.#queue.blame(call, error);
+    else return false;
+    this.progress();
+    return true;
+  }
+}
