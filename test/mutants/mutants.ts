@@ -768,8 +768,8 @@ const OBJECTS: readonly Mutant[] = [
     'if (consistency !== "local") this.#current = queue.last;',
   ]),
   mutant(EXECUTOR, "objects: no rollback after a conflict", [
-    "this.#prefetcher.clear(); await this.#runner.rollBack();",
-    "this.#prefetcher.clear(); this.#runner.keep();",
+    "if (applied === undefined) await this.#runner.rollBack();",
+    "if (applied === undefined) this.#runner.keep();",
   ]),
   mutant(EXECUTOR, "objects: outcomes are released after a conflict", [
     "const answers = await committed;",

@@ -1,12 +1,11 @@
 import type { Clock } from "../../base/clock.ts";
 import { unlessTransient } from "../../client/call-errors.ts";
 import type { Consistency } from "../../client/protocol.ts";
-import type { Runner } from "../runner/runner.ts";
-import type { Needs, View } from "../store/protocol.ts";
-import { type Call, type CallQueue, isLocal } from "./call-queue.ts";
+import type { Runner, Work } from "../runner/runner.ts";
+import type { Cursor, Needs, View } from "../store/protocol.ts";
+import { BATCH_CALLS, type Call, type CallQueue, isLocal } from "./call-queue.ts";
 import type { CommitFeed } from "./commit-feed.ts";
 import type { Committer } from "./committer.ts";
-import type { Prefetcher } from "./prefetcher.ts";
 import type { StoreClient, Timeouts } from "./store-client.ts";
 import type { TimerWatch } from "./timer-watch.ts";
 
@@ -19,6 +18,14 @@ import type { TimerWatch } from "./timer-watch.ts";
  */
 type Freshness = "certain" | "read-first" | "check-after";
 
+/** What a batch takes from the store, apart from objects. */
+export interface Prepared extends Pick<Work, "timers" | "dueBy" | "receipts"> {
+  /** The number of the last call that it may run. */
+  readonly lastCall: number;
+}
+
+const NO_RECEIPTS: Prepared["receipts"] = new Map();
+
 export interface CacheSyncParts {
   readonly runner: Runner;
   readonly store: StoreClient;
@@ -26,7 +33,6 @@ export interface CacheSyncParts {
   readonly queue: CallQueue;
   readonly timers: TimerWatch;
   readonly committer: Committer;
-  readonly prefetcher: Prefetcher;
   readonly commitFeed: CommitFeed;
   /** See `ExecutorOptions.isAlone`. */
   readonly isAlone: (() => boolean) | undefined;
@@ -36,51 +42,40 @@ export interface CacheSyncParts {
 export class CacheSync {
   /** How many stored objects it has loaded. */
   loads = 0;
+  /** The objects that the last batch needed and were not loaded. */
+  missing: readonly Cursor[] = [];
   readonly #parts: CacheSyncParts;
   /** The calls up to this number were made before the runner was last known to have the latest state. */
   #current = 0;
-  /** Whether executors were queued for the commit lease at the last read. Their commits would outdate a prefetch. */
-  #isContended = false;
 
   constructor(parts: CacheSyncParts) {
     this.#parts = parts;
   }
 
-  /**
-   * Brings the runner up to date, and reads what the next batch needs, unless that was prefetched.
-   * @returns the number of the last call that the batch may run.
-   */
-  async prepare(): Promise<number> {
-    const { queue, timers, prefetcher, committer } = this.#parts;
+  /** Brings the runner up to date, and reads what the next batch needs. The sole owner may need no read for that. */
+  async prepare(): Promise<Prepared> {
+    const { queue, timers } = this.#parts;
     const freshness = this.#freshness();
-    const { refreshes, dueBy } = timers;
-    if (freshness === "certain") this.#current = queue.last;
-    if (freshness === "certain" && dueBy === undefined && !prefetcher.hasNeeds) return queue.last;
-    const covered = prefetcher.coveredCalls(dueBy !== undefined);
-    if (covered !== undefined && freshness !== "read-first" && committer.standing === "clear") return covered;
-    prefetcher.clear();
-    const request = prefetcher.request(await prefetcher.uncached(), timers.dueBy);
-    const consistency = freshness === "read-first" && !queue.isEmpty ? "linearizable" : "local";
-    const timeouts = queue.timeoutsOf(queue.waiting, request.needs.dueBy !== undefined);
-    prefetcher.add(request, await this.#catchUp(request.needs, consistency, timeouts));
-    timers.refreshed(refreshes);
-    return freshness === "check-after" ? queue.last : this.#current;
-  }
-
-  /** Reads for the queued calls while a commit is in flight. @param onAnswer called if that has fetched anything. */
-  async prefetch(onAnswer: () => void): Promise<void> {
-    const { timers, prefetcher } = this.#parts;
-    if (this.#isContended) return;
-    const { refreshes } = timers;
-    try {
-      await prefetcher.prefetch((view) => {
-        timers.refreshed(refreshes);
-        onAnswer();
-        return this.#absorb({ ...view, changes: [] });
-      });
-    } catch {
-      // The next cycle reads for itself, and reports the error.
+    const calls = queue.waiting.slice(0, BATCH_CALLS).filter(({ isSettled }) => !isSettled);
+    const keys = calls.flatMap(({ idempotency }) => idempotency?.[0] ?? []);
+    if (freshness === "certain") {
+      this.#current = queue.last;
+      if (timers.dueBy === undefined && this.missing.length + keys.length === 0)
+        return { lastCall: queue.last, timers: [], dueBy: 0, receipts: NO_RECEIPTS };
     }
+    const objects = await this.#objectsFor(calls);
+    const { refreshes, dueBy, classes } = timers;
+    const consistency = freshness === "read-first" && !queue.isEmpty ? "linearizable" : "local";
+    const timeouts = queue.timeoutsOf(queue.waiting, dueBy !== undefined);
+    const view = await this.#catchUp({ objects, receipts: keys, classes, dueBy }, consistency, timeouts);
+    this.missing = [];
+    timers.refreshed(refreshes);
+    return {
+      lastCall: freshness === "check-after" ? queue.last : this.#current,
+      timers: view.timers,
+      dueBy: dueBy ?? 0,
+      receipts: new Map(view.receipts.map((receipt, at) => [keys[at] as string, receipt])),
+    };
   }
 
   /** Records that a commit was applied which was proposed after the calls up to this number were made. */
@@ -103,6 +98,14 @@ export class CacheSync {
     if (!isLatest) await this.#follow(view);
     this.#current = Math.max(this.#current, last);
     return isLatest;
+  }
+
+  /** What the last batch has lacked, and then the objects of these calls, as far as the runner lacks them. */
+  async #objectsFor(calls: readonly Call[]): Promise<readonly Cursor[]> {
+    const names = new Set(calls.filter(({ isBuiltin }) => !isBuiltin).map(({ object }) => object));
+    for (const [object] of this.missing) names.delete(object);
+    const uncached = names.size === 0 ? [] : await this.#parts.runner.uncached([...names]);
+    return [...this.missing, ...uncached].slice(0, BATCH_CALLS);
   }
 
   #freshness(): Freshness {
@@ -136,20 +139,13 @@ export class CacheSync {
     }
   }
 
+  /** Passes a view on to the timers and the runner. */
   async #follow(view: View): Promise<void> {
-    const { store, queue, prefetcher, commitFeed } = this.#parts;
-    prefetcher.clear();
+    const { store, queue, timers, runner, commitFeed } = this.#parts;
     if (view.version !== store.version && commitFeed.isComplete) commitFeed.committed(undefined);
     store.moveTo(view);
-    this.#isContended = view.turn !== undefined;
-    await queue.whilePaused(() => this.#absorb(view));
-  }
-
-  /** Passes a view on to the timers and the runner. */
-  async #absorb(view: View): Promise<void> {
-    const { timers, runner } = this.#parts;
     timers.read(view);
     for (const [, , rows, next] of view.pages) if (rows !== "" && next === null) this.loads++;
-    if (view.changes?.length !== 0 || view.pages.length > 0) await runner.update(view);
+    if (view.changes?.length !== 0 || view.pages.length > 0) await queue.whilePaused(async () => runner.update(view));
   }
 }

@@ -13,13 +13,12 @@ import {
   REQUIRE_FREE,
   type Version,
 } from "../store/protocol.ts";
-import { CacheSync } from "./cache-sync.ts";
+import { CacheSync, type Prepared } from "./cache-sync.ts";
 import { BATCH_CALLS, type Call, CallQueue, isLocal } from "./call-queue.ts";
 import { CommitFeed } from "./commit-feed.ts";
 import { Committer } from "./committer.ts";
 import { DirectLeases } from "./direct-leases.ts";
 import { LocalReads } from "./local-reads.ts";
-import { Prefetcher } from "./prefetcher.ts";
 import { notApplied, type StoreClient, type Timeouts } from "./store-client.ts";
 import type { WatchedSession } from "./store-watch.ts";
 import { Suspects } from "./suspects.ts";
@@ -41,7 +40,7 @@ const NO_TIMERS = { timers: [], dueBy: 0 };
  * - `preparing`: it reads the store, and the runner has no batch.
  * - `running`: the runner runs a batch.
  * - `checking`: the batch's assumptions are looked up. If one is wrong, the batch is rolled back.
- * - `committing`: the batch's commit is in flight. Only in this phase does the executor work ahead.
+ * - `committing`: the batch's commit is in flight. Only in this phase does the executor peek for queued reads.
  * - `releasing`: the batch is kept or rolled back, or has changed nothing. Its outcomes are released.
  */
 type Phase = "idle" | "preparing" | "running" | "checking" | "committing" | "releasing";
@@ -80,8 +79,7 @@ export interface ExecutorOptions {
 
 /**
  * Runs an app's calls and the timers that are due, and commits their effects. It repeats one cycle: bring the cached
- * objects up to date and read what the work needs, run it as a batch, commit the batch, release the outcomes. While the
- * commit is in flight, it prefetches for the next batch, which then needs no read.
+ * objects up to date and read what the work needs, run it as a batch, commit the batch, release the outcomes.
  *
  * Invariants:
  * - At most one commit is in flight. Apart from that commit, the runner has the committed state at `store.version`.
@@ -104,7 +102,6 @@ export class Executor {
   readonly #queue: CallQueue;
   readonly #timers: TimerWatch;
   readonly #committer: Committer;
-  readonly #prefetcher: Prefetcher;
   readonly #sync: CacheSync;
   readonly #localReads: LocalReads;
   readonly #suspects = new Suspects();
@@ -116,7 +113,7 @@ export class Executor {
   /** Defined while the loop sleeps. */
   #wake: (() => void) | undefined;
   #yieldedAt = 0;
-  #willWorkAhead = false;
+  #willPeek = false;
 
   constructor(options: ExecutorOptions) {
     const { runner, store, clock, isAlone, timerClasses, onTimerFailure = () => {} } = options;
@@ -125,7 +122,6 @@ export class Executor {
     const commitFeed = new CommitFeed(isAlone !== undefined, clock);
     this.directLeases = isAlone && new DirectLeases();
     const committer = new Committer(store, clock, this.directLeases);
-    const prefetcher = new Prefetcher(runner, store, queue, timers);
     this.#options = options;
     this.#runner = runner;
     this.#store = store;
@@ -134,8 +130,7 @@ export class Executor {
     this.#timers = timers;
     this.commitFeed = commitFeed;
     this.#committer = committer;
-    this.#prefetcher = prefetcher;
-    this.#sync = new CacheSync({ runner, store, clock, queue, timers, committer, prefetcher, commitFeed, isAlone });
+    this.#sync = new CacheSync({ runner, store, clock, queue, timers, committer, commitFeed, isAlone });
     this.#localReads = new LocalReads({ runner, store, queue, clock });
     this.#losses = new ThreadLosses(queue, timers, this.#suspects);
   }
@@ -162,7 +157,7 @@ export class Executor {
     if (this.#stop !== undefined) throw this.#stop.reason;
     this.#queue.add(call);
     this.#wake?.();
-    this.#workAheadSoon();
+    if (call.isRead) this.#peekSoon();
     if (isLocal(call)) this.#localReads.answerSoon();
   }
 
@@ -173,7 +168,6 @@ export class Executor {
   refresh(): void {
     this.#timers.refresh();
     this.#wake?.();
-    this.#workAheadSoon();
   }
 
   /** The text that a small object has in a version of the store, if the cache can tell. */
@@ -197,7 +191,6 @@ export class Executor {
     this.#runner.hurry();
     await this.#queue.drain();
     this.#localReads.stop();
-    this.#prefetcher.clear();
     this.commitFeed.end();
     this.#wake?.();
     await this.#runner.close();
@@ -245,9 +238,9 @@ export class Executor {
 
   async #cycle(): Promise<void> {
     this.#enter("preparing");
-    const lastCall = await this.#sync.prepare();
+    const prepared = await this.#sync.prepare();
     if (this.#stop !== undefined && this.#queue.isEmpty) return;
-    const batch = await this.#process(this.#takeWork(lastCall));
+    const batch = await this.#process(this.#takeWork(prepared));
     this.#queue.putBack();
     if (this.#committer.standing === "queued" && !this.#needsCommitLease(batch))
       await this.#committer.leaveQueue(DEFAULT_OPTIONS.timeoutMs);
@@ -263,7 +256,7 @@ export class Executor {
     const { outcomes, effects, unanswered } = batch;
     const calls = work.calls.slice(0, outcomes.length);
     const timeouts = queue.timeoutsOf(work.calls, work.timers.length > 0);
-    this.#prefetcher.missing = batch.missing;
+    this.#sync.missing = batch.missing;
 
     this.#enter("checking");
     if (hasAssumptions(batch) && !(await this.#check(batch, work, timeouts))) return undefined;
@@ -283,8 +276,7 @@ export class Executor {
   }
 
   /** Takes the timers and calls of the next batch. */
-  #takeWork(lastCall: number): Items & Work {
-    const { timers: due, dueBy, receipts } = this.#prefetcher.take();
+  #takeWork({ lastCall, timers: due, dueBy, receipts }: Prepared): Items & Work {
     const { strategy, timers, ...limits } = this.#suspects.select(due, this.#queue.first?.number);
     const calls = this.#queue.take(limits.maxCalls, Math.min(lastCall, limits.lastCall));
     const { nextId: id, version, format, lastEvent, keepsRows, indexes, holders } = this.#store;
@@ -338,7 +330,7 @@ export class Executor {
       else if (effects.length === 0) this.#runner.keep();
     }
     if (areTrue) return true;
-    this.#prefetcher.missing = objects;
+    this.#sync.missing = objects;
     this.#suspects.add("pessimistic", work, work.calls.at(-1)?.number);
     return false;
   }
@@ -385,7 +377,7 @@ export class Executor {
   async #commit(effects: readonly Effect[], began: number, timeouts: Timeouts) {
     this.#enter("committing");
     const { last, first } = this.#queue;
-    if (first !== undefined) this.#workAheadSoon();
+    if (first?.isRead) this.#peekSoon();
     let applied: Awaited<ReturnType<Committer["commit"]>>;
     try {
       applied = await this.#committer.commit(effects, began, timeouts);
@@ -394,39 +386,30 @@ export class Executor {
       this.#yieldedAt = this.#clock.now();
       // It may have added timers, tasks or events, which must not wait for the next call.
       if (this.#committer.standing === "indeterminate") this.#timers.refresh();
-      if (applied === undefined) {
-        this.#prefetcher.clear();
-        await this.#runner.rollBack();
-      }
+      if (applied === undefined) await this.#runner.rollBack();
     }
     if (applied === undefined) {
       this.#counts.conflicts++;
       return undefined;
     }
     this.#runner.keep();
-    this.#prefetcher.committed(applied.effects);
     this.#sync.committed(last);
     this.#timers.committed(applied.effects);
     this.commitFeed.committed(applied.effects);
     return applied.answers;
   }
 
-  /** Works ahead once the calls that are being made now are queued. */
-  #workAheadSoon(): void {
-    if (this.#phase !== "committing" || this.#willWorkAhead) return;
-    this.#willWorkAhead = true;
-    emptyContext().runInAsyncScope(() => this.#clock.immediate(() => void this.#workAhead()));
+  /** Lets the sole owner answer queued reads during its commit, once the calls that are being made now are queued. */
+  #peekSoon(): void {
+    if (this.#phase !== "committing" || this.#willPeek || this.#options.isAlone === undefined) return;
+    this.#willPeek = true;
+    emptyContext().runInAsyncScope(() => this.#clock.immediate(() => void this.#peek()));
   }
 
-  /** Answers queued reads, and prefetches for the other calls, while a commit is in flight. */
-  async #workAhead(): Promise<void> {
-    this.#willWorkAhead = false;
-    if (this.#phase === "committing" && this.#options.isAlone?.()) await this.#answerLeadingReads();
-    if (this.#phase === "committing") await this.#sync.prefetch(() => this.#workAheadSoon());
-  }
-
-  /** Answers the reads at the head of the queue, up to the first that uses anything that the batch in flight has changed. */
-  async #answerLeadingReads(): Promise<void> {
+  /** Answers the reads at the head of the queue, up to the first that uses anything that is changed or not loaded. */
+  async #peek(): Promise<void> {
+    this.#willPeek = false;
+    if (this.#phase !== "committing" || !this.#options.isAlone?.()) return;
     const calls = this.#queue.leadingReads(BATCH_CALLS);
     try {
       if (calls.length > 0) this.#queue.releasePeeked(calls, await this.#runner.peek(calls, "unchanged"));

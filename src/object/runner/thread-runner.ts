@@ -56,11 +56,6 @@ export class ThreadRunner implements Runner {
   #stuckMs: number;
   #thread: SupervisedThread<RunnerReply | Lookup, RunnerRequest> | undefined;
   #source: Source | undefined;
-  /**
-   * False from the loss of a thread until the next batch. Its successor must cache nothing meanwhile, since it lacks the
-   * changes of the batch that may be in flight.
-   */
-  #hasCache = true;
   /** Whether the thread has completed an item, which may have left much in its heap. */
   #hasWorked = false;
   /** The loss of an idle thread, which the next batch reports. Deferred code of an undone run may be the cause. */
@@ -94,11 +89,11 @@ export class ThreadRunner implements Runner {
   }
 
   async update({ changes, pages }: Update): Promise<void> {
-    if (this.#hasCache) await this.#request(["update", { changes, pages }]);
+    if (this.#thread !== undefined) await this.#request(["update", { changes, pages }]);
   }
 
   async uncached(objects: readonly string[]): Promise<readonly Cursor[]> {
-    return this.#hasCache ? this.#request(["uncached", objects]) : [];
+    return this.#thread === undefined ? [] : this.#request(["uncached", objects]);
   }
 
   async run(work: Work, source?: Source): Promise<Batch> {
@@ -107,14 +102,13 @@ export class ThreadRunner implements Runner {
     if (lost !== undefined) throw lost;
     this.#source = source;
     if (this.#thread === undefined) await this.start();
-    this.#hasCache = this.#thread !== undefined;
     const batch = await this.#request<Batch>(["run", { ...work, calls: work.calls.map(invocationOf) }]);
     this.#hasWorked ||= batch.outcomes.length + batch.timers > 0;
     return { ...batch, outcomes: batch.outcomes.map(receiveOutcome) };
   }
 
   async peek(calls: readonly Invocation[], visibility: Visibility): Promise<Peeked> {
-    if (!this.#hasCache) return [];
+    if (this.#thread === undefined) return [];
     const peeked = await this.#request<Peeked>(["peek", calls.map(invocationOf), visibility]);
     return peeked.map(([position, outcome]) => [position, receiveOutcome(outcome)]);
   }
@@ -204,7 +198,6 @@ export class ThreadRunner implements Runner {
   /** @param hasMovedOn whether the code that counted as stuck has returned before the thread was terminated. */
   #onExit(exit: ThreadExit, hasMovedOn: boolean): void {
     this.#thread = undefined;
-    this.#hasCache = false;
     const error = exit.error ?? new RaftError("ERR_MACHINE_THREW", `the object's thread exited with code ${exit.code}`);
     const waiting = this.#waiting.splice(0);
     const isAttributable = exit.call.index !== NO_REQUEST && !hasMovedOn;

@@ -99,9 +99,10 @@ test.each([
   },
 );
 
-test("a read that is made during a commit is answered, also from the store, unless it must follow a change", async () => {
+test("a read that is made during a commit is answered from the cache, unless it must follow a change", async () => {
   await using run = await start();
   const { get } = run;
+  await Promise.all([get("b").viewWith("c"), get("absent").view()]);
   const release = run.hold();
   const write = get("a").add(2);
   await iterations();
@@ -124,27 +125,13 @@ test("a read does not skip a commit whose unique key is taken, since the calls b
   expect(await read).toEqual([undefined, 1, 5]);
 });
 
-test.each([false, true])("a queued call needs no read of its own; commit applied first: %s", async (isApplied) => {
-  await using run = await start();
-  const { get, cluster } = run;
-  const release = run.hold(isApplied);
-  const first = get("a", { idempotencyKey: "k" }).add(2);
-  await iterations();
-  const calls = [get("b", { idempotencyKey: "l" }).add(2), get("c").add(2)];
-  await iterations();
-  const read = vi.spyOn(cluster.store, "read");
-  release();
-  await Promise.all([first, ...calls]);
-  expect(read).not.toHaveBeenCalled();
-});
-
 test.each([
   [false, undefined],
   [true, undefined],
   [true, "unknown"],
   [false, "unknown"],
 ] as const)(
-  "a repeated key that was prefetched takes effect once; applied: %s, outcome: %s",
+  "a repeated key that is queued during the commit takes effect once; applied: %s, outcome: %s",
   async (isApplied, outcome) => {
     await using run = await start();
     const add = () => run.get("a", { idempotencyKey: "k" }).add(2);
@@ -159,7 +146,7 @@ test.each([
   },
 );
 
-test("a prefetched timer does not run if the commit in flight has cancelled it", async () => {
+test("a due timer does not run if the commit in flight has cancelled it", async () => {
   await using run = await start();
   const { get, cluster } = run;
   await Promise.all([get("a").addLater(8), get("b").addLater(9)]);
