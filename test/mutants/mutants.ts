@@ -772,8 +772,8 @@ const OBJECTS: readonly Mutant[] = [
     "if (applied === undefined) this.#runner.keep();",
   ]),
   mutant(EXECUTOR, "objects: outcomes are released after a conflict", [
-    "const answers = await committed;",
-    "const answers = (await committed) ?? [];",
+    "return await committed;",
+    "return (await committed) ?? [];",
   ]),
   mutant(EXECUTOR, "objects: calls run again after an unknown outcome", [
     "for (const call of calls) if (!call.isRead) queue.fail(call, error);",

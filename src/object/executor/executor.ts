@@ -262,7 +262,10 @@ export class Executor {
     if (hasAssumptions(batch) && !(await this.#check(batch, work, timeouts))) return undefined;
     queue.putBack(calls.length);
     if (effects.length === 0) await this.#releaseUnchanged(calls, outcomes);
-    else await this.#commitCalls(batch, calls, began, timeouts);
+    else {
+      const answers = await this.#commitCalls(batch, calls, began, timeouts);
+      if (answers !== undefined) queue.release(calls, withAnswers(calls, outcomes, answers));
+    }
     queue.putBack();
 
     this.#suspects.ran(batch.timers);
@@ -349,8 +352,8 @@ export class Executor {
     if (stale >= 0 && (await this.#sync.isLatest(calls))) this.#queue.release(calls, outcomes);
   }
 
-  /** Commits a batch, and releases its outcomes. The calls that this leaves unsettled must run again. */
-  async #commitCalls(batch: Batch, calls: readonly Call[], began: number, timeouts: Timeouts): Promise<void> {
+  /** @returns the answers of the commit; undefined if the calls that are still unsettled must run again. */
+  async #commitCalls(batch: Batch, calls: readonly Call[], began: number, timeouts: Timeouts) {
     const { effects, freeKeys, outcomes, independent } = batch;
     const queue = this.#queue;
     // A step of an index's build adds entries without changing the version, so it may have taken a key since the check.
@@ -359,11 +362,10 @@ export class Executor {
       const committed = this.#commit(required.length === 0 ? effects : [...required, ...effects], began, timeouts);
       if (this.#options.isAlone !== undefined)
         for (const at of independent) queue.settle(calls[at] as Call, outcomes[at]);
-      const answers = await committed;
-      if (answers !== undefined) queue.release(calls, withAnswers(calls, outcomes, answers));
+      return await committed;
     } catch (error) {
       const { code, outcome } = error as RaftError;
-      if (code === "ERR_SESSION_EXPIRED" && outcome === "not-applied") return;
+      if (code === "ERR_SESSION_EXPIRED" && outcome === "not-applied") return undefined;
       for (const call of calls) if (!call.isRead) queue.fail(call, error);
       throw error;
     }

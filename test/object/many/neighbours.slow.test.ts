@@ -181,12 +181,12 @@ describe("when the thread dies", () => {
 
   test("only a call that runs out of memory by itself fails", async () => {
     // This applies to the heaps of the threads that start from now on.
-    setFlagsFromString("--max-old-space-size=128");
+    setFlagsFromString("--max-old-space-size=200");
     try {
       await using run = await start({}, true, { stuckMs: 0 });
       const { desk } = run;
-      await desk.allocate(0.6, true);
-      const calls = [desk.add(), desk.allocate(0.6, false), desk.allocate(2, false), desk.add()];
+      await desk.allocate(120, true);
+      const calls = [desk.add(), desk.allocate(120, false), desk.allocate(1_000, false), desk.add()];
       expect(await Promise.all(calls.map(outcomeOf))).toEqual([1, undefined, THREW, 2]);
     } finally {
       setFlagsFromString("--max-old-space-size=0");
