@@ -5,7 +5,7 @@ import * as flotilla from "../../src/index.ts";
 import { inspectStore } from "../../src/storage/inspection/inspect-store.ts";
 import { unpackAside } from "./open-states.ts";
 import { farmOf, STAGGERED_OPTIONS } from "./staggered.ts";
-import { ARGUMENT, LEDGER } from "./states.ts";
+import { ARGUMENT, LEDGER, type Ledger } from "./states.ts";
 import { keep, versionsOf } from "./versions.ts";
 
 // After an upgrade, each peer replays the log from its own saved state. So the replicas stay equal only if every old
@@ -45,7 +45,7 @@ test("replicas that differ since efff7d5 upgraded them are equal", () =>
 
 test("an object of format 1, which is converted, has equal replicas after a kill", async () => {
   const directory = unpackAside("ledger-killed.1e97b49.tar.br");
-  await using ledger = await flotilla.replicate(LEDGER, { directory, argument: ARGUMENT, logger });
+  await using ledger = await flotilla.replicate<typeof Ledger>(LEDGER, { directory, argument: ARGUMENT, logger });
   await expectEqualReplicas(ledger.supervisor);
 });
 

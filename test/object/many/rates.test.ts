@@ -1,3 +1,4 @@
+import { setTimeout as delay } from "node:timers/promises";
 import { describe, expect, test, vi } from "vitest";
 import { RetryLater } from "../../../src/index.ts";
 import { openInMemory } from "../../../src/testing/memory/open-in-memory.ts";
@@ -70,7 +71,9 @@ describe("a rate", () => {
     await app.work("mail", handler, { rate: { max: 1, perMs: 20 } });
     for (const count of [1, 2, 3]) {
       // Each task arrives while the rate holds the queue back, and the worker has nothing else to wait for.
+      await delay(20);
       await app.enqueue("mail", count);
+      await delay(20);
       if (count > 1) cluster.time += 20;
       await vi.waitFor(() => expect(handler).toHaveBeenCalledTimes(count), 20_000);
     }
