@@ -66,13 +66,14 @@ describe("a rate", () => {
   test("keeps its pace while the log's time is ahead of the workers' clocks", async () => {
     const cluster = new MemoryCluster();
     cluster.logAheadMs = 3_600_000;
+    await using other = await cluster.openMany(classes);
     await using app = await cluster.openMany(classes);
     const handler = vi.fn();
     await app.work("mail", handler, { rate: { max: 1, perMs: 20 } });
     for (const count of [1, 2, 3]) {
       // Each task arrives while the rate holds the queue back, and the worker has nothing else to wait for.
       await delay(20);
-      await app.enqueue("mail", count);
+      await other.enqueue("mail", count);
       await delay(20);
       if (count > 1) cluster.time += 20;
       await vi.waitFor(() => expect(handler).toHaveBeenCalledTimes(count), 20_000);
