@@ -1,38 +1,89 @@
-import { execFile, execFileSync } from "node:child_process";
-import { cp, mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import assert from "node:assert/strict";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
+import { parseArgs } from "node:util";
+import { check, fileOf, MANUAL, pack, QUICKSTART, ROOT, run, temporaryFolder, writeProject } from "./recipes.ts";
 
 /*
- * Installs the latest commit from git with npm and Yarn 1, and runs the README's example. It needs a registry, so it is not part of
- * the test suite; it throws if any step fails. pnpm and Yarn 4 refuse packages from git until the owners of a project allow them, and
- * are left out: that is for them to decide.
+ * Checks the manual's recipes for package managers and Bun; see recipes.ts. Each installs a tarball or the latest commit,
+ * and runs the README's example. Of those that refuse packages from git until a project's owners allow them, only the
+ * message is checked.
  *
- *     npx tsx test/package/managers.ts
+ *     npx tsx test/package/managers.ts [--tarball <file>]
  */
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const run = promisify(execFile);
+const { values: args } = parseArgs({ options: { tarball: { type: "string" } } });
 
-const temporary = await mkdtemp(join(tmpdir(), "flotilla-managers-"));
-try {
-  const clone = join(temporary, "flotilla.git");
-  execFileSync("git", ["clone", "--quiet", "--bare", ROOT, clone]);
-  const source = `git+file://${clone}`;
-  console.log(`npm: ${await install("npm", "npm", ["install", source])}`);
-  console.log(`Yarn 1: ${await install("yarn", "npx", ["--yes", "yarn@1", "add", source])}`);
-} finally {
-  await rm(temporary, { recursive: true, force: true });
+const TOOLS = {
+  npm: ["npm@latest", "npm"],
+  "npm 11": ["npm@11", "npm"],
+  pnpm: ["pnpm@latest", "pnpm"],
+  "Yarn 1": ["yarn@1", "yarn"],
+  "Yarn 4": ["@yarnpkg/cli-dist@latest", "yarn"],
+  Bun: ["bun@latest", "bun"],
+} as const;
+type Tool = keyof typeof TOOLS;
+
+// Yarn 4 does not read npm's configuration.
+const registry = (await run("npm", ["config", "get", "registry"])).stdout.trim();
+const env = { ...process.env, YARN_ENABLE_TELEMETRY: "0" };
+
+function use(tool: Tool, cwd: string, ...words: string[]) {
+  const [name, program] = TOOLS[tool];
+  const own = tool === "Yarn 4" ? { YARN_NPM_REGISTRY_SERVER: registry } : {};
+  return run("npx", ["--yes", "--package", name, "--", program, ...words], { cwd, env: { ...env, ...own } });
 }
 
-/** @returns the last line of what the example prints. */
-async function install(name: string, program: string, args: readonly string[]): Promise<string> {
-  const project = join(temporary, name);
-  await mkdir(project);
-  await writeFile(join(project, "package.json"), JSON.stringify({ private: true, type: "module" }));
-  await run(program, args, { cwd: project });
-  await cp(join(ROOT, "examples", "quickstart.js"), join(project, "quickstart.js"));
-  const { stdout } = await run(process.execPath, ["quickstart.js"], { cwd: project });
-  return stdout.trim().split("\n").at(-1) ?? "";
+await using temporary = await temporaryFolder();
+const tarball = args.tarball ?? (await pack(temporary.path));
+const clone = join(temporary.path, "flotilla.git");
+await run("git", ["clone", "--quiet", "--bare", ROOT, clone]);
+const git = `git+file://${clone}`;
+
+let projects = 0;
+const project = (files = {}) =>
+  writeProject(join(temporary.path, `app-${projects++}`), { "quickstart.js": QUICKSTART, ...files });
+
+async function checkExample(cwd: string): Promise<void> {
+  assert.match((await run(process.execPath, ["quickstart.js"], { cwd })).stdout, /cart: 1/);
 }
+
+async function checkFailure(installing: Promise<unknown>, message: string): Promise<void> {
+  assert(MANUAL.includes(message), `the manual does not mention ${message}`);
+  await assert.rejects(installing, ({ stdout, stderr }: { stdout: string; stderr: string }) => {
+    return `${stdout}${stderr}`.includes(message);
+  });
+}
+
+for (const [tool, source, files] of [
+  ["npm", tarball, {}],
+  ["pnpm", tarball, fileOf("pnpm-workspace.yaml")],
+  ["Yarn 1", `file:${tarball}`, {}],
+  ["Yarn 4", `flotilla@file:${tarball}`, fileOf(".yarnrc.yml")],
+  ["npm 11", git, {}],
+  ["Yarn 1", git, {}],
+] as const) {
+  await check(`${tool}, from ${source === git ? "git" : "a tarball"}`, async () => {
+    const cwd = await project(files);
+    await use(tool, cwd, "add", source);
+    await checkExample(cwd);
+  });
+}
+
+await check("pnpm, despite ERR_PNPM_IGNORED_BUILDS", async () => {
+  const cwd = await project();
+  await checkFailure(use("pnpm", cwd, "add", tarball), "ERR_PNPM_IGNORED_BUILDS");
+  await checkExample(cwd);
+});
+
+for (const [tool, source, message] of [
+  ["npm", git, "EALLOWGIT"],
+  ["pnpm", git, "ERR_PNPM_GIT_DEP_PREPARE_NOT_ALLOWED"],
+  ["Yarn 4", `flotilla@${git}`, "Invalid URL"],
+] as const) {
+  await check(`${tool} refuses git`, async () => checkFailure(use(tool, await project(), "add", source), message));
+}
+
+await check("Bun", async () => {
+  const cwd = await project();
+  await use("Bun", cwd, "add", tarball);
+  assert.match((await use("Bun", cwd, "quickstart.js")).stdout, /cart: 1/);
+});

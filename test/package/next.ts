@@ -1,29 +1,30 @@
 import assert from "node:assert/strict";
-import { execFile, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdir, mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { rename, rm } from "node:fs/promises";
+import { type AddressInfo, createServer } from "node:net";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
-import { parseArgs, promisify } from "node:util";
+import { parseArgs } from "node:util";
+import { check, fileOf, NPM_INSTALL, pack, run, temporaryFolder, writeProject } from "./recipes.ts";
 
 /*
- * Packs the package, installs it beside Next.js, and checks that a production build serves a page and an API route from
- * one module that calls `open`. It needs a registry, so it is not part of the test suite. Exits with code 1 on failure.
+ * Checks the manual's recipe for Next.js; see recipes.ts. A production build must serve a page and an API route from one
+ * module that calls `open`, with `next start` and from the standalone output.
  *
- *     npx tsx test/package/next.ts [--tarball <file>]
+ *     npx tsx test/package/next.ts [--tarball <file>] [--manager npm,pnpm] [--webpack]
  */
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const PACKAGES = ["next@16.5.3", "react@19.3.1", "react-dom@19.3.1"];
+const PACKAGES = ["next", "react", "react-dom"];
 const CLIENTS = 4;
 const ROUNDS = 10;
 const STUCK_MS = 60_000;
 
 const FILES = {
-  "package.json": JSON.stringify({ private: true, type: "module" }),
-  "next.config.js": `export default { serverExternalPackages: ["flotilla"] };`,
+  ...fileOf("pnpm-workspace.yaml"),
+  "manual.js": fileOf("next.config.js")["next.config.js"] ?? "",
+  "next.config.js": `import manual from "./manual.js";
+    export default { ...manual, output: process.env.OUTPUT };`,
   "lib/objects.js": `
     import { emit, objectOf, open } from "flotilla";
 
@@ -67,38 +68,46 @@ const FILES = {
   `,
 };
 
-const { values: args } = parseArgs({ options: { tarball: { type: "string" } } });
-const run = promisify(execFile);
-const project = await mkdtemp(join(tmpdir(), "flotilla-next-"));
-const next = join(project, "node_modules/next/dist/bin/next");
-/** `next build` evaluates the module too, so it gets a directory of its own. */
-const using = (directory: string) => ({
-  cwd: project,
-  env: { ...process.env, NEXT_TELEMETRY_DISABLED: "1", DATA_DIRECTORY: join(project, directory) },
+const { values: args } = parseArgs({
+  options: {
+    tarball: { type: "string" },
+    manager: { type: "string", default: "npm,pnpm" },
+    webpack: { type: "boolean" },
+  },
 });
-try {
-  for (const [name, text] of Object.entries(FILES)) {
-    await mkdir(dirname(join(project, name)), { recursive: true });
-    await writeFile(join(project, name), text);
-  }
-  await run("npm", ["install", "--no-audit", "--no-fund", args.tarball ?? (await pack()), ...PACKAGES], {
-    cwd: project,
-  });
-  await run(process.execPath, [next, "build"], using("build-data"));
-  await checkServer();
-} finally {
-  await rm(project, { recursive: true, force: true });
+await using temporary = await temporaryFolder();
+const tarball = args.tarball ?? (await pack(temporary.path));
+const NEXT = "node_modules/next/dist/bin/next";
+/** `next build` evaluates the module too, so it gets a directory of its own. */
+const using = (cwd: string, directory: string, env = {}) => ({
+  cwd,
+  env: { ...process.env, NEXT_TELEMETRY_DISABLED: "1", DATA_DIRECTORY: join(cwd, directory), ...env },
+});
+
+for (const manager of args.manager.split(",")) {
+  const cwd = await writeProject(join(temporary.path, manager), FILES);
+  if (manager === "npm") await run("npm", [...NPM_INSTALL, tarball, ...PACKAGES], { cwd });
+  else await run("npx", ["--yes", "pnpm@latest", "add", tarball, ...PACKAGES], { cwd });
+  const build = [NEXT, "build", ...(args.webpack ? ["--webpack"] : [])];
+  await run(process.execPath, build, using(cwd, "build-data", { OUTPUT: "standalone" }));
+  await check(`${manager}, next start`, () => checkServer(cwd, NEXT, "start", "--hostname", "127.0.0.1"));
+  // Without the project's node_modules, as in an image.
+  const image = join(temporary.path, `${manager}-image`);
+  await rename(join(cwd, ".next/standalone"), image);
+  await rm(cwd, { recursive: true });
+  await check(`${manager}, standalone`, () => checkServer(image, "server.js"));
 }
 
-async function pack(): Promise<string> {
-  await run("npm", ["run", "build"], { cwd: ROOT });
-  await run("npm", ["pack", "--ignore-scripts", "--pack-destination", project], { cwd: ROOT });
-  return join(project, (await readdir(project)).find((name) => name.endsWith(".tgz")) ?? "");
+/** A port that is free now. The standalone server takes 0 for its default. */
+async function freePort(): Promise<number> {
+  await using server = createServer().listen(0, "127.0.0.1");
+  await once(server, "listening");
+  return (server.address() as AddressInfo).port;
 }
 
-async function checkServer(): Promise<void> {
-  const server = spawn(process.execPath, [next, "start", "--hostname", "127.0.0.1", "--port", "0"], {
-    ...using("data"),
+async function checkServer(cwd: string, ...program: string[]): Promise<void> {
+  const server = spawn(process.execPath, program, {
+    ...using(cwd, "data", { HOSTNAME: "127.0.0.1", PORT: String(await freePort()) }),
     stdio: ["ignore", "pipe", "inherit"],
   });
   const exited = once(server, "exit");
@@ -128,8 +137,8 @@ async function checkServer(): Promise<void> {
     await until(() => consumed().includes(totals.length), "the consumer");
     assert.deepEqual(consumed(), expected);
     const evaluations = lines.filter((line) => line === "evaluated").length;
-    assert(evaluations > 1, "the server has evaluated the module only once, so this checks nothing");
-    console.log(`${evaluations} evaluations have served ${totals.length} requests, and consumed each event once`);
+    // Only Turbopack gives pages and route handlers an evaluation each.
+    assert(args.webpack || evaluations > 1, "the server has evaluated the module only once, so this checks nothing");
   } finally {
     server.kill("SIGKILL");
     await exited;
