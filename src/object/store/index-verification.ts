@@ -18,6 +18,9 @@ import { StoredObject } from "./stored-object.ts";
  * 2. "objects" gives each placement of each object its entry or its problem.
  * 3. "entries" removes the stale entries.
  *
+ * A plain index, which is neither unique nor has `each`, has no such dependency. It has "entries" second, and replaces
+ * each stale entry in one step, so that no query counts an object twice.
+ *
  * From the first step on, commits ignore hints and use a `RepairingWriter`, so what has been passed stays right.
  */
 
@@ -27,7 +30,10 @@ const STEP_PLACEMENTS = 2_048;
 const STEP_LENGTH = 1 << 20;
 
 const START: Verification = { pass: "problems", last: "", counted: 0, repairs: 0 };
-const NEXT_PASS = { problems: "objects", objects: "entries", entries: "done", done: "done" } as const;
+const NEXT_PASS = {
+  other: { problems: "objects", objects: "entries", entries: "done", done: "done" },
+  plain: { problems: "entries", entries: "objects", objects: "done", done: "done" },
+} as const;
 
 /**
  * Takes one bounded step. Unique indexes come first, since they accept duplicates until they are repaired.
@@ -48,6 +54,10 @@ export function verifyIndexes(state: StateWriter, maxObjects = STEP_OBJECTS): bo
     hasRepaired ||= after.verification.pass === "done" && after.verification.repairs > 0;
   }
   return hasRepaired;
+}
+
+function isPlain({ unique, each }: StoredIndex): boolean {
+  return !unique && each === undefined;
 }
 
 /** The work that one step has done. */
@@ -96,7 +106,8 @@ class Pass {
     if (this.#budget.isSpent)
       return { ...index, verification: { pass, last: this.#last, counted: this.#counted, repairs } };
     const problems = pass === "problems" ? this.#counted : index.problems;
-    return { ...index, problems, verification: { ...START, pass: NEXT_PASS[pass], repairs } };
+    const next = NEXT_PASS[isPlain(index) ? "plain" : "other"][pass];
+    return { ...index, problems, verification: { ...START, pass: next, repairs } };
   }
 
   #checkProblems(): void {
@@ -133,7 +144,9 @@ class Pass {
       const id = value as string;
       // One invalid element leaves an object without entries, and `#hasEntry` looks at only one of them.
       const isInvalid = each !== undefined && this.#state.get(problemPrefix(indexId) + INVALID + id) !== undefined;
-      if (!this.#hasEntry(id, entry) || isInvalid) this.#writer.removeEntry(entry);
+      if (this.#hasEntry(id, entry) && !isInvalid) continue;
+      this.#writer.removeEntry(entry);
+      if (isPlain(this.#index)) for (const placement of this.#placementsOf(id)) this.#writer.add(id, placement);
     }
   }
 

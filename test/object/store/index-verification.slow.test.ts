@@ -126,6 +126,18 @@ test("steps are bounded, report no false duplicates, and change the version only
   expectSound(store, store.indexes[0] as StoredIndex);
 });
 
+test("a plain index has one entry for each object after every step", () => {
+  const store = new IndexStore();
+  store.define(DEFINE_INDEX, { ...BY_KEY, unique: false });
+  store.commit(rotated(0));
+  store.commit(rotated(700, SAME_KEYS));
+  while (!store.indexes.every(isVerified)) {
+    store.apply([VERIFY_STEP, store.newId()]);
+    expect([...store.state.entries({ prefix: entryPrefix(1) })].length).toBe(MANY);
+  }
+  expectSound(store, store.indexes[0] as StoredIndex);
+});
+
 class Item {
   static indexes = { byKey: { fields: ["key"], unique: true } } as const;
   key: number | null = null;
