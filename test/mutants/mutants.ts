@@ -934,7 +934,7 @@ const TASKS: readonly Mutant[] = [
     "task",
   ]),
   mutant(TASK_STORE, "tasks: a group runs its latest task first", [
-    "const [next] = this.#state.entries({ prefix, from: prefix + sortable(this.#state.get(head) as number) });",
+    'const [next] = this.#state.entries({ prefix, from: prefix + (this.#floors.get(prefix) ?? "") });',
     "const next = [...this.#state.entries({ prefix, from: prefix + sortable(0) })].at(-1);",
   ]),
   mutant(TASK_STORE, "tasks: cancelling a waiting task starts the next of its group", [

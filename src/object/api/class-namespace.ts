@@ -200,7 +200,8 @@ export class ClassObjects<Class extends Replicable> {
 
   /**
    * The sum of the stored values at a path, over the entries that {@link count} counts. A missing or null value counts as
-   * nothing. Numbers are added without rounding errors, and the result is rounded.
+   * nothing. Numbers are added without rounding errors, and the result is rounded. It reads no object if the path and
+   * those of the filter are all fields of the index.
    * @returns a bigint if the values are bigints; the number 0 if there is no value.
    * @throws TypeError, which names the object, for any other value and for a mix of numbers and bigints; RaftError as
    * {@link find} does.
@@ -229,6 +230,7 @@ export class ClassObjects<Class extends Replicable> {
   /**
    * Resolves when an index is built, and no object has a duplicate or invalid key. From then on it answers queries, and
    * if it is unique, no call of any process can store a duplicate. Without `timeoutMs` it waits as long as the build takes.
+   * After an upgrade it also waits for the verification of a unique index, but resolves if `timeoutMs` passes during that.
    * @throws RaftError `ERR_INDEX_UNAVAILABLE` if objects have duplicate or invalid keys, in which case its `objects` lists
    * the first ten, or if the build takes longer than `timeoutMs`; `ERR_INVALID_OPTION`; the errors of `Session`.
    */

@@ -42,12 +42,14 @@ function generate(seed: number) {
       { rank: below(9) },
       { length: pick(0, 3_000) },
     );
-  const query = () => [pick("byCode", "byRank"), pick(1, 2, 3, 100), pick(true, false)] as const;
+  const query = () => [pick("byCode", "byRank"), pick(1, 2, 3, 4, 100), pick(true, false)] as const;
+  const huge = pick(...IDS);
   const step = (): Step => {
-    const [id, desk, change, asked, code] = [pick(...IDS), pick("1", "2"), fields(), query(), below(8)];
+    const [id, desk, asked, code] = [pick(...IDS), pick("1", "2"), query(), below(8)];
+    const change = id === huge ? { code, rank: below(9) } : fields();
     const once = { ...PATIENT, idempotencyKey: `${below(2)}` };
-    const deletes = below(3) === 0;
-    if (below(40) === 0) return (app) => app.Note.get(id, PATIENT).set({ length: HUGE });
+    const deletes = id !== huge && below(3) === 0;
+    if (below(80) === 0) return (app) => app.Note.get(id, PATIENT).set({ length: HUGE });
     return pick<Step>(
       (app) => app.Note.get(id, PATIENT).set(change),
       (app) => app.Note.get(id, once).set(change),
@@ -61,14 +63,13 @@ function generate(seed: number) {
       async (app) => void (await app.Note.get(id, LOCAL).get()),
     );
   };
-  const huge = pick(...IDS);
   return {
     // Some have the same code, so the index is faulty until a call repairs it.
     notes: Object.fromEntries(
       IDS.map((id) => [id, { code: below(8), rank: below(9), length: id === huge ? HUGE : 1 }]),
     ),
-    steps: Array.from({ length: 80 }, () => ({ step: step(), pauses: below(12) === 0 })),
-    options: { cacheBytes: pick(0, 1 << 30), isAlone: pick(true, false) },
+    steps: Array.from({ length: 80 }, () => ({ step: step(), pauses: below(30) === 0 })),
+    options: { cacheBytes: pick(0, 1 << 30, 1 << 30, 1 << 30), isAlone: pick(true, false) },
   };
 }
 
@@ -82,6 +83,8 @@ test.each([
   for (const { step } of steps) expected.push(await outcomeOf(step(serial.app, "throw")));
 
   await using run = await start(notes, isThreaded, options);
+  // A batch ends at an object that is not loaded.
+  for (const id of IDS.slice(1)) await run.app.Note.get(id, PATIENT).get();
   const outcomes = [];
   for (const { step, pauses } of steps) {
     outcomes.push(outcomeOf(step(run.app, isThreaded ? "exit" : "throw")));
@@ -124,7 +127,7 @@ describe("a query in a method", () => {
 });
 
 test("a key that an earlier call has passed on to a duplicate is still taken", async () => {
-  await using run = await start({ a: { code: 1 }, b: { code: 1 } }, false);
+  await using run = await start({ a: { code: 1 }, b: { code: 1 }, c: { rank: 1 } }, false);
   const { desk } = run;
   for (const id of ["a", "c"]) await desk.setNote(id, {});
   const calls = [desk.setNote("a", { code: null }), desk.setNote("c", { code: 1 })];
