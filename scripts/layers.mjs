@@ -12,7 +12,7 @@ export const TOOLS = ["testing", "cli"];
 
 const CORE = ["raft", "storage", "machine"];
 /** What both runtimes, `actors` and `hosts`, are built from. */
-const RUNTIME = [...CORE, "monitoring", "threads", "client", "replica", "directory", "backup", "options"];
+const RUNTIME = [...CORE, "monitoring", "threads", "client", "replica", "directory", "backup", "archive", "options"];
 /** `actors` and all its layers. */
 const ACTORS = "actors/*";
 /** `object` and all its layers. */
@@ -45,7 +45,8 @@ export const LAYERS = {
   replica: [...CORE, "kv/map", "monitoring", "threads", "client"],
   directory: [...CORE, "threads"],
   backup: [...CORE, "directory"],
-  options: [...CORE, "monitoring", "threads", "directory"],
+  archive: [...CORE, "directory", "backup"],
+  options: [...CORE, "monitoring", "threads", "directory", "archive"],
 
   "actors/transport": ["raft"],
   "actors/shared": [...CORE, "monitoring", "threads", "options", "actors/transport"],

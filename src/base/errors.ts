@@ -71,6 +71,10 @@ export type RaftErrorCode =
   | "ERR_DIRECTORY_IN_USE"
   /** One of the `directories` is missing, unmarked, unreadable or hung. Its stores may be intact. */
   | "ERR_DIRECTORY_ABSENT"
+  /** The archive holds another history than the directory, or another cluster has taken it over. */
+  | "ERR_ARCHIVE_MISMATCH"
+  /** The archive cannot be reached, read or written; see `cause`. */
+  | "ERR_ARCHIVE_FAILED"
   /** flotilla was bundled, and cannot find the files that its threads start from. */
   | "ERR_BUNDLED"
   /** A history of calls is invalid; the message says where. */
