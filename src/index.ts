@@ -111,7 +111,13 @@ export type { TaskWorker } from "./object/tasks/worker.ts";
 export type { TimerAddress, TimerInfo } from "./object/timers/timer-info.ts";
 export type { ClassCodec } from "./object/values/codec.ts";
 export type { Trace } from "./options/settings.ts";
-export type { MachineOptions, RestartOptions, ScrubOptions, SupervisorOptions } from "./options/supervisor-options.ts";
+export type {
+  ArchiveOptions,
+  MachineOptions,
+  RestartOptions,
+  ScrubOptions,
+  SupervisorOptions,
+} from "./options/supervisor-options.ts";
 export type { MessageType, PeerId } from "./raft/message.ts";
 export type { Role } from "./raft/state.ts";
 export type { BackupHeader } from "./storage/backup/backup-format.ts";

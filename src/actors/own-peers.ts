@@ -26,6 +26,7 @@ import { isProposeTraced, publishEvent, tracePropose } from "./diagnostics-chann
 import type { Faults } from "./fault-control.ts";
 import { type ChangeOptions, parseChangeOptions } from "./membership-options.ts";
 import { Peer, type PeerAction, type PeerBackend } from "./peer-handle.ts";
+import { ArchiveCell } from "./shared/archive-cell.ts";
 import { createGates, guardExit } from "./shared/gates.ts";
 import type { Notification, SharedWords } from "./shared/protocol.ts";
 import { createStatusTable, type PeerStatus, StatusTable } from "./shared/status-table.ts";
@@ -335,6 +336,7 @@ function createSharedWords(roster: Roster): SharedWords {
     links: createLinks(roster.length),
     watchers: words(1),
     saving: words(1),
+    archive: new ArchiveCell().buffer,
   };
 }
 

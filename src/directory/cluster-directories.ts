@@ -1,7 +1,7 @@
 import type { ErrorData } from "../base/error-data.ts";
 import type { Intent, Predecessor } from "./intents.ts";
 import type { Space } from "./peer-folders.ts";
-import type { PeerDirectory } from "./stored-cluster.ts";
+import type { PeerDirectory, StoredCluster } from "./stored-cluster.ts";
 import type { Watermarks } from "./watermark-file.ts";
 
 /** The right to run a peer, until the hold on its directory ends. */
@@ -26,6 +26,8 @@ export interface ClusterDirectories {
    * @returns the reason, once the cluster must end: it was taken over, or its only directory is gone.
    */
   guard(fence: SharedArrayBuffer): Promise<ErrorData>;
+  /** What is recorded now, and which directories are present. */
+  stored(): Promise<StoredCluster>;
   /** Checks that a peer's directory is present right now. Call this before each start of the peer. */
   claim(id: string): Promise<Claim>;
   /** Resolves with the reason if a hold ends while the cluster keeps running. */

@@ -12,7 +12,7 @@ import { findPeer, type Identity, peerOf, withoutPeer, withPeer, withRecord } fr
 import { type Intent, type Predecessor, withIntent } from "./intents.ts";
 import { type LockEvent, LockedDirectory } from "./locked-directory.ts";
 import { refuseTakenFolder, type Space } from "./peer-folders.ts";
-import { folderOf, type PeerDirectory } from "./stored-cluster.ts";
+import { folderOf, type PeerDirectory, type StoredCluster } from "./stored-cluster.ts";
 import type { Watermarks } from "./watermark-file.ts";
 
 /**
@@ -47,6 +47,11 @@ export class OnlyDirectory implements ClusterDirectories {
       };
       void this.#renew();
     });
+  }
+
+  async stored(): Promise<StoredCluster> {
+    const identity = this.#directory.written;
+    return { identity, present: { [identity.cluster]: this.#path } };
   }
 
   async claim(id: string): Promise<Claim> {

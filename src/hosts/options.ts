@@ -1,5 +1,6 @@
 import { hostname } from "node:os";
 import * as v from "valibot";
+import { RaftError } from "../base/errors.ts";
 import { invalidOption } from "../base/invalid-option.ts";
 import { numberThat, optionsObject, parseStrictly } from "../options/parse-strictly.ts";
 import { optionsSchema } from "../options/schema.ts";
@@ -119,6 +120,10 @@ const schema = optionsObject(
  * @throws RaftError `ERR_INVALID_OPTION`
  */
 export function parseHostOptions(options: unknown) {
+  if (Object(options).archive !== undefined) {
+    const message = "archive: not available on hosts, since etcd has their data; back up the etcd cluster instead";
+    throw new RaftError("ERR_INVALID_OPTION", message);
+  }
   const { machine, trace, etcd, ...rest } = parseStrictly(schema, options);
   return {
     ...rest,

@@ -2,6 +2,8 @@ import { randomInt } from "node:crypto";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import * as v from "valibot";
+import type { ArchiveSettings } from "../archive/archived-log.ts";
+import { archiveUrl } from "../archive/location.ts";
 import { overlap } from "../base/nested-paths.ts";
 import { MAX_PEERS, numberedPeers, peerName } from "../directory/peer-names.ts";
 import type { MachineSpec } from "../machine/load.ts";
@@ -134,6 +136,36 @@ const scrubSwitch = v.pipe(
   v.transform((isOn) => isOn && DEFAULT_SCRUB),
 );
 
+const EXPECTED_ARCHIVE = 'the path or file: URL of a folder, or a URL such as "s3://bucket/prefix"';
+
+/** @param name the option's name in messages. */
+function archiveLocation(name: string, expected: string) {
+  return v.pipe(
+    v.custom<URL | string>((input) => isUrl(input) || typeof input === "string", expected),
+    v.transform((location) => archiveUrl(name, location)),
+  );
+}
+
+const archiveWithOptions = optionsObject(
+  "archive.",
+  {
+    url: archiveLocation("archive.url", EXPECTED_ARCHIVE),
+    everyMs: v.optional(milliseconds(1), 1_000),
+    retainMs: v.optional(
+      numberThat((input) => input >= 1, "milliseconds, a number from 1 to Infinity"),
+      7 * 86_400_000,
+    ),
+    restore: v.optional(v.boolean("true or false"), false),
+    maxLogBytes: v.optional(wholeBytes, 256 << 20),
+  },
+  EXPECTED_ARCHIVE,
+);
+
+const archiveAlone = v.pipe(
+  archiveLocation("archive", `${EXPECTED_ARCHIVE}, or an object with that as its url`),
+  v.transform((url) => v.parse(archiveWithOptions, { url })),
+);
+
 /**
  * The schema of `SupervisorOptions`. It fills in the defaults. `v.lazy` chooses between alternatives, because the
  * errors of `v.union` do not say which alternative was meant.
@@ -146,6 +178,12 @@ export const optionsSchema = optionsObject("", {
   directory: v.optional(path),
   directories: v.optional(paths),
   attach: v.optional(v.boolean("true or false"), false),
+  archive: v.optional(
+    v.lazy(
+      (input): v.GenericSchema<unknown, ArchiveSettings> =>
+        typeof input === "object" && input !== null && !isUrl(input) ? archiveWithOptions : archiveAlone,
+    ),
+  ),
   machine: v.optional(
     v.lazy(
       (input): v.GenericSchema<unknown, MachineSpec> =>

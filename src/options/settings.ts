@@ -1,3 +1,4 @@
+import type { ArchiveSettings } from "../archive/archived-log.ts";
 import type { MachineSpec } from "../machine/load.ts";
 import type { Durability } from "../storage/store.ts";
 import type { RestartSettings } from "../threads/restarter.ts";
@@ -38,4 +39,5 @@ export interface Settings {
   /** The absolute path of the folder for recordings. Undefined: nothing is recorded. */
   readonly record: string | undefined;
   readonly cacheBytes: number;
+  readonly archive: ArchiveSettings | undefined;
 }

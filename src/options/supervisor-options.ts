@@ -1,5 +1,6 @@
 import { invalidOption } from "../base/invalid-option.ts";
 import { fitted } from "../base/memory-limit.ts";
+import { overlap } from "../base/nested-paths.ts";
 import { platform } from "../base/platform.ts";
 import type { Logger } from "../monitoring/logger.ts";
 import type { Durability } from "../storage/store.ts";
@@ -46,6 +47,37 @@ export interface ScrubOptions {
   readonly compare?: boolean | undefined;
 }
 
+/** Where and how a cluster is archived; see {@link SupervisorOptions.archive}. */
+export interface ArchiveOptions {
+  /**
+   * A prefix in S3 or a compatible store, as `s3://bucket/prefix`, or a folder, as a path or a `file:` URL. The folder is
+   * created if its parent exists, and must be outside the cluster's directories. A relative path is resolved against the
+   * working directory. Credentials, region and endpoint come from the standard `AWS_*` variables.
+   */
+  readonly url: URL | string;
+  /**
+   * Committed commands are sent within this many milliseconds, so this is about how much is lost with the machine. A busy
+   * cluster writes one file in each such period, and an idle one none. Default 1,000.
+   */
+  readonly everyMs?: number | undefined;
+  /**
+   * How far back a time can be restored, in milliseconds, or Infinity. Files that neither those times nor the latest
+   * state need are deleted. Default 604,800,000: seven days.
+   */
+  readonly retainMs?: number | undefined;
+  /**
+   * Whether an empty directory restores the archive's latest state and takes the archive over, instead of being refused.
+   * That stops a cluster that is still writing it, and loses the commands that it has not sent, so set this only in
+   * production's settings. If the archive is empty, a new cluster begins. Default false.
+   */
+  readonly restore?: boolean | undefined;
+  /**
+   * How many bytes of its log each peer keeps for an archive that lags or is unreachable. Beyond that, the archive gets a
+   * gap, and begins again with the whole state. Default 256 MiB.
+   */
+  readonly maxLogBytes?: number | undefined;
+}
+
 /** The options of `Supervisor.start`. All are optional. An unknown or invalid one causes `ERR_INVALID_OPTION`. */
 export interface SupervisorOptions {
   /**
@@ -76,6 +108,17 @@ export interface SupervisorOptions {
    * on Windows. Default false.
    */
   readonly attach?: boolean | undefined;
+  /**
+   * Sends every committed command to a folder or to S3, from where `restore` can bring back the state of any time. Give
+   * the {@link ArchiveOptions.url} alone, or with other options. It requires `directory` or `directories`; with `attach`,
+   * give it to every process, since only the owner's applies.
+   *
+   * An archive that is slow or unreachable causes warnings, and delays only `archived()`. A directory can continue only an
+   * archive that is empty or that it has written last: otherwise the start fails with `ERR_ARCHIVE_MISMATCH`. When another
+   * cluster takes the archive over, this one ends: calls reject with `ERR_STOPPED`, whose `cause` has that code. Default:
+   * no archive.
+   */
+  readonly archive?: URL | string | ArchiveOptions | undefined;
   /**
    * The state machine: a module whose default export is a `StateMachineClass`, given as a `file:` or `data:` URL
    * or as a path. A relative path is resolved against the working directory. It is a module rather than a class because
@@ -214,7 +257,8 @@ export interface SupervisorOptions {
   /**
    * Receives a line for each event of interest to an operator, on the thread that called `Supervisor.start`: `error`
    * when a peer has failed permanently, hangs or has a full disk; `warn` when a peer crashed or could not take a
-   * snapshot; `info` for starts, stops and new leaders; `debug` for snapshots. Default: nothing is logged.
+   * snapshot; `info` for starts, stops and new leaders; `debug` for snapshots. It also receives the problems of the
+   * `archive`. Default: nothing is logged, and those problems become warnings of the process.
    */
   readonly logger?: Logger | undefined;
 }
@@ -267,8 +311,10 @@ export function parseOptions(options: unknown = {}): ParsedOptions {
     throw invalidOption("directory", "a path, since attach is true", output.directory);
   }
   if (output.attach && platform.hasNamedPipes) throw invalidOption("attach", "false on Windows", true);
+  if (output.archive !== undefined) checkArchive(output.archive.url, output.directories ?? output.directory);
   return {
     ...output,
+    archive: output.archive,
     maxPendingBytes,
     cacheBytes: cacheBytesOf("logCacheBytes", logCacheBytes, output.cacheBytes) ?? fitted(16 << 20),
     directory: output.directory,
@@ -278,6 +324,18 @@ export function parseOptions(options: unknown = {}): ParsedOptions {
     logger: output.logger,
     machine: output.machine ?? { module: undefined, options: undefined },
   };
+}
+
+/** An archive belongs to a lasting directory, and must not be lost with it. */
+function checkArchive(url: string, directories: string | readonly string[] | undefined): void {
+  if (directories === undefined) throw invalidOption("directory", "a path, since archive is given", directories);
+  const shared = [directories].flat().find((directory) => overlap(directory, url));
+  if (shared === undefined) return;
+  throw invalidOption(
+    "archive",
+    `a folder that is neither inside the cluster's directory ${shared} nor contains it`,
+    url,
+  );
 }
 
 /** The option `maxPendingBytes`, or its default, which has room for the largest command under any memory limit. */

@@ -29,4 +29,5 @@ export type * from "./message.ts";
 export { DEFAULT_LIMITS, type RaftOptions } from "./options.ts";
 export { type Appended, Raft } from "./raft.ts";
 export type { SnapshotInfo } from "./snapshot-info.ts";
+export type { LogHold } from "./snapshot-tail.ts";
 export type { ChunkReader, Role } from "./state.ts";

@@ -43,6 +43,7 @@ import {
 import { becomeFollower } from "./role.ts";
 import { completeSnapshot, onInstallSnapshot, onInstallSnapshotReply, stageChunk } from "./snapshot.ts";
 import type { SnapshotInfo } from "./snapshot-info.ts";
+import type { LogHold } from "./snapshot-tail.ts";
 import { currentTerm, type Role, resetElectionTimer, type State } from "./state.ts";
 import { acceptsCommands, continueTransfer, retryTransfer, stepDownIfRemoved, transferLeadership } from "./transfer.ts";
 
@@ -363,10 +364,11 @@ export class Raft {
   /**
    * Makes the staged chunks the current snapshot, and compacts the log. It gets the configuration of its index. A
    * snapshot with 0 chunks needs none to be staged, but must be completed right after `effects` has returned undefined.
+   * @param hold further entries that stay in the log. Default: none.
    */
-  completeSnapshot(info: SnapshotInfo, now: number): void {
+  completeSnapshot(info: SnapshotInfo, now: number, hold?: LogHold): void {
     this.#assertSaved();
-    completeSnapshot(this.#state, info, now);
+    completeSnapshot(this.#state, info, now, hold);
   }
 
   /**

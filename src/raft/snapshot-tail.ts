@@ -7,12 +7,27 @@ import type { State } from "./state.ts";
  */
 const STREAMED_TAIL_FACTOR = 8;
 
+/** Keeps entries in the log for a reader that is not a peer, such as an archiver. */
+export interface LogHold {
+  /** The entries after this index are kept. */
+  readonly index: number;
+  /** Of those that the snapshot covers, no more than the last `maxBytes` are kept for this reader. */
+  readonly maxBytes: number;
+}
+
+/** The index up to which the log is compacted after a snapshot (§7). */
+export function compactionIndex(state: State, info: SnapshotInfo, now: number, hold: LogHold | undefined): number {
+  const index = followersIndex(state, info, now);
+  if (hold === undefined || hold.index >= index) return index;
+  return Math.min(index, limitSize(state, info, hold.index, hold.maxBytes));
+}
+
 /**
- * The index up to which the log is compacted after a snapshot (§7). The last `snapshotTail` entries that the snapshot
+ * The index after which entries are kept for followers. The last `snapshotTail` entries that the snapshot
  * covers stay, for followers that are slightly behind. A leader also keeps the entries that live followers still need, up
  * to `snapshotTailMax`: they are cheaper to send than a whole state. `snapshotTailBytes` limits both.
  */
-export function compactionIndex(state: State, info: SnapshotInfo, now: number): number {
+function followersIndex(state: State, info: SnapshotInfo, now: number): number {
   const { snapshotTail, snapshotTailMax, snapshotTailBytes = Number.POSITIVE_INFINITY, electionMs } = state.options;
   let needed = info.index;
   let isReplicated = true;

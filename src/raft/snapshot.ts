@@ -5,7 +5,7 @@ import type { Progress } from "./progress.ts";
 import { acknowledgeRound } from "./reads.ts";
 import { becomeFollower } from "./role.ts";
 import { isStreamed, type SnapshotInfo } from "./snapshot-info.ts";
-import { compactionIndex } from "./snapshot-tail.ts";
+import { compactionIndex, type LogHold } from "./snapshot-tail.ts";
 import { currentTerm, resetElectionTimer, type State, sendAfterSave } from "./state.ts";
 
 /** The fraction of `maxMessageBytes` in a run of streamed chunks. Encoding them blocks the leader. */
@@ -34,7 +34,7 @@ function mayBegin(state: State): boolean {
 }
 
 /** Makes the staged chunks the current snapshot with the next save, and compacts the log. */
-export function completeSnapshot(state: State, written: SnapshotInfo, now: number): void {
+export function completeSnapshot(state: State, written: SnapshotInfo, now: number, hold?: LogHold): void {
   // The latest configuration may be later than the snapshot, and uncommitted.
   const info = { ...written, configuration: state.configurations.at(written.index) };
   invariant(
@@ -53,7 +53,7 @@ export function completeSnapshot(state: State, written: SnapshotInfo, now: numbe
   state.isBuilding = false;
   state.snapshot = info;
   state.completed = info;
-  state.log.compactTo(Math.max(0, compactionIndex(state, info, now)));
+  state.log.compactTo(Math.max(0, compactionIndex(state, info, now, hold)));
 }
 
 // ---- the leader's side of InstallSnapshot (Figure 13)

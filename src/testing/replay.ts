@@ -96,7 +96,7 @@ function call(raft: RecordedRaft, recorded: RecordedCall, digests: Digests): voi
       raft.stageChunk(recorded.number, digests.standIn(recorded.data));
       break;
     case "completeSnapshot":
-      raft.completeSnapshot(recorded.info, recorded.now);
+      raft.completeSnapshot(recorded.info, recorded.now, recorded.hold);
       break;
     case "advance":
       raft.advance(recorded.now);

@@ -49,7 +49,7 @@ test("a peer whose directory disappears while it is recorded is retired, and the
     message: expect.stringContaining("its id is used up"),
   });
   spy.mockRestore();
-  const { identity } = disks.stored();
+  const { identity } = await disks.stored();
   expect([Object.keys(identity.peers), identity.retired]).toEqual([PEERS, ["p4"]]);
   expect((await disks.record("p5", undefined, undefined)).path).not.toContain(paths[0]);
 });

@@ -279,7 +279,7 @@ const SNAPSHOTS: readonly Mutant[] = [
     "if (stale) { const { lastIncludedIndex } = message; const refusal = { round: NO_ROUND, lastIncludedIndex, nextChunk: 0, installed: false };",
   ]),
   mutant("raft/snapshot.ts", "the log is compacted beyond the snapshot", [
-    "state.log.compactTo(Math.max(0, compactionIndex(state, info, now)));",
+    "state.log.compactTo(Math.max(0, compactionIndex(state, info, now, hold)));",
     "state.log.compactTo(Math.min(state.log.lastIndex, info.index + 3));",
   ]),
   mutant("actors/peer/driver.ts", "the state machine is not replaced by an installed snapshot", [

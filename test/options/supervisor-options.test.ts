@@ -22,6 +22,7 @@ describe("parseOptions", () => {
       peers: ["p1", "p2", "p3"],
       directory: undefined,
       directories: undefined,
+      archive: undefined,
       machine: { module: undefined, options: undefined },
       durability: "disk",
       heartbeatMs: 50,

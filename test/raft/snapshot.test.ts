@@ -250,6 +250,28 @@ describe("§7 the tail of a streamed snapshot", () => {
   it("is not shortened while a follower lags", () => expect([kept(0, 99), kept(0, 30)]).toEqual([40, 70]));
 });
 
+describe("§7 a hold on the log", () => {
+  const entryBytes = batch(1, 1, "x").bytes.byteLength;
+
+  /** The first of 100 entries that stays after a snapshot of them all. The tail for followers has 10. */
+  function firstKept(index: number, entries: number): number {
+    const peer = leader(2, { snapshotTail: 10, snapshotTailMax: 10, cacheBytes: 0 });
+    const { raft } = peer;
+    for (let index = 3; index <= 100; index++) {
+      peer.propose("x");
+      acknowledge(peer, "b", index);
+    }
+    const head = { index: 100, term: raft.currentTerm, time: peer.now, version: 0, configuration: raft.configuration };
+    raft.completeSnapshot({ ...head, chunks: 0, bytes: 0 }, peer.now, { index, maxBytes: entries * entryBytes });
+    return raft.log.firstIndex;
+  }
+
+  it("keeps the entries after its index", () => expect([firstKept(0, 200), firstKept(30, 70)]).toEqual([1, 31]));
+  it("keeps no more than maxBytes", () => expect([firstKept(0, 40), firstKept(30, 69)]).toEqual([61, 32]));
+  it("never shortens the tail for followers", () =>
+    expect([firstKept(0, 0), firstKept(95, 200), firstKept(Infinity, 200)]).toEqual([91, 91, 91]));
+});
+
 describe("§7 a peer that starts with a snapshot", () => {
   const chunks = [Buffer.from("applied=4;0=7;"), Buffer.from("1=8")];
   const disk = (terms: readonly number[], compactTo?: number) =>

@@ -16,6 +16,7 @@ import type { PeerId } from "../../raft/message.ts";
 import type { RaftOptions } from "../../raft/options.ts";
 import type { Appended, Raft } from "../../raft/raft.ts";
 import { isStreamed, type SnapshotInfo } from "../../raft/snapshot-info.ts";
+import type { LogHold } from "../../raft/snapshot-tail.ts";
 import { Answerer } from "../../replica/answerer.ts";
 import { DurableState } from "../../replica/durable-state.ts";
 import { Queries, type QueryBatch } from "../../replica/queries.ts";
@@ -85,6 +86,8 @@ export interface DriverOptions {
   readonly snapshotEvery: number;
   /** The size of a snapshot's chunks in bytes. Default: see Snapshotter. */
   readonly chunkBytes?: number;
+  /** The entries that a snapshot must leave in the log for the archiver. Default: none. */
+  readonly hold?: (() => LogHold) | undefined;
   /** The peer campaigns only while its log has reached this end; see first-election.ts. Default: always. */
   readonly floor?: () => LogEnd | undefined;
   /** The shared lock word that serializes the peers' saves; see `FlushSchedule`. Default: this peer never waits. */
@@ -208,6 +211,7 @@ export class Driver {
       snapshotEvery: options.snapshotEvery,
       chunkBytes: options.chunkBytes,
       saveState: () => this.saveState(),
+      hold: options.hold,
       onFailed: options.onSnapshotFailed,
     });
     this.#replica.start(store.state, () => store.readSnapshot());

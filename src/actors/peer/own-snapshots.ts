@@ -2,8 +2,9 @@ import { invariant, RaftError } from "../../base/errors.ts";
 import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
+import type { LogHold } from "../../raft/snapshot-tail.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { type Head, Snapshotter } from "../../replica/snapshotter.ts";
+import { type ChunkSink, type Head, Snapshotter } from "../../replica/snapshotter.ts";
 import type { MachineCalls } from "../../threads/machine-calls.ts";
 import type { OutgoingState } from "./outgoing-state.ts";
 
@@ -35,6 +36,8 @@ export interface OwnSnapshotsOptions {
   readonly chunkBytes: number | undefined;
   /** Saves the changes of a durable state machine. Its saved state is its snapshot. */
   readonly saveState: () => void;
+  /** See `DriverOptions.hold`. */
+  readonly hold: (() => LogHold) | undefined;
   readonly onFailed: (error: RaftError) => void;
 }
 
@@ -59,6 +62,8 @@ function longLogBytes(stateBytes: number): number {
  */
 export class OwnSnapshots {
   readonly #options: OwnSnapshotsOptions;
+  /** Raft, which is told of the hold with every snapshot. */
+  readonly #sink: ChunkSink;
   #snapshotter: Snapshotter | undefined;
   #isRequested = false;
   /** Whether the snapshot in progress was requested. */
@@ -74,6 +79,11 @@ export class OwnSnapshots {
 
   constructor(options: OwnSnapshotsOptions) {
     this.#options = options;
+    const { raft, hold } = options;
+    this.#sink = {
+      stageChunk: (number, data) => raft.stageChunk(number, data),
+      completeSnapshot: (info, now) => raft.completeSnapshot(info, now, hold?.()),
+    };
   }
 
   /** When `continue` must be called. */
@@ -110,7 +120,7 @@ export class OwnSnapshots {
       const { index, time } = replica.lastSaved;
       outgoing.end();
       if (index > (raft.snapshot?.index ?? 0)) {
-        raft.completeSnapshot({ ...this.#headAt(index, time), chunks: 0, bytes: 0 }, now);
+        this.#sink.completeSnapshot({ ...this.#headAt(index, time), chunks: 0, bytes: 0 }, now);
       }
       if (isWanted) outgoing.pin(index, now);
     });
@@ -175,7 +185,7 @@ export class OwnSnapshots {
     // The log grows until the snapshot is complete. Once it has grown long, the snapshot must keep pace with it.
     const minBytes = (this.#bytesAppliedSince(snapshotter.index) - LONG_LOG_BYTES) / EXPANSION_FACTOR;
     this.#attempt(() => {
-      if (!snapshotter.step(this.#options.raft, now, minBytes)) return;
+      if (!snapshotter.step(this.#sink, now, minBytes)) return;
       // The leader's snapshot has superseded this one, but may never complete. The request must still be met.
       if (!snapshotter.isComplete) this.#isRequested ||= this.#wasRequested;
       this.end();

@@ -23,6 +23,7 @@ import { endWhenFailed } from "../../threads/end-when-failed.ts";
 import { MachineCalls } from "../../threads/machine-calls.ts";
 import { setImmediate, wallNow } from "../../timers.ts";
 import type { RaftFactory } from "../recording/traced-raft.ts";
+import { ArchiveCell } from "../shared/archive-cell.ts";
 import type { DigestRequest } from "../shared/digests.ts";
 import { freezeIfAsked, isFrozen } from "../shared/pause.ts";
 import type { PeerControl, PeerData, PeerEvent } from "../shared/protocol.ts";
@@ -32,6 +33,7 @@ import { deliverySources, Inbox, IncomingRings, messagesOf } from "../transport/
 import { ThreadLinks } from "../transport/outbox.ts";
 import { sleep, spin, wakeupCount } from "../transport/wakeup.ts";
 import { handleAdminRequest, handleDigestRequest } from "./admin-requests.ts";
+import { committedPage } from "./committed-page.ts";
 import { Driver } from "./driver.ts";
 import { fencedStore } from "./fenced-store.ts";
 import { freeBuffer } from "./free-buffer.ts";
@@ -65,7 +67,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   const report = (message: PeerEvent) => supervisor.postMessage(message);
   const control = listen(supervisor);
   const { id, path, identity, configuration, born, watermark, settings, shared } = data;
-  const { durability, snapshotEvery, maxPendingBytes, cacheBytes, seed, trace } = settings;
+  const { durability, snapshotEvery, maxPendingBytes, cacheBytes, seed, trace, archive } = settings;
   const gate = heldGate(new Int32Array(shared.gates), data.gate);
   const fence = new Fence(data.ownFence ?? shared.fence);
   const pass = () => fence.pass();
@@ -117,6 +119,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
   const links = new ThreadLinks({ ...endpoint, wakeups, now: monotonicNow });
   const rings = new IncomingRings(endpoint);
   const channels = new Map([[APP, new PeerEnd(data.channel, data.channelMemory)]]);
+  const archiveCell = new ArchiveCell(shared.archive);
   let expectsQueries = false;
   let reported: { readonly latest: Configuration; readonly committed: Configuration } | undefined;
   const driver: Driver = new Driver({
@@ -146,6 +149,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     },
     calls,
     snapshotEvery,
+    hold: archive && (() => ({ index: archiveCell.hold, maxBytes: archive.maxLogBytes })),
     maxPendingBytes,
     onSnapshot: ({ index, bytes }, installed) => report({ kind: "snapshot", index, bytes, installed }),
     onSnapshotFailed: (error) => report({ kind: "snapshot-failed", error: errorData(error, "ERR_MACHINE_THREW") }),
@@ -236,6 +240,8 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
       logBytes,
       incarnation,
     });
+    if (archive === undefined) return;
+    archiveCell.publishCommit(commitIndex, role === "leader" && log.termAt(commitIndex) === currentTerm);
   }
 
   control.onSnapshot = () => {
@@ -253,6 +259,10 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     const answer = isStopped ? "not-leader" : handleAdminRequest(driver, request, term, monotonicNow());
     reportConfiguration();
     report({ kind: "admin-answer", answer });
+  };
+  control.onReadLog = ({ from, maxBytes }) => {
+    const page = isStopped ? undefined : reportingFailure(() => committedPage(driver.raft, from, maxBytes));
+    supervisor.postMessage({ kind: "log-page", page } satisfies PeerEvent, page && [page.bytes.buffer]);
   };
   control.onRelay = ({ port, memory }) => {
     channels.set(RELAY, new PeerEnd(port, memory));
@@ -314,6 +324,7 @@ function listen(supervisor: MessagePort) {
     lastRoster: undefined as (PeerControl & { kind: "roster" }) | undefined,
     onRoster: (_message: PeerControl & { kind: "roster" }) => {},
     onAdminRequest: (_message: PeerControl & { kind: "admin-request" }) => {},
+    onReadLog: (_message: PeerControl & { kind: "read-log" }) => {},
     onRelay: (_message: PeerControl & { kind: "relay" }) => {},
     onStop: () => {},
     handle(message: PeerControl): void {
@@ -336,6 +347,9 @@ function listen(supervisor: MessagePort) {
           break;
         case "admin-request":
           control.onAdminRequest(message);
+          break;
+        case "read-log":
+          control.onReadLog(message);
           break;
         case "relay":
           control.onRelay(message);

@@ -14,6 +14,7 @@ import type { AppendEntries, InstallSnapshot, Message, PeerId } from "../../raft
 import type { RaftOptions } from "../../raft/options.ts";
 import type { Appended } from "../../raft/raft.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
+import type { LogHold } from "../../raft/snapshot-tail.ts";
 import type { Role } from "../../raft/state.ts";
 
 /** The length and checksum of bytes that the algorithm passes on without reading them. */
@@ -103,7 +104,7 @@ export type RecordedCall =
       readonly data: Digest;
       readonly returned?: boolean | undefined;
     }
-  | { readonly kind: "completeSnapshot"; readonly info: SnapshotInfo; readonly now: number }
+  | { readonly kind: "completeSnapshot"; readonly info: SnapshotInfo; readonly now: number; readonly hold?: LogHold }
   | { readonly kind: "advance" | "saved"; readonly now: number }
   | { readonly kind: "peerDied"; readonly peer: PeerId; readonly incarnation: number; readonly now: number }
   | { readonly kind: "unreachable"; readonly peer: PeerId }

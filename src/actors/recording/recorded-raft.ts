@@ -9,6 +9,7 @@ import type { Message, PeerId } from "../../raft/message.ts";
 import { RAFT_OPTIONS, type RaftOptions } from "../../raft/options.ts";
 import type { Appended } from "../../raft/raft.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
+import type { LogHold } from "../../raft/snapshot-tail.ts";
 import { Digests, type RecordedCall, type RecordedState, type RecordSink } from "./record.ts";
 import { plainStored, RecordingEnvironment } from "./recording-environment.ts";
 import { TracedRaft } from "./traced-raft.ts";
@@ -128,10 +129,10 @@ export class RecordedRaft extends TracedRaft {
     );
   }
 
-  override completeSnapshot(info: SnapshotInfo, now: number): void {
+  override completeSnapshot(info: SnapshotInfo, now: number, hold?: LogHold): void {
     this.#run(
-      () => super.completeSnapshot(info, now),
-      () => ({ kind: "completeSnapshot", info, now }),
+      () => super.completeSnapshot(info, now, hold),
+      () => ({ kind: "completeSnapshot", info, now, ...(hold && { hold }) }),
     );
   }
 

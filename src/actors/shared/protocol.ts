@@ -76,6 +76,8 @@ export interface SharedWords {
   readonly watchers: SharedArrayBuffer;
   /** One Int32: the lock that a peer holds while it saves its durable state; see `FlushSchedule`. */
   readonly saving: SharedArrayBuffer;
+  /** See archive-cell.ts. It is used only with the option `archive`. */
+  readonly archive: SharedArrayBuffer;
 }
 
 /** A message from a peer's thread to the supervisor's. */
@@ -100,7 +102,15 @@ export type PeerEvent =
   | ({ readonly kind: "configuration" } & ConfigurationReport)
   /** Answers the oldest unanswered `admin-request`. */
   | { readonly kind: "admin-answer"; readonly answer: AdminAnswer }
+  /** Answers the oldest unanswered `read-log`. Undefined if the peer does not have that entry, or not as committed. */
+  | { readonly kind: "log-page"; readonly page: PackedPage | undefined }
   | ThreadReport;
+
+/** A `LogPage` whose batches are in one buffer. */
+export interface PackedPage {
+  readonly bytes: Uint8Array<ArrayBuffer>;
+  readonly previousTerm: number;
+}
 
 /** What a peer's log says about the members, and how up to date that log is. */
 export interface ConfigurationReport extends LogEnd {
@@ -132,6 +142,8 @@ export type PeerControl =
   | { readonly kind: "roster"; readonly roster: Roster; readonly links: LinkMemory }
   /** A request to the leader of `term`. Answered by `admin-answer`. */
   | { readonly kind: "admin-request"; readonly request: AdminRequest; readonly term: number }
+  /** Asks for committed entries, without ending quiescence. Sent only after `up`, and answered by `log-page`. */
+  | { readonly kind: "read-log"; readonly from: number; readonly maxBytes: number }
   /** The peer's end of a second client channel, for the relay of attached processes. Sent only after `up`. */
   | { readonly kind: "relay"; readonly port: MessagePort; readonly memory: SharedArrayBuffer }
   | { readonly kind: "stop" };

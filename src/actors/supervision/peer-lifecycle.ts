@@ -20,6 +20,7 @@ import type {
   AdminAnswer,
   AdminRequest,
   ConfigurationReport,
+  PackedPage,
   PeerControl,
   PeerData,
   PeerEvent,
@@ -182,6 +183,21 @@ export class PeerLifecycle {
     thread.send({ kind: "admin-request", request, term });
     await withTimeout(answered, timeoutMs);
     return answer;
+  }
+
+  /** Reads committed entries. Resolves with undefined if the peer is not up, lacks the first, or does not answer in time. */
+  async readLog(from: number, maxBytes: number, timeoutMs: number): Promise<PackedPage | undefined> {
+    const thread = this.#thread;
+    if (thread === undefined || !this.isUp) return undefined;
+    let page: PackedPage | undefined;
+    const answered = new Promise<PackedPage | undefined>((resolve) => thread.onLogPage.push(resolve)).then(
+      (received) => {
+        page = received;
+      },
+    );
+    thread.send({ kind: "read-log", from, maxBytes });
+    await withTimeout(answered, timeoutMs);
+    return page;
   }
 
   /** Delivers messages from the network. They are lost if the peer has no thread. */
@@ -459,6 +475,9 @@ export class PeerLifecycle {
       case "admin-answer":
         thread.onAdminAnswer.shift()?.(event.answer);
         break;
+      case "log-page":
+        thread.onLogPage.shift()?.(event.page);
+        break;
       default:
         event satisfies never;
     }
@@ -528,6 +547,7 @@ export class PeerLifecycle {
     const { watermark } = thread.cell;
     if (watermark.incarnation > 0) this.#options.watermarks.raise(thread.store, watermark);
     for (const answer of thread.onAdminAnswer.splice(0)) answer("not-leader");
+    for (const answer of thread.onLogPage.splice(0)) answer(undefined);
     retireGate(gates, thread.gate);
     thaw(pauses, position);
     network.down(id, thread.incarnation);

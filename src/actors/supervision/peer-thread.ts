@@ -7,7 +7,7 @@ import type { PeerId } from "../../raft/message.ts";
 import { takeGate } from "../../storage/gate.ts";
 import { SupervisedThread, type SupervisedThreadOptions } from "../../threads/supervised-thread.ts";
 import { GATE_TIMEOUT_MS, watchGate } from "../shared/gates.ts";
-import type { AdminAnswer, PeerControl, PeerData, PeerEvent } from "../shared/protocol.ts";
+import type { AdminAnswer, PackedPage, PeerControl, PeerData, PeerEvent } from "../shared/protocol.ts";
 import { WatermarkCell } from "../shared/watermark-cell.ts";
 
 /** The object store's changes survive until a save, which makes V8 grow the young generation to its limit, by default 48 MB. */
@@ -46,6 +46,8 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
   readonly snapshots: ReturnType<typeof deferred<number>>[] = [];
   /** Receive the answers to `admin-request`, in order. */
   readonly onAdminAnswer: ((answer: AdminAnswer) => void)[] = [];
+  /** Receive the answers to `read-log`, in order. */
+  readonly onLogPage: ((page: PackedPage | undefined) => void)[] = [];
   /** 0 until the store is open. */
   incarnation = 0;
   readonly #options: PeerThreadOptions;

@@ -53,7 +53,7 @@ export class DiskSet implements ClusterDirectories {
     return this.stored();
   }
 
-  stored(): StoredCluster {
+  async stored(): Promise<StoredCluster> {
     const present = this.#holds().map(({ directory, disk }) => [directory, disk.path]);
     return { identity: this.#identity, present: Object.fromEntries(present) };
   }

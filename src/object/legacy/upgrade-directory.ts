@@ -90,11 +90,17 @@ type Work<Result> = (supervisor: Supervisor, watch: PeerWatch) => Promise<Result
 
 /**
  * Runs a cluster for one step. Its peers are expected to fail, which is kept out of the app's logger and recordings,
- * and is not repaired.
+ * and is not repaired. It is not archived either: the archive begins with the converted data.
  */
 async function running<Result>(options: SupervisorOptions, work: Work<Result>): Promise<Result> {
   const quiet = { logger: undefined, record: undefined, trace: false, scrub: false, repair: false } as const;
-  const supervisor = await Supervisor.start({ ...options, ...quiet, restart: {}, snapshotEvery: 0 });
+  const supervisor = await Supervisor.start({
+    ...options,
+    ...quiet,
+    archive: undefined,
+    restart: {},
+    snapshotEvery: 0,
+  });
   const done = new AbortController();
   try {
     const watch = new PeerWatch(supervisor, done.signal);

@@ -31,6 +31,7 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
     ...{ pauses: words(), wakeups: words(), fence: createFence(), links: createLinks(1) },
     watchers: words(),
     saving: words(),
+    archive: new SharedArrayBuffer(24),
   };
   const [rpc, channel] = [new MessageChannel(), new MessageChannel()];
   const settings: Settings = {
@@ -44,7 +45,7 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
       restart: false,
     },
     ...{ heartbeatMs: 50, electionMs: [150, 300], maxClockDrift: 0, cacheBytes: 1 << 20, maxPendingBytes: 1 << 20 },
-    ...{ seed: 1, trace: false, record: undefined, snapshotEvery: 0, stuckMs: 0 },
+    ...{ seed: 1, trace: false, record: undefined, archive: undefined, snapshotEvery: 0, stuckMs: 0 },
   };
   const data: PeerData = {
     ...{

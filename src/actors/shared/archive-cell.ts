@@ -1,0 +1,43 @@
+const HIGHEST_COMMIT = 0;
+const HAS_LEADER_COMMITTED = 1;
+const HOLD = 2;
+
+/** What the peers and the archiver of a cluster tell each other, in shared memory. All words begin as 0. */
+export class ArchiveCell {
+  readonly buffer: SharedArrayBuffer;
+  readonly #words: BigInt64Array;
+
+  constructor(buffer = new SharedArrayBuffer(3 * BigInt64Array.BYTES_PER_ELEMENT)) {
+    this.buffer = buffer;
+    this.#words = new BigInt64Array(buffer);
+  }
+
+  /** See `ArchivedLog.committed`. */
+  get committed(): number {
+    const words = this.#words;
+    return Atomics.load(words, HAS_LEADER_COMMITTED) === 0n ? 0 : Number(Atomics.load(words, HIGHEST_COMMIT));
+  }
+
+  /**
+   * Every peer calls this before it replies, since a former leader still acknowledges its commands.
+   * @param isComplete whether the peer leads and has committed an entry of its term. Only such a peer is known to have
+   * reached all that an earlier run has acknowledged (§8).
+   */
+  publishCommit(commitIndex: number, isComplete: boolean): void {
+    const words = this.#words;
+    const index = BigInt(commitIndex);
+    for (let seen = Atomics.load(words, HIGHEST_COMMIT); seen < index; ) {
+      seen = Atomics.compareExchange(words, HIGHEST_COMMIT, seen, index);
+    }
+    if (isComplete) Atomics.store(words, HAS_LEADER_COMMITTED, 1n);
+  }
+
+  /** See `ArchivedLog.hold`. */
+  get hold(): number {
+    return Number(Atomics.load(this.#words, HOLD));
+  }
+
+  set hold(index: number) {
+    Atomics.store(this.#words, HOLD, BigInt(Math.min(index, Number.MAX_SAFE_INTEGER)));
+  }
+}
