@@ -1,0 +1,154 @@
+import { once } from "node:events";
+import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { inspect } from "node:util";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { S3Bucket } from "../../src/archive/s3-bucket.ts";
+import { failureOf, namesIn } from "./fixtures/buckets.ts";
+import { s3Env } from "./fixtures/minio.ts";
+
+// The answers that a healthy MinIO does not give.
+
+const BYTES = Buffer.from("bytes");
+
+async function serve(listener: RequestListener, silenceMs = 60_000) {
+  const requests: IncomingMessage[] = [];
+  const server = createServer((request, response) => {
+    requests.push(request.resume());
+    listener(request, response);
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  for (const [name, value] of Object.entries(s3Env(port))) vi.stubEnv(name, value);
+  const bucket = new S3Bucket("s3://bucket/shop", silenceMs);
+  onTestFinished(() => {
+    bucket.close();
+    server.close().closeAllConnections();
+    vi.unstubAllEnvs();
+  });
+  return { bucket, requests, server, port };
+}
+
+function refuse(response: ServerResponse, status: number, code: string, message = "refused"): void {
+  response.writeHead(status).end(`<Error><Code>${code}</Code><Message>${message}</Message></Error>`);
+}
+
+function page(names: readonly string[], next?: string): string {
+  const files = names.map((name) => `<Contents><Key>shop/log/${name}</Key></Contents>`).join("");
+  const token = next === undefined ? "" : `<NextContinuationToken>${next}</NextContinuationToken>`;
+  return `<ListBucketResult><IsTruncated>${next !== undefined}</IsTruncated>${token}${files}</ListBucketResult>`;
+}
+
+it("creates a file with one plain request, and prints no warning", async () => {
+  const warn = vi.spyOn(process, "emitWarning");
+  const { bucket, requests } = await serve((_, response) => response.setHeader("ETag", "1").end());
+  await bucket.create("log/1", BYTES);
+  expect(requests).toMatchObject([{ method: "PUT", headers: { "if-none-match": "*", "content-length": "5" } }]);
+  expect(Object.keys(requests[0]?.headers ?? {}).join()).not.toMatch(/checksum|trailer|encoding/);
+  expect(warn).not.toHaveBeenCalled();
+});
+
+it.each([
+  [409, "ConditionalRequestConflict"],
+  [500, "InternalError"],
+  [503, "SlowDown"],
+])("leaves the retry after %i to its caller", async (status, code) => {
+  const { bucket, requests } = await serve((_, response) => refuse(response, status, code));
+  expect(await failureOf(bucket.create("log/1", BYTES))).toMatchObject({ code: "ERR_ARCHIVE_FAILED", cause: { code } });
+  expect(requests).toHaveLength(1);
+});
+
+it("writes without the condition only to a store that has never accepted it", async () => {
+  let accepts = false;
+  const listener: RequestListener = ({ headers }, response) =>
+    headers["if-none-match"] && !accepts
+      ? refuse(response, 501, "NotImplemented")
+      : response.setHeader("ETag", "1").end();
+  const without = await serve(listener);
+  for (const name of ["log/1", "log/2"]) expect(await without.bucket.create(name, BYTES)).toBe(true);
+  expect(without.requests).toHaveLength(3);
+
+  const { bucket } = await serve(listener);
+  accepts = true;
+  await bucket.create("log/1", BYTES);
+  accepts = false;
+  expect((await failureOf(bucket.create("log/2", BYTES))).message).toMatch(/HTTP 501/);
+});
+
+it("follows the pages of a listing, also an empty one, and skips other files", async () => {
+  const pages = [page(["", ".DS_Store", "1"], "1"), page([], "2"), page(["2", "Thumbs.db"])];
+  const { bucket } = await serve(({ url = "" }, response) =>
+    response.end(pages[Number(/token=(\d)/.exec(url)?.[1] ?? 0)]),
+  );
+  expect(await namesIn(bucket, "log")).toEqual(["1", "2"]);
+});
+
+it("refuses a listing that is out of order", async () => {
+  const { bucket } = await serve((_, response) => response.end(page(["2", "1"])));
+  expect((await failureOf(namesIn(bucket, "log"))).message).toMatch(/in order/);
+});
+
+it.each([
+  [200, "<html><body>Welcome</body></html>"],
+  [200, ""],
+  [404, "<html><body>Not found</body></html>"],
+  [404, "not found"],
+])("does not take a web server's %i %j for an archive", async (status, body) => {
+  const { bucket } = await serve((_, response) => response.writeHead(status).end(body));
+  const calls = [bucket.get("log/1"), bucket.create("log/1", BYTES), namesIn(bucket, "log")];
+  for (const { message } of await Promise.all(calls.map(failureOf))) expect(message).toMatch(/AWS_ENDPOINT_URL/);
+});
+
+it.each<[string, RequestListener]>([
+  ["is silent", () => undefined],
+  ["falls silent in a body", (_, response) => response.writeHead(200, { ETag: "1", "Content-Length": 9 }).write("a")],
+  ["falls silent in an error", (_, response) => response.writeHead(500, { "Content-Length": 9 }).write("<")],
+  [
+    "cuts a body short",
+    (_, response) => response.writeHead(200, { ETag: "1", "Content-Length": 9 }).write("a", () => response.destroy()),
+  ],
+])("fails if the store %s", async (_, listener) => {
+  const { bucket } = await serve(listener, 100);
+  expect(await failureOf(bucket.get("log/1"))).toMatchObject({ code: "ERR_ARCHIVE_FAILED" });
+});
+
+it.each(["signal", "close"])("ends a request and its connection by %s", async (way) => {
+  const { bucket, server } = await serve(() => undefined);
+  const controller = new AbortController();
+  const failure = failureOf(bucket.get("log/1", controller.signal));
+  const [{ socket }] = await once(server, "request");
+  const closed = new Promise((resolve) => socket.once("close", resolve));
+  if (way === "signal") controller.abort();
+  else bucket.close();
+  expect(await failure).toMatchObject({ code: "ERR_ABORTED" });
+  await closed;
+});
+
+it("names the bucket's region", async () => {
+  const { bucket } = await serve((_, response) =>
+    refuse(response.setHeader("x-amz-bucket-region", "eu-west-1"), 301, "PermanentRedirect"),
+  );
+  expect((await failureOf(bucket.get("log/1"))).message).toMatch(/AWS_REGION .*eu-west-1$/);
+});
+
+it("keeps the credentials out of an error, even if the store quotes them", async () => {
+  const { bucket } = await serve(({ headers }, response) =>
+    refuse(response, 400, "InvalidArgument", `${headers["x-amz-security-token"]} ${headers.authorization}`),
+  );
+  vi.stubEnv("AWS_SESSION_TOKEN", "the+token/==");
+  const printed = inspect(await failureOf(bucket.get("log/1")), { depth: 20, showHidden: true });
+  expect(printed).toMatch(/InvalidArgument/);
+  expect(printed).not.toMatch(/the\+token|test-key|Signature=\w/);
+});
+
+it.each(["127.0.0.1:PORT", "localhost:PORT", "http://user:hunter2@127.0.0.1:PORT"])(
+  "refuses the endpoint %s",
+  async (url) => {
+    const { bucket, requests, port } = await serve((_, response) => response.end());
+    vi.stubEnv("AWS_ENDPOINT_URL_S3", url.replace("PORT", `${port}`));
+    const error = await failureOf(bucket.get("log/1"));
+    expect(error.message).toMatch(/must begin with https:/);
+    expect(inspect(error)).not.toMatch(/hunter2/);
+    expect(requests).toEqual([]);
+  },
+);
