@@ -1,13 +1,24 @@
 import type { Writable } from "node:stream";
+import { archiveUrl, isArchiveSource } from "../archive/location.ts";
+import type { RestoreProgress } from "../archive/restore-archive.ts";
 import type { BackupOptions, BackupResult } from "../backup/make-backup.ts";
 import type { RestoreResult } from "../backup/make-cluster.ts";
+import type { RaftError } from "../base/errors.ts";
+import { invalidOption } from "../base/invalid-option.ts";
 import { lenientOptions } from "../base/option-names.ts";
 import { processWarning } from "../base/process-warning.ts";
 import { parseOptions } from "../options/supervisor-options.ts";
 
 /** The names of {@link BackupOptions}. */
 export const BACKUP = lenientOptions<BackupOptions>("backup: ", { overwrite: true, salvage: true, signal: true });
-const RESTORE = lenientOptions<RestoreOptions>("restore: ", { peers: true, signal: true });
+const RESTORE = lenientOptions<RestoreOptions>("restore: ", {
+  peers: true,
+  signal: true,
+  at: true,
+  takeOver: true,
+  onProgress: true,
+  onWarning: true,
+});
 
 // These functions import their implementations lazily, to keep them out of an app's startup.
 
@@ -20,6 +31,20 @@ export interface RestoreOptions {
   readonly peers?: number | readonly string[] | undefined;
   /** Cancels the restore with `ERR_ABORTED`. Nothing of the new cluster is left behind. */
   readonly signal?: AbortSignal | undefined;
+  /**
+   * For an archive: the time whose state is restored. A number is milliseconds since 1970, and a text needs a zone, as in
+   * `2026-12-24T10:15:00Z`. Default: the latest state.
+   */
+  readonly at?: Date | string | number | undefined;
+  /**
+   * For an archive: makes the new cluster its writer. A cluster that still writes it stops, and its calls that were not
+   * archived are lost. Default false: the new cluster is a copy, which cannot continue this archive.
+   */
+  readonly takeOver?: boolean | undefined;
+  /** For an archive: called for each part that has been read, which can be many times a second. */
+  readonly onProgress?: ((progress: RestoreProgress) => void) | undefined;
+  /** For an archive: called if a damaged base was passed over. Default: a warning of the process. */
+  readonly onWarning?: ((warning: RaftError) => void) | undefined;
 }
 
 /**
@@ -49,31 +74,42 @@ export async function backup(
 }
 
 /**
- * Creates a new cluster from a backup. `Supervisor.start` can then open its directory.
+ * Creates a new cluster from a backup or an archive. `Supervisor.start` can then open its directory.
  *
  * The new cluster has the state and the log of the old one, but its own id, stores and voters, and it starts in a term
  * in which no peer has voted. The old cluster may therefore keep running: neither accepts the other's peers, messages
  * or clients.
  *
  * If the process is killed, the same call can be repeated, and then finishes.
- * @param source the path of a backup, or its bytes.
+ * @param source the path of a backup, or its bytes; or an archive, as in the option `archive`.
  * @param directory a folder that is empty or does not exist. The remains of an interrupted restore are removed. Or an array, as
  * in the option `directories`: folders that exist and are empty, each of which gets one peer.
  * @throws RaftError
- * - `ERR_INVALID_OPTION` if the directory is not empty or `peers` is invalid,
- * - `ERR_STORAGE_CORRUPT` if the backup is damaged or incomplete; the message says where,
- * - `ERR_STORAGE_LOST` if a later version of flotilla wrote it in another format,
+ * - `ERR_INVALID_OPTION` if the directory is not empty, an option is invalid, or the archive has no state of that time,
+ * - `ERR_STORAGE_CORRUPT` if the backup or the archive is damaged or incomplete; the message says where,
+ * - `ERR_STORAGE_LOST` if a later version of flotilla wrote it in another format, or the archive is empty,
+ * - `ERR_ARCHIVE_FAILED` if the archive cannot be reached, or its store allows no takeover,
+ * - `ERR_ARCHIVE_MISMATCH` if another takeover has come in between,
  * - `ERR_ABORTED` if the signal is aborted,
  * - `ERR_DIRECTORY_IN_USE`, `ERR_STORAGE_FULL`, `ERR_STORAGE_FAILED`.
  */
 export async function restore(
-  source: string | AsyncIterable<Uint8Array>,
+  source: string | URL | AsyncIterable<Uint8Array>,
   directory: string | readonly string[],
   options: RestoreOptions = {},
 ): Promise<RestoreResult> {
   RESTORE.check(options, processWarning);
-  const { peers, signal } = options;
+  const { peers, signal, at, takeOver = false, onProgress, onWarning = processWarning } = options;
+  if (typeof takeOver !== "boolean") throw invalidOption("takeOver", "true or false", takeOver);
   const names = peers === undefined ? undefined : parseOptions({ peers }).peers;
+  if (isArchiveSource(source)) {
+    const url = archiveUrl("source", source);
+    const { restoreArchive } = await import("../archive/restore-archive.ts");
+    return restoreArchive(url, directory, { peers: names, signal, at, takeOver, onProgress, onWarning });
+  }
+  const file: string | URL | AsyncIterable<Uint8Array> = source;
+  if (at !== undefined || takeOver)
+    throw invalidOption("source", "an existing archive, since at or takeOver is given", file);
   const { makeCluster } = await import("../backup/make-cluster.ts");
-  return makeCluster(source, directory, names, signal);
+  return makeCluster(file, directory, names, signal);
 }

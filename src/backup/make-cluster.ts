@@ -18,7 +18,7 @@ import type { PeerId } from "../raft/message.ts";
 import type { BackupHeader } from "../storage/backup/backup-format.ts";
 import { copyStore } from "../storage/backup/copy-store.ts";
 import { type OpenBackup, openBackup } from "../storage/backup/read-backup.ts";
-import { restoreStore } from "../storage/backup/restore-store.ts";
+import { hardStateAfter, restoreStore } from "../storage/backup/restore-store.ts";
 import { makeDirectorySynced } from "../storage/files/durable-files.ts";
 import { adviseIfDenied } from "../storage/files/permanent-errors.ts";
 import { type DirectoryLock, lockAsOwner } from "../storage/lock/directory-lock.ts";
@@ -39,14 +39,20 @@ export interface RestoreResult {
    * has run in between, it keeps what it did.
    */
   readonly isResumed?: boolean;
+  /** From an archive: the time whose state the cluster has. That is `at`, or else the time of the last change. */
+  readonly time?: Date;
 }
 
-type Purpose = "restore" | "move";
+/**
+ * A restore abandons what the old cluster did after the backup; a move continues its whole history. A restore from an
+ * archive brings the new cluster's id, and a name by which it is recognized when it is repeated, since the header of its
+ * backup is final only after the parts have been read.
+ */
+type Purpose = "restore" | "move" | { readonly cluster: string; readonly name: string };
 
 /**
  * Implements `restore`.
  * @param peers the names of the new cluster's peers. Default: those in the backup.
- * @param purpose a restore abandons what the old cluster did after the backup; a move continues its whole history.
  */
 export async function makeCluster(
   source: string | AsyncIterable<Uint8Array>,
@@ -92,14 +98,17 @@ async function lockAndFill(
   purpose: Purpose,
 ): Promise<RestoreResult> {
   const paths = pathsOf(directories);
-  const cluster = purpose === "restore" ? restoredClusterId() : randomUUID();
+  const { cluster, name } =
+    typeof purpose === "object"
+      ? purpose
+      : { cluster: purpose === "restore" ? restoredClusterId() : randomUUID(), name: undefined };
   const { header } = backup;
   const began = peers === undefined ? header.began?.slice() : undefined;
   if (typeof directories === "string") {
     const names = peers ?? header.peers;
     const identity = { ...newIdentity(names), cluster, began };
     return inDirectory(paths[0], (lock) =>
-      fill(new Map([[identity.cluster, { path: paths[0], lock }]]), identity, names, backup, signal),
+      fill(new Map([[identity.cluster, { path: paths[0], lock }]]), identity, names, backup, signal, name),
     );
   }
   const names = peers ?? (header.peers.length === paths.length ? header.peers : numberedPeers(paths.length));
@@ -110,7 +119,7 @@ async function lockAndFill(
       if (!existsSync(path)) throw new RaftError("ERR_INVALID_OPTION", `${path} does not exist; mount or create it`);
       targets.set(id, { path, lock: await lockAsOwner(path) });
     }
-    return await fill(targets, identity, names, backup, signal);
+    return await fill(targets, identity, names, backup, signal, name);
   } finally {
     for (const { lock } of targets.values()) await lock.release();
   }
@@ -167,6 +176,7 @@ export async function fillDirectory(
 /**
  * Creates the cluster, and leaves the markers for the caller to remove.
  * @param targets the directories, by their ids.
+ * @param source see `RestoreMarker.source`.
  */
 async function fill(
   targets: ReadonlyMap<string, Target>,
@@ -174,21 +184,27 @@ async function fill(
   peers: readonly PeerId[],
   backup: OpenBackup,
   signal: AbortSignal | undefined,
+  source?: string,
 ): Promise<RestoreResult> {
-  const { currentTerm, lastIndex } = backup.header;
   const paths = Array.from(targets.values(), ({ path }) => path);
   const resumed = finishCommitted(paths);
-  if (resumed !== undefined && isRestoreOf(resumed, backup.header, peers)) {
+  const isSameSource = paths.some((path) => findRestoreMarker(path)?.source === source);
+  if (
+    resumed !== undefined &&
+    hasPeers(resumed, peers) &&
+    (source ? isSameSource : isRestoreOf(resumed, backup.header))
+  ) {
+    const { lastIndex } = resumed.former?.at(-1) ?? backup.header;
     return { cluster: resumed.cluster, peers, lastIndex, backup: backup.header, isResumed: true };
   }
-  refuseRepetition(paths, backup.header);
+  if (source === undefined) refuseRepetition(paths, backup.header);
   const { cluster } = blank;
   const records = Object.entries(blank.peers).map(([peer, record]) => [peer, { ...record, born: true }] as const);
-  const created = { ...blank, peers: Object.fromEntries(records), former: [...formerOf(backup.header)] };
+  const created = { ...blank, peers: Object.fromEntries(records) };
   const begun: Target[] = [];
   try {
     for (const [id, target] of targets) {
-      beginRestore(target.path, { peers: peersIn(created, id), cluster, directory: id });
+      beginRestore(target.path, { peers: peersIn(created, id), cluster, directory: id, source });
       begun.push(target);
     }
     let firstStore: string | undefined;
@@ -196,22 +212,21 @@ async function fill(
       signal?.throwIfAborted();
       const to = join((targets.get(homeOf(created, record)) as Target).path, peer);
       const identity = { cluster, peer, store: record.store };
-      // No peer of the old cluster has seen this term, so it has no votes and no entries.
-      const hardState = { currentTerm: currentTerm + 1, votedFor: undefined };
       if (firstStore === undefined)
-        await restoreStore(backup, { path: to, identity, hardState, configuration: { voters: peers } });
-      else await copyStore(firstStore, to, { identity, hardState, incarnation: 1 });
+        await restoreStore(backup, { path: to, identity, configuration: { voters: peers } });
+      else await copyStore(firstStore, to, { identity, hardState: hardStateAfter(backup.header), incarnation: 1 });
       firstStore ??= to;
     }
     for (const { path, lock } of targets.values()) await checkOurs(path, lock);
-    for (const [id, { path }] of targets) writeIdentity(path, copyFor(created, id));
+    const former = [...formerOf(backup.header)];
+    for (const [id, { path }] of targets) writeIdentity(path, copyFor({ ...created, former }, id));
   } catch (error) {
     const ours: string[] = [];
     for (const { path, lock } of begun) if (await lock.takeBack()) ours.push(path);
     discardRestore(ours);
     throw error;
   }
-  return { cluster, peers, lastIndex, backup: backup.header };
+  return { cluster, peers, lastIndex: backup.header.lastIndex, backup: backup.header };
 }
 
 /**
@@ -234,18 +249,19 @@ function finishCommitted(paths: readonly string[]): Identity | undefined {
   return identity;
 }
 
-function isRestoreOf(identity: Identity, header: BackupHeader, peers: readonly PeerId[]): boolean {
-  return (
-    isDeepStrictEqual(identity.former, formerOf(header)) &&
-    isDeepStrictEqual(initialOf(identity).toSorted(), peers.toSorted())
-  );
+function isRestoreOf(identity: Identity | undefined, header: BackupHeader): boolean {
+  return isDeepStrictEqual(identity?.former, formerOf(header));
+}
+
+function hasPeers(identity: Identity, peers: readonly PeerId[]): boolean {
+  return isDeepStrictEqual(initialOf(identity).toSorted(), peers.toSorted());
 }
 
 /** A process that is killed just before it exits leaves a complete restore, which its caller cannot know. */
 function refuseRepetition(paths: readonly string[], header: BackupHeader): void {
   const isRestored = (path: string) => {
     try {
-      return isDeepStrictEqual(findIdentity(path)?.former, formerOf(header));
+      return isRestoreOf(findIdentity(path), header);
     } catch {
       return false;
     }

@@ -24,6 +24,8 @@ export interface RestoreMarker {
   readonly cluster?: string;
   /** The id of this directory. */
   readonly directory?: string;
+  /** Names a restore from an archive. */
+  readonly source?: string | undefined;
 }
 
 /** Whether a restore into the directory has begun, and has not written its `cluster.json`. A spare shows that it has. */

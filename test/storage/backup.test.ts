@@ -49,7 +49,6 @@ async function restored(backup: OpenBackup): Promise<LmdbStore> {
     path: folder.path,
     identity,
     configuration,
-    hardState: { currentTerm: 8, votedFor: undefined },
   });
   expect((await inspectStore(folder.path)).problems).toEqual([]);
   const store = await LmdbStore.open({

@@ -10,6 +10,7 @@ export type BackupPart =
 
 /** A backup whose header was read. */
 export interface OpenBackup {
+  /** In a backup from an archive, the fields that describe its end change while the parts are read. */
   readonly header: BackupHeader;
   /** The rest of the backup. Each part is verified as it is read. Can be iterated only once. */
   readonly parts: AsyncIterable<BackupPart>;

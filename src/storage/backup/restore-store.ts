@@ -14,12 +14,16 @@ export interface RestoredStore {
   /** The folder of the store. It is created if it does not exist. */
   readonly path: string;
   readonly identity: StoreIdentity;
-  readonly hardState: HardState;
   readonly configuration: Configuration;
 }
 
 /** The approximate number of bytes per save. */
 const SAVE_BYTES = 1 << 20;
+
+/** No peer of the old cluster has seen this term, so it has no votes and no entries. */
+export function hardStateAfter({ currentTerm }: BackupHeader): HardState {
+  return { currentTerm: currentTerm + 1, votedFor: undefined };
+}
 
 /**
  * Creates a peer's store from a backup. The store is durable on return. If this throws, the folder is unusable.
@@ -27,7 +31,7 @@ const SAVE_BYTES = 1 << 20;
  */
 export async function restoreStore(
   backup: OpenBackup,
-  { path, identity, hardState, configuration }: RestoredStore,
+  { path, identity, configuration }: RestoredStore,
 ): Promise<void> {
   const options = { path, identity, configuration, born: false, durability: "disk", gate: noGate } as const;
   const { header, parts } = backup.header.state?.index === 0 ? await storeFirstEntry(backup, options) : backup;
@@ -39,7 +43,7 @@ export async function restoreStore(
       if (part.kind === "state") loader.addState(part.data);
       else loader.addLog(part.batches.map(withoutMembers));
     }
-    loader.end(hardState);
+    loader.end(hardStateAfter(backup.header));
   } finally {
     await store.close();
   }

@@ -1,0 +1,130 @@
+import { formerOf } from "../backup/make-cluster.ts";
+import { invariant, RaftError } from "../base/errors.ts";
+import type { BackupHeader } from "../storage/backup/backup-format.ts";
+import type { BackupPart, OpenBackup } from "../storage/backup/read-backup.ts";
+import { BaseUpload, readBase } from "./base.ts";
+import { type Catalog, findLast } from "./catalog.ts";
+import { type ArchiveFiles, DamagedFile } from "./files.ts";
+import { type BaseName, baseFile, type Manifest } from "./format.ts";
+import { type End, History } from "./history.ts";
+import { confirm, fence } from "./takeover.ts";
+
+/** How far a restore from an archive has come. */
+export interface RestoreProgress {
+  /** The bytes that it has read from the archive. */
+  readonly bytes: number;
+  /** The time whose state it has reached. While it reads the base, that of the base. */
+  readonly time: Date;
+}
+
+/** What is restored. */
+export interface RestoreGoal {
+  /** Infinity for the latest state. */
+  readonly at: number;
+  /** The id of the new cluster, if that takes the archive over. */
+  readonly successor: string | undefined;
+  readonly onProgress?: ((progress: RestoreProgress) => void) | undefined;
+}
+
+/** Thrown by the parts of an {@link ArchivedBackup} whose history ends before its time. */
+export class HistoryEnded extends RaftError {
+  readonly end: Exclude<End, { kind: "reached" }>;
+  /** The latest time before that end whose state is known. */
+  readonly time: number;
+
+  constructor(end: HistoryEnded["end"], time: number) {
+    super("ERR_STORAGE_CORRUPT", "the history ends early");
+    this.end = end;
+    this.time = time;
+  }
+}
+
+/**
+ * A base and the segments after it, as one backup. Where it ends is known only once it has been read, so its header is final
+ * only then. A takeover happens between the last two parts: after everything that exists has been checked and handed over.
+ */
+export class ArchivedBackup implements OpenBackup {
+  /** @throws DamagedFile of the base; HistoryEnded; RaftError as a takeover does. */
+  readonly parts: AsyncIterable<BackupPart>;
+  readonly #files: ArchiveFiles;
+  readonly #catalog: Catalog;
+  readonly #goal: RestoreGoal;
+  readonly #history: History;
+
+  constructor(files: ArchiveFiles, catalog: Catalog, base: BaseName, manifest: Manifest, goal: RestoreGoal) {
+    this.#files = files;
+    this.#catalog = catalog;
+    this.#goal = goal;
+    this.#history = new History(files.url, base, manifest, catalog.latest?.setbacks ?? []);
+    const parts = this.#read(base, manifest);
+    const { at, successor } = goal;
+    if (successor === undefined) this.parts = parts;
+    else this.parts = Number.isFinite(at) ? this.#goBack(parts, successor) : this.#continue(parts, successor);
+  }
+
+  get header(): BackupHeader {
+    return this.#history.header;
+  }
+
+  async *#read(base: BaseName, manifest: Manifest): AsyncGenerator<BackupPart> {
+    for await (const part of readBase(this.#files, base.id, manifest)) yield this.#reported(part);
+    yield* this.#follow(this.#catalog.last);
+  }
+
+  async *#follow(last: number): AsyncGenerator<BackupPart> {
+    const history = this.#history;
+    for await (const segment of this.#files.segments(history.number + 1, last)) {
+      const { batches, end } = history.advance(segment, this.#goal.at);
+      if (batches.length > 0) yield this.#reported({ kind: "log", batches });
+      if (end?.kind === "reached") return;
+      if (end !== undefined) throw new HistoryEnded(end, history.time);
+    }
+  }
+
+  #reported(part: BackupPart): BackupPart {
+    this.#goal.onProgress?.({ bytes: this.#files.counts.read, time: new Date(this.#history.time) });
+    return part;
+  }
+
+  /** A successor of the latest state continues the same log, so it needs no base. */
+  async *#continue(parts: AsyncIterable<BackupPart>, cluster: string): AsyncGenerator<BackupPart> {
+    const [files, history] = [this.#files, this.#history];
+    yield* parts;
+    // What was written during a long restore is checked while the old writer still serves.
+    yield* this.#follow(await findLast(files, history.number));
+    const last = await findLast(files, history.number);
+    const takeover = await fence(files, last, { cluster, from: history.header.cluster });
+    yield* this.#follow(takeover.number - 1);
+    const before = history.latest ?? this.#catalog.latest;
+    const start = this.#catalog.bases.findLast(({ after }) => after <= history.number);
+    invariant(start !== undefined, () => "a history has no base");
+    const position = before?.position ?? 0;
+    const { lastTerm, header } = history;
+    await confirm(files, takeover, before, { start, position, lastTerm, lastIndex: header.lastIndex });
+  }
+
+  /** A successor of an earlier state begins a history. Its base is complete before the takeover names it. */
+  async *#goBack(parts: AsyncIterable<BackupPart>, cluster: string): AsyncGenerator<BackupPart> {
+    const [files, history, catalog] = [this.#files, this.#history, this.#catalog];
+    const upload = new BaseUpload(files, catalog.last);
+    let isUploaded = false;
+    try {
+      for await (const part of parts) {
+        await upload.add(part);
+        yield part;
+      }
+      const header = { ...history.header, cluster, former: formerOf(history.header) };
+      await upload.finish({ header, lastTerm: history.lastTerm, position: 0 });
+      isUploaded = true;
+    } finally {
+      if (!isUploaded) await upload.discard();
+    }
+    const { tail, latest } = catalog;
+    const from = (tail instanceof DamagedFile ? latest : tail)?.cluster ?? history.header.cluster;
+    const takeover = await fence(files, await findLast(files, catalog.last), { cluster, from, base: upload.id });
+    const start = { after: takeover.number, time: takeover.time, id: upload.id };
+    await files.mark(baseFile(start));
+    const { lastTerm, header } = history;
+    await confirm(files, takeover, latest, { start, position: 0, lastTerm, lastIndex: header.lastIndex });
+  }
+}

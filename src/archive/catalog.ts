@@ -1,0 +1,80 @@
+import { type ArchiveFiles, all, DamagedFile } from "./files.ts";
+import {
+  type BaseName,
+  baseFile,
+  baseIn,
+  type LogSegment,
+  numberIn,
+  padded,
+  type Segment,
+  startIn,
+  TAKEOVER_WINDOW,
+  type TakeoverHeader,
+} from "./format.ts";
+
+/** How many takeovers are searched for the one that has replaced a writer. Each costs dozens of requests. */
+const RECENT_TAKEOVERS = 100;
+
+/** What an archive holds at one moment. */
+export interface Catalog {
+  /** The number of the last segment; 0 if the archive is empty. */
+  readonly last: number;
+  /** That segment. */
+  readonly tail: Segment | DamagedFile | undefined;
+  /** The last segment of the log that can be read. */
+  readonly latest: LogSegment | undefined;
+  /** In the order of the segments that they come after. */
+  readonly bases: readonly BaseName[];
+  /** Those among them that a segment begins with, and whose writer has ended before it could list them. */
+  readonly unlisted: readonly BaseName[];
+}
+
+/** Lists the bases, and the segments since the last one. */
+export async function readCatalog(files: ArchiveFiles): Promise<Catalog> {
+  const listed = await listBases(files);
+  const known = listed.at(-1)?.after ?? 0;
+  const last = await findLast(files, known);
+  const starts: BaseName[] = [];
+  let tail: Catalog["tail"];
+  let latest: LogSegment | undefined;
+  for (let number = last; latest === undefined && number >= Math.max(1, known - 1); number--) {
+    const segment = await files.segment(number);
+    tail ??= segment;
+    if (segment instanceof DamagedFile) continue;
+    if (segment.kind === "log") latest = segment;
+    const start = segment.kind === "log" ? segment.start : startIn(segment);
+    if (start !== undefined) starts.unshift(start);
+  }
+  const unlisted = starts.filter(({ after }) => after > known);
+  return { last, tail, latest, bases: [...listed, ...unlisted], unlisted };
+}
+
+export function listBases(files: ArchiveFiles): Promise<BaseName[]> {
+  return all(files.list("bases", baseIn));
+}
+
+/** The number of the last segment. @param known that of a segment that has been written, or 0. */
+export async function findLast(files: ArchiveFiles, known: number): Promise<number> {
+  let last = known;
+  for await (const number of files.list("log", numberIn, padded(known))) last = number;
+  return last;
+}
+
+/** Lists a base. @returns whether the store honours conditional writes, which listing it a second time reveals. */
+export async function listAndProbe(files: ArchiveFiles, base: BaseName): Promise<boolean> {
+  return !(await files.mark(baseFile(base))) || !(await files.mark(baseFile(base)));
+}
+
+/** A recent takeover that has replaced a cluster as the writer; undefined if there is none. */
+export async function findTakeoverOf(files: ArchiveFiles, cluster: string): Promise<TakeoverHeader | undefined> {
+  for (const first of (await all(files.list("takeovers", numberIn))).slice(-RECENT_TAKEOVERS).toReversed()) {
+    let hasFound = false;
+    for await (const segment of files.segments(first, first + TAKEOVER_WINDOW - 1)) {
+      const isTakeover = !(segment instanceof DamagedFile) && segment.kind === "takeover";
+      if (isTakeover && segment.from === cluster) return segment;
+      if (hasFound && !isTakeover) break;
+      hasFound = isTakeover;
+    }
+  }
+  return undefined;
+}

@@ -1,0 +1,133 @@
+import { readBase, readManifest } from "./base.ts";
+import { readCatalog } from "./catalog.ts";
+import { type ArchiveFiles, DamagedFile } from "./files.ts";
+import { type BaseName, FORMAT, type Manifest, type Segment, startIn } from "./format.ts";
+import { History } from "./history.ts";
+import { withFiles } from "./open-files.ts";
+
+/** The times from one to another, both included. All times are milliseconds since 1970. */
+export interface TimeRange<To = number> {
+  readonly from: number;
+  readonly to: To;
+}
+
+/** What an archive holds. */
+export interface ArchiveReport {
+  readonly url: string;
+  readonly format: number;
+  /** Its last writer. Undefined if it is empty. */
+  readonly cluster: string | undefined;
+  /** The segments from the first base on, and the bytes of these and of the bases. */
+  readonly segments: number;
+  readonly bytes: number;
+  /** Those that are sound. `bytes` is the size before compression. */
+  readonly bases: readonly { readonly time: number; readonly index: number; readonly bytes: number }[];
+  readonly takeovers: readonly { readonly time: number; readonly cluster: string; readonly wentBack: boolean }[];
+  /** The times that can be restored. The last range has no end if the latest state can. */
+  readonly ranges: readonly TimeRange<number | undefined>[];
+  /** Times among those that a wrong clock has made ambiguous, wholly or between two uploads. */
+  readonly ambiguous: readonly TimeRange[];
+  /** When its last segment was written. */
+  readonly lastTime: number | undefined;
+  readonly problems: readonly string[];
+}
+
+/**
+ * Reads and checks every file that a restore could need.
+ * @throws RaftError `ERR_ARCHIVE_FAILED`; `ERR_STORAGE_LOST` if it has a later format.
+ */
+export function inspectArchive(url: string, signal?: AbortSignal): Promise<ArchiveReport> {
+  return withFiles(url, signal, inspectFiles);
+}
+
+export async function inspectFiles(files: ArchiveFiles): Promise<ArchiveReport> {
+  const catalog = await readCatalog(files);
+  const survey = new Survey(files);
+  for (const base of catalog.bases) await survey.addBase(base);
+  const first = catalog.bases[0]?.after ?? catalog.last;
+  let number = first;
+  if (catalog.last > 0)
+    for await (const segment of files.segments(first, catalog.last)) await survey.add(number++, segment);
+  const tail = catalog.tail instanceof DamagedFile ? catalog.latest : catalog.tail;
+  const setbacks = catalog.latest?.setbacks.map(({ from, to }) => ({ from, to })) ?? [];
+  return {
+    url: files.url,
+    format: FORMAT,
+    cluster: tail?.cluster,
+    segments: number - first,
+    bytes: files.counts.read,
+    bases: survey.bases.map(([{ time }, { header, bytes }]) => ({ time, index: header.lastIndex, bytes })),
+    takeovers: survey.takeovers,
+    ranges: merged(survey.ranges).map(({ from, to }) => ({ from, to: Number.isFinite(to) ? to : undefined })),
+    ambiguous: merged([...setbacks, ...survey.skewed]),
+    lastTime: tail?.time,
+    problems: [...survey.problems],
+  };
+}
+
+/** Follows each history as a restore would, from its first sound base. */
+class Survey {
+  readonly bases: (readonly [BaseName, Manifest])[] = [];
+  readonly takeovers: ArchiveReport["takeovers"][number][] = [];
+  /** The last one is open while there is a history. */
+  readonly ranges: { readonly from: number; to: number }[] = [];
+  readonly skewed: TimeRange[] = [];
+  readonly problems = new Set<string>();
+  readonly #files: ArchiveFiles;
+  readonly #seen = new Set<string>();
+  #history: History | undefined;
+
+  constructor(files: ArchiveFiles) {
+    this.#files = files;
+  }
+
+  async addBase(base: BaseName): Promise<void> {
+    const key = `${base.after} ${base.id}`;
+    if (this.#seen.has(key)) return;
+    this.#seen.add(key);
+    try {
+      const manifest = await readManifest(this.#files, base.id);
+      for await (const _ of readBase(this.#files, base.id, manifest));
+      this.bases.push([base, manifest]);
+    } catch (error) {
+      if (!(error instanceof DamagedFile)) throw error;
+      this.problems.add(error.message);
+    }
+  }
+
+  async add(number: number, segment: Segment | DamagedFile): Promise<void> {
+    if (segment instanceof DamagedFile) this.problems.add(segment.message);
+    else await this.#note(segment);
+    const [history, range] = [this.#history, this.ranges.at(-1)];
+    const end = history?.advance(segment, Number.POSITIVE_INFINITY).end;
+    if (history !== undefined && range !== undefined && end !== undefined) {
+      if (end.kind === "damaged") this.problems.add(end.error.message);
+      range.to = end.kind === "start" && !end.isGap ? end.base.time - 1 : history.time;
+      this.#history = undefined;
+    }
+    const found = this.#history === undefined ? this.bases.find(([{ after }]) => after === number) : undefined;
+    if (found === undefined) return;
+    this.#history = new History(this.#files.url, ...found, []);
+    this.ranges.push({ from: found[0].time, to: Number.POSITIVE_INFINITY });
+  }
+
+  async #note(segment: Segment): Promise<void> {
+    const { time, cluster } = segment;
+    const start = startIn(segment);
+    if (start !== undefined) await this.addBase(start);
+    if (segment.kind === "takeover") this.takeovers.push({ time, cluster, wentBack: start !== undefined });
+    // A `since` of 0 follows a setback, which is listed by itself.
+    else if (segment.since) this.skewed.push({ from: segment.since, to: time });
+  }
+}
+
+/** Sorts ranges, and joins those that touch. */
+function merged(ranges: readonly TimeRange[]): TimeRange[] {
+  const result: { from: number; to: number }[] = [];
+  for (const { from, to } of ranges.toSorted((one, other) => one.from - other.from)) {
+    const last = result.at(-1);
+    if (last !== undefined && from <= last.to + 1) last.to = Math.max(last.to, to);
+    else result.push({ from, to });
+  }
+  return result;
+}

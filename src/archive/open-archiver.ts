@@ -1,0 +1,50 @@
+import { PassThrough } from "node:stream";
+import { ClusterStores } from "../backup/cluster-stores.ts";
+import { makeBackup } from "../backup/make-backup.ts";
+import { NODE_CLOCK } from "../base/clock.ts";
+import type { StoredCluster } from "../directory/stored-cluster.ts";
+import { openBackup } from "../storage/backup/read-backup.ts";
+import type { ArchiveSettings } from "./archived-log.ts";
+import { Archiver, type ArchiverOptions } from "./archiver.ts";
+import { openBucket } from "./open-bucket.ts";
+import { Writers, writerFiles } from "./writers.ts";
+
+export interface OpenArchiverOptions extends Pick<ArchiverOptions, "log" | "report" | "onTakeover"> {
+  readonly settings: ArchiveSettings;
+  /** The URL of the state machine's module, for the header of a base. */
+  readonly machine: string | undefined;
+  readonly stored: () => Promise<StoredCluster>;
+}
+
+/**
+ * Checks that a locked cluster may continue its archive. Call it before any peer starts.
+ * @throws RaftError as `openBucket` and `Archiver.connect` do. Nothing has been written then.
+ */
+export async function openArchiver({ machine, stored, ...options }: OpenArchiverOptions): Promise<Archiver> {
+  const present = async () => Object.values((await stored()).present);
+  // If no store can be read, the start fails with a better message.
+  const logEnd = () => new ClusterStores(stored, undefined).choose(true).then(({ best }) => best.lastIndex, noEnd);
+  const writers = await Writers.open((await stored()).identity.cluster, writerFiles(present), logEnd);
+  const withBackup: ArchiverOptions["withBackup"] = async (signal, use) => {
+    const stream = new PassThrough();
+    // Its errors reach `use` through the stream.
+    const written = makeBackup(await present(), stream, { signal }, { machine, stored }).catch(() => {});
+    try {
+      return await use(await openBackup(stream));
+    } finally {
+      stream.destroy();
+      await written;
+    }
+  };
+  const bucket = await openBucket(options.settings.url);
+  const archiver = new Archiver({ ...options, bucket, writers, withBackup, clock: NODE_CLOCK });
+  await archiver.connect().catch(async (error: unknown) => {
+    await archiver.stop(false);
+    throw error;
+  });
+  return archiver;
+}
+
+function noEnd(): undefined {
+  return undefined;
+}

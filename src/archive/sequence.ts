@@ -1,0 +1,214 @@
+import { invariant, RaftError } from "../base/errors.ts";
+import type { Batch } from "../raft/entry.ts";
+import type { LogPage } from "./archived-log.ts";
+import { type Catalog, findTakeoverOf, listAndProbe, readCatalog } from "./catalog.ts";
+import { type ArchiveFiles, DamagedFile } from "./files.ts";
+import {
+  type BaseName,
+  checksumOf,
+  type LogHeader,
+  type LogSegment,
+  type Manifest,
+  segmentFile,
+  type TakeoverHeader,
+} from "./format.ts";
+import { setbacksAt, TOLERANCE_MS, timeText } from "./times.ts";
+import type { Writers } from "./writers.ts";
+
+/** The archive does not continue this directory's history. Nothing more may be written to it. */
+export class Mismatch extends RaftError {
+  readonly isTakeover: boolean;
+
+  constructor(message: string, isTakeover = false) {
+    super("ERR_ARCHIVE_MISMATCH", message);
+    this.isTakeover = isTakeover;
+  }
+}
+
+export interface SequenceOptions {
+  readonly files: ArchiveFiles;
+  readonly writers: Writers;
+  /** See `Bucket.trustMs`. */
+  readonly trustMs: number;
+  readonly warn: (warning: RaftError) => void;
+  /** Called with each catalog that it has read and found to be its own, before `head` follows it. */
+  readonly onCatalog: (catalog: Catalog) => Promise<void>;
+}
+
+/**
+ * Appends segments to an archive, one at a time.
+ *
+ * Invariant: a segment is created only under the number after one that this directory has written, or as the first. So
+ * whoever creates that number first fences this writer. Whenever the archive is not as expected, as after a request whose
+ * outcome is unknown, the writer reads its end again, and continues from there if that is its own.
+ */
+export class Sequence {
+  /** Setbacks before this segment are no longer passed on. */
+  firstRetained = 0;
+  readonly #options: SequenceOptions;
+  readonly #files: ArchiveFiles;
+  #head: LogSegment | undefined;
+  /** When `#head` was last seen to be the archive's end, on the monotonic clock; undefined until the catalog is read. */
+  #checkedAt: number | undefined;
+  #isProbed = false;
+  #hasSeenEmpty = false;
+  /** The latest time that the wall clock has shown since the last segment. */
+  #shown = 0;
+
+  constructor(options: SequenceOptions) {
+    this.#options = options;
+    this.#files = options.files;
+  }
+
+  /** The last segment that is known to be written. Undefined if there is none, or the archive has not been read. */
+  get head(): LogSegment | undefined {
+    return this.#head;
+  }
+
+  /** Whether the archive has been read, and no request has had a surprising outcome since. */
+  get isConnected(): boolean {
+    return this.#checkedAt !== undefined;
+  }
+
+  /** Reads the wall clock, and remembers how far it has gone. */
+  wall(): number {
+    const wall = this.#files.clock.wall();
+    this.#shown = Math.max(this.#shown, wall);
+    return wall;
+  }
+
+  /** Ensures that `head` is the archive's last segment, as of `trustMs` ago at most. @throws Mismatch */
+  async check(): Promise<void> {
+    const now = this.#files.clock.now();
+    if (this.#checkedAt !== undefined && now - this.#checkedAt < this.#options.trustMs) return;
+    if (this.#checkedAt === undefined || !(await this.#isHeadLast())) {
+      this.#checkedAt = undefined;
+      await this.#connect();
+    }
+    this.#checkedAt = now;
+  }
+
+  /** Makes the next `check` read the catalog. */
+  disconnect(): void {
+    this.#checkedAt = undefined;
+  }
+
+  /** Makes the next `check` send requests. */
+  distrust(): void {
+    if (this.#checkedAt !== undefined) this.#checkedAt = Number.NEGATIVE_INFINITY;
+  }
+
+  /**
+   * Appends committed entries, unless the number is taken. Call `check` before, and again afterwards if it is not connected.
+   * @param since a time before they were committed.
+   * @throws Mismatch if they do not follow those of `head`.
+   */
+  async append({ batches, previousTerm }: LogPage, since: number): Promise<void> {
+    const [head, last] = [this.#head, batches.at(-1)];
+    invariant(head !== undefined && last !== undefined, () => "entries are appended to no history");
+    invariant(batches[0]?.firstIndex === head.lastIndex + 1, () => `entries do not follow entry ${head.lastIndex}`);
+    if (previousTerm !== head.lastTerm) throw this.#mismatch(`has another entry ${head.lastIndex} than this directory`);
+    const time = this.wall();
+    const position = batches.reduce((sum, { bytes }) => sum + bytes.byteLength, head.position);
+    const skew = last.time > time + TOLERANCE_MS && { since: since <= time ? since : 0 };
+    const end = { start: head.start, lastIndex: last.lastIndex, lastTerm: last.term, position };
+    await this.#write({ time, ...end, ...skew }, batches);
+  }
+
+  /** Begins a history with a base that has been uploaded, unless the number is taken. */
+  async begin(id: string, time: number, { header, lastTerm }: Manifest): Promise<BaseName> {
+    const start = { after: (this.#head?.number ?? 0) + 1, time, id };
+    await this.#write({ time: this.wall(), start, lastIndex: header.lastIndex, lastTerm, position: 0 }, []);
+    return start;
+  }
+
+  /** Lists a base. The first one also reveals whether the store can fence a writer. */
+  async list(base: BaseName): Promise<void> {
+    const isConditional = await listAndProbe(this.#files, base);
+    if (!isConditional && !this.#isProbed) {
+      const problem = `the store of ${this.#files.url} ignores conditional writes (If-None-Match)`;
+      const advice = "Two writers would overwrite each other's files, and no takeover is possible. Run only one";
+      this.#options.warn(new RaftError("ERR_ARCHIVE_FAILED", `${problem}. ${advice}, or use another store`));
+    }
+    this.#isProbed = true;
+  }
+
+  async #write(
+    facts: Omit<LogHeader, "kind" | "cluster" | "writer" | "previous" | "setbacks">,
+    batches: readonly Batch[],
+  ) {
+    const { writers } = this.#options;
+    const head = this.#head;
+    const number = (head?.number ?? 0) + 1;
+    await writers.enrol(this.#files.url);
+    const earlier = head?.setbacks.filter(({ segment }) => segment > this.firstRetained) ?? [];
+    const setbacks = setbacksAt(earlier, Math.max(head?.time ?? 0, this.#shown), number, facts.time);
+    const names = { cluster: writers.cluster, writer: writers.id };
+    const header: LogHeader = { kind: "log", ...names, previous: head?.checksum ?? 0, setbacks, ...facts };
+    const payload = batches.map(({ bytes }) => bytes);
+    const { isCreated, checksum } = await this.#files.create(segmentFile(number), header, payload);
+    if (!isCreated) this.#checkedAt = undefined;
+    else [this.#head, this.#shown, this.#hasSeenEmpty] = [{ ...header, number, checksum }, facts.time, false];
+  }
+
+  /** A missing head means that the archive was emptied, or that a successor's retention has passed it. */
+  async #isHeadLast(): Promise<boolean> {
+    const head = this.#head;
+    if (head === undefined) return false;
+    const name = segmentFile(head.number);
+    const [own, next] = await Promise.all([this.#files.get(name), this.#files.get(segmentFile(head.number + 1))]);
+    return own !== undefined && next === undefined && checksumOf(name, own) === head.checksum;
+  }
+
+  async #connect(): Promise<void> {
+    const catalog = await readCatalog(this.#files);
+    const head = await this.#ownHead(catalog);
+    const { url } = this.#files;
+    const hasShrunk = catalog.last < (this.#head?.number ?? 0);
+    if (head === undefined && !this.#hasSeenEmpty && (hasShrunk || this.#options.writers.hasWritten(url))) {
+      const problem = `the archive ${url} is empty, although this directory has written to it`;
+      const advice = "It begins again with a base. If its disk is not mounted, mount it";
+      this.#options.warn(new RaftError("ERR_ARCHIVE_FAILED", `${problem}. ${advice}`));
+    } else if (head !== undefined && hasShrunk) {
+      this.#options.warn(new RaftError("ERR_ARCHIVE_FAILED", `${url} has lost the segments after ${head.number}`));
+    }
+    this.#hasSeenEmpty = head === undefined;
+    for (const base of this.#isProbed ? catalog.unlisted : catalog.bases.slice(-1)) await this.list(base);
+    await this.#options.onCatalog(catalog);
+    this.#head = head;
+  }
+
+  /** @returns undefined if the archive is empty. @throws Mismatch unless this directory has written its last segment. */
+  async #ownHead({ tail, latest }: Catalog): Promise<LogSegment | undefined> {
+    const { writers } = this.#options;
+    if (tail === undefined) return undefined;
+    if (tail instanceof DamagedFile) throw this.#mismatch(`cannot be continued: ${tail.message}`);
+    if (tail.kind === "log" && writers.owns(tail)) {
+      const { batches: _batches, ...head } = tail;
+      return head;
+    }
+    const isOwnFence =
+      tail.kind === "takeover" && (tail.from === writers.cluster || latest?.cluster === writers.cluster);
+    const takeover = isOwnFence ? tail : await findTakeoverOf(this.#files, writers.cluster);
+    if (takeover !== undefined) throw this.#takenOver(takeover);
+    if (tail.cluster !== writers.cluster) {
+      throw this.#mismatch(`is written by the cluster ${tail.cluster}, and this directory has ${writers.cluster}`);
+    }
+    throw this.#mismatch("has been continued by another copy of this directory, or has entries that this one has lost");
+  }
+
+  #takenOver({ cluster, time }: TakeoverHeader): Mismatch {
+    const problem = `the cluster ${cluster} has taken the archive ${this.#files.url} over at ${timeText(time)}`;
+    const advice =
+      "This directory is outdated, and must not serve any more. Calls that it had not archived are only here: " +
+      "`flotilla objects` reads them. To run here again, restore the archive into an empty directory with a takeover";
+    return new Mismatch(`${problem}. ${advice}`, true);
+  }
+
+  #mismatch(problem: string): Mismatch {
+    const advice =
+      "If this directory is a copy, start it without the option archive, or with an empty archive. If it has the data that " +
+      "counts, give it an empty archive too. If the archive has, restore that into an empty directory with a takeover";
+    return new Mismatch(`the archive ${this.#files.url} ${problem}. ${advice}`);
+  }
+}

@@ -1,0 +1,42 @@
+import { types } from "node:util";
+import { invalidOption } from "../base/invalid-option.ts";
+import type { Setback } from "./format.ts";
+
+/** A clock that is stepped by less than this is not wrong, in milliseconds. Times are exact to within such a step. */
+export const TOLERANCE_MS = 1_000;
+
+const TIME = /^(\d{4}-\d\d-\d\d)[T\s]+(\d\d:\d\d)(:\d\d(?:[.,]\d+)?)?\s*(?:(Z|UTC|GMT)|([+-]\d\d):?(\d\d)?)$/;
+
+/** The time that a user has named, in milliseconds since 1970. @throws RaftError `ERR_INVALID_OPTION` */
+export function parseTime(name: string, input: unknown): number {
+  const time = typeof input === "string" ? parseText(input) : types.isDate(input) ? input.getTime() : input;
+  if (typeof time === "number" && !Number.isNaN(new Date(time).getTime())) return time;
+  const examples = "such as 2026-12-24T10:15:00Z or 2026-12-24T11:15:00+01:00";
+  throw invalidOption(name, `a Date, or a date and time with a zone, ${examples}`, input);
+}
+
+function parseText(text: string): number {
+  const [, date, minutes, seconds = ":00", utc, zoneHours, zoneMinutes = "00"] =
+    TIME.exec(text.trim().toUpperCase()) ?? [];
+  // `Date` accepts the 30th of February.
+  if (date === undefined || !new Date(date).toJSON()?.startsWith(date)) return Number.NaN;
+  return Date.parse(`${date}T${minutes}${seconds.replace(",", ".")}${utc ? "Z" : `${zoneHours}:${zoneMinutes}`}`);
+}
+
+/** A time as {@link parseTime} accepts it. */
+export function timeText(time: number): string {
+  return new Date(Math.ceil(time)).toISOString();
+}
+
+/**
+ * The setbacks that a new segment names.
+ * @param shown the latest time that the clock is known to have shown before.
+ */
+export function setbacksAt(
+  earlier: readonly Setback[],
+  shown: number,
+  segment: number,
+  now: number,
+): readonly Setback[] {
+  return now < shown - TOLERANCE_MS ? [...earlier, { segment, from: now, to: shown }] : earlier;
+}
