@@ -1,8 +1,8 @@
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
-import { forgetAbort, whenAborted } from "../base/abort.ts";
 import { fromErrorData } from "../base/error-data.ts";
 import { RaftError } from "../base/errors.ts";
 import { hashSeed, seededRandom } from "../base/random.ts";
+import { type AskArchiver, afterEnd, noArchive } from "../client/archived.ts";
 import { aborted } from "../client/call-errors.ts";
 import type { Proposed, ProposeOptions, QueryOptions } from "../client/call-options.ts";
 import { AppEnd } from "../client/channel-ends.ts";
@@ -12,6 +12,7 @@ import type { OpenedCluster } from "../directory/open-cluster.ts";
 import { storedPeersOf } from "../directory/stored-cluster.ts";
 import { type ClusterConfiguration, type ClusterEvent, eventOf } from "../monitoring/cluster-event.ts";
 import type { PeerDebugState } from "../monitoring/debug-state.ts";
+import { logReport } from "../monitoring/logger.ts";
 import type { AppliedEntry, TraceStep } from "../monitoring/trace.ts";
 import { type ParsedOptions, settingsOf } from "../options/supervisor-options.ts";
 import type { PeerId } from "../raft/message.ts";
@@ -24,11 +25,12 @@ import { clearTimeout, setTimeout } from "../timers.ts";
 import { Exchange } from "./attach/exchange.ts";
 import { isProposeTraced, publishEvent, tracePropose } from "./diagnostics-channels.ts";
 import type { Faults } from "./fault-control.ts";
+import { LimitedCalls } from "./limited-calls.ts";
 import { type ChangeOptions, parseChangeOptions } from "./membership-options.ts";
 import { Peer, type PeerAction, type PeerBackend } from "./peer-handle.ts";
 import { ArchiveCell } from "./shared/archive-cell.ts";
 import { createGates, guardExit } from "./shared/gates.ts";
-import type { Notification, SharedWords } from "./shared/protocol.ts";
+import type { ArchiveReport, Notification, SharedWords } from "./shared/protocol.ts";
 import { createStatusTable, type PeerStatus, StatusTable } from "./shared/status-table.ts";
 import type { CallLimits, SupervisorApi, SupervisorThreadData } from "./supervision/supervisor-thread.ts";
 import { ClientNetwork } from "./transport/client-network.ts";
@@ -62,9 +64,8 @@ export class OwnPeers implements Backend, PeerBackend {
   readonly #clientFaults: FaultTable;
   readonly #diskFailures = new DiskFailures();
   readonly #endExitGuard: () => void;
+  readonly #calls: LimitedCalls;
   #roster: Roster;
-  /** The number of changes and transfers so far. */
-  #changes = 0;
 
   /** @param supervisor returns the object that the messages of the diagnostics channels name. */
   constructor(options: ParsedOptions, directory: OpenedCluster, supervisor: () => object) {
@@ -90,8 +91,9 @@ export class OwnPeers implements Backend, PeerBackend {
     this.#worker = spawnSupervisor(options, directory, shared, port2);
     this.#endExitGuard = guardExit(new Int32Array(shared.gates));
     this.thread = new Control(port1, this.#worker);
+    this.#calls = new LimitedCalls(this.thread);
     // Notifications share the port with the results of calls, so a result arrives after those that were sent before it.
-    port1.on("message", (message: Notification | { readonly kind?: never }) => {
+    port1.on("message", (message: Notification | ArchiveReport | { readonly kind?: never }) => {
       if (message.kind !== undefined) this.#onNotification(message);
     });
     // An `exit` follows every `error`.
@@ -159,14 +161,24 @@ export class OwnPeers implements Backend, PeerBackend {
     const { signal, timeoutMs } = parseChangeOptions(options);
     if (this.client.isStopped) throw new RaftError("ERR_STOPPED", "the supervisor was stopped");
     if (signal?.aborted) throw aborted(signal);
-    const number = ++this.#changes;
-    const abort = () => void this.thread.call("abort", number).catch(() => {});
-    whenAborted(signal, abort);
+    return this.#calls.call(timeoutMs, signal, call);
+  }
+
+  readonly askArchiver: AskArchiver = async (remainingMs, signal) => {
+    if (this.#options.archive === undefined) throw noArchive();
+    this.throwIfEnded();
     try {
-      return await call(this.thread, { call: number, timeoutMs });
-    } finally {
-      forgetAbort(signal, abort);
+      return await this.#calls.call(remainingMs(), signal, (thread, limits) => thread.call("archived", limits));
+    } catch (error) {
+      this.throwIfEnded();
+      throw error;
     }
+  };
+
+  /** @throws RaftError `ERR_ARCHIVE_MISMATCH` after a takeover, and `ERR_STOPPED` after any other end. */
+  throwIfEnded(): void {
+    const { stopReason } = this.client.proposer;
+    if (stopReason !== undefined) throw afterEnd(stopReason);
   }
 
   /** Waits up to an election timeout until the client knows a new leader, which it learns from the peers' channels. */
@@ -272,7 +284,7 @@ export class OwnPeers implements Backend, PeerBackend {
     return !this.#roster.some((slot) => slot.id === id);
   }
 
-  #onNotification(notification: Notification): void {
+  #onNotification(notification: Notification | ArchiveReport): void {
     switch (notification.kind) {
       case "channel": {
         const position = this.#roster.find(({ id }) => id === notification.peer)?.position ?? 0;
@@ -286,6 +298,9 @@ export class OwnPeers implements Backend, PeerBackend {
         break;
       case "members":
         this.#setMembers(notification.roster, notification.configuration);
+        break;
+      case "archive-report":
+        logReport(this.#options.logger, notification.level, fromErrorData(notification.error));
         break;
       case "lost": {
         const cause = fromErrorData(notification.error);

@@ -3,6 +3,7 @@ import type { MessagePort } from "node:worker_threads";
 import type { BackupOptions, BackupResult } from "../backup/make-backup.ts";
 import { RaftError } from "../base/errors.ts";
 import { lenientOptions, type Warn } from "../base/option-names.ts";
+import { type ArchivedOptions, type AskArchiver, isMismatch, waitArchived } from "../client/archived.ts";
 import { BaseEngine } from "../client/base-engine.ts";
 import type { Proposed, ProposeOptions, QueryOptions, WaitOptions } from "../client/call-options.ts";
 import { findPeer } from "../client/client.ts";
@@ -15,6 +16,7 @@ import { checkHome } from "../home.ts";
 import type { AnswerOf, AnyStateMachine, CommandOf, QueryOf, ResultOf } from "../machine/state-machine.ts";
 import { type ClusterConfiguration, scrubReportOf } from "../monitoring/cluster-event.ts";
 import type { PeerDebugState } from "../monitoring/debug-state.ts";
+import { logText } from "../monitoring/logger.ts";
 import type { Metric } from "../monitoring/metrics.ts";
 import type { ScrubReport } from "../monitoring/scrub-report.ts";
 import { type ParsedOptions, parseOptions, type SupervisorOptions } from "../options/supervisor-options.ts";
@@ -35,7 +37,7 @@ import {
 } from "./membership-options.ts";
 import { OwnPeers } from "./own-peers.ts";
 import type { Peer } from "./peer-handle.ts";
-import { collectMetrics } from "./peer-metrics.ts";
+import { archiveMetrics, collectMetrics } from "./peer-metrics.ts";
 import type { Counters } from "./transport/network.ts";
 
 const LEADER = lenientOptions("leader: ", { signal: true });
@@ -62,6 +64,8 @@ export class Supervisor extends BaseEngine implements Engine {
   readonly exchange: Exchange;
   /** @internal The latest debug state of each peer. They are renewed only while a reader of events asks for `trace`. */
   readonly debugStates: Map<PeerId, PeerDebugState>;
+  /** @internal Undefined without the option `archive`. */
+  readonly askArchiver: AskArchiver | undefined;
   readonly #options: ParsedOptions;
   readonly #backend: OwnPeers;
 
@@ -76,7 +80,8 @@ export class Supervisor extends BaseEngine implements Engine {
    * Starts a new cluster, or resumes the one in `directory`. Resolves once a majority of the voters is up. If it
    * rejects, nothing is left running.
    * @throws RaftError `ERR_INVALID_OPTION`, `ERR_DIRECTORY_IN_USE`, `ERR_MACHINE_MODULE`, `ERR_BUNDLED`, or the error
-   * that keeps a majority from starting.
+   * that keeps a majority from starting. With `archive` also `ERR_ARCHIVE_MISMATCH` if another directory has written it
+   * last, and `ERR_ARCHIVE_FAILED` if the directory is empty and the archive is unreachable.
    * @typeParam Class the state machine's class. `Supervisor.start<typeof Counter>(...)` gives `propose` and `query` its
    * types.
    */
@@ -91,13 +96,22 @@ export class Supervisor extends BaseEngine implements Engine {
     checkHome();
     const parsed = parseOptions(options);
     const peers = options.peers === undefined ? undefined : parsed.peers;
+    if (parsed.archive !== undefined) {
+      const { prepareStart } = await import("../archive/prepare-start.ts");
+      const { archive, directory, directories, logger } = parsed;
+      const log = (message: string) => logger && logText(logger, "info", message);
+      // A restored cluster must have the peers that `openCluster` expects.
+      await prepareStart(archive, directories ?? (directory as string), directories ? peers : parsed.peers, log);
+    }
     const directory = await openCluster({ ...parsed, peers, prepare });
     const supervisor = await Supervisor.#create(parsed, directory);
     try {
       await supervisor.#backend.thread.call("start");
+      supervisor.#backend.throwIfEnded();
     } catch (error) {
+      const cause = supervisor.stopReason?.cause;
       await supervisor.stop();
-      throw error;
+      throw isMismatch(cause) ? cause : error;
     }
     return supervisor;
   }
@@ -136,6 +150,7 @@ export class Supervisor extends BaseEngine implements Engine {
     this.warn = backend.client.warn;
     this.exchange = backend.exchange;
     this.debugStates = backend.debugStates;
+    this.askArchiver = options.archive && backend.askArchiver;
   }
 
   /**
@@ -289,7 +304,22 @@ export class Supervisor extends BaseEngine implements Engine {
   override async metrics(): Promise<readonly Metric[]> {
     const network = await this.counters();
     const statuses = this.peers.map(({ id }) => this.#backend.status(id));
-    return collectMetrics({ ...this.#backend.client.metricSources(), network, statuses });
+    const metrics = collectMetrics({ ...this.#backend.client.metricSources(), network, statuses });
+    if (this.#options.archive === undefined) return metrics;
+    return [...metrics, ...archiveMetrics(await this.#backend.thread.call("archiveStatus"))];
+  }
+
+  /**
+   * Resolves once every command that was acknowledged before the call is in the archive, so that a restore contains it.
+   * It sends them at once, and concurrent calls share the upload.
+   * @throws RaftError
+   * - `ERR_INVALID_OPTION` if the cluster has no `archive`,
+   * - `ERR_TIMEOUT`, whose `cause` is the archive's last failure, if there is one,
+   * - `ERR_ARCHIVE_MISMATCH` if another cluster has taken the archive over or written to it,
+   * - `ERR_ABORTED` or `ERR_STOPPED`.
+   */
+  archived(options: ArchivedOptions = {}): Promise<void> {
+    return waitArchived(options, this.#backend.askArchiver, () => this.#backend.stallCause());
   }
 
   /**
@@ -318,8 +348,8 @@ export class Supervisor extends BaseEngine implements Engine {
   }
 
   /**
-   * Stops the peers, settles all pending calls and releases the directory, removing it if it is temporary. Further
-   * calls return the same promise.
+   * Stops the peers, settles all pending calls and releases the directory, removing it if it is temporary. With
+   * `archive`, it first sends the remaining commands, or warns after a few seconds. Further calls return the same promise.
    * @throws RaftError `ERR_STORAGE_FAILED` or `ERR_STORAGE_FULL` if the directory cannot be flushed or removed.
    */
   stop(): Promise<void> {

@@ -61,7 +61,10 @@ function clusterOptions(options: StartOptions): SupervisorOptions {
   const { peers, snapshotEvery = SNAPSHOT_EVERY, limits } = options;
   const others = Object.fromEntries(Object.entries(options).filter(([name]) => !Object.hasOwn(OWN_NAMES, name)));
   const fixed = { machine: etcdMachine, maxCommandBytes: limitsOf(limits).maxRequestBytes + COMMAND_BYTES };
-  const { directory } = parseStrictly(optionsSchema, { ...others, ...fixed });
+  const { directory, archive } = parseStrictly(optionsSchema, { ...others, ...fixed });
+  if (archive?.restore && options.snapshot !== undefined) {
+    throw invalidOption("archive.restore", "false, since an empty directory is filled from the snapshot", true);
+  }
   const stored = directory === undefined || typeof peers === "object" ? undefined : storedPeers(directory, peers);
   return { ...others, ...fixed, snapshotEvery, peers: stored ?? peers };
 }

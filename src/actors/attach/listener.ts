@@ -1,6 +1,9 @@
 import { randomUUID } from "node:crypto";
 import { access } from "node:fs/promises";
 import type { Socket } from "node:net";
+import { errorData } from "../../base/error-data.ts";
+import type { ArchiveAnswer } from "../../client/archived.ts";
+import { invalidTimeout } from "../../client/call-options.ts";
 import type { ChannelRequest } from "../../client/protocol.ts";
 import { MAX_COMMAND_BYTES } from "../../options/schema.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
@@ -29,6 +32,7 @@ export interface Service {
   readonly machine: string;
   readonly maxPendingBytes: number;
   welcome(): Welcome;
+  archived(timeoutMs: number | undefined, signal: AbortSignal): Promise<ArchiveAnswer>;
 }
 
 /**
@@ -104,9 +108,7 @@ export class Listener {
       if (!hasClaimed && message.kind === "proof") {
         hasClaimed = true;
         serially(directory, check).catch(() => socket.destroy());
-      } else if (guest !== undefined && message.kind === "request" && isValidRequest(message.request)) {
-        guest.forward(message.channel, message.request);
-      } else socket.destroy();
+      } else if (guest?.handle(message) !== true) socket.destroy();
     });
     writeFrame(socket, { kind: "greeting", protocol: PROTOCOL, machine: service.machine, challenge });
   }
@@ -130,12 +132,17 @@ class Connection implements Guest {
   pendingBytes = 0;
   readonly socket: Socket;
   readonly #service: Service;
+  /** Cancels each unanswered `archived`. */
+  readonly #archiveWaits = new Map<number, AbortController>();
   #deadline: NodeJS.Timeout | undefined;
 
   constructor(socket: Socket, service: Service) {
     this.socket = socket;
     this.#service = service;
-    socket.on("close", () => clearTimeout(this.#deadline));
+    socket.on("close", () => {
+      clearTimeout(this.#deadline);
+      for (const wait of this.#archiveWaits.values()) wait.abort();
+    });
     socket.on("drain", () => {
       clearTimeout(this.#deadline);
       this.#deadline = undefined;
@@ -152,7 +159,27 @@ class Connection implements Guest {
     this.#deadline ??= setTimeout(() => socket.destroy(), CATCH_UP_MS);
   }
 
-  forward(channel: number, request: ChannelRequest): void {
+  /** @returns false if the message is malformed. */
+  handle(message: GuestMessage): boolean {
+    if (message.kind === "request" && isValidRequest(message.request)) this.#forward(message.channel, message.request);
+    else if (message.kind === "archived" && invalidTimeout(message.timeoutMs ?? 0) === undefined) {
+      void this.#waitArchived(message.id, message.timeoutMs);
+    } else if (message.kind === "cancel-archived") this.#archiveWaits.get(message.id)?.abort();
+    else return false;
+    return true;
+  }
+
+  async #waitArchived(id: number, timeoutMs: number | undefined): Promise<void> {
+    const wait = new AbortController();
+    this.#archiveWaits.set(id, wait);
+    const outcome = await this.#service
+      .archived(timeoutMs, wait.signal)
+      .catch((error) => errorData(error, "ERR_STOPPED"));
+    this.#archiveWaits.delete(id);
+    this.receive({ kind: "archived", id, outcome });
+  }
+
+  #forward(channel: number, request: ChannelRequest): void {
     const { exchange, maxPendingBytes } = this.#service;
     if (!("packed" in request) || this.pendingBytes <= maxPendingBytes) {
       exchange.send(this, channel, request);

@@ -1,4 +1,5 @@
 import type { ErrorData } from "../../base/error-data.ts";
+import type { ArchiveAnswer } from "../../client/archived.ts";
 import type { ChannelReply, ChannelRequest } from "../../client/protocol.ts";
 import type { EventData } from "../../monitoring/cluster-event.ts";
 import type { PeerId } from "../../raft/message.ts";
@@ -9,7 +10,7 @@ import type { PeerId } from "../../raft/message.ts";
  *     owner ─▶ greeting     once its cluster has started
  *           ◀─ proof        the other side has created the file that the greeting names, so it may write the directory
  *           ─▶ welcome
- *           ◀▶ the messages of the channels to the peers, and events
+ *           ◀▶ the messages of the channels to the peers, events, and calls of `archived`
  */
 
 /**
@@ -31,6 +32,8 @@ export interface Welcome {
   readonly peers: readonly PeerId[];
   /** Undefined from an owner of an earlier version, whose peers all vote. */
   readonly voters?: readonly PeerId[];
+  /** Whether it has an archive. Undefined from an owner of an earlier version, to which `archived` must not be sent. */
+  readonly archives?: boolean;
 }
 
 export interface Greeting {
@@ -45,13 +48,23 @@ export interface Greeting {
 /** A message to all attached processes. */
 export type Announcement =
   | { readonly kind: "event"; readonly event: EventData }
-  /** The owner's cluster ends; see `ClusterDirectories.guard`. Earlier versions ignore it. */
+  /** The owner's cluster ends, since it has lost its directory or its archive. Earlier versions ignore it. */
   | { readonly kind: "lost"; readonly error: ErrorData };
 
-export type OwnerMessage = Greeting | Welcome | ChannelMessage | Announcement;
+/** The one answer to a message `archived`, also if that was cancelled. */
+export interface ArchiveReply {
+  readonly kind: "archived";
+  readonly id: number;
+  readonly outcome: ArchiveAnswer | ErrorData;
+}
+
+export type OwnerMessage = Greeting | Welcome | ChannelMessage | Announcement | ArchiveReply;
 
 export type GuestMessage =
   | { readonly kind: "proof" }
+  /** Without `timeoutMs` there is no limit. */
+  | { readonly kind: "archived"; readonly id: number; readonly timeoutMs: number | undefined }
+  | { readonly kind: "cancel-archived"; readonly id: number }
   | { readonly kind: "request"; readonly channel: number; readonly request: ChannelRequest };
 
 /**

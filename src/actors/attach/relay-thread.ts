@@ -3,7 +3,8 @@ import type { Port } from "../../client/channel.ts";
 import { AppEnd } from "../../client/channel-ends.ts";
 import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { type ControlApi, serve } from "../../threads/control.ts";
+import { Control, type ControlApi, serve } from "../../threads/control.ts";
+import { LimitedCalls } from "../limited-calls.ts";
 import type { Notification, RelayMessage } from "../shared/protocol.ts";
 import { wake } from "../transport/wakeup.ts";
 import { Exchange } from "./exchange.ts";
@@ -34,11 +35,18 @@ class Relaying {
   readonly #wakeups: Int32Array;
   #members: Begin["members"];
 
-  constructor(listener: Listener, { machine, maxPendingBytes }: RelayData, { cluster, wakeups, members }: Begin) {
+  constructor(listener: Listener, { machine, maxPendingBytes, feed }: RelayData, begin: Begin) {
+    const { wakeups, members } = begin;
+    const supervisor = new LimitedCalls(new Control(feed));
     this.#listener = listener;
     this.#wakeups = new Int32Array(wakeups);
     this.#members = members;
-    listener.serve({ exchange: this.#exchange, machine, maxPendingBytes, welcome: () => this.#welcome(cluster) });
+    listener.serve({
+      ...{ exchange: this.#exchange, machine, maxPendingBytes },
+      welcome: () => this.#welcome(begin),
+      archived: (timeoutMs, signal) =>
+        supervisor.call(timeoutMs, signal, (thread, limits) => thread.call("archived", limits)),
+    });
   }
 
   take(notification: Notification): void {
@@ -67,10 +75,10 @@ class Relaying {
     }
   }
 
-  #welcome(cluster: string): Welcome {
+  #welcome({ cluster, archives }: Begin): Welcome {
     const { roster, configuration } = this.#members;
     const peers = roster.map(({ id }) => id).filter((id) => membersOf(configuration).includes(id));
-    return { kind: "welcome", cluster, peers, voters: configuration.voters };
+    return { kind: "welcome", cluster, peers, voters: configuration.voters, archives };
   }
 
   #positionOf(peer: PeerId): number | undefined {
@@ -100,9 +108,10 @@ class Relaying {
 function api(data: RelayData) {
   const listener = new Listener(data.directories);
   let relaying: Relaying | undefined;
-  const take = (message: RelayMessage) => {
+  const take = (message: RelayMessage | { readonly kind?: never }) => {
     if (message.kind === "begin") relaying = new Relaying(listener, data, message);
-    else relaying?.take(message);
+    // The result of a call has no kind.
+    else if (message.kind !== undefined) relaying?.take(message);
   };
   return {
     async listen(present: readonly string[]) {

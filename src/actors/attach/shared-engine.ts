@@ -4,6 +4,14 @@ import { deferred } from "../../base/deferred.ts";
 import { fromErrorData } from "../../base/error-data.ts";
 import { RaftError } from "../../base/errors.ts";
 import { withoutStack } from "../../base/without-stack.ts";
+import {
+  type ArchivedOptions,
+  type AskArchiver,
+  afterEnd,
+  isMismatch,
+  noArchive,
+  waitArchived,
+} from "../../client/archived.ts";
 import { BaseEngine } from "../../client/base-engine.ts";
 import { type Backend, Client, findPeer } from "../../client/client.ts";
 import type { Engine } from "../../client/engine.ts";
@@ -19,6 +27,7 @@ import type { PeerId } from "../../raft/message.ts";
 import { makeDirectorySynced } from "../../storage/files/durable-files.ts";
 import { descriptorShortage, isShortage } from "../../storage/files/shortage.ts";
 import { delay } from "../../timers.ts";
+import { ArchiveRequests, withoutArchive } from "./archive-requests.ts";
 import type { Attachment } from "./connect.ts";
 import type { Exchange, Guest } from "./exchange.ts";
 import { pollerOf, writeFrame } from "./frames.ts";
@@ -32,6 +41,7 @@ export interface Owner extends Engine {
   readonly configuration: ClusterConfiguration;
   readonly exchange: Exchange;
   readonly stopReason: RaftError | undefined;
+  readonly askArchiver: AskArchiver | undefined;
   feedRelay(feed: MessagePort): void;
 }
 
@@ -41,6 +51,11 @@ type Role<Supervisor> = Ownership<Supervisor> | Attachment;
 const NO_OWNER = withoutStack(() => new RaftError("ERR_TIMEOUT", "the directory's next owner has not started yet"));
 /** The delay before retrying a takeover: after resource exhaustion, and while too few disks are present. */
 const RETRY_MS = { shortage: 250, absence: 1_000 } as const;
+
+/** How long an attached process that stops waits for the owner to archive its commands. */
+const STOP_ARCHIVED_MS = 5_000;
+
+const askNobody: AskArchiver = () => Promise.reject(noArchive());
 
 function isAbsence(error: unknown): error is RaftError {
   return error instanceof RaftError && error.code === "ERR_DIRECTORY_ABSENT";
@@ -72,6 +87,11 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
   #supervisor: Supervisor | undefined;
   /** Why calls get no answer between two owners. Undefined while there is one. */
   #noOwner: RaftError | undefined = NO_OWNER;
+  /** Reaches the archiver of the latest owner. */
+  #askOwner = askNobody;
+  #ownerArchives = false;
+  /** Resolves with true when the next owner is known, and with false if there will be none. */
+  #nextOwner = deferred<boolean>();
 
   /**
    * @internal Use `Supervisor.start`.
@@ -87,7 +107,8 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
       onLeader: (peer, term) => client.feed.push({ type: "leader", peer, term }),
       checkPeer: (id) => findPeer(this.peers, id),
       close: () => {
-        this.#stopping.abort();
+        if (this.#mustAwaitArchive) void this.#awaitArchive().then(() => this.#stopping.abort());
+        else this.#stopping.abort();
         return this.#ended.promise;
       },
     };
@@ -103,10 +124,11 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
     this.#machine = machineKind(options.machine.module);
     // Paths are resolved now, since the working directory may change before a takeover.
     const { attach: _attach, ...others } = input;
-    const { directory, record } = options;
+    const { directory, record, archive } = options;
     const { module } = options.machine;
     const machine = module === undefined ? undefined : { ...options.machine, module };
-    this.#startOwner = () => startOwner({ ...others, directory, directories: options.directories, record, machine });
+    this.#startOwner = () =>
+      startOwner({ ...others, directory, directories: options.directories, record, archive, machine });
   }
 
   /** @internal Becomes the owner, or attaches to the owner. @throws RaftError as `Supervisor.start` does. */
@@ -136,8 +158,60 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
   }
 
   /**
+   * Resolves once every command that was acknowledged before the call, to any process, is in the archive; see
+   * `Supervisor.archived`. The owner sends them, or the next one if it ends first.
+   * @throws RaftError as `Supervisor.archived` does; `ERR_INVALID_OPTION` if the owner has no `archive`.
+   */
+  async archived(options: ArchivedOptions = {}): Promise<void> {
+    const { stopReason } = this.#client.proposer;
+    if (stopReason !== undefined) throw afterEnd(stopReason);
+    await waitArchived(options, this.#askOwners, () => this.#noOwner);
+  }
+
+  readonly #askOwners: AskArchiver = async (remainingMs, signal) => {
+    while (!signal.aborted) {
+      const next = this.#nextOwner.promise;
+      try {
+        return await this.#askOwner(remainingMs, signal);
+      } catch (error) {
+        if (!(error instanceof RaftError && error.code === "ERR_STOPPED")) throw error;
+        if (!(await next)) throw afterEnd(this.#client.proposer.stopReason ?? error);
+      }
+    }
+    return { isArchived: false };
+  };
+
+  /**
+   * An owner that stops sends only what was committed by then, while it still serves other processes. So a process that
+   * leaves must see to its own commands, or nobody might be left to send them.
+   */
+  get #mustAwaitArchive(): boolean {
+    const isAttached = this.#supervisor === undefined && !this.#stopping.signal.aborted;
+    return isAttached && this.#ownerArchives && this.#options.archive !== undefined;
+  }
+
+  #awaitArchive(): Promise<void> {
+    return waitArchived({ timeoutMs: STOP_ARCHIVED_MS }, this.#askOwners, () => this.#noOwner).catch((cause: Error) => {
+      const message = `this process stops, and its last commands may not be in the archive yet: ${cause.message}`;
+      this.#client.warn(new RaftError("ERR_ARCHIVE_FAILED", message, { cause }));
+    });
+  }
+
+  #setArchiver(ask: AskArchiver, archives: boolean): void {
+    this.#askOwner = ask;
+    this.#ownerArchives = archives;
+    this.#nextOwner.resolve(true);
+    this.#nextOwner = deferred();
+  }
+
+  /** Only the owner's option applies, so processes that differ in it leave commands out of the archive. */
+  #warnOfNoArchive(reason: string): void {
+    this.#client.warn(new RaftError("ERR_ARCHIVE_FAILED", `commands are not archived, since ${reason}`));
+  }
+
+  /**
    * Settles this process's pending calls and leaves the cluster. If it is the owner, an attached process takes over.
-   * Further calls return the same promise.
+   * With `archive`, it first waits up to 5 seconds for the remaining commands to be sent. Further calls return the same promise.
    * @throws RaftError as `Supervisor.stop` does.
    */
   stop(): Promise<void> {
@@ -159,6 +233,7 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
         forgetAbort(signal, leave);
       }
     } finally {
+      this.#nextOwner.resolve(false);
       this.#client.feed.end();
     }
   }
@@ -218,15 +293,19 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
     return undefined;
   }
 
-  /** A lost directory is never taken over: a copy in its place would lack what was acknowledged last. */
+  /**
+   * A lost directory is never taken over: a copy in its place would lack what was acknowledged last. Nor is one whose
+   * archive has another writer, since a start would not notice that while the archive is unreachable.
+   */
   #onLost(cause: unknown): void {
-    if (isAbsence(cause) && !this.#stopping.signal.aborted) this.#fail(cause);
+    if ((isAbsence(cause) || isMismatch(cause)) && !this.#stopping.signal.aborted) this.#fail(cause);
   }
 
   #fail(cause: Error): void {
     const message = `the owner has ended, and this process can neither take over nor attach: ${cause.message}`;
     const error = new RaftError("ERR_STOPPED", message, { cause });
     for (const { id } of this.#peers) this.#client.feed.push({ type: "given-up", peer: id, error });
+    this.#stopping.abort();
     this.#client.fail(error);
   }
 
@@ -242,6 +321,9 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
     this.#supervisor = supervisor;
     const members = peers.map(({ id }) => id).filter((id) => membersOf(configuration).includes(id));
     this.#adopt({ cluster, peers: members, voters: configuration.voters });
+    const { askArchiver } = supervisor;
+    if (this.#ownerArchives && askArchiver === undefined) this.#warnOfNoArchive(withoutArchive(false));
+    this.#setArchiver(askArchiver ?? askNobody, askArchiver !== undefined);
     exchange.join(guest);
     supervisor.feedRelay(relay.feed);
     // An owner without a relay would lock the other processes out.
@@ -272,12 +354,18 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
       pollerOf(socket),
     );
     this.#adopt(welcome);
+    const { archives } = welcome;
+    const requests = new ArchiveRequests(socket, welcome);
+    if (!archives && this.#options.archive !== undefined) this.#warnOfNoArchive(withoutArchive(archives));
+    this.#setArchiver(requests.ask, archives === true);
     listen((message) => {
       if (message.kind === "event") this.#publish(eventOf(message.event));
       else if (message.kind === "lost") this.#onLost(fromErrorData(message.error));
+      else if (message.kind === "archived") requests.receive(message);
       else if ("channel" in message) ports.receive(message);
     });
     await closed;
+    requests.close();
     ports.close();
   }
 

@@ -179,15 +179,26 @@ export type Notification =
   | { readonly kind: "event"; readonly event: EventData }
   /** The peers that the supervisor runs, or the committed configuration, have changed. */
   | { readonly kind: "members"; readonly roster: Roster; readonly configuration: ClusterConfiguration }
-  /** Another process has taken the directory, so the cluster must stop. */
+  /** The directory is gone, or another process has taken it or the archive, so the cluster must stop. */
   | { readonly kind: "lost"; readonly error: ErrorData };
 
-/** What the supervisor's thread sends to the relay of attached processes: `begin`, and then its notifications. */
+/** A line for the owner's logger, from the supervisor's thread to the app's. */
+export interface ArchiveReport {
+  readonly kind: "archive-report";
+  readonly level: "info" | "warn" | "error";
+  readonly error: ErrorData;
+}
+
+/**
+ * What the supervisor's thread sends to the relay of attached processes: `begin`, and then its notifications. The same
+ * port carries the relay's calls and their results.
+ */
 export type RelayMessage =
   | Notification
   | {
       readonly kind: "begin";
       readonly cluster: string;
+      readonly archives: boolean;
       readonly wakeups: SharedArrayBuffer;
       readonly members: Extract<Notification, { kind: "members" }>;
     };

@@ -1,5 +1,8 @@
 import { dirname } from "node:path";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
+import type { ArchiveSettings } from "../../archive/archived-log.ts";
+import { type ErrorData, errorData } from "../../base/error-data.ts";
+import { RaftError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { adoptDirectories } from "../../directory/adopt-directories.ts";
 import type { ClusterDirectories } from "../../directory/cluster-directories.ts";
@@ -15,7 +18,7 @@ import { MachineCalls } from "../../threads/machine-calls.ts";
 import { Preloads } from "../../threads/preloads.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import { closeGates, guardExit } from "../shared/gates.ts";
-import type { Notification, RelayMessage, SupervisorData } from "../shared/protocol.ts";
+import type { ArchiveReport, Notification, RelayMessage, SupervisorData } from "../shared/protocol.ts";
 import { StatusTable } from "../shared/status-table.ts";
 import { FaultTable, type LinkRule } from "../transport/faults.ts";
 import type { LabrpcProfile } from "../transport/labrpc.ts";
@@ -23,6 +26,7 @@ import { LinkTable } from "../transport/link-memory.ts";
 import { type Counters, Network } from "../transport/network.ts";
 import { firstRoster, type Slot } from "../transport/roster.ts";
 import { TYPE_CODES } from "../transport/wire.ts";
+import type { Archiving } from "./archiving.ts";
 import { claimsOf } from "./directory-claims.ts";
 import { FirstElection } from "./first-election.ts";
 import { FirstStart } from "./first-start.ts";
@@ -80,7 +84,11 @@ class Supervision {
   readonly #stopping = new Map<PeerId, Promise<void>>();
   /** The feed of the relay, if processes may attach. */
   #relay: MessagePort | undefined;
+  /** Undefined without the option `archive`, and until it is open. */
+  #archiving: Archiving | undefined;
   #isLost = false;
+  #hasStarted = false;
+  #stopped: Promise<void> | undefined;
   #cleanupTimer: NodeJS.Timeout | undefined;
   #cleanup: Promise<void> | undefined;
 
@@ -155,6 +163,8 @@ class Supervision {
       new Fence(shared.fence).close();
       this.#isLost = true;
       void this.membership.stop();
+      // The directory's next holder continues the archive.
+      void this.#archiving?.archiver.stop(false);
       this.#publish({ kind: "lost", error });
     });
   }
@@ -258,11 +268,12 @@ class Supervision {
 
   /** See `Supervisor.feedRelay`. */
   feedRelay(feed: MessagePort): void {
-    const { cluster, shared } = this.#data;
+    const { cluster, shared, settings } = this.#data;
     this.#relay = feed;
     feed.postMessage({
       kind: "begin",
       cluster,
+      archives: settings.archive !== undefined,
       wakeups: shared.wakeups,
       members: this.#members,
     } satisfies RelayMessage);
@@ -288,13 +299,57 @@ class Supervision {
 
   /** Starts all peers. Resolves when a majority of the voters is up, and rejects when that has become impossible. */
   async start(): Promise<void> {
+    const { archive } = this.#data.settings;
+    if (archive !== undefined) await this.#openArchive(archive);
     // Failures are reported as events.
     for (const peer of this.#peers.values()) peer.start().catch(() => {});
     await this.#firstStart.settled;
+    await this.#archiving?.archiver.begin();
+    if (this.#stopped !== undefined) return;
+    this.#hasStarted = true;
     this.scrubber.start();
     this.membership.onStarted();
     this.#repairer?.start();
     this.#cleanupTimer = setTimeout(() => this.#cleanUp(), CLEANUP_AFTER_MS);
+  }
+
+  async #openArchive(settings: ArchiveSettings): Promise<void> {
+    const { Archiving } = await import("./archiving.ts");
+    const { shared, control } = this.#data;
+    const archiving = await Archiving.open({
+      settings,
+      machine: this.#data.settings.machine.module,
+      stored: () => this.#directories.stored(),
+      cell: shared.archive,
+      peers: {
+        statuses: () => [...this.#peers.keys()].map((id) => this.#statusTable.status(id)),
+        read: async (id, ...request) => this.#peers.get(id)?.readLog(...request),
+      },
+      report: (level, error) =>
+        control.postMessage({
+          kind: "archive-report",
+          level,
+          error: errorData(error, error.code),
+        } satisfies ArchiveReport),
+      onTakeover: (error) => this.#onTakeover(errorData(error, error.code)),
+    });
+    this.#archiving = archiving;
+    if (this.#stopped === undefined) return;
+    await archiving.archiver.stop(false);
+    throw new RaftError("ERR_STOPPED", "the cluster has ended while it was starting");
+  }
+
+  /** Stops at once: the app's thread may be blocked, while attached processes make calls. */
+  #onTakeover(error: ErrorData): void {
+    this.#publish({ kind: "lost", error });
+    // The app's thread calls `stop` too, and gets the error.
+    this.stop(false).catch(() => {});
+  }
+
+  /** @throws RaftError `ERR_INVALID_OPTION` if there is no archive. */
+  get archiving(): Archiving {
+    if (this.#archiving !== undefined) return this.#archiving;
+    throw new RaftError("ERR_INVALID_OPTION", "the cluster has no archive");
   }
 
   peer(id: PeerId): PeerLifecycle {
@@ -351,8 +406,20 @@ class Supervision {
     return this.#network.counters();
   }
 
-  /** Stops all peers, except wedged ones. The stores are closed, unless another process has taken the directory. */
-  async stop(): Promise<void> {
+  /**
+   * Stops all peers, except wedged ones. The stores are closed, unless another process has taken the directory. Further
+   * calls return the same promise.
+   * @param sendsRest whether the archive first gets the commands that it lacks.
+   */
+  stop(sendsRest = this.#hasStarted && !this.#isLost): Promise<void> {
+    this.#stopped ??= this.#stopAll(sendsRest);
+    return this.#stopped;
+  }
+
+  async #stopAll(sendsRest: boolean): Promise<void> {
+    const archiverStopped = this.#archiving?.archiver.stop(sendsRest);
+    // It reads the rest from the peers.
+    if (sendsRest && archiverStopped !== undefined) await archiverStopped;
     closeGates(this.#gates);
     clearTimeout(this.#cleanupTimer);
     this.#repairer?.stop();
@@ -363,6 +430,7 @@ class Supervision {
       withTimeout(this.#cleanUp(), CLEANUP_TIMEOUT_MS),
       withTimeout(scrubbed, CLEANUP_TIMEOUT_MS),
       changes,
+      archiverStopped,
     ]);
     this.#network.close();
     await this.#watermarks.written;
@@ -376,7 +444,10 @@ class Supervision {
   }
 
   #emit(event: EventData): void {
-    if (event.type === "up") this.#openRelayChannel(event.peer);
+    if (event.type === "up") {
+      this.#openRelayChannel(event.peer);
+      this.#archiving?.archiver.peerStarted();
+    }
     this.#publish({ kind: "event", event });
     if (WAKING_EVENTS.has(event.type)) this.endQuiescence();
     this.#firstElection.take(event);
@@ -398,17 +469,20 @@ export interface CallLimits {
   readonly timeoutMs: number | undefined;
 }
 
-/** The functions that the app's thread can call. */
+/** The functions that the app's thread and the relay can call. */
 function api(supervision: Supervision) {
   const { membership } = supervision;
   const aborts = new Map<number, AbortController>();
   /** A signal cannot be sent to this thread, so the app numbers its calls, and aborts them by number. */
-  const limited = <Result>({ call, timeoutMs }: CallLimits, procedure: (limits: Limits) => Promise<Result>) => {
+  const abortable = <Result>({ call, timeoutMs }: CallLimits, procedure: (limits: Limits) => Promise<Result>) => {
     const abort = new AbortController();
     aborts.set(call, abort);
+    return procedure({ signal: abort.signal, timeoutMs }).finally(() => aborts.delete(call));
+  };
+  const limited: typeof abortable = (limits, procedure) => {
     // The procedure needs a leader, and a sleeping one may hang.
     supervision.endQuiescence();
-    return procedure({ signal: abort.signal, timeoutMs }).finally(() => aborts.delete(call));
+    return abortable(limits, procedure);
   };
   return {
     abort: (call: number) => aborts.get(call)?.abort(),
@@ -419,6 +493,8 @@ function api(supervision: Supervision) {
     replace: (id: PeerId, peer: NewPeer, limits: CallLimits) =>
       limited(limits, (it) => membership.replace(id, peer, it)),
     resize: (voters: number, limits: CallLimits) => limited(limits, (it) => membership.resize(voters, it)),
+    archived: (limits: CallLimits) => abortable(limits, async (it) => supervision.archiving.archived(it)),
+    archiveStatus: () => supervision.archiving.archiver.status,
     start: () => supervision.start(),
     stop: () => supervision.stop(),
     startPeer: (id: PeerId) => supervision.startPeer(id),
@@ -444,4 +520,7 @@ export type SupervisorApi = ReturnType<typeof api>;
 const data = workerData as SupervisorThreadData;
 const supervision = new Supervision(data);
 serve(api(supervision), data.control);
-parentPort?.once("message", (feed: MessagePort) => supervision.feedRelay(feed));
+parentPort?.once("message", (feed: MessagePort) => {
+  supervision.feedRelay(feed);
+  serve(api(supervision), feed);
+});

@@ -1,6 +1,7 @@
 import { RaftError } from "../../base/errors.ts";
 import { invalidOption } from "../../base/invalid-option.ts";
 import { lenientOptions, strictOptions } from "../../base/option-names.ts";
+import { type ArchivedOptions, parseArchivedOptions } from "../../client/archived.ts";
 import { WAIT_NAMES } from "../../client/call-options.ts";
 import type { Metric } from "../../monitoring/metrics.ts";
 import { MAX_TIMER_MS } from "../../timers.ts";
@@ -19,7 +20,7 @@ import { callBuiltin } from "../executor/stubs.ts";
 import { checkQueue, noTasks, planTask, TASK_NAMES, type TaskOptions } from "../methods/plan-task.ts";
 import type { InputOf, QueueName, ResultOf } from "../methods/queue-types.ts";
 import type { HandleTarget } from "../serving/forwarder.ts";
-import { type HandlerKey, type Handlers, stopServing } from "../serving/serve.ts";
+import { archivedIn, type HandlerKey, type Handlers, stopServing } from "../serving/serve.ts";
 import { numberOf } from "../store/positions.ts";
 import { type Consumer, type EventPage, HEAD, type Head, TASK_FORMAT } from "../store/protocol.ts";
 import type { TaskHandler } from "../tasks/attempt.ts";
@@ -195,6 +196,17 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
   async cancelTask(queue: string, key: string, ignored?: unknown): Promise<boolean> {
     warnOfOptions(this.#served, "cancelTask", ignored);
     return callBuiltin(this.#served, "cancel task", checkQueue(queue), {}, [checkName("key", key, MAX_KEY_BYTES)]);
+  }
+
+  /**
+   * Resolves once every call that had resolved before this one, in any process, is in the archive, so that a restore
+   * contains it. It sends them at once, and concurrent calls share the upload. With `openInMemory` it resolves at once.
+   * @throws RaftError as `Supervisor.archived` does: `ERR_INVALID_OPTION` without the option `archive`, as on hosts;
+   * `ERR_TIMEOUT`, `ERR_ARCHIVE_MISMATCH`, `ERR_ABORTED` or `ERR_STOPPED`.
+   */
+  async archived(options: ArchivedOptions = {}): Promise<void> {
+    const limits = parseArchivedOptions(options);
+    await (this.#served.forwarder?.archived(limits) ?? archivedIn(this.#served, limits));
   }
 
   /** This process's calls, conflicts and cache, and the backlogs of timers, tasks and consumers; see `Supervisor.metrics`. */

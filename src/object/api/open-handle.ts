@@ -55,6 +55,7 @@ const YIELDING: readonly string[] = [
   "cancelTask",
   "skipEvent",
   "metrics",
+  "archived",
 ];
 
 /** @throws RaftError `ERR_MACHINE_MODULE` if the name of a class is taken. */

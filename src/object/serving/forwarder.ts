@@ -2,7 +2,9 @@ import { types } from "node:util";
 import { RaftError } from "../../base/errors.ts";
 import { Numbered } from "../../base/numbered.ts";
 import { unlessThrown } from "../../base/thrown.ts";
+import type { ArchivedOptions } from "../../client/archived.ts";
 import type { QueryOptions } from "../../client/call-options.ts";
+import { performance } from "../../timers.ts";
 import { quote } from "../common/limits.ts";
 import { classIn, QUEUE_MARK } from "../common/object-names.ts";
 import { Call } from "../executor/call-queue.ts";
@@ -11,7 +13,7 @@ import type { Invocation } from "../runner/runner.ts";
 import type { Limits, Request } from "./held-requests.ts";
 import type { Evaluation, ReloadGroup } from "./hot-reload.ts";
 import type { Served } from "./serve.ts";
-import { type Handlers, stopHandlers } from "./serve.ts";
+import { archivedIn, type Handlers, stopHandlers } from "./serve.ts";
 
 /** What a handle uses. Only objects that a later `open` or `replicate` can replace have a forwarder. */
 export interface HandleTarget extends Served {
@@ -76,6 +78,17 @@ export class Forwarder {
     if (this.#stopReason !== undefined) throw this.#stopReason;
     if (this.#group.served === this.#own) this.#own.executor.submit(call);
     else this.#forward(call);
+  }
+
+  /** A wait that a replacement interrupts continues in the next cluster, for the time that remains. */
+  archived(limits: ArchivedOptions & { readonly timeoutMs: number }): Promise<void> {
+    const deadline = performance.now() + limits.timeoutMs;
+    return this.#request(limits, (served, options) =>
+      archivedIn(served, options).catch((error: RaftError) => {
+        if (this.#group.served === served || error.code !== "ERR_STOPPED") throw error;
+        return this.archived({ ...options, timeoutMs: Math.max(0, Math.round(deadline - performance.now())) });
+      }),
+    );
   }
 
   /** Stops this handle's consumers and finishes its calls. The newest handle stops all others, and the cluster. */

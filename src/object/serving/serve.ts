@@ -1,6 +1,7 @@
 import { type Clock, NODE_CLOCK } from "../../base/clock.ts";
 import { RaftError } from "../../base/errors.ts";
 import { processWarning } from "../../base/process-warning.ts";
+import { type ArchivedOptions, noArchive } from "../../client/archived.ts";
 import type { Engine } from "../../client/engine.ts";
 import type { Session } from "../../client/session.ts";
 import { type Logger, logText, logWarning, warningsTo } from "../../monitoring/logger.ts";
@@ -41,6 +42,8 @@ export interface Backend {
   readonly isImmediate?: boolean;
   /** Resolves when the store has stopped, for whatever reason. */
   readonly ended: Promise<void>;
+  /** See `Supervisor.archived`. Undefined on hosts, and in an earlier flotilla that serves after a hot reload. */
+  readonly archived?: ((options: ArchivedOptions) => Promise<void>) | undefined;
   stop(): Promise<void>;
 }
 
@@ -62,8 +65,18 @@ export interface Served extends Target, FeatureHost {
   readonly stop: () => void;
 }
 
-export function backendOf(engine: Engine, isAlone?: () => boolean): Backend {
-  return { session: engine.session(), clock: NODE_CLOCK, isAlone, ended: endOf(engine), stop: () => engine.stop() };
+export function backendOf(engine: Engine & Pick<Backend, "archived">, isAlone?: () => boolean): Backend {
+  return {
+    ...{ session: engine.session(), clock: NODE_CLOCK, isAlone, ended: endOf(engine) },
+    archived: engine.archived?.bind(engine),
+    stop: () => engine.stop(),
+  };
+}
+
+/** Implements `archived` for objects. */
+export async function archivedIn({ backend }: Served, options: ArchivedOptions): Promise<void> {
+  if (backend.archived === undefined) throw noArchive("these objects have no archive; on hosts, etcd has their data");
+  await backend.archived(options);
 }
 
 /**

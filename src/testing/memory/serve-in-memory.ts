@@ -14,6 +14,7 @@ import { objectOptionsSchema, parseObjectOptions } from "../../object/serving/op
 import { serve } from "../../object/serving/serve.ts";
 import { consumersIn } from "../../object/store/consumers.ts";
 import { keptIn } from "../../object/store/event-log.ts";
+import { HEAD } from "../../object/store/protocol.ts";
 import { nextTaskDue } from "../../object/store/tasks.ts";
 import { nextDue } from "../../object/store/timers.ts";
 import { RunningWorker } from "../../object/tasks/worker.ts";
@@ -67,6 +68,8 @@ export async function serveInMemory<Classes extends ClassesByName & Openable<Cla
     isAlone: () => true,
     isImmediate: true,
     ended: store.ended,
+    // A read rejects once the store has stopped.
+    archived: async () => void (await store.read(HEAD)),
     stop: () => store.stop(),
   };
   const served = await serve(backend, { runner, descriptions: describe(catalog) }, settings);
