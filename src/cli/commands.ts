@@ -31,7 +31,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     run: async (args) => (await import("./bench.ts")).bench(args),
   },
   inspect: {
-    summary: "shows what is in the stores of a cluster or in a backup, and whether it is sound",
+    summary: "shows what is in the stores of a cluster, in a backup or in an archive, and whether it is sound",
     run: async (args) => (await import("./inspect.ts")).inspect(args),
   },
   objects: {
@@ -47,7 +47,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     run: async (args) => (await import("./backup.ts")).backup(args),
   },
   restore: {
-    summary: "creates a new cluster from a backup or from a snapshot of etcd",
+    summary: "creates a new cluster from a backup, an archive or a snapshot of etcd",
     run: async (args) => (await import("./restore.ts")).restore(args),
   },
   move: {

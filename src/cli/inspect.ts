@@ -1,6 +1,8 @@
 import { statSync } from "node:fs";
 import { inspectStore } from "../storage/inspection/inspect-store.ts";
 import { EMPTY_REPORT } from "../storage/inspection/store-report.ts";
+import { isArchive } from "./archives.ts";
+import { archiveInText, archiveToJson, readWholeArchive } from "./inspect/archive.ts";
 import { readWholeBackup } from "./inspect/backup.ts";
 import { comparedInText, compareReplicas } from "./inspect/compare.ts";
 import { type Entry, readEntry } from "./inspect/entries.ts";
@@ -11,10 +13,13 @@ import { parseWithArguments, UsageError } from "./usage.ts";
 
 const HELP = `flotilla inspect <directory>...: shows what is in the stores of a cluster, and whether they are sound
 flotilla inspect <file>: shows the same for a backup; "-" reads it from stdin
+flotilla inspect <archive>: checks every file of an archive, and lists the times that can be restored and the gaps
 
 The directory is that of a cluster, or of a single peer's store. The cluster may be running. Its data is not changed. Each
 store is read in a separate process, so that a broken store cannot crash the command. If the cluster has several
 directories, one is enough, unless they have moved since it last ran.
+
+An archive is s3://bucket/prefix, or its folder. An empty one counts as broken. Of the options, only --json applies.
 
 Options:
   --entries <a..b>  also prints the log entries from index a to b; either may be left out
@@ -42,6 +47,15 @@ export async function inspect(args: string[]): Promise<number> {
   }
   const [directory, ...others] = withoutUnmounted(positionals);
   if (directory === undefined) throw new UsageError("inspect: a directory is missing");
+  if (isArchive(directory)) {
+    if (others.length > 0) throw new UsageError(`inspect: expected one archive, got also "${others[0]}"`);
+    const option = (["entries", "compare", "machine"] as const).find((name) => values[name]);
+    if (option !== undefined)
+      throw new UsageError(`--${option}: ${directory} is an archive; restore it, and inspect the copy`);
+    const archive = await readWholeArchive(directory);
+    process.stdout.write(values.json ? archiveToJson(archive) : archiveInText(archive));
+    return archive.problems.length === 0 ? 0 : 1;
+  }
   const stray = others.find((path) => !isDirectory(path) || !isDirectory(directory));
   if (stray !== undefined)
     throw new UsageError(`inspect: expected a file or existing directories, got also "${stray}"`);

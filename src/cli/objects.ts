@@ -1,13 +1,15 @@
 import { pipeline } from "node:stream/promises";
 import { CLASS_NAME } from "../object/common/limits.ts";
 import { nameOf, SINGLETON } from "../object/common/object-names.ts";
-import { readObjects, type StoredObjects } from "../object/data/stored-objects.ts";
+import type { StoredObjects } from "../object/data/stored-objects.ts";
 import { parseOptions } from "../options/supervisor-options.ts";
+import { isArchive, needsArchive } from "./archives.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { isDirectory } from "./is-directory.ts";
 import { jsonOf, printable } from "./objects/printable.ts";
 import { QUERY_OPTIONS, type QueryValues, showQuery } from "./objects/query.ts";
 import { showIds, showObject, showOverview } from "./objects/show.ts";
+import { inArchive, inDirectories, type Source } from "./objects/source.ts";
 import { exportTo, importFrom } from "./objects/transfer.ts";
 import { parsePeers } from "./restore.ts";
 import { parseWithArguments, UsageError } from "./usage.ts";
@@ -21,7 +23,11 @@ It needs none of the app's code. The cluster may be running: its stores are only
 The output holds everything that was acknowledged before the command began. As with a backup, it may also hold calls that
 were never acknowledged, and that later vanish from the cluster.
 
+An archive may stand in place of the directory: s3://bucket/prefix, or its folder. The command then restores it into the
+temporary folder, which needs room for one copy of the data, and removes that copy at the end.
+
 Options:
+  --at <time>      with an archive: its state at that time, such as 2026-12-24T10:15:00Z (default: the latest)
   --directory <path>
                    another directory of the cluster; may be repeated. Needed if they have moved since it last ran
   --json           prints one JSON document
@@ -48,6 +54,7 @@ Exit codes: 0 success, 1 it failed and nothing was imported, 2 wrong usage, 130 
 export async function objects(args: string[]): Promise<number> {
   const { values, positionals } = parseWithArguments(args, {
     directory: { type: "string", multiple: true },
+    at: { type: "string" },
     json: { type: "boolean" },
     export: { type: "string" },
     overwrite: { type: "boolean" },
@@ -63,14 +70,20 @@ export async function objects(args: string[]): Promise<number> {
   const [directory, ...address] = positionals;
   if (directory === undefined) throw new UsageError("objects: a directory is missing");
   checkUsage(values, address);
+  const isArchived = isArchive(directory);
+  if (!isArchived && values.at !== undefined) throw needsArchive("objects", "at", directory);
+  const stray = (["import", "directory"] as const).find((option) => isArchived && values[option] !== undefined);
+  if (stray !== undefined)
+    throw new UsageError(`objects: --${stray} is for directories, but ${directory} is an archive`);
   const peers = values.peers === undefined ? undefined : parseOptions({ peers: parsePeers(values.peers) }).peers;
   const directories = [directory, ...(values.directory ?? [])];
   const interrupt = listenForInterrupt();
   const { signal } = interrupt;
+  const source = isArchived ? inArchive(directory, values.at, signal) : inDirectories(directories, signal);
   try {
     if (values.import !== undefined) await importFrom(directory, values.import, peers, signal);
-    else if (values.export !== undefined) await exportTo(directories, values.export, values.overwrite === true, signal);
-    else await show(directories, address, values, signal);
+    else if (values.export !== undefined) await exportTo(source, values.export, values.overwrite === true, signal);
+    else await show(source, address, values, signal);
     return 0;
   } catch (error) {
     // A message may quote the data.
@@ -122,13 +135,8 @@ function viewOf(stored: StoredObjects, [className, id]: readonly string[], value
  * Reads everything before it prints, so that a pager holds no read transaction, and a damaged store leaves no partial
  * output.
  */
-async function show(
-  directories: readonly string[],
-  address: readonly string[],
-  values: QueryValues,
-  signal: AbortSignal,
-) {
-  const pieces = await readObjects(directories, signal, async (stored) => {
+async function show(source: Source, address: readonly string[], values: QueryValues, signal: AbortSignal) {
+  const pieces = await source(async (stored) => {
     const read: string[] = [];
     for await (const piece of viewOf(stored, address, values)) read.push(piece);
     return read;

@@ -1,15 +1,18 @@
 import { resolve } from "node:path";
+import { restore as restoreCluster } from "../actors/backups.ts";
 import { type RestoreResult, restoreInto } from "../backup/make-cluster.ts";
 import { shellWord } from "../directory/etcd-directory.ts";
 import { isEtcdSnapshot } from "../etcd/snapshot/as-backup.ts";
 import { withSource } from "../etcd/snapshot/source.ts";
 import { parseOptions } from "../options/supervisor-options.ts";
 import { storageError } from "../storage/tables/codec.ts";
+import { isArchive, needsArchive, reportingToStderr } from "./archives.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { isDirectory } from "./is-directory.ts";
 import { parseWithArguments, UsageError } from "./usage.ts";
 
 const HELP = `flotilla restore <file> <directory>...: creates a new cluster from a backup or from a snapshot of etcd
+flotilla restore <archive> <directory>...: creates one from an archive, which is s3://bucket/prefix or its folder
 
 The directory must be empty or not exist yet. The new cluster holds everything that is in the backup. It has a new
 identity, so the old cluster may keep running. With "-" as the file the backup is read from stdin:
@@ -18,14 +21,20 @@ identity, so the old cluster may keep running. With "-" as the file the backup i
 Several directories get one peer each, as with the option "directories". They must exist.
 If a restore was interrupted, run it again with the same arguments.
 
+A cluster that is restored from an archive is a copy, which cannot write to that archive. With --take-over it becomes the
+archive's writer instead. If the old writer is still running, it stops, and its calls that were not archived are lost.
+The credentials, region and endpoint for S3 come from the standard AWS_* variables.
+
 A snapshot of etcd is the file of "etcdctl snapshot save", or member/snap/db of an etcd that has stopped. Its keys, history,
 leases, users and roles are imported, and "flotilla etcd --data-dir <directory>" serves them.
 
 Options:
   --peers <n>      the number of peers, or their names: a,b,c (default: those of the old cluster; 1 for etcd's snapshot)
+  --at <time>      with an archive: its state at that time, such as 2026-12-24T10:15:00Z (default: the latest)
+  --take-over      with an archive: the new cluster replaces its writer
   --help           this text
 
-To check a backup without restoring it: flotilla inspect <file>
+To check a backup or an archive without restoring it: flotilla inspect <file or archive>
 Exit codes: 0 the cluster is ready, 1 it failed and no cluster was created, 2 wrong usage, 130 interrupted.
 `;
 
@@ -33,6 +42,8 @@ Exit codes: 0 the cluster is ready, 1 it failed and no cluster was created, 2 wr
 export async function restore(args: string[]): Promise<number> {
   const { values, positionals } = parseWithArguments(args, {
     peers: { type: "string" },
+    at: { type: "string" },
+    "take-over": { type: "boolean" },
     help: { type: "boolean", default: false },
   });
   if (values.help) {
@@ -46,10 +57,20 @@ export async function restore(args: string[]): Promise<number> {
   if (stray !== undefined)
     throw new UsageError(`restore: expected a file and existing directories, got also "${stray}"`);
   const target = others.length === 0 ? directory : [directory, ...others];
+  const { at, "take-over": takeOver } = values;
+  const isArchived = isArchive(file);
+  if (!isArchived && at !== undefined) throw needsArchive("restore", "at", file);
+  if (!isArchived && takeOver) throw needsArchive("restore", "take-over", file);
   const interrupt = listenForInterrupt();
   try {
-    const source = file === "-" ? process.stdin : file;
     const peers = values.peers === undefined ? undefined : parsePeers(values.peers);
+    if (isArchived) {
+      const options = { peers, at, takeOver, signal: interrupt.signal, ...reportingToStderr() };
+      const restored = await restoreCluster(file, target, options);
+      process.stdout.write(archiveReport(restored, file, takeOver === true) + resumedInText(restored));
+      return 0;
+    }
+    const source = file === "-" ? process.stdin : file;
     const names = peers === undefined ? undefined : parseOptions({ peers }).peers;
     const restored = await withSource(source, interrupt.signal, (backup) => {
       const isNumbered = typeof peers === "number" && isEtcdSnapshot(backup.header);
@@ -60,6 +81,7 @@ export async function restore(args: string[]): Promise<number> {
   } catch (error) {
     if (!interrupt.signal.aborted) throw storageError(`${resolve(directory)} cannot be restored`, error);
     process.stderr.write("flotilla restore: ended early, and there is no cluster\n");
+    if (takeOver) process.stderr.write("the old writer may have been stopped already; run the same command again\n");
     return interrupt.exitCode;
   } finally {
     interrupt.release();
@@ -77,6 +99,16 @@ function report({ cluster, lastIndex, peers, backup }: RestoreResult, directory:
   return (
     `cluster ${cluster} with the peers ${peers.join(", ")}, restored from a snapshot of etcd. To serve it:\n` +
     `  flotilla etcd --data-dir ${path}${peers.length === 1 ? "" : ` --peers ${peers.length}`}\n`
+  );
+}
+
+function archiveReport({ cluster, lastIndex, peers, time }: RestoreResult, archive: string, isWriter: boolean): string {
+  const role = isWriter
+    ? "it has taken over: start the app on it with the same archive"
+    : "it is a copy: start it without that archive. To replace the archive's writer, restore with --take-over";
+  return (
+    `cluster ${cluster} up to entry ${lastIndex}, with the peers ${peers.join(", ")}\n` +
+    `restored from ${archive}, as it was at ${time?.toISOString()}\n${role}\n`
   );
 }
 

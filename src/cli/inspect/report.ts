@@ -38,7 +38,8 @@ export function backupToJson({ file, header, entries, problems }: InspectedBacku
   return stringify({ file, sound: problems.length === 0, ...header, problems, ...(entries && { entries }) });
 }
 
-function stringify(document: unknown): string {
+/** Writes a report as one JSON document. */
+export function stringify(document: unknown): string {
   return `${JSON.stringify(jsonable(document), undefined, 2)}\n`;
 }
 
@@ -95,9 +96,11 @@ function backupFields(header: BackupHeader): Field[] {
   ];
 }
 
-type Field = readonly [name: string, value: string];
+/** One line of a report. */
+export type Field = readonly [name: string, value: string];
 
-function fieldLine([name, value]: Field): string {
+/** Indents a field, and aligns its value. */
+export function fieldLine([name, value]: Field): string {
   return `  ${name.padEnd(14)} ${value}`;
 }
 
@@ -105,7 +108,8 @@ function kindFields(kinds: readonly string[] | undefined): Field[] {
   return kinds === undefined ? [] : [["machine kind", kinds.join(", ")]];
 }
 
-function verdict(problems: readonly string[]): string {
+/** The word in the heading of a report. */
+export function verdict(problems: readonly string[]): string {
   return problems.length === 0 ? "sound" : "BROKEN";
 }
 

@@ -13,25 +13,25 @@ import { join, resolve } from "node:path";
 import { addAbortSignal } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { removeFile, removeTreeSync } from "../../base/busy-files.ts";
-import type { Directories } from "../../directory/stored-cluster.ts";
 import { exportLines } from "../../object/data/export.ts";
 import { importLines } from "../../object/data/import.ts";
 import type { Line } from "../../object/data/lines.ts";
-import { readObjects, type StoredObjects } from "../../object/data/stored-objects.ts";
+import type { StoredObjects } from "../../object/data/stored-objects.ts";
 import { renameSynced } from "../../storage/files/durable-files.ts";
 import { wallNow } from "../../timers.ts";
 import { jsonOf } from "./printable.ts";
+import type { Source } from "./source.ts";
 
 const PROGRESS_MS = 2_000;
 /** About how many characters are written at a time. */
 const WRITE_LENGTH = 64 << 10;
 
 /** Writes an export to stdout, or to a file that is renamed into place once it is complete. */
-export async function exportTo(directories: Directories, file: string, overwrite: boolean, signal: AbortSignal) {
-  if (file === "-") return exportToStdout(directories, signal);
+export async function exportTo(source: Source, file: string, overwrite: boolean, signal: AbortSignal) {
+  if (file === "-") return exportToStdout(source, signal);
   const part = `${checkTarget(file, overwrite)}.${randomBytes(4).toString("hex")}.part`;
   try {
-    const progress = await writeExport(directories, () => createWriteStream(part, { flush: true }), signal);
+    const progress = await writeExport(source, () => createWriteStream(part, { flush: true }), signal);
     renameSynced(part, checkTarget(file, overwrite));
     progress.end();
   } finally {
@@ -40,11 +40,11 @@ export async function exportTo(directories: Directories, file: string, overwrite
 }
 
 /** Goes through a file, so that a slow consumer holds no read transaction, and a damaged store leaves no partial output. */
-async function exportToStdout(directories: Directories, signal: AbortSignal): Promise<void> {
+async function exportToStdout(source: Source, signal: AbortSignal): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "flotilla-export-"));
   try {
     const file = join(folder, "export");
-    const progress = await writeExport(directories, () => createWriteStream(file), signal);
+    const progress = await writeExport(source, () => createWriteStream(file), signal);
     await pipeline(createReadStream(file), process.stdout, { signal, end: false });
     progress.end();
   } finally {
@@ -53,7 +53,7 @@ async function exportToStdout(directories: Directories, signal: AbortSignal): Pr
 }
 
 /** @param open creates or truncates the file, once for each store that is tried. */
-function writeExport(directories: Directories, open: () => WriteStream, signal: AbortSignal): Promise<Progress> {
+function writeExport(source: Source, open: () => WriteStream, signal: AbortSignal): Promise<Progress> {
   const write = async (stored: StoredObjects) => {
     const progress = new Progress("exported");
     const output = open();
@@ -61,7 +61,7 @@ function writeExport(directories: Directories, open: () => WriteStream, signal: 
     await pipeline(textOf(stored, progress), output, { signal }).finally(() => closed);
     return progress;
   };
-  return readObjects(directories, signal, write, true);
+  return source(write, true);
 }
 
 /** Creates a cluster from the export in a file or in stdin. */

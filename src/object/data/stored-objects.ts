@@ -28,6 +28,7 @@ export interface StoredObjects {
  * @param read is called again with another store if the first turns out to be damaged. It holds a read transaction, so it
  * should not wait for a slow consumer.
  * @param checksAll whether a store is used only if all its records can be found, which takes reading them.
+ * @param origin what an error calls the data, if the directories hold only a temporary copy.
  * @throws RaftError as `backup` does; `ERR_INVALID_OPTION` if the cluster has no objects, or has them in format 1.
  */
 export async function readObjects<Result>(
@@ -35,6 +36,7 @@ export async function readObjects<Result>(
   signal: AbortSignal,
   read: (stored: StoredObjects) => Promise<Result>,
   checksAll = false,
+  origin = pathsOf(directories)[0],
 ): Promise<Result> {
   const locks: DirectoryLock[] = [];
   try {
@@ -49,7 +51,7 @@ export async function readObjects<Result>(
       });
       const members = { peers: best.configuration.voters, began: identity.began ?? identity.initial };
       const outcome = await question({ peer: best.id, checksAll }, best.path, signal, (askStore) => {
-        const ask = refusingOthers(askStore, pathsOf(directories)[0]);
+        const ask = refusingOthers(askStore, origin);
         return read({ ...members, ask, records: (prefix) => pagesOf(ask, prefix) });
       });
       if ("result" in outcome) return outcome.result;
@@ -77,11 +79,11 @@ async function question<Result>(
   }
 }
 
-function refusingOthers(ask: Ask, directory: string): StoredObjects["ask"] {
+function refusingOthers(ask: Ask, origin: string): StoredObjects["ask"] {
   return async <Answer>(query: Query) => {
     const answer = await ask(query);
     if (answer !== undefined) return answer as Answer;
-    const message = `${directory} holds no objects of open() or replicate(), or holds them in format 1. In that case start the app once with this version of flotilla, which upgrades them`;
+    const message = `${origin} holds no objects of open() or replicate(), or holds them in format 1. In that case start the app once with this version of flotilla, which upgrades them`;
     throw new RaftError("ERR_INVALID_OPTION", message);
   };
 }

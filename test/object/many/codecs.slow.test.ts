@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
+import { inDirectories } from "../../../src/cli/objects/source.ts";
 import { exportTo, importFrom } from "../../../src/cli/objects/transfer.ts";
 import { open } from "../../../src/index.ts";
 import { readClass } from "../../../src/object/classes/class-definition.ts";
@@ -226,7 +227,7 @@ test("encoded instances cross threads, and survive an export and an import", asy
     await app.Links.get("a").visit();
   }
   const { signal } = new AbortController();
-  await exportTo(first, file, false, signal);
+  await exportTo(inDirectories([first], signal), file, false, signal);
   await importFrom(second, file, undefined, signal);
   await using app = await open({ Links }, { directory: second, peers: 1 });
   expect(await app.Links.get("a").show()).toEqual(["/a 3", "/ 1 home last"]);

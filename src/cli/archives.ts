@@ -1,0 +1,63 @@
+import { existsSync, opendirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import type { RestoreOptions } from "../actors/backups.ts";
+import { isArchiveSource } from "../archive/location.ts";
+import { IDENTITY_FILE, SPARE_FILE } from "../directory/identity-file.ts";
+import { wallNow } from "../timers.ts";
+import { UsageError } from "./usage.ts";
+
+const PROGRESS_MS = 2_000;
+/** The folders by which an archive is recognized. The names of their files begin with a segment's number. */
+const FOLDERS = ["log", "bases", "takeovers"];
+const NUMBERED = /^\d{12}/;
+
+/** Whether an argument names an archive: it is a URL, or a folder with an archive's files and no cluster. */
+export function isArchive(argument: string): boolean {
+  if (!existsSync(argument)) return isArchiveSource(argument);
+  if ([IDENTITY_FILE, SPARE_FILE].some((file) => existsSync(join(argument, file)))) return false;
+  return FOLDERS.some((folder) => hasNumberedFile(join(argument, folder)));
+}
+
+/** Stops at the first one, since the log may have a million. */
+function hasNumberedFile(path: string): boolean {
+  try {
+    const folder = opendirSync(path);
+    try {
+      for (let entry = folder.readSync(); entry !== null; entry = folder.readSync()) {
+        if (NUMBERED.test(entry.name)) return true;
+      }
+      return false;
+    } finally {
+      folder.closeSync();
+    }
+  } catch {
+    // The command reports a path that it cannot use.
+    return false;
+  }
+}
+
+/** The error for an option that only an archive supports. */
+export function needsArchive(command: string, option: string, argument: string): UsageError {
+  return new UsageError(`${command}: --${option} needs an archive, but ${describe(argument)}`);
+}
+
+function describe(argument: string): string {
+  if (argument === "-") return "stdin can only carry a backup, which holds one state";
+  if (!existsSync(argument)) return `${argument} does not exist`;
+  if (!statSync(argument).isDirectory()) return `${argument} is a file; an archive is a folder or an s3: URL`;
+  if (!existsSync(join(argument, IDENTITY_FILE))) return `the folder ${argument} holds none`;
+  return `${argument} is a cluster's directory, which holds only the latest state; give the app's option "archive" instead`;
+}
+
+/** Options with which a restore reports its warnings, and every few seconds its progress, on stderr. */
+export function reportingToStderr(): Pick<RestoreOptions, "onProgress" | "onWarning"> {
+  let reportedAt = wallNow();
+  return {
+    onProgress({ bytes, time }) {
+      if (wallNow() - reportedAt < PROGRESS_MS) return;
+      reportedAt = wallNow();
+      process.stderr.write(`restoring: ${(bytes / 1e6).toFixed(1)} MB read, up to ${time.toISOString()}\n`);
+    },
+    onWarning: ({ message }) => process.stderr.write(`warning: ${message}\n`),
+  };
+}
