@@ -49,6 +49,12 @@ test("docs/guides/testing.md shows examples/leader-lost.ts, which another test r
   expect(codeBlocks(await read("docs/guides/testing.md"))).toContain(await read("examples/leader-lost.ts"));
 });
 
+test("the archive's recipe is a part of examples/take-back.ts, which another test runs", async () => {
+  const blocks = codeBlocks(await read("docs/guides/archive.md"));
+  expect(blocks).toHaveLength(2);
+  for (const block of blocks) expect(await read("examples/take-back.ts")).toContain(block);
+});
+
 test("the table of options has every option, and no other", async () => {
   const table = (await read("docs/reference/options.md")).split("\n## ")[0] ?? "";
   const named = [...table.matchAll(/^\| `(\w+)` +\|/gm)].map(([, name]) => name);

@@ -2,9 +2,10 @@ import Fastify from "fastify";
 import { open, PermanentError, RaftError } from "flotilla";
 import { type Charge, Order } from "./order.ts";
 
-const { DATA = "./data", PORT = "3000" } = process.env;
+const { DATA = "./data", PORT = "3000", ARCHIVE } = process.env;
 const server = Fastify({ logger: true });
-const app = await open({ Order }, { directory: DATA, attach: true, repair: true, logger: server.log });
+const options = { directory: DATA, archive: ARCHIVE, attach: true, repair: true, logger: server.log };
+const app = await open({ Order }, options);
 
 // Call your payment provider here. Give it `key` as the idempotency key, since an attempt may be repeated.
 await app.work("charge", async ({ order, cents }: Charge, { key }) => {

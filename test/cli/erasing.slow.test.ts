@@ -34,12 +34,14 @@ const filesWith = (text: string, folder: string) =>
     .filter((entry) => entry.isFile() && readFileSync(join(entry.parentPath, entry.name)).includes(text))
     .map(({ name }) => name);
 
-test("after the manual's procedure, a deleted customer's address is in no store, export or backup", async () => {
+test("after the manual's procedure, a deleted customer's address is in no store, export, backup or archive", async () => {
   const folder = temporaryFolder();
   const [old, fresh, file] = ["old", "new", "data.jsonl"].map((name) => join(folder, name)) as [string, string, string];
   const exported = () => flotilla("objects", old, "--export", "-");
+  const [oldArchive, archive] = [join(folder, "old-archive"), join(folder, "archive")];
   {
-    await using app = await open({ Customer }, { directory: old, eventRetentionMs: 1_000, idempotencyMs: 1_000 });
+    const options = { directory: old, archive: oldArchive, eventRetentionMs: 1_000, idempotencyMs: 1_000 };
+    await using app = await open({ Customer }, options);
     await app.Customer.get("ada", { idempotencyKey: "k" }).move(ADDRESS);
     await app.Customer.get("bob").move("7 Elm Street");
     await app.Customer.delete("ada");
@@ -56,11 +58,19 @@ test("after the manual's procedure, a deleted customer's address is in no store,
   rmSync(old, { recursive: true });
   renameSync(fresh, old);
 
+  await expect(open({ Customer }, { directory: old, archive: oldArchive })).rejects.toMatchObject({
+    code: "ERR_ARCHIVE_MISMATCH",
+  });
   {
-    await using app = await open({ Customer }, { directory: old, eventRetentionMs: 1_000 });
+    await using app = await open({ Customer }, { directory: old, archive, eventRetentionMs: 1_000 });
     expect(await app.Customer.get("bob").where()).toBe("7 Elm Street");
     await flotilla("backup", old, join(folder, "backup"));
+    await app.archived({ timeoutMs: 60_000 });
   }
+  rmSync(oldArchive, { recursive: true });
+  // An archive is compressed, so only a restore shows what it holds.
+  await flotilla("restore", archive, join(folder, "copy"), "--peers", "1");
+  expect(filesWith("7 Elm Street", join(folder, "copy"))).not.toEqual([]);
   expect(filesWith("7 Elm Street", folder)).toEqual(expect.arrayContaining(["backup", "data.jsonl"]));
   expect(filesWith(ADDRESS, folder)).toEqual([]);
 });

@@ -1,0 +1,58 @@
+import { setTimeout } from "node:timers/promises";
+import { open, restore } from "flotilla";
+
+class Product {
+  cents = 0;
+  sold = 0;
+
+  setPrice(cents: number): void {
+    this.cents = cents;
+  }
+
+  sell(): void {
+    this.sold++;
+  }
+
+  view() {
+    return { cents: this.cents, sold: this.sold };
+  }
+
+  /** Keeps a price that has changed again since the damage. */
+  takeBackPrice(wrong: number, right: number): void {
+    if (this.cents === wrong) this.cents = right;
+  }
+}
+
+await using app = await open({ Product }, { directory: "./shop", archive: "./shop-archive" });
+for (const id of ["bolt", "nut"]) await app.Product.get(id).setPrice(250);
+await app.archived();
+const before = await now();
+for (const id of ["bolt", "nut"]) await app.Product.get(id).setPrice(2); // the bad deploy
+const after = await now();
+await app.Product.get("bolt").sell(); // later writes, which must stay
+await app.Product.get("nut").setPrice(300);
+await app.archived();
+
+// The copies have no archive, timers or workers, so they affect nothing.
+await restore("./shop-archive", "./before", { at: before, peers: 1 });
+await restore("./shop-archive", "./after", { at: after, peers: 1 });
+await using good = await open({ Product }, { directory: "./before", peers: 1, runTimers: false });
+await using bad = await open({ Product }, { directory: "./after", peers: 1, runTimers: false });
+let next: string | undefined;
+do {
+  const page = await good.Product.list({ after: next });
+  for (const id of page.ids) {
+    const [right, wrong] = await Promise.all([good.Product.get(id).view(), bad.Product.get(id).view()]);
+    if (right.cents !== wrong.cents) await app.Product.get(id).takeBackPrice(wrong.cents, right.cents);
+  }
+  next = page.next;
+} while (next !== undefined);
+
+console.log(await app.Product.get("bolt").view()); // { cents: 250, sold: 1 }
+console.log(await app.Product.get("nut").view()); // { cents: 300, sold: 0 }
+
+/** A time that no call shares. */
+async function now(): Promise<Date> {
+  await setTimeout(50);
+  return setTimeout(50, new Date());
+}
