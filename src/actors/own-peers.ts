@@ -116,7 +116,12 @@ export class OwnPeers implements Backend, PeerBackend {
 
   /** Whether any peer is currently in a state machine call. */
   get isWorking(): boolean {
-    return this.#roster.some(({ position }) => new MachineCalls(this.#shared.calls, position).current.call !== "none");
+    return this.#roster.some(({ id }) => this.callsOf(id).current.call !== "none");
+  }
+
+  /** The state machine calls of one of `peers`. */
+  callsOf(id: PeerId): MachineCalls {
+    return new MachineCalls(this.#shared.calls, findPeer(this.#roster, id).position);
   }
 
   /** The handle of a peer, which a later change may have removed already. */

@@ -38,6 +38,7 @@ import {
 import { OwnPeers } from "./own-peers.ts";
 import type { Peer } from "./peer-handle.ts";
 import { archiveMetrics, collectMetrics } from "./peer-metrics.ts";
+import { awaitRestoredLog } from "./restored-start.ts";
 import type { Counters } from "./transport/network.ts";
 
 const LEADER = lenientOptions("leader: ", { signal: true });
@@ -77,8 +78,8 @@ export class Supervisor extends BaseEngine implements Engine {
    */
   static start(options: SupervisorOptions & { readonly attach: true }): Promise<SharedCluster>;
   /**
-   * Starts a new cluster, or resumes the one in `directory`. Resolves once a majority of the voters is up. If it
-   * rejects, nothing is left running.
+   * Starts a new cluster, or resumes the one in `directory`. Resolves once a majority of the voters is up and, in a
+   * restored directory, has applied the restored log. If it rejects, nothing is left running.
    * @throws RaftError `ERR_INVALID_OPTION`, `ERR_DIRECTORY_IN_USE`, `ERR_MACHINE_MODULE`, `ERR_BUNDLED`, or the error
    * that keeps a majority from starting. With `archive` also `ERR_ARCHIVE_MISMATCH` if another directory has written it
    * last, and `ERR_ARCHIVE_FAILED` if the directory is empty and the archive is unreachable.
@@ -106,7 +107,7 @@ export class Supervisor extends BaseEngine implements Engine {
     const directory = await openCluster({ ...parsed, peers, prepare });
     const supervisor = await Supervisor.#create(parsed, directory);
     try {
-      await supervisor.#backend.thread.call("start");
+      await awaitRestoredLog(supervisor.#backend.thread.call("start"), supervisor.#backend, parsed);
       supervisor.#backend.throwIfEnded();
     } catch (error) {
       const cause = supervisor.stopReason?.cause;
