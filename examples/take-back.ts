@@ -24,13 +24,14 @@ class Product {
 }
 
 await using app = await open({ Product }, { directory: "./shop", archive: "./shop-archive" });
-for (const id of ["bolt", "nut"]) await app.Product.get(id).setPrice(250);
+for (const id of ["bolt", "nut", "pin"]) await app.Product.get(id).setPrice(250);
 await app.archived();
 const before = await now();
-for (const id of ["bolt", "nut"]) await app.Product.get(id).setPrice(2); // the bad deploy
+for (const id of ["bolt", "nut", "pin"]) await app.Product.get(id).setPrice(0); // the bad deploy
 const after = await now();
 await app.Product.get("bolt").sell(); // later writes, which must stay
 await app.Product.get("nut").setPrice(300);
+await app.Product.delete("pin");
 await app.archived();
 
 // The copies have no archive, timers or workers, so they affect nothing.
@@ -43,13 +44,15 @@ do {
   const page = await good.Product.list({ after: next });
   for (const id of page.ids) {
     const [right, wrong] = await Promise.all([good.Product.get(id).view(), bad.Product.get(id).view()]);
-    if (right.cents !== wrong.cents) await app.Product.get(id).takeBackPrice(wrong.cents, right.cents);
+    if (right.cents === wrong.cents || !(await app.Product.exists(id))) continue;
+    await app.Product.get(id).takeBackPrice(wrong.cents, right.cents);
   }
   next = page.next;
 } while (next !== undefined);
 
 console.log(await app.Product.get("bolt").view()); // { cents: 250, sold: 1 }
 console.log(await app.Product.get("nut").view()); // { cents: 300, sold: 0 }
+console.log(await app.Product.exists("pin")); // false
 
 /** A time that no call shares. */
 async function now(): Promise<Date> {

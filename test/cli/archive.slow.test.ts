@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { setTimeout } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
@@ -137,7 +138,7 @@ describe("flotilla objects", () => {
   });
 
   test("keeps its copy private, and removes it after Ctrl-C", async () => {
-    // A full pipe would not do: the copy is gone before the output begins. So the command stops itself once it has one.
+    // Suspends the command while it has its copy.
     const preload = join(root, "interrupt.mjs");
     writeFileSync(
       preload,
@@ -150,7 +151,7 @@ describe("flotilla objects", () => {
     const child = spawn(process.execPath, ["--import", preload, command(), "objects", "archive"], inRoot());
     onTestFinished(() => void child.kill("SIGKILL"));
     const exited = once(child, "exit");
-    await once(child.stderr, "data");
+    for await (const line of createInterface(child.stderr)) if (line.startsWith("the state of")) break;
     const [copy = ""] = readdirSync(join(root, "tmp"));
     expect(statSync(join(root, "tmp", copy)).mode & 0o777).toBe(0o700);
     expect(readdirSync(join(root, "tmp", copy))).toContain("cluster.json");
