@@ -9,6 +9,9 @@ import { type BaseName, baseFile, type Manifest } from "./format.ts";
 import { type End, History } from "./history.ts";
 import { confirm, fence } from "./takeover.ts";
 
+/** For how long the old writer's retention spares the base of a takeover that goes back. */
+const UPLOAD_MS = 86_400_000;
+
 /** How far a restore from an archive has come. */
 export interface RestoreProgress {
   /** The bytes that it has read from the archive. */
@@ -100,13 +103,18 @@ export class ArchivedBackup implements OpenBackup {
     invariant(start !== undefined, () => "a history has no base");
     const position = before?.position ?? 0;
     const { lastTerm, header } = history;
-    await confirm(files, takeover, before, { start, position, lastTerm, lastIndex: header.lastIndex });
+    await confirm(files, takeover, before, history.takenOverAt, {
+      start,
+      position,
+      lastTerm,
+      lastIndex: header.lastIndex,
+    });
   }
 
   /** A successor of an earlier state begins a history. Its base is complete before the takeover names it. */
   async *#goBack(parts: AsyncIterable<BackupPart>, cluster: string): AsyncGenerator<BackupPart> {
     const [files, history, catalog] = [this.#files, this.#history, this.#catalog];
-    const upload = new BaseUpload(files, catalog.last);
+    const upload = new BaseUpload(files, catalog.last, files.clock.wall() + UPLOAD_MS);
     let isUploaded = false;
     try {
       for await (const part of parts) {
@@ -120,11 +128,17 @@ export class ArchivedBackup implements OpenBackup {
       if (!isUploaded) await upload.discard();
     }
     const { tail, latest } = catalog;
-    const from = (tail instanceof DamagedFile ? latest : tail)?.cluster ?? history.header.cluster;
+    const end = tail instanceof DamagedFile ? latest : tail;
+    const from = end?.cluster ?? history.header.cluster;
     const takeover = await fence(files, await findLast(files, catalog.last), { cluster, from, base: upload.id });
     const start = { after: takeover.number, time: takeover.time, id: upload.id };
     await files.mark(baseFile(start));
     const { lastTerm, header } = history;
-    await confirm(files, takeover, latest, { start, position: 0, lastTerm, lastIndex: header.lastIndex });
+    await confirm(files, takeover, latest, end?.time ?? 0, {
+      start,
+      position: 0,
+      lastTerm,
+      lastIndex: header.lastIndex,
+    });
   }
 }

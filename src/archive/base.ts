@@ -2,8 +2,8 @@ import { randomBytes } from "node:crypto";
 import { invariant } from "../base/errors.ts";
 import { parseBatches, sliceBatch } from "../raft/entry.ts";
 import type { BackupPart, OpenBackup } from "../storage/backup/read-backup.ts";
-import { type ArchiveFiles, readAhead } from "./files.ts";
-import { type Manifest, type PieceHeader, padded, pieceFile } from "./format.ts";
+import { type ArchiveFiles, DamagedFile, readAhead } from "./files.ts";
+import { type Manifest, type PieceHeader, padded, pieceFile, pieceIn } from "./format.ts";
 
 /** The size of a piece before compression. Each is one request, and is held in memory. */
 const PIECE_BYTES = 2 << 20;
@@ -21,10 +21,13 @@ export class BaseUpload {
   #pieces = 0;
   #bytes = 0;
 
-  /** @param last the number of the archive's last segment. */
-  constructor(files: ArchiveFiles, last: number) {
+  /**
+   * @param last the number of the archive's last segment.
+   * @param until the time until which another writer's retention must spare the pieces.
+   */
+  constructor(files: ArchiveFiles, last: number, until = 0) {
     this.#files = files;
-    this.id = `${padded(last)}-${randomBytes(8).toString("hex")}`;
+    this.id = `${padded(last)}-${Math.ceil(until)}-${randomBytes(8).toString("hex")}`;
   }
 
   async add(part: BackupPart): Promise<void> {
@@ -99,6 +102,24 @@ export async function uploadBackup(
 /** @throws DamagedFile */
 export async function readManifest(files: ArchiveFiles, id: string): Promise<Manifest> {
   return (await files.read<Manifest>(pieceFile(id, 0))).header;
+}
+
+/** Reads the manifest of a base, and checks that its pieces exist, without reading them. */
+export async function checkBase(files: ArchiveFiles, id: string): Promise<Manifest | DamagedFile> {
+  const present = new Set<string>();
+  for await (const piece of files.list("data", pieceIn, id)) {
+    if (piece.id !== id) break;
+    present.add(piece.file);
+  }
+  try {
+    const manifest = await readManifest(files, id);
+    const names = Array.from({ length: manifest.pieces }, (_, at) => pieceFile(id, at + 1));
+    const missing = names.find((name) => !present.has(name));
+    return missing === undefined ? manifest : new DamagedFile(`${files.url}/${missing}`, "is missing");
+  } catch (error) {
+    if (error instanceof DamagedFile) return error;
+    throw error;
+  }
 }
 
 /** The state and the log of a base. @throws DamagedFile */

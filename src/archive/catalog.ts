@@ -65,16 +65,24 @@ export async function listAndProbe(files: ArchiveFiles, base: BaseName): Promise
   return !(await files.mark(baseFile(base))) || !(await files.mark(baseFile(base)));
 }
 
-/** A recent takeover that has replaced a cluster as the writer; undefined if there is none. */
+/**
+ * A recent takeover that has replaced a cluster as the writer; undefined if there is none. It is the one that names the
+ * cluster, or else the one after the cluster's own, since two takeovers that run at once name the same writer.
+ */
 export async function findTakeoverOf(files: ArchiveFiles, cluster: string): Promise<TakeoverHeader | undefined> {
+  let later: TakeoverHeader | undefined;
+  let end = Number.POSITIVE_INFINITY;
   for (const first of (await all(files.list("takeovers", numberIn))).slice(-RECENT_TAKEOVERS).toReversed()) {
-    let hasFound = false;
-    for await (const segment of files.segments(first, first + TAKEOVER_WINDOW - 1)) {
-      const isTakeover = !(segment instanceof DamagedFile) && segment.kind === "takeover";
-      if (isTakeover && segment.from === cluster) return segment;
-      if (hasFound && !isTakeover) break;
-      hasFound = isTakeover;
+    const takeovers: TakeoverHeader[] = [];
+    for await (const segment of files.segments(first, Math.min(end, first + TAKEOVER_WINDOW) - 1)) {
+      if (!(segment instanceof DamagedFile) && segment.kind === "takeover") takeovers.unshift(segment);
     }
+    for (const takeover of takeovers) {
+      if (takeover.cluster === cluster) return later;
+      if (takeover.from === cluster) return takeover;
+      later = takeover;
+    }
+    end = first;
   }
   return undefined;
 }

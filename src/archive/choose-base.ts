@@ -3,8 +3,8 @@ import { ArchivedBackup, HistoryEnded, type RestoreGoal } from "./archived-backu
 import { readManifest } from "./base.ts";
 import { type Catalog, readCatalog } from "./catalog.ts";
 import { type ArchiveFiles, DamagedFile } from "./files.ts";
-import type { BaseName, Setback } from "./format.ts";
-import { History } from "./history.ts";
+import type { BaseName } from "./format.ts";
+import { nearestTime, type Obstacle, obstacleAt, obstacleIn } from "./nearest-times.ts";
 import { prepareTakeover } from "./takeover.ts";
 import { timeText } from "./times.ts";
 
@@ -28,23 +28,32 @@ export async function withArchivedBackup<Result>(
   const damage = new Map<string, DamagedFile>();
   /** Bases that a segment begins with, and that the catalog has lacked. */
   const found: BaseName[] = [];
+  /** Thrown if its base is chosen again. Otherwise retention has deleted that during the restore. */
+  let failure: { readonly id: string; readonly error: RaftError } | undefined;
   for (;;) {
     const catalog = withBases(await readCatalog(files), found);
     await checkTime(files, catalog, at);
     const base = catalog.bases.findLast(({ id, time }) => time <= at && !damage.has(id));
     if (base === undefined) throw noSoundBase([...damage.values()]);
+    if (base.id === failure?.id) throw failure.error;
     if (goal.successor !== undefined) await prepareTakeover(files, catalog);
     try {
       const result = await use(new ArchivedBackup(files, catalog, base, await readManifest(files, base.id), goal));
-      for (const { code, message } of damage.values())
-        goal.onWarning?.(new RaftError(code, `${message}. The restore has used an earlier base, and is complete`));
+      for (const [id, { code, message }] of damage) {
+        const warning = new RaftError(code, `${message}. The restore has used an earlier base, and is complete`);
+        if (catalog.bases.some((listed) => listed.id === id)) goal.onWarning?.(warning);
+      }
       return result;
     } catch (error) {
       if (error instanceof DamagedFile) damage.set(base.id, error);
-      else if (!(error instanceof HistoryEnded)) throw error;
-      else if (error.end.kind !== "start" || error.end.base.time > at) throw explain(error, at);
-      else if (damage.has(error.end.base.id)) throw endsAt(damage.get(error.end.base.id) as DamagedFile, error.time);
-      else found.push(error.end.base);
+      else if (error instanceof HistoryEnded) {
+        const { end, time } = error;
+        const next = end.kind === "start" && end.base.time <= at ? end.base : undefined;
+        const file = end.kind === "damaged" ? end.error : next && damage.get(next.id);
+        if (file !== undefined) failure = { id: base.id, error: await endsAt(files, catalog, file, time) };
+        else if (next !== undefined) found.push(next);
+        else throw await refusal(files, catalog, at, obstacleAt(end, time));
+      } else throw error;
     }
   }
 }
@@ -66,44 +75,36 @@ async function checkTime(files: ArchiveFiles, catalog: Catalog, at: number): Pro
     throw new RaftError("ERR_STORAGE_LOST", `${files.url} holds no archive. ${advice}`);
   }
   if (!Number.isFinite(at)) return;
-  const earliest = bases.reduce((first, { time }) => Math.min(first, time), Number.POSITIVE_INFINITY);
-  if (at < earliest) throw refusal(at, `is before the archive begins. The earliest time is ${timeText(earliest)}`);
   const now = Math.max(files.clock.wall(), latest?.time ?? 0);
   if (at > now + FUTURE_MS) {
-    throw refusal(at, `is in the future; it is ${timeText(now)}. Check its zone, or give no time for the latest state`);
+    const problem = `at: ${timeText(at)} is in the future; it is ${timeText(now)}`;
+    throw new RaftError("ERR_INVALID_OPTION", `${problem}. Check its zone, or give no time for the latest state`);
   }
-  const setback = latest?.setbacks.findLast(({ from, to }) => from <= at && at <= to);
-  if (setback !== undefined) throw ambiguous(at, await lastTimeBefore(files, catalog, setback), setback.to + 1);
+  const obstacle = obstacleIn(catalog, at);
+  if (obstacle !== undefined) throw await refusal(files, catalog, at, obstacle);
 }
 
-/** The last time before a setback whose state is certain; undefined if there is none. */
-async function lastTimeBefore(files: ArchiveFiles, { bases }: Catalog, { segment, from }: Setback) {
-  const base = bases.findLast(({ after, time }) => after < segment && time < from);
-  if (base === undefined) return undefined;
-  const history = new History(files.url, base, await readManifest(files, base.id), []);
-  for await (const next of files.segments(base.after + 1, segment - 1)) if (history.advance(next, from - 1).end) break;
-  return history.time;
+async function refusal(files: ArchiveFiles, catalog: Catalog, at: number, obstacle: Obstacle): Promise<RaftError> {
+  const problems = {
+    early: "is before the archive begins",
+    gap: "is in a gap, in which the archive could not keep up with the log",
+    ambiguous: "cannot be told apart from other times in the log, since the writer's clock was wrong",
+    damaged: "needs a file that is damaged",
+  };
+  const before = await nearestTime(files, catalog, obstacle.before, "before");
+  const after = await nearestTime(files, catalog, obstacle.after, "after");
+  const times = [before, after].flatMap((time) => (time === undefined ? [] : timeText(time)));
+  const nearest =
+    obstacle.kind === "early" ? "earliest time is" : times.length > 1 ? "nearest times are" : "nearest time is";
+  const sentences = [`at: ${timeText(at)} ${problems[obstacle.kind]}`];
+  if (times.length > 0) sentences.push(`The ${nearest} ${times.join(" and ")}`);
+  if (obstacle.kind === "ambiguous") sentences.push("The latest state can be restored too");
+  return new RaftError("ERR_INVALID_OPTION", sentences.join(". "));
 }
 
-function explain({ end, time }: HistoryEnded, at: number): RaftError {
-  if (end.kind === "damaged") return endsAt(end.error, time);
-  if (end.kind === "ambiguous") return ambiguous(at, time, end.until);
-  const nearest = `The nearest times are ${timeText(time)} and ${timeText(end.base.time)}`;
-  return refusal(at, `is in a gap, in which the archive could not keep up with the log. ${nearest}`);
-}
-
-function ambiguous(at: number, before: number | undefined, after: number): RaftError {
-  const nearest = before === undefined ? "time is" : `times are ${timeText(before)} and`;
-  const problem = "cannot be told apart from other times in the log, since the writer's clock was wrong";
-  return refusal(at, `${problem}. The nearest ${nearest} ${timeText(after)}. The latest state can be restored too`);
-}
-
-function refusal(at: number, why: string): RaftError {
-  return new RaftError("ERR_INVALID_OPTION", `at: ${timeText(at)} ${why}`);
-}
-
-function endsAt({ message }: DamagedFile, time: number): RaftError {
-  const advice = `Bring that file back, or restore a time up to ${timeText(time)}`;
+async function endsAt(files: ArchiveFiles, catalog: Catalog, { message }: DamagedFile, known: number) {
+  const time = await nearestTime(files, catalog, known, "before");
+  const advice = `Bring that file back${time === undefined ? "" : `, or restore a time up to ${timeText(time)}`}`;
   return new RaftError("ERR_STORAGE_CORRUPT", `${message}. ${advice}; \`flotilla inspect\` lists all times that work`);
 }
 

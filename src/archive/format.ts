@@ -34,7 +34,10 @@ export interface BaseName {
   readonly after: number;
   /** The base serves restores from this time on. */
   readonly time: number;
-  /** The number of the last segment when its upload began, a hyphen, and random digits. */
+  /**
+   * `<began>-<until>-<random>`. While nothing names the base, retention spares its pieces until it has deleted the segment
+   * `began`, which was the last when the upload began, and until the time `until` has passed.
+   */
   readonly id: string;
 }
 
@@ -130,14 +133,14 @@ export function numberIn(name: string): number | undefined {
 
 /** The same for a file in `bases`. */
 export function baseIn(name: string): BaseName | undefined {
-  const [, after, time, id] = /^(\d{12})-(\d+)-(\d{12}-[\da-f]+)$/.exec(name) ?? [];
+  const [, after, time, id] = /^(\d{12})-(\d+)-(\d{12}-\d+-[\da-f]+)$/.exec(name) ?? [];
   return id === undefined ? undefined : { after: Number(after), time: Number(time), id };
 }
 
-/** The same for a file in `data`: the id of its base, and the number in that id. */
-export function pieceIn(name: string): { readonly id: string; readonly began: number } | undefined {
-  const [, id, began] = /^((\d{12})-[\da-f]+)\.\d+$/.exec(name) ?? [];
-  return id === undefined ? undefined : { id, began: Number(began) };
+/** The same for a file in `data`: its path, the id of its base, and the numbers in that id. */
+export function pieceIn(name: string) {
+  const [, id, began, until] = /^((\d{12})-(\d+)-[\da-f]+)\.\d+$/.exec(name) ?? [];
+  return id === undefined ? undefined : { file: `data/${name}`, id, began: Number(began), until: Number(until) };
 }
 
 /** Encodes a file. The fastest level of gzip already saves three quarters of a log. */

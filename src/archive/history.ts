@@ -39,6 +39,8 @@ export class History {
   lastTerm: number;
   /** The last segment of the log that it has passed. */
   latest: LogSegment | undefined;
+  /** The latest time of the takeovers since that segment; 0 if there is none. */
+  takenOverAt = 0;
   readonly #url: string;
   readonly #setbacks: readonly Setback[];
   #header: BackupHeader;
@@ -63,7 +65,7 @@ export class History {
   /** Passes the next segment. @param at Infinity for the latest state. */
   advance(segment: Segment | DamagedFile, at: number): Step {
     if (segment instanceof DamagedFile) return this.#endAt(at, { kind: "damaged", error: segment });
-    if (segment.kind === "takeover" && at < segment.time) return { batches: [], end: REACHED };
+    if (segment.kind === "takeover" && at < segment.time) return this.#endAt(at, this.#before(segment, segment.time));
     const base = startIn(segment);
     if (base !== undefined) return this.#endAt(at, { kind: "start", base, isGap: segment.kind === "log" });
     if (segment.kind === "log" && !this.#isNext(segment)) {
@@ -92,6 +94,7 @@ export class History {
     if (cluster !== before)
       this.#header = { ...this.#header, cluster, former: [...former, { cluster: before, lastIndex }] };
     this.time = Math.max(this.time, time);
+    this.takenOverAt = Math.max(this.takenOverAt, time);
     return { batches: [] };
   }
 
@@ -114,11 +117,15 @@ export class History {
     }
     const next = fresh[batches.length];
     if (next === undefined) {
-      this.latest = segment;
+      [this.latest, this.takenOverAt] = [segment, 0];
       return { batches };
     }
-    // If the clock was ahead when it stamped that batch, the batch may have been committed at any time since the last one.
-    const setback = this.#setbacks.find((one) => one.segment > segment.number && one.from < next.time);
-    return this.#endAt(at, setback === undefined ? REACHED : { kind: "ambiguous", until: setback.to + 1 }, batches);
+    return this.#endAt(at, this.#before(segment, next.time), batches);
+  }
+
+  /** Ends before a change with a later time. If the clock was ahead then, it may have happened any time since the last. */
+  #before({ number }: Segment, time: number): End {
+    const setback = this.#setbacks.find(({ segment, from }) => segment > number && from < time);
+    return setback === undefined ? REACHED : { kind: "ambiguous", until: Math.max(setback.to + 1, time) };
   }
 }

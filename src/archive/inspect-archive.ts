@@ -3,6 +3,7 @@ import { readCatalog } from "./catalog.ts";
 import { type ArchiveFiles, DamagedFile } from "./files.ts";
 import { type BaseName, FORMAT, type Manifest, type Segment, startIn } from "./format.ts";
 import { History } from "./history.ts";
+import { nearestTime } from "./nearest-times.ts";
 import { withFiles } from "./open-files.ts";
 
 /** The times from one to another, both included. All times are milliseconds since 1970. */
@@ -42,20 +43,25 @@ export function inspectArchive(url: string, signal?: AbortSignal): Promise<Archi
 
 export async function inspectFiles(files: ArchiveFiles): Promise<ArchiveReport> {
   const catalog = await readCatalog(files);
-  const survey = new Survey(files);
-  for (const base of catalog.bases) await survey.addBase(base);
   const first = catalog.bases[0]?.after ?? catalog.last;
+  const survey = new Survey(files, first);
+  for (const base of catalog.bases) await survey.addBase(base);
   let number = first;
   if (catalog.last > 0)
     for await (const segment of files.segments(first, catalog.last)) await survey.add(number++, segment);
   const tail = catalog.tail instanceof DamagedFile ? catalog.latest : catalog.tail;
-  const setbacks = catalog.latest?.setbacks.map(({ from, to }) => ({ from, to })) ?? [];
+  const bytes = files.counts.read;
+  const setbacks: TimeRange[] = [];
+  for (const { from, to } of catalog.latest?.setbacks ?? []) {
+    const certain = await nearestTime(files, catalog, from - 1, "before");
+    setbacks.push({ from: certain === undefined ? Math.min(from, survey.ranges[0]?.from ?? from) : certain + 1, to });
+  }
   return {
     url: files.url,
     format: FORMAT,
     cluster: tail?.cluster,
     segments: number - first,
-    bytes: files.counts.read,
+    bytes,
     bases: survey.bases.map(([{ time }, { header, bytes }]) => ({ time, index: header.lastIndex, bytes })),
     takeovers: survey.takeovers,
     ranges: merged(survey.ranges).map(({ from, to }) => ({ from, to: Number.isFinite(to) ? to : undefined })),
@@ -74,10 +80,13 @@ class Survey {
   readonly skewed: TimeRange[] = [];
   readonly problems = new Set<string>();
   readonly #files: ArchiveFiles;
+  readonly #first: number;
   readonly #seen = new Set<string>();
   #history: History | undefined;
 
-  constructor(files: ArchiveFiles) {
+  /** @param first the number of the first segment. */
+  constructor(files: ArchiveFiles, first: number) {
+    this.#first = first;
     this.#files = files;
   }
 
@@ -114,10 +123,13 @@ class Survey {
   async #note(segment: Segment): Promise<void> {
     const { time, cluster } = segment;
     const start = startIn(segment);
-    if (start !== undefined) await this.addBase(start);
+    // The first segment may begin with a base that has expired.
+    if (start !== undefined && start.after > this.#first) await this.addBase(start);
     if (segment.kind === "takeover") this.takeovers.push({ time, cluster, wentBack: start !== undefined });
-    // A `since` of 0 follows a setback, which is listed by itself.
-    else if (segment.since) this.skewed.push({ from: segment.since, to: time });
+    else if (segment.since !== undefined) {
+      const from = Math.max(segment.since, this.#history?.time ?? time);
+      if (from < time) this.skewed.push({ from, to: time });
+    }
   }
 }
 

@@ -1,7 +1,7 @@
-import { readManifest } from "./base.ts";
+import { checkBase } from "./base.ts";
 import { listBases } from "./catalog.ts";
 import { type ArchiveFiles, all, DamagedFile } from "./files.ts";
-import { type BaseName, baseFile, numberIn, pieceFile, pieceIn, segmentFile, TAKEOVER_WINDOW } from "./format.ts";
+import { type BaseName, baseFile, numberIn, pieceIn, segmentFile, TAKEOVER_WINDOW } from "./format.ts";
 
 /** How many files one request deletes. */
 const DELETIONS = 1_000;
@@ -15,47 +15,37 @@ const DELETIONS = 1_000;
  */
 export async function enforceRetention(files: ArchiveFiles, retainMs: number, swept: number): Promise<number> {
   const bases = await listBases(files);
-  const pieces = new Set(await all(files.list("data", (name) => (pieceIn(name) ? name : undefined))));
-  let first = firstNeeded(bases, files.clock.wall(), retainMs);
-  while (first > 0 && !(await isComplete(files, bases[first] as BaseName, pieces))) first--;
+  const pieces = await all(files.list("data", pieceIn));
+  const now = files.clock.wall();
+  let first = firstNeeded(bases, now, retainMs);
+  while (first > 0 && (await checkBase(files, (bases[first] as BaseName).id)) instanceof DamagedFile) first--;
   const after = bases[first]?.after ?? 0;
   const expired = bases.slice(0, first);
   await files.delete(expired.map(baseFile));
 
   const keptIds = new Set(bases.slice(first).map(({ id }) => id));
   const expiredIds = new Set(expired.map(({ id }) => id));
-  const unused = [...pieces].filter((name) => {
-    const { id, began } = pieceIn(name) as { id: string; began: number };
-    // A later base that is not listed may be that of a takeover which is still uploading it.
-    return !keptIds.has(id) && (expiredIds.has(id) || began < after);
-  });
-  await files.delete(unused.map((name) => `data/${name}`));
-  if (after > swept) await deleteSegments(files, swept, after);
-  return Math.max(swept, after);
+  // A base that is not listed may still be being uploaded.
+  const unused = pieces.filter(
+    ({ id, began, until }) => !keptIds.has(id) && (expiredIds.has(id) || (began < after && until < now)),
+  );
+  await files.delete(unused.map(({ file }) => file));
+  // The numbers begin again in an archive that has been emptied.
+  if (after !== swept) await deleteSegments(files, after > swept ? swept : 0, after);
+  return after;
 }
 
 /**
  * The position of the base that serves the oldest retained time. Times need not ascend, since a clock may have been wrong.
  * So no base is passed that is still retained, unless its time lies in the future.
  */
-export function firstNeeded(bases: readonly BaseName[], now: number, retainMs: number): number {
+function firstNeeded(bases: readonly BaseName[], now: number, retainMs: number): number {
   let first = 0;
   for (const [at, { time }] of bases.entries()) {
     if (time <= now - retainMs) first = at;
     else if (time <= now) break;
   }
   return first;
-}
-
-async function isComplete(files: ArchiveFiles, { id }: BaseName, pieces: ReadonlySet<string>): Promise<boolean> {
-  try {
-    const { pieces: count } = await readManifest(files, id);
-    const names = Array.from({ length: count }, (_, at) => pieceFile(id, at + 1).slice("data/".length));
-    return names.every((name) => pieces.has(name));
-  } catch (error) {
-    if (error instanceof DamagedFile) return false;
-    throw error;
-  }
 }
 
 /** Deletes the segments from `first` up to, but not including, `end`, except for takeovers. */

@@ -1,6 +1,7 @@
 import { invariant, RaftError } from "../base/errors.ts";
 import type { Batch } from "../raft/entry.ts";
 import type { LogPage } from "./archived-log.ts";
+import { checkBase } from "./base.ts";
 import { type Catalog, findTakeoverOf, listAndProbe, readCatalog } from "./catalog.ts";
 import { type ArchiveFiles, DamagedFile } from "./files.ts";
 import {
@@ -9,10 +10,11 @@ import {
   type LogHeader,
   type LogSegment,
   type Manifest,
+  pieceFile,
   segmentFile,
   type TakeoverHeader,
 } from "./format.ts";
-import { setbacksAt, TOLERANCE_MS, timeText } from "./times.ts";
+import { ClockWatch, TOLERANCE_MS, timeText } from "./times.ts";
 import type { Writers } from "./writers.ts";
 
 /** The archive does not continue this directory's history. Nothing more may be written to it. */
@@ -31,8 +33,6 @@ export interface SequenceOptions {
   /** See `Bucket.trustMs`. */
   readonly trustMs: number;
   readonly warn: (warning: RaftError) => void;
-  /** Called with each catalog that it has read and found to be its own, before `head` follows it. */
-  readonly onCatalog: (catalog: Catalog) => Promise<void>;
 }
 
 /**
@@ -47,13 +47,15 @@ export class Sequence {
   firstRetained = 0;
   readonly #options: SequenceOptions;
   readonly #files: ArchiveFiles;
+  readonly #watch = new ClockWatch();
+  #base: { readonly name: BaseName; readonly manifest: Manifest } | undefined;
   #head: LogSegment | undefined;
   /** When `#head` was last seen to be the archive's end, on the monotonic clock; undefined until the catalog is read. */
   #checkedAt: number | undefined;
   #isProbed = false;
   #hasSeenEmpty = false;
-  /** The latest time that the wall clock has shown since the last segment. */
-  #shown = 0;
+  /** Whether the last entry that this run has written had a time ahead of the clock. */
+  #wasAhead: boolean | undefined;
 
   constructor(options: SequenceOptions) {
     this.#options = options;
@@ -65,16 +67,22 @@ export class Sequence {
     return this.#head;
   }
 
+  /** The latest base. Undefined if there is none, or a file of it is missing. */
+  get base(): { readonly name: BaseName; readonly manifest: Manifest } | undefined {
+    return this.#base;
+  }
+
   /** Whether the archive has been read, and no request has had a surprising outcome since. */
   get isConnected(): boolean {
     return this.#checkedAt !== undefined;
   }
 
-  /** Reads the wall clock, and remembers how far it has gone. */
-  wall(): number {
-    const wall = this.#files.clock.wall();
-    this.#shown = Math.max(this.#shown, wall);
-    return wall;
+  /** Reads the wall clock. @param isRecorded whether the log or the archive may have a time this late. */
+  wall(isRecorded = true): number {
+    const now = this.#files.clock.wall();
+    this.#watch.observe(now);
+    if (isRecorded) this.#watch.record(now);
+    return now;
   }
 
   /** Ensures that `head` is the archive's last segment, as of `trustMs` ago at most. @throws Mismatch */
@@ -88,9 +96,12 @@ export class Sequence {
     this.#checkedAt = now;
   }
 
-  /** Makes the next `check` read the catalog. */
-  disconnect(): void {
-    this.#checkedAt = undefined;
+  /**
+   * Disconnects unless the base is still there. Appending to an archive that has been emptied succeeds, so it may run beside
+   * that. It never rejects.
+   */
+  async verifyBase(): Promise<void> {
+    if (!(await this.#hasBase().catch(() => false))) this.#checkedAt = undefined;
   }
 
   /** Makes the next `check` send requests. */
@@ -110,20 +121,44 @@ export class Sequence {
     if (previousTerm !== head.lastTerm) throw this.#mismatch(`has another entry ${head.lastIndex} than this directory`);
     const time = this.wall();
     const position = batches.reduce((sum, { bytes }) => sum + bytes.byteLength, head.position);
-    const skew = last.time > time + TOLERANCE_MS && { since: since <= time ? since : 0 };
+    const isAhead = last.time > time + TOLERANCE_MS;
+    // The clock may have caught up with the log's time since the first of these entries.
+    const wasAhead = this.#watch.isSetBack || (this.#wasAhead ?? head.since !== undefined);
+    const skew = (isAhead || wasAhead) && { since: since <= time ? since : 0 };
     const end = { start: head.start, lastIndex: last.lastIndex, lastTerm: last.term, position };
     await this.#write({ time, ...end, ...skew }, batches);
+    if (this.#head !== head) this.#wasAhead = isAhead;
   }
 
-  /** Begins a history with a base that has been uploaded, unless the number is taken. */
-  async begin(id: string, time: number, { header, lastTerm }: Manifest): Promise<BaseName> {
+  /** Begins a history with a base that has been uploaded. @returns false if the number is taken. */
+  async begin(id: string, time: number, manifest: Manifest): Promise<boolean> {
+    const { header, lastTerm } = manifest;
     const start = { after: (this.#head?.number ?? 0) + 1, time, id };
     await this.#write({ time: this.wall(), start, lastIndex: header.lastIndex, lastTerm, position: 0 }, []);
-    return start;
+    if (this.#head?.start.id !== id) return false;
+    this.#base = { name: start, manifest };
+    await this.adopt(start).catch((error: unknown) => {
+      // The next catalog finds the base.
+      this.#checkedAt = undefined;
+      throw error;
+    });
+    return true;
+  }
+
+  /** Makes a base the latest one, and lists it if it is complete. */
+  async adopt(name: BaseName): Promise<void> {
+    const manifest = await checkBase(this.#files, name.id);
+    if (manifest instanceof DamagedFile) {
+      this.#base = undefined;
+      const message = `${manifest.message}, so a new base is uploaded. Check that nothing else deletes the archive's files`;
+      return this.#options.warn(new RaftError(manifest.code, message));
+    }
+    await this.#list(name);
+    this.#base = { name, manifest };
   }
 
   /** Lists a base. The first one also reveals whether the store can fence a writer. */
-  async list(base: BaseName): Promise<void> {
+  async #list(base: BaseName): Promise<void> {
     const isConditional = await listAndProbe(this.#files, base);
     if (!isConditional && !this.#isProbed) {
       const problem = `the store of ${this.#files.url} ignores conditional writes (If-None-Match)`;
@@ -140,15 +175,19 @@ export class Sequence {
     const { writers } = this.#options;
     const head = this.#head;
     const number = (head?.number ?? 0) + 1;
-    await writers.enrol(this.#files.url);
+    await writers.enrol(this.#files.url, head?.writer);
     const earlier = head?.setbacks.filter(({ segment }) => segment > this.firstRetained) ?? [];
-    const setbacks = setbacksAt(earlier, Math.max(head?.time ?? 0, this.#shown), number, facts.time);
+    const setbacks = this.#watch.setbacks(earlier, number, facts.time);
     const names = { cluster: writers.cluster, writer: writers.id };
     const header: LogHeader = { kind: "log", ...names, previous: head?.checksum ?? 0, setbacks, ...facts };
     const payload = batches.map(({ bytes }) => bytes);
     const { isCreated, checksum } = await this.#files.create(segmentFile(number), header, payload);
-    if (!isCreated) this.#checkedAt = undefined;
-    else [this.#head, this.#shown, this.#hasSeenEmpty] = [{ ...header, number, checksum }, facts.time, false];
+    if (!isCreated) {
+      this.#checkedAt = undefined;
+      return;
+    }
+    [this.#head, this.#hasSeenEmpty] = [{ ...header, number, checksum }, false];
+    this.#watch.reset(facts.time);
   }
 
   /** A missing head means that the archive was emptied, or that a successor's retention has passed it. */
@@ -156,8 +195,17 @@ export class Sequence {
     const head = this.#head;
     if (head === undefined) return false;
     const name = segmentFile(head.number);
-    const [own, next] = await Promise.all([this.#files.get(name), this.#files.get(segmentFile(head.number + 1))]);
-    return own !== undefined && next === undefined && checksumOf(name, own) === head.checksum;
+    const [own, next, hasBase] = await Promise.all([
+      this.#files.get(name),
+      this.#files.get(segmentFile(head.number + 1)),
+      this.#hasBase(),
+    ]);
+    return hasBase && own !== undefined && next === undefined && checksumOf(name, own) === head.checksum;
+  }
+
+  /** True also if it is known to have none. */
+  async #hasBase(): Promise<boolean> {
+    return this.#base === undefined || (await this.#files.get(pieceFile(this.#base.name.id, 0))) !== undefined;
   }
 
   async #connect(): Promise<void> {
@@ -173,8 +221,10 @@ export class Sequence {
       this.#options.warn(new RaftError("ERR_ARCHIVE_FAILED", `${url} has lost the segments after ${head.number}`));
     }
     this.#hasSeenEmpty = head === undefined;
-    for (const base of this.#isProbed ? catalog.unlisted : catalog.bases.slice(-1)) await this.list(base);
-    await this.#options.onCatalog(catalog);
+    const base = catalog.bases.at(-1);
+    if (base === undefined) this.#base = undefined;
+    else await this.adopt(base);
+    this.#watch.record(head?.time ?? 0);
     this.#head = head;
   }
 

@@ -11,7 +11,7 @@ import {
   type TakeoverHeader,
   takeoverFile,
 } from "./format.ts";
-import { setbacksAt } from "./times.ts";
+import { ClockWatch } from "./times.ts";
 
 /*
  * A takeover writes two segments. The first fences the old writer, which finds its next number taken, and is never
@@ -51,16 +51,20 @@ export async function fence(
 /**
  * Writes the second segment of a takeover.
  * @param before the last segment of the log before it.
+ * @param latestTime the latest time in the archive, which may be that of an interrupted takeover.
  * @throws RaftError `ERR_ARCHIVE_MISMATCH` if another takeover has come in between.
  */
 export async function confirm(
   files: ArchiveFiles,
   takeover: Segment,
   before: LogSegment | undefined,
+  latestTime: number,
   end: Pick<LogHeader, "start" | "lastIndex" | "lastTerm" | "position">,
 ): Promise<void> {
   const { cluster, time, checksum: previous } = takeover;
-  const setbacks = setbacksAt(before?.setbacks ?? [], before?.time ?? 0, takeover.number, time);
+  const watch = new ClockWatch();
+  watch.record(Math.max(before?.time ?? 0, latestTime));
+  const setbacks = watch.setbacks(before?.setbacks ?? [], takeover.number, time);
   const header: LogHeader = { kind: "log", cluster, writer: cluster, time, previous, setbacks, ...end };
   if ((await files.create(segmentFile(takeover.number + 1), header)).isCreated) return;
   const found = await files.segment(takeover.number + 1);

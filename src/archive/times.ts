@@ -28,15 +28,35 @@ export function timeText(time: number): string {
   return new Date(Math.ceil(time)).toISOString();
 }
 
-/**
- * The setbacks that a new segment names.
- * @param shown the latest time that the clock is known to have shown before.
- */
-export function setbacksAt(
-  earlier: readonly Setback[],
-  shown: number,
-  segment: number,
-  now: number,
-): readonly Setback[] {
-  return now < shown - TOLERANCE_MS ? [...earlier, { segment, from: now, to: shown }] : earlier;
+/** Notices when the wall clock is set back behind a time that the log or the archive has recorded. */
+export class ClockWatch {
+  #recorded = 0;
+  #setback: Omit<Setback, "segment"> | undefined;
+
+  /** Whether the next segment will name a new setback. */
+  get isSetBack(): boolean {
+    return this.#setback !== undefined;
+  }
+
+  /** Notes a time that may be in the log or in the archive. */
+  record(time: number): void {
+    this.#recorded = Math.max(this.#recorded, time);
+  }
+
+  /** Notes what the clock shows. A setback is remembered, since the clock may catch up before the next segment. */
+  observe(now: number): void {
+    if (now >= this.#recorded - TOLERANCE_MS) return;
+    this.#setback = { from: Math.min(now, this.#setback?.from ?? now), to: this.#recorded };
+  }
+
+  /** The setbacks that a segment names, which is written at `now`. */
+  setbacks(earlier: readonly Setback[], segment: number, now: number): readonly Setback[] {
+    this.observe(now);
+    return this.#setback === undefined ? earlier : [...earlier, { segment, ...this.#setback }];
+  }
+
+  /** That segment has been written. */
+  reset(time: number): void {
+    [this.#recorded, this.#setback] = [time, undefined];
+  }
 }

@@ -81,11 +81,16 @@ export class Writers {
     return this.#writers.some((writer) => writer.url === url && writer.id !== this.id);
   }
 
-  /** Records this run. Call it before each segment. @throws as `WriterStorage.save` does. */
-  async enrol(url: string): Promise<void> {
+  /**
+   * Records this run. Call it before each segment.
+   * @param last the run that has written the archive's last segment. It is kept, however many runs fail to write another.
+   * @throws as `WriterStorage.save` does.
+   */
+  async enrol(url: string, last: string | undefined): Promise<void> {
     if (this.#writers.some(({ id }) => id === this.id)) return;
     const before = this.#writers;
-    this.#writers = [...before.slice(1 - MAX_WRITERS), { id: this.id, url }];
+    const kept = before.filter(({ id }, at) => id === last || at > before.length - MAX_WRITERS);
+    this.#writers = [...kept, { id: this.id, url }];
     await this.save().catch((error: unknown) => {
       this.#writers = before;
       throw error;

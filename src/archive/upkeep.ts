@@ -1,0 +1,174 @@
+import { type Backoff, backoff } from "../base/backoff.ts";
+import { type Clock, sleep } from "../base/clock.ts";
+import type { RaftError } from "../base/errors.ts";
+import type { OpenBackup } from "../storage/backup/read-backup.ts";
+import type { ArchivedLog, ArchiveSettings } from "./archived-log.ts";
+import { BaseUpload, uploadBackup } from "./base.ts";
+import { FailureLog, type Report } from "./failure-log.ts";
+import type { ArchiveFiles } from "./files.ts";
+import { enforceRetention } from "./retention.ts";
+import type { Sequence } from "./sequence.ts";
+
+/** A base is due when the log since the last one is as large as that base and this, which bounds the replay of a restore. */
+const MIN_LOG_BYTES = 16 << 20;
+const [HOUR_MS, DAY_MS] = [3_600_000, 86_400_000];
+/** How often it looks whether a leader has committed. That sends no request. */
+export const LEADER_POLL_MS = 10;
+/** The same for whether a base or retention is due. */
+const POLL_MS = 1_000;
+const RETRY_MS: Backoff = [1_000, HOUR_MS];
+/** The longest delay after a failure while `archived()` depends on a base. */
+const URGENT_MS = 4_000;
+
+export interface UpkeepOptions {
+  readonly settings: Pick<ArchiveSettings, "everyMs" | "retainMs">;
+  readonly log: ArchivedLog;
+  /** Passes a backup of the running cluster to `use`, which need not read it to its end. */
+  readonly withBackup: <Result>(signal: AbortSignal, use: (backup: OpenBackup) => Promise<Result>) => Promise<Result>;
+  readonly clock: Clock;
+  readonly report: Report;
+  /** Default: {@link MIN_LOG_BYTES}. */
+  readonly minLogBytes?: number;
+}
+
+/** What upkeep needs of the archiver that ships the log. */
+interface Shipping {
+  readonly files: ArchiveFiles;
+  readonly sequence: Sequence;
+  readonly ended: AbortSignal;
+  readonly failures: FailureLog;
+  /** Resolves when the segments have all that is committed. */
+  round(): Promise<void>;
+  /** Called about once a second, and after each base. */
+  onPoll(): void;
+}
+
+/**
+ * Uploads bases and enforces retention, either of which may take minutes. Each has its own loop, so that a store that is too
+ * full for a base still loses its expired files.
+ */
+export class Upkeep {
+  readonly #options: UpkeepOptions;
+  readonly #shipping: Shipping;
+  readonly #baseFailures: FailureLog;
+  readonly #retentionMs: number;
+  #hasUploadedBase = false;
+
+  constructor(options: UpkeepOptions, shipping: Shipping) {
+    this.#options = options;
+    this.#shipping = shipping;
+    this.#baseFailures = new FailureLog(`uploading a base to ${shipping.files.url}`, options.clock, options.report);
+    this.#retentionMs = Math.min(HOUR_MS, Math.max(POLL_MS, options.settings.retainMs / 2));
+  }
+
+  /** Why a base is overdue. */
+  get lastFailure(): RaftError | undefined {
+    return this.#baseFailures.last;
+  }
+
+  /**
+   * Whether a restore needs a new base besides the segments: the latest one is damaged, or is of an earlier run of a user's
+   * state machine. That is replayed by the code that opens a copy, which may have changed since.
+   */
+  get needsBase(): boolean {
+    const { head, base } = this.#shipping.sequence;
+    if (head === undefined || base === undefined) return head !== undefined;
+    return !this.#hasUploadedBase && (base.manifest.header.machineKinds?.includes("own") ?? true);
+  }
+
+  /**
+   * Runs until the archiver ends. It never rejects.
+   * @param isEmpty whether the archive was empty at the start, so that nothing can have expired.
+   */
+  async run(isEmpty: boolean): Promise<void> {
+    await Promise.all([this.#addBases(), this.#retain(isEmpty)]);
+  }
+
+  /** Uploads a base, and appends a segment that begins a history with it, unless its number is taken. */
+  async beginHistory(): Promise<void> {
+    const { id, time, manifest } = await this.#upload(0);
+    if (await this.#shipping.sequence.begin(id, time, manifest)) this.#hasUploadedBase = true;
+  }
+
+  async #addBases(): Promise<void> {
+    const { log, clock } = this.#options;
+    const { ended, failures, onPoll } = this.#shipping;
+    while (!ended.aborted) {
+      let pauseMs = log.committed === 0 ? LEADER_POLL_MS : POLL_MS;
+      try {
+        if (log.committed > 0 && failures.last === undefined && this.#isBaseDue) await this.#addBase();
+      } catch (error) {
+        if (ended.aborted) return;
+        const maxMs = this.needsBase ? URGENT_MS : this.#retentionMs;
+        pauseMs = Math.min(maxMs, backoff(RETRY_MS, this.#baseFailures.failed(error)));
+      }
+      onPoll();
+      await sleep(clock, pauseMs, ended);
+    }
+  }
+
+  get #isBaseDue(): boolean {
+    const { base, head } = this.#shipping.sequence;
+    if (base === undefined || head === undefined || this.needsBase) return this.needsBase;
+    const { minLogBytes = MIN_LOG_BYTES, settings, clock } = this.#options;
+    const isLong = head.position - base.manifest.position >= Math.max(minLogBytes, base.manifest.bytes);
+    const isOld = Math.abs(clock.wall() - base.name.time) >= Math.min(DAY_MS, settings.retainMs);
+    return (isLong || isOld) && head.lastIndex > base.manifest.header.lastIndex;
+  }
+
+  /** A base is listed only once the segments have reached its last entry, since a takeover would abandon any other. */
+  async #addBase(): Promise<void> {
+    const { sequence, round } = this.#shipping;
+    const { head, base } = sequence;
+    if (head === undefined) return;
+    const { id, time, manifest } = await this.#upload(head.position);
+    await round();
+    const reached = sequence.head;
+    // After a gap or a loss of files, the segments since `head` do not lead to the base.
+    const isUnbroken = reached?.start.id === head.start.id && sequence.base?.name.id === base?.name.id;
+    if (!isUnbroken || reached.lastIndex < manifest.header.lastIndex) return;
+    await sequence.adopt({ after: head.number, time, id });
+    this.#hasUploadedBase = true;
+    this.#baseFailures.succeeded();
+  }
+
+  /** Uploads the state with what is committed now. */
+  async #upload(position: number) {
+    const { files, sequence, ended } = this.#shipping;
+    const [committed, began] = [this.#options.log.committed, sequence.wall()];
+    const upload = new BaseUpload(files, sequence.head?.number ?? 0);
+    try {
+      const { manifest, lastTime } = await this.#options.withBackup(ended, (backup) =>
+        uploadBackup(upload, backup, committed, position),
+      );
+      // The saved state may be later than `committed`. The log's time may be ahead of the clock.
+      const time = Math.ceil(Math.min(Math.max(began, lastTime), sequence.wall()));
+      return { id: upload.id, time, manifest };
+    } catch (error) {
+      await upload.discard();
+      throw error;
+    }
+  }
+
+  async #retain(isEmpty: boolean): Promise<void> {
+    const { log, clock, settings, report } = this.#options;
+    const { files, sequence, ended, round } = this.#shipping;
+    const failures = new FailureLog(`deleting old files in ${files.url}`, clock, report);
+    if (isEmpty) await sleep(clock, this.#retentionMs, ended);
+    while (!ended.aborted) {
+      if (log.committed === 0 || !sequence.isConnected) {
+        await sleep(clock, log.committed === 0 ? LEADER_POLL_MS : POLL_MS, ended);
+        continue;
+      }
+      try {
+        sequence.firstRetained = await enforceRetention(files, settings.retainMs, sequence.firstRetained);
+        failures.succeeded();
+      } catch (error) {
+        if (!ended.aborted) failures.failed(error);
+      }
+      await sleep(clock, this.#retentionMs, ended);
+      // An idle writer learns here that it has been replaced.
+      if (this.#shipping.failures.last === undefined) round().catch(() => {});
+    }
+  }
+}
