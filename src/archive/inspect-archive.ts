@@ -1,9 +1,8 @@
 import { readBase, readManifest } from "./base.ts";
 import { readCatalog } from "./catalog.ts";
 import { type ArchiveFiles, DamagedFile } from "./files.ts";
-import { type BaseName, FORMAT, type Manifest, type Segment, startIn } from "./format.ts";
+import { type BaseName, FORMAT, type Manifest, type Segment, type Setback, startIn } from "./format.ts";
 import { History } from "./history.ts";
-import { nearestTime } from "./nearest-times.ts";
 import { withFiles } from "./open-files.ts";
 
 /** The times from one to another, both included. All times are milliseconds since 1970. */
@@ -44,24 +43,19 @@ export function inspectArchive(url: string, signal?: AbortSignal): Promise<Archi
 export async function inspectFiles(files: ArchiveFiles): Promise<ArchiveReport> {
   const catalog = await readCatalog(files);
   const first = catalog.bases[0]?.after ?? catalog.last;
-  const survey = new Survey(files, first);
+  const setbacks = catalog.latest?.setbacks ?? [];
+  const survey = new Survey(files, first, setbacks);
   for (const base of catalog.bases) await survey.addBase(base);
   let number = first;
   if (catalog.last > 0)
     for await (const segment of files.segments(first, catalog.last)) await survey.add(number++, segment);
   const tail = catalog.tail instanceof DamagedFile ? catalog.latest : catalog.tail;
-  const bytes = files.counts.read;
-  const setbacks: TimeRange[] = [];
-  for (const { from, to } of catalog.latest?.setbacks ?? []) {
-    const certain = await nearestTime(files, catalog, from - 1, "before");
-    setbacks.push({ from: certain === undefined ? Math.min(from, survey.ranges[0]?.from ?? from) : certain + 1, to });
-  }
   return {
     url: files.url,
     format: FORMAT,
     cluster: tail?.cluster,
     segments: number - first,
-    bytes,
+    bytes: files.counts.read,
     bases: survey.bases.map(([{ time }, { header, bytes }]) => ({ time, index: header.lastIndex, bytes })),
     takeovers: survey.takeovers,
     ranges: merged(survey.ranges).map(({ from, to }) => ({ from, to: Number.isFinite(to) ? to : undefined })),
@@ -81,11 +75,13 @@ class Survey {
   readonly problems = new Set<string>();
   readonly #files: ArchiveFiles;
   readonly #first: number;
+  readonly #setbacks: readonly Setback[];
   readonly #seen = new Set<string>();
   #history: History | undefined;
 
   /** @param first the number of the first segment. */
-  constructor(files: ArchiveFiles, first: number) {
+  constructor(files: ArchiveFiles, first: number, setbacks: readonly Setback[]) {
+    this.#setbacks = setbacks;
     this.#first = first;
     this.#files = files;
   }
@@ -126,10 +122,14 @@ class Survey {
     // The first segment may begin with a base that has expired.
     if (start !== undefined && start.after > this.#first) await this.addBase(start);
     if (segment.kind === "takeover") this.takeovers.push({ time, cluster, wentBack: start !== undefined });
-    else if (segment.since !== undefined) {
-      const from = Math.max(segment.since, this.#history?.time ?? time);
-      if (from < time) this.skewed.push({ from, to: time });
+    const known = this.#history?.time ?? time;
+    if (segment.kind === "log" && segment.since !== undefined && known < time) {
+      this.skewed.push({ from: Math.max(segment.since, known), to: time });
     }
+    // As in `History`, a change that a clock which was ahead has stamped may have happened at any time since the last one.
+    const changed = segment.batches.at(-1)?.time ?? time;
+    const setback = this.#setbacks.find((one) => one.segment > segment.number && one.from < changed);
+    if (setback !== undefined) this.skewed.push({ from: known, to: Math.max(setback.to, changed) });
   }
 }
 

@@ -5,7 +5,8 @@ import type { Setback } from "./format.ts";
 /** A clock that is stepped by less than this is not wrong, in milliseconds. Times are exact to within such a step. */
 export const TOLERANCE_MS = 1_000;
 
-const TIME = /^(\d{4}-\d\d-\d\d)[T\s]+(\d\d:\d\d)(:\d\d(?:[.,]\d+)?)?\s*(?:(Z|UTC|GMT)|([+-]\d\d):?(\d\d)?)$/;
+const TIME =
+  /^(\d{4}-\d\d-\d\d)[T\s]+(\d\d?:\d\d)(:\d\d(?:[.,]\d+)?)?\s*(?:Z|UTC|GMT|(?:UTC|GMT)?([+-])(\d\d?):?(\d\d)?)$/;
 
 /** The time that a user has named, in milliseconds since 1970. @throws RaftError `ERR_INVALID_OPTION` */
 export function parseTime(name: string, input: unknown): number {
@@ -16,11 +17,12 @@ export function parseTime(name: string, input: unknown): number {
 }
 
 function parseText(text: string): number {
-  const [, date, minutes, seconds = ":00", utc, zoneHours, zoneMinutes = "00"] =
+  const [, date, minutes = "", seconds = ":00", sign = "+", zoneHours = "0", zoneMinutes = "00"] =
     TIME.exec(text.trim().toUpperCase()) ?? [];
   // `Date` accepts the 30th of February.
   if (date === undefined || !new Date(date).toJSON()?.startsWith(date)) return Number.NaN;
-  return Date.parse(`${date}T${minutes}${seconds.replace(",", ".")}${utc ? "Z" : `${zoneHours}:${zoneMinutes}`}`);
+  const zone = `${sign}${zoneHours.padStart(2, "0")}:${zoneMinutes}`;
+  return Date.parse(`${date}T${minutes.padStart(5, "0")}${seconds.replace(",", ".")}${zone}`);
 }
 
 /** A time as {@link parseTime} accepts it. */

@@ -154,7 +154,12 @@ export class Upkeep {
     const { log, clock, settings, report } = this.#options;
     const { files, sequence, ended, round } = this.#shipping;
     const failures = new FailureLog(`deleting old files in ${files.url}`, clock, report);
-    if (isEmpty) await sleep(clock, this.#retentionMs, ended);
+    const pause = async () => {
+      await sleep(clock, this.#retentionMs, ended);
+      // An idle writer learns here that it has been replaced.
+      if (this.#shipping.failures.last === undefined) round().catch(() => {});
+    };
+    if (isEmpty) await pause();
     while (!ended.aborted) {
       if (log.committed === 0 || !sequence.isConnected) {
         await sleep(clock, log.committed === 0 ? LEADER_POLL_MS : POLL_MS, ended);
@@ -166,9 +171,7 @@ export class Upkeep {
       } catch (error) {
         if (!ended.aborted) failures.failed(error);
       }
-      await sleep(clock, this.#retentionMs, ended);
-      // An idle writer learns here that it has been replaced.
-      if (this.#shipping.failures.last === undefined) round().catch(() => {});
+      await pause();
     }
   }
 }

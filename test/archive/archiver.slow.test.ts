@@ -1,0 +1,237 @@
+import { crc32 } from "node:zlib";
+import { describe, expect, test, vi } from "vitest";
+import { segmentFile } from "../../src/archive/format.ts";
+import { RaftError } from "../../src/base/errors.ts";
+import type { Entry } from "./fixtures/model-cluster.ts";
+import { idOf, isListed, timesIn } from "./fixtures/random-run.ts";
+import { type Run, World, type WorldSettings } from "./fixtures/world.ts";
+
+vi.mock("node:zlib", async (actual) => (await import("./fixtures/instant-zlib.ts")).instantZlib(await actual()));
+
+const LATEST = Number.POSITIVE_INFINITY;
+
+/** Archives some batches, each in its own segment. */
+async function archive(world: World, run: Run, batches = 1): Promise<Entry> {
+  for (let batch = 0; batch < batches; batch++) {
+    await world.pass(500);
+    world.write(run, 3);
+    expect(await world.finish("archived()", world.archived(run))).toBe(true);
+  }
+  return run.cluster.directory.tip;
+}
+
+async function begin(settings: Partial<WorldSettings> = {}) {
+  const world = new World(1, settings);
+  const run = await world.started(world.newDirectory());
+  await archive(world, run);
+  return { world, run, directory: run.cluster.directory };
+}
+
+describe("a file that is missing or has a flipped bit", () => {
+  /** An archive with several bases and both kinds of takeover, and some of its times. */
+  async function history() {
+    let { world, run } = await begin({ minLogBytes: 300 });
+    const times = [LATEST];
+    for (const at of [LATEST, world.now, undefined]) {
+      for (let pair = 0; pair < 3; pair++) times.push((await archive(world, run, 2)).time + 1);
+      run.process.isAlive = false;
+      await world.pass(100);
+      if (at !== undefined) run = await world.started(await world.finish("a takeover", world.takeOver(at)));
+    }
+    return { world, times };
+  }
+
+  test.each(["is missing", "fails its checksum"])("never gives a wrong state if it %s", async (problem) => {
+    const { world, times } = await history();
+    const { files } = world.store;
+    const outcomes = new Set<string>();
+    // The loss of the last segment cannot be detected.
+    const last = `log/${world.store.names("log").at(-1)}`;
+    for (const [name, bytes] of [...files]) {
+      if (problem === "is missing" ? name === last : bytes.length === 0) continue;
+      const flipped = Buffer.from(bytes);
+      const bit = Math.floor(world.random() * bytes.length * 8);
+      if (problem === "is missing") files.delete(name);
+      else files.set(name, flipped.fill((flipped[bit >> 3] as number) ^ (1 << (bit & 7)), bit >> 3, (bit >> 3) + 1));
+      const report = await world.inspect();
+      if (bytes.length > 0) expect(report.problems).toEqual([`${report.url}/${name} ${problem}`]);
+      for (const at of times) {
+        const warnings: string[] = [];
+        const result = await world.restore(at, ({ message }) => warnings.push(message));
+        expect(isListed(report, at), `${name} at ${at}: ${idOf(result)}`).toBe(!(result instanceof RaftError));
+        if (!(result instanceof RaftError)) {
+          expect(world.oracle.hadState(result, Math.min(at, world.now), at), name).toBe(true);
+          for (const warning of warnings) expect(warning).toContain(`${name} ${problem}`);
+          outcomes.add(warnings.length > 0 ? "another base" : "not needed");
+          continue;
+        }
+        // Without its listing, the first base looks as if it had expired.
+        if (bytes.length > 0) expect(result).toMatchObject({ code: "ERR_STORAGE_CORRUPT" });
+        if (bytes.length > 0) expect(result.message).toContain(`${name} ${problem}`);
+        outcomes.add(timesIn(result).length > 0 ? "another time" : "no earlier time");
+        for (const time of timesIn(result)) {
+          const offered = await world.restore(time);
+          expect(offered instanceof RaftError ? offered.message : world.oracle.hadState(offered, time, time)).toBe(
+            true,
+          );
+        }
+      }
+      files.set(name, bytes);
+    }
+    expect([...outcomes].sort()).toEqual(["another base", "another time", "no earlier time", "not needed"]);
+  });
+
+  test("makes a takeover fail before it fences the writer", async () => {
+    const { world, run } = await begin();
+    await archive(world, run, 3);
+    world.store.files.delete(segmentFile(3));
+    await expect(world.finish("a takeover", world.takeOver(LATEST))).rejects.toThrow(`${segmentFile(3)} is missing`);
+    await archive(world, run);
+  });
+
+  test("is replaced at the next start, if it belongs to the latest base", async () => {
+    const { world, run, directory } = await begin();
+    run.process.isAlive = false;
+    world.store.files.delete(`data/${world.store.names("data").at(-1)}`);
+    const tip = await archive(world, await world.started(directory));
+    expect(idOf(await world.restore())).toBe(tip.id);
+    expect(world.warnings).toEqual([expect.stringContaining("is missing, so a new base is uploaded")]);
+  });
+});
+
+test("an archive of a later format is neither read nor continued", async () => {
+  const { world, run, directory } = await begin();
+  run.process.isAlive = false;
+  const name = `log/${world.store.names("log").at(-1)}`;
+  const file = Buffer.from(world.store.files.get(name) as Uint8Array);
+  file.writeUInt32LE(2, 12);
+  file.writeUInt32LE(crc32(file.subarray(12), crc32(name)), 8);
+  world.store.files.set(name, file);
+  const before = new Map(world.store.files);
+  const error = { code: "ERR_STORAGE_LOST", message: expect.stringMatching(/has format 2.*upgrade it/) };
+  expect(await world.restore()).toMatchObject(error);
+  await expect(world.inspect()).rejects.toMatchObject(error);
+  await expect(world.finish("a takeover", world.takeOver(LATEST))).rejects.toMatchObject(error);
+  expect((await world.started(directory)).conflict).toMatchObject(error);
+  expect(world.store.files).toEqual(before);
+});
+
+test("a store that ignores conditional writes gets a warning at each start, and allows no takeover", async () => {
+  const world = new World(1);
+  world.store.isConditional = false;
+  const directory = world.newDirectory();
+  for (const starts of [1, 2]) {
+    const run = await world.started(directory);
+    await archive(world, run, 2);
+    await world.finish("a stop", world.stop(run));
+    expect(world.warnings).toEqual(Array(starts).fill(expect.stringContaining("ignores conditional writes")));
+  }
+  for (const at of [LATEST, world.now])
+    await expect(world.finish("a takeover", world.takeOver(at))).rejects.toThrow("cannot be taken over");
+  expect(world.oracle.hasTakeover).toBe(false);
+  expect(idOf(await world.restore())).toBe(directory.tip.id);
+});
+
+test("a busy writer notices that its store was emptied, although each segment is accepted", async () => {
+  const { world, run } = await begin();
+  world.store.files.clear();
+  for (let second = 0; second < 70; second++) {
+    world.write(run);
+    await world.pass(1_000);
+  }
+  await world.pass(1_000);
+  expect(idOf(await world.restore())).toBe(run.cluster.directory.tip.id);
+  expect(world.warnings).toEqual([expect.stringContaining("is missing, so a new base is uploaded")]);
+});
+
+test("archived() of an idle writer finds a takeover", async () => {
+  const { world, run } = await begin();
+  await world.finish("a takeover", world.takeOver(LATEST));
+  expect(await world.finish("archived()", world.archived(run))).toBe(false);
+  expect(run.conflict?.message).toContain("has taken the archive");
+});
+
+test("a writer that stays idle finds a takeover when retention runs", async () => {
+  const { world, run } = await begin({ retainMs: 100_000 });
+  await world.finish("a takeover", world.takeOver(LATEST));
+  await world.pass(55_000);
+  expect(run.conflict?.message).toContain("has taken the archive");
+});
+
+test("a takeover succeeds against a writer that calls archived() without a pause", async () => {
+  const { world, run } = await begin();
+  const writing = async () => {
+    do world.write(run);
+    while (await world.archived(run));
+  };
+  world.watch(writing());
+  await world.pass(5_000);
+  const { tip } = await world.finish("a takeover", world.takeOver(LATEST));
+  expect(tip.id).toBe(world.oracle.latest.id);
+  await world.until("the writer's end", () => !run.process.isAlive);
+});
+
+test("the writer's retention spares the base that a takeover is uploading", async () => {
+  const { world, run } = await begin({ retainMs: 2_000 });
+  const process = world.newProcess();
+  // It pauses once it has uploaded a piece, for longer than the writer retains anything.
+  const { after } = process.clock;
+  let pauseMs = 0;
+  process.clock.after = (ms, task) => after(ms + pauseMs, task);
+  const takeover = world.takeOver(world.now, process);
+  const observe = process.onCreated;
+  process.onCreated = (name, bytes) => {
+    observe(name, bytes);
+    pauseMs = name.endsWith(".1") ? 10_000 : 0;
+  };
+  await archive(world, run, 14);
+  const { tip } = await world.finish("a takeover", takeover);
+  expect(idOf(await world.restore())).toBe(tip.id);
+});
+
+test("a store that is full still loses its expired files", async () => {
+  const { world, run } = await begin({ retainMs: 20_000, minLogBytes: 300 });
+  await archive(world, run, 12);
+  expect(world.store.names("bases").length).toBeGreaterThan(1);
+  world.store.isFull = true;
+  world.write(run);
+  await world.pass(40_000);
+  expect(world.store.names("bases")).toHaveLength(1);
+});
+
+test("a directory continues its archive after any number of runs that could not write to it", async () => {
+  const { world, run, directory } = await begin();
+  run.process.isAlive = false;
+  world.store.isFull = true;
+  for (let start = 0; start < 110; start++) {
+    const { process } = await world.started(directory);
+    await world.pass(100);
+    process.isAlive = false;
+  }
+  world.store.isFull = false;
+  const last = await world.started(directory);
+  expect(last.conflict).toBeUndefined();
+  await archive(world, last);
+});
+
+test("a setback is recorded although the clock has caught up before the next segment", async () => {
+  const { world, run } = await begin();
+  world.offset = 20_000;
+  await archive(world, run);
+  world.offset = 0;
+  await world.pass(10_000);
+  const at = world.now;
+  await world.pass(20_000);
+  await archive(world, run);
+  expect(idOf(await world.restore(at))).toContain("the writer's clock was wrong");
+});
+
+test("a clock that was wrong only while nothing was written makes no time ambiguous", async () => {
+  const { world, run } = await begin();
+  world.offset = 3_600_000;
+  await world.pass(5_000);
+  world.offset = 0;
+  const tip = await archive(world, run);
+  await archive(world, run);
+  expect(idOf(await world.restore(tip.time))).toBe(tip.id);
+});
