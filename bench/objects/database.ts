@@ -31,7 +31,8 @@ export function openDatabase(module: string, file: string): Database {
     connection,
     write(change) {
       committed ??= new Promise((resolve) => {
-        connection.exec("begin");
+        // A deferred transaction would fail if it met a write of Litestream.
+        connection.exec("begin immediate");
         setImmediate(() => {
           committed = undefined;
           connection.exec("commit");

@@ -1,8 +1,8 @@
 import { loadBuild } from "../build.ts";
 import { DAY_MS, type Line, type Service, totalOf } from "./service.ts";
 
-/** @param path the entry point of a build. */
-export async function openFlotilla(path: string, directory: string): Promise<Service> {
+/** @param path the entry point of a build. @param options further options of `open`. */
+export async function openFlotilla(path: string, directory: string, options = {}): Promise<Service> {
   const { emit, enqueue, open, schedule } = await loadBuild(path);
   class Order {
     static indexes = { byCustomer: ["customer", "createdAt"], byNumber: { fields: ["number"], unique: true } } as const;
@@ -38,7 +38,7 @@ export async function openFlotilla(path: string, directory: string): Promise<Ser
       return { number: this.number, status: this.status, lines: this.lines, total: this.total };
     }
   }
-  const app = await open({ Order }, { directory });
+  const app = await open({ Order }, { directory, ...options });
   await app.work("charge", () => "receipt", { concurrency: 50 });
   return {
     fill: (id, number, customer, lines) => app.Order.get(id).place(number, customer, lines, true),
@@ -47,6 +47,7 @@ export async function openFlotilla(path: string, directory: string): Promise<Ser
     add: (id, line, idempotencyKey) => app.Order.get(id, { idempotencyKey }).add(line),
     view: (id) => app.Order.get(id).view(),
     list: (customer) => app.Order.find("byCustomer", { where: [customer], reverse: true, limit: 20 }),
+    archived: () => app.archived({ timeoutMs: DAY_MS }),
     stop: () => app.stop(),
   };
 }

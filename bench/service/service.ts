@@ -16,6 +16,8 @@ export interface Service {
   view(id: string): Promise<unknown>;
   /** A customer's 20 latest orders. */
   list(customer: string): Promise<unknown>;
+  /** Resolves when the archive has every write so far. */
+  archived?(): Promise<unknown>;
   stop(): Promise<unknown>;
 }
 

@@ -11,12 +11,12 @@ interface Row {
 export function openSqlite(module: string, directory: string): Service {
   const { connection: db, write } = openDatabase(module, join(directory, "orders.db"));
   db.exec(`
-    create table orders (id text primary key, number integer unique, customer text, createdAt integer, status text, lines text, total integer);
-    create index byCustomer on orders (customer, createdAt);
-    create table receipts (key text primary key, result text, at integer); create index byAge on receipts (at);
-    create table events (position integer primary key, id text, event text);
-    create table timers (id text, key text, at integer, primary key (id, key)); create index byTime on timers (at);
-    create table tasks (key integer primary key, id text, input text, leasedUntil integer)`);
+    create table if not exists orders (id text primary key, number integer unique, customer text, createdAt integer, status text, lines text, total integer);
+    create index if not exists byCustomer on orders (customer, createdAt);
+    create table if not exists receipts (key text primary key, result text, at integer); create index if not exists byAge on receipts (at);
+    create table if not exists events (position integer primary key, id text, event text);
+    create table if not exists timers (id text, key text, at integer, primary key (id, key)); create index if not exists byTime on timers (at);
+    create table if not exists tasks (key integer primary key, id text, input text, leasedUntil integer)`);
   const insert = db.prepare("insert into orders values (?, ?, ?, ?, ?, ?, ?)");
   const select = db.prepare("select number, status, lines, total from orders where id = ?");
   const update = db.prepare("update orders set lines = ?, total = ? where id = ?");

@@ -1,0 +1,59 @@
+import { forEachIndex } from "../../src/cli/bench/harness/clients.ts";
+import { type ClosedLoop, openLoop } from "../../src/cli/bench/harness/loops.ts";
+import { openFlotilla } from "../service/flotilla.ts";
+import { LOADS, type Service } from "../service/service.ts";
+import { openSqlite } from "../service/sqlite.ts";
+import { workloadOf } from "../service/workload.ts";
+import { serveSubject } from "../subject.ts";
+
+// The service for orders, which can be closed and opened again with another archive.
+
+export interface Setup {
+  readonly series: "flotilla" | "sqlite";
+  /** A build of flotilla, or better-sqlite3. */
+  readonly path: string;
+  readonly directory: string;
+  /** How many `fill` stores. */
+  readonly orders: number;
+  readonly env: Readonly<Record<string, string>>;
+}
+
+export type Shop = Awaited<ReturnType<typeof openSubject>>;
+
+const WRITES = LOADS.mix.filter((kind) => kind === "add" || kind === "place");
+
+async function openSubject({ series, path, directory, orders, env }: Setup) {
+  Object.assign(process.env, env);
+  let opened: Service | undefined;
+  const service = () => {
+    if (opened === undefined) throw new Error("the service is closed");
+    return opened;
+  };
+  const workload = workloadOf(service, orders);
+  return {
+    async open(options: { readonly archive?: { readonly url: string; readonly restore?: boolean } }) {
+      opened = series === "sqlite" ? openSqlite(path, directory) : await openFlotilla(path, directory, options);
+    },
+    fill: workload.fill,
+    anyId: async () => workload.anyId(),
+    async check(id: string) {
+      const { number } = (await service().view(id)) as { number: unknown };
+      if (typeof number !== "number") throw new Error(`the order ${id} is missing`);
+    },
+    write: (count: number) => forEachIndex(count, 256, () => workload.request(WRITES)),
+    /** @returns the number of writes. */
+    async writeAt(pace: { readonly rate: number; readonly seconds: number }) {
+      const { done, failure } = await openLoop(() => workload.request(WRITES), { ...pace, warmUpSeconds: 0 });
+      if (failure !== undefined) throw new Error(failure);
+      return done;
+    },
+    measure: (loop: ClosedLoop) => workload.measure(LOADS.mix, loop),
+    archived: async () => void (await service().archived?.()),
+    async stop() {
+      await opened?.stop();
+      opened = undefined;
+    },
+  };
+}
+
+await serveSubject(openSubject);

@@ -1,0 +1,45 @@
+import { randomUUID } from "node:crypto";
+import { forEachIndex, runBurst } from "../../src/cli/bench/harness/clients.ts";
+import type { ClosedLoop } from "../../src/cli/bench/harness/loops.ts";
+import type { Line, Service } from "./service.ts";
+
+/** The kinds of requests, from which one is drawn at a time. */
+export type Kinds = readonly ("view" | "list" | "add" | "place")[];
+
+const ORDERS_PER_CUSTOMER = 10;
+
+const below = (bound: number) => Math.floor(Math.random() * bound);
+const line = (): Line => ({ sku: `sku-${below(5_000)}`, quantity: 1 + below(3), cents: 100 + below(9_000) });
+
+/** Draws random requests. @param service returns the service, which may be opened again. @param orders how many `fill` stores. */
+export function workloadOf(service: () => Service, orders: number) {
+  const ids: string[] = [];
+  let numbers = 0;
+  const customer = () => `customer-${below(orders / ORDERS_PER_CUSTOMER)}`;
+  const anyId = () => ids[below(ids.length)] as string;
+  const create = async (how: "fill" | "place") => {
+    const id = randomUUID();
+    await service()[how](id, numbers++, customer(), [line(), line()], randomUUID());
+    ids.push(id);
+  };
+  const requests = {
+    view: () => service().view(anyId()),
+    list: () => service().list(customer()),
+    add: () => service().add(anyId(), line(), randomUUID()),
+    place: () => create("place"),
+  };
+  const request = (kinds: Kinds) => requests[kinds[below(kinds.length)] ?? "view"]();
+  return {
+    anyId,
+    request,
+    fill: () => forEachIndex(orders, 1_000, () => create("fill")),
+    async measure(kinds: Kinds, { outstanding, warmUpSeconds, seconds }: ClosedLoop) {
+      // Bursts need no timers, which SQLite's reads would starve.
+      await runBurst(() => request(kinds), { outstanding, seconds: warmUpSeconds });
+      const before = process.cpuUsage();
+      const { calls, rate } = await runBurst(() => request(kinds), { outstanding, seconds });
+      const { user, system } = process.cpuUsage(before);
+      return { "requests/s": rate, "CPU µs a request": (user + system) / calls };
+    },
+  };
+}
