@@ -30,7 +30,8 @@ export function loadSdk(url: string): typeof Sdk {
 
 /**
  * Creates a client with the standard settings: the `AWS_*` variables and the files in `~/.aws`. It never retries.
- * @param silenceMs a request fails if its connection is silent for this long. The SDK may notice that 3 s late.
+ * @param silenceMs a request fails if its connection is silent for this long. The SDK may notice that 3 s late, and
+ * in the middle of an upload Node.js waits twice as long.
  */
 export async function createClient(sdk: typeof Sdk, silenceMs: number): Promise<Sdk.S3Client> {
   const standard = quietly(() => new sdk.S3Client({})).config;
@@ -149,6 +150,7 @@ export function explained(error: unknown, secrets: readonly (string | undefined)
   const [line = ""] = (messageOf(error) || messageOf(errors?.[0] ?? name)).split("\n");
   // The command line of a credential_process may have a secret.
   let text = line.replace(/^Command failed.*/, "the profile's credential_process failed");
+  text = text.replace("@smithy/node-http-handler - ", "").replace(" (configured by client requestHandler)", "");
   text = text.replace(/Signature=\w+/g, "Signature=***").replace(/\.$/, "");
   for (const secret of secrets) {
     if (secret) text = text.replace(wholeWord(secret), "***");

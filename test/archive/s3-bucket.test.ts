@@ -152,3 +152,28 @@ it.each(["127.0.0.1:PORT", "localhost:PORT", "http://user:hunter2@127.0.0.1:PORT
     expect(requests).toEqual([]);
   },
 );
+
+it("takes the credentials of a container's role", async () => {
+  const role = {
+    AccessKeyId: "role-key",
+    SecretAccessKey: "s",
+    Token: "role-token",
+    Expiration: "2999-01-01T00:00:00Z",
+  };
+  const { bucket, requests, port } = await serve(({ url }, response) =>
+    url === "/role" ? response.end(JSON.stringify(role)) : refuse(response, 404, "NoSuchKey"),
+  );
+  for (const name of ["ACCESS_KEY_ID", "WEB_IDENTITY_TOKEN_FILE", "CONTAINER_CREDENTIALS_RELATIVE_URI"]) {
+    vi.stubEnv(`AWS_${name}`, undefined);
+  }
+  vi.stubEnv("AWS_CONTAINER_CREDENTIALS_FULL_URI", `http://127.0.0.1:${port}/role`);
+  expect(await bucket.get("log/1")).toBeUndefined();
+  expect(requests.at(-1)?.headers).toMatchObject({ "x-amz-security-token": "role-token" });
+});
+
+it("says how to give credentials if there are none", async () => {
+  const { bucket } = await serve((_, response) => response.end());
+  const sources = ["WEB_IDENTITY_TOKEN_FILE", "CONTAINER_CREDENTIALS_RELATIVE_URI", "CONTAINER_CREDENTIALS_FULL_URI"];
+  for (const name of ["ACCESS_KEY_ID", ...sources]) vi.stubEnv(`AWS_${name}`, undefined);
+  expect((await failureOf(bucket.get("log/1"))).message).toMatch(/Set AWS_ACCESS_KEY_ID/);
+});

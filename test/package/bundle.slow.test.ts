@@ -52,6 +52,10 @@ describe.each(["bundle.mjs", "bundle.cjs"])("%s", (bundle) => {
     expect(await node(bundle, "attach")).toBe("ok\n");
   });
 
+  it("leaves out the client for S3", async () => {
+    expect((await readFile(join(project.folder, bundle), "utf8")).includes("node_modules/@smithy")).toBe(false);
+  });
+
   it("says what to do if the package is not installed", async () => {
     const elsewhere = await mkdtemp(join(tmpdir(), "flotilla-bundle-"));
     try {

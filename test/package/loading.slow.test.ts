@@ -58,7 +58,7 @@ function expectLean(loaded: Loaded, maxFiles: number, unwanted: readonly string[
   expect(loaded.packages.filter((name) => LARGE_PACKAGES.includes(name)).sort()).toEqual(needed);
 }
 
-const LARGE_PACKAGES = ["acorn", "bcryptjs", "comlink", "croner", "piscina", "tsx", "valibot", "yaml"];
+const LARGE_PACKAGES = ["@aws-sdk", "acorn", "bcryptjs", "comlink", "croner", "piscina", "tsx", "valibot", "yaml"];
 const FOR_OBJECTS = ["acorn", "croner"];
 const TOOLS = ["cli/", "page/", "testing/"];
 const NOT_IN_THREADS = [...TOOLS, "etcd/", "hosts/", "client/client"];
@@ -136,6 +136,15 @@ test("a peer that stores objects loads no executor", async () => {
   const peers = threadsOf(threads, PEER);
   expect(peers).toHaveLength(1);
   for (const peer of peers) expectLean(peer, 14, [...NOT_IN_THREADS, "object/executor/", "object/runner/"]);
+});
+
+test("an archive in a folder loads no client for S3", async () => {
+  const { threads } = await run(`
+    import { Supervisor } from "flotilla";
+    const supervisor = await Supervisor.start({ peers: 1, directory: "archived", archive: "archive" });
+    await supervisor.stop();`);
+  expect(threadsOf(threads, "archive/folder-bucket")).not.toEqual([]);
+  expect(threads.flatMap(({ packages }) => packages)).not.toContain("@aws-sdk");
 });
 
 test("the process that reads stores loads no peer", async () => {

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { s3Env } from "../archive/fixtures/minio.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const LONG_MS = 120_000;
@@ -94,6 +95,15 @@ describe("the package", { timeout: LONG_MS }, () => {
     const manual = (await readdir(join(ROOT, "docs"))).filter((name) => name !== "internals");
     expect(await readdir(join(packed, "docs"))).toEqual(manual);
     expect(await readdir(join(packed, "examples"))).toEqual(await readdir(join(ROOT, "examples")));
+  });
+
+  test("says how to install the client for S3, if an archive needs it", async () => {
+    const program = `
+      import { restore } from "flotilla";
+      await restore("s3://bucket/shop", "from-s3").catch((error) => console.log(error.code, error.message));`;
+    const env = { ...process.env, ...s3Env(1), NODE_PATH: "" };
+    const { stdout } = await run(process.execPath, ["--input-type=module", "-e", program], { cwd: project, env });
+    expect(stdout).toMatch(/^ERR_ARCHIVE_FAILED .*npm install @aws-sdk\/client-s3\n$/);
   });
 
   test("is smaller than 6 MB, and refers to no source maps", async () => {
