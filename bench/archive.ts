@@ -24,15 +24,21 @@ await runScript({
     warmUpSeconds: { ...SCRIPT_TIMES.warmUpSeconds, default: "10" },
     seconds: { ...SCRIPT_TIMES.seconds, default: "20" },
     megabytes: option(listOf(integer()), "recovery: the sizes of the state", "10,1000", "1"),
+    textBytes: option(integer(0), "random text in each line of an order, for a large state of fewer orders", "0"),
   },
-  async run(context, { rivals, parts, orders, writeSeconds, idleSeconds, megabytes, runs, ...loop }) {
+  async run(context, { rivals, parts, orders, writeSeconds, idleSeconds, megabytes, textBytes, runs, ...loop }) {
     if (!hasMinio) throw new CannotRun("minio is not on the PATH");
     const hasRival = rivals !== undefined && findProgram("litestream") !== undefined;
     if (!hasRival) context.skip("Litestream needs --rivals, and litestream on the PATH");
     await compile(context.folder, ["archive/shop-process.ts"]);
     await using minio = await startMinio(context.folder);
     Object.assign(process.env, minio.env);
-    const lab: Lab = { ...context, minio, sqlite: hasRival ? join(rivals, "node_modules/better-sqlite3") : undefined };
+    const lab: Lab = {
+      ...context,
+      minio,
+      textBytes,
+      sqlite: hasRival ? join(rivals, "node_modules/better-sqlite3") : undefined,
+    };
     if (parts.includes("traffic")) await measureTraffic(lab, { orders, writeSeconds, idleSeconds });
     if (parts.includes("rate")) await measureRate(lab, orders, runs, loop);
     if (parts.includes("recovery")) for (const size of megabytes) await measureRecovery(lab, size, runs);

@@ -5,7 +5,7 @@ import type { Contestant } from "../../src/cli/bench/harness/rounds.ts";
 import { compareWithFirst } from "../script.ts";
 import { type Lab, newArchive, type Site, startSite } from "./site.ts";
 
-/** What an order takes in a backup, with its index entries. */
+/** What an order takes in a backup, with its two lines and its index entries. */
 const ORDER_BYTES = 410;
 const FOLDERS = ["log", "bases", "data", "takeovers"];
 
@@ -14,7 +14,7 @@ const FOLDERS = ["log", "bases", "data", "takeovers"];
  * just after a base, and with as much log as there can be before the next. SQLite gets the same number of writes.
  */
 export async function measureRecovery(lab: Lab, megabytes: number, runs: number): Promise<void> {
-  const orders = Math.round((megabytes * 1e6) / ORDER_BYTES);
+  const orders = Math.round((megabytes * 1e6) / (ORDER_BYTES + 2 * lab.textBytes));
   const [url, rivalUrl] = [newArchive(lab), newArchive(lab)];
   await using own = await startSite(lab, "flotilla", orders);
   await using rival = lab.sqlite === undefined ? undefined : await startSite(lab, "sqlite", orders);

@@ -15,6 +15,8 @@ export interface Setup {
   readonly directory: string;
   /** How many `fill` stores. */
   readonly orders: number;
+  /** The length of a random text in each line of an order. */
+  readonly textBytes: number;
   readonly env: Readonly<Record<string, string>>;
 }
 
@@ -22,14 +24,14 @@ export type Shop = Awaited<ReturnType<typeof openSubject>>;
 
 const WRITES = LOADS.mix.filter((kind) => kind === "add" || kind === "place");
 
-async function openSubject({ series, path, directory, orders, env }: Setup) {
+async function openSubject({ series, path, directory, orders, textBytes, env }: Setup) {
   Object.assign(process.env, env);
   let opened: Service | undefined;
   const service = () => {
     if (opened === undefined) throw new Error("the service is closed");
     return opened;
   };
-  const workload = workloadOf(service, orders);
+  const workload = workloadOf(service, orders, textBytes);
   return {
     async open(options: { readonly archive?: { readonly url: string; readonly restore?: boolean } }) {
       opened = series === "sqlite" ? openSqlite(path, directory) : await openFlotilla(path, directory, options);
@@ -40,7 +42,7 @@ async function openSubject({ series, path, directory, orders, env }: Setup) {
       const { number } = (await service().view(id)) as { number: unknown };
       if (typeof number !== "number") throw new Error(`the order ${id} is missing`);
     },
-    write: (count: number) => forEachIndex(count, 256, () => workload.request(WRITES)),
+    write: (count: number) => forEachIndex(count, textBytes === 0 ? 256 : 64, () => workload.request(WRITES)),
     /** @returns the number of writes. */
     async writeAt(pace: { readonly rate: number; readonly seconds: number }) {
       const { done, failure } = await openLoop(() => workload.request(WRITES), { ...pace, warmUpSeconds: 0 });

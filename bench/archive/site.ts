@@ -12,6 +12,8 @@ import type { Setup, Shop } from "./shop-process.ts";
 /** What every part of the benchmark needs. */
 export interface Lab extends BenchContext {
   readonly minio: Minio;
+  /** See `Setup`. */
+  readonly textBytes: number;
   /** The path of better-sqlite3. Undefined unless it and Litestream are installed. */
   readonly sqlite: string | undefined;
 }
@@ -41,7 +43,7 @@ export async function startSite(
   const [config, database] = [join(folder.path, "litestream.yml"), join(folder.path, "orders.db")];
   const env = s3Env(port);
   const path = series === "sqlite" ? (lab.sqlite ?? "") : BUILD;
-  const setup: Setup = { series, path, directory: folder.path, orders, env };
+  const setup: Setup = { series, path, directory: folder.path, orders, textBytes: lab.textBytes, env };
   const program = join(lab.folder, "shop-process.mjs");
   const shop = await forkSubject<Shop>(program, setup, { execArgv: [], signal: lab.signal });
 

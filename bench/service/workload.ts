@@ -1,4 +1,4 @@
-import { randomUUID } from "node:crypto";
+import { randomBytes, randomUUID } from "node:crypto";
 import { forEachIndex, runBurst } from "../../src/cli/bench/harness/clients.ts";
 import type { ClosedLoop } from "../../src/cli/bench/harness/loops.ts";
 import type { Line, Service } from "./service.ts";
@@ -9,10 +9,16 @@ export type Kinds = readonly ("view" | "list" | "add" | "place")[];
 const ORDERS_PER_CUSTOMER = 10;
 
 const below = (bound: number) => Math.floor(Math.random() * bound);
-const line = (): Line => ({ sku: `sku-${below(5_000)}`, quantity: 1 + below(3), cents: 100 + below(9_000) });
 
-/** Draws random requests. @param service returns the service, which may be opened again. @param orders how many `fill` stores. */
-export function workloadOf(service: () => Service, orders: number) {
+/**
+ * Draws random requests.
+ * @param service returns the service, which may be opened again.
+ * @param orders how many `fill` stores.
+ * @param textBytes the length of a random text in each line.
+ */
+export function workloadOf(service: () => Service, orders: number, textBytes = 0) {
+  const text = () => (textBytes === 0 ? "" : randomBytes(textBytes >> 1).toString("hex"));
+  const line = (): Line => ({ sku: `sku-${below(5_000)}${text()}`, quantity: 1 + below(3), cents: 100 + below(9_000) });
   const ids: string[] = [];
   let numbers = 0;
   const customer = () => `customer-${below(orders / ORDERS_PER_CUSTOMER)}`;
@@ -32,7 +38,7 @@ export function workloadOf(service: () => Service, orders: number) {
   return {
     anyId,
     request,
-    fill: () => forEachIndex(orders, 1_000, () => create("fill")),
+    fill: () => forEachIndex(orders, textBytes === 0 ? 1_000 : 100, () => create("fill")),
     async measure(kinds: Kinds, { outstanding, warmUpSeconds, seconds }: ClosedLoop) {
       // Bursts need no timers, which SQLite's reads would starve.
       await runBurst(() => request(kinds), { outstanding, seconds: warmUpSeconds });
