@@ -151,7 +151,8 @@ export class Archiver {
 
   /** Ends all requests, after it has tried for a few seconds to send the rest. It never rejects. */
   async stop(sendsRest: boolean): Promise<void> {
-    const hasWork = !this.#hasEnded && this.#options.log.committed > 0 && (this.#isBehind || this.#upkeep.needsBase);
+    // Until a leader has committed, it is unknown what an earlier run has left.
+    const hasWork = !this.#hasEnded && (this.#options.log.committed === 0 || this.#isBehind || this.#upkeep.needsBase);
     if (sendsRest && hasWork && !(await this.#within(PATIENCE_MS)) && !this.#hasEnded) {
       const cause = this.lastFailure;
       const problem = `the last commands are not in the archive ${this.#files.url} after ${PATIENCE_MS} ms`;

@@ -79,6 +79,18 @@ test("a takeover ends the attached processes, also one that could own the direct
   }
 });
 
+test("a takeover ends an attached process while the owner's thread is blocked", async () => {
+  const { directory, url } = newPlace();
+  const options = { peers: 1, archive: { url, ...ON_REQUEST } };
+  await startBlockedApp({ ...options, directory, attach: true }, "a");
+  const guest = await share(directory, options);
+  await guest.archived(PATIENT);
+  await restore(url, newDirectory(), { takeOver: true });
+  expect(await raftError(guest.archived(PATIENT))).toMatchObject(MISMATCH);
+  for await (const _ of guest.events());
+  expect(await raftError(guest.query(1))).toMatchObject({ code: "ERR_STOPPED", cause: MISMATCH });
+});
+
 test("processes that differ in the option are warned, and archived() says why it cannot work", async () => {
   const { directory, url } = newPlace();
   const [first, second] = [problemLog(), problemLog()];

@@ -98,14 +98,15 @@ test("a directory that has data begins an archive with all of it", async () => {
   expect(await restoredText(url)).toBe("a");
 });
 
-test("after a kill, the next start sends what was left", async () => {
+test("after a kill, the next start sends what was left, even if it is stopped before it has a leader", async () => {
   const { directory, url } = newPlace();
-  const options = { directory, peers: 1, archive: { url, ...ON_REQUEST } };
+  const options = { directory, archive: { url, ...ON_REQUEST } };
   const first = await startCluster(options);
   await append(first, "a");
+  await first.archived(PATIENT);
   await first.stop();
   await (await startBlockedApp(options, "b"))();
-  await (await startCluster(options)).archived(PATIENT);
+  await (await startCluster(options)).stop();
   expect(await restoredText(url)).toBe("ab");
   expect((await inspectArchive(url)).ranges).toHaveLength(1);
 });
@@ -137,6 +138,7 @@ test("with directories, the archive continues without any one of them, and resto
   const first = await startCluster({ directories, archive: url });
   await allUp(first);
   await append(first, "a");
+  await first.archived(PATIENT);
   await first.stop();
   for (const [at, directory] of directories.entries()) {
     const mount = unmount(directory);

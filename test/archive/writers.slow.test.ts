@@ -20,6 +20,7 @@ const MISMATCH = { code: "ERR_ARCHIVE_MISMATCH" };
 async function runOnce(directory: string, url: string, text: string): Promise<void> {
   await using cluster = await startCluster({ directory, peers: 1, archive: url });
   await append(cluster, text);
+  await cluster.archived(PATIENT);
 }
 
 test("an outdated copy, a restored copy and an empty directory are refused, and nothing changes", async () => {
@@ -48,6 +49,7 @@ test("restore: true begins a cluster, continues its own, and takes over into an 
     await using cluster = await startCluster({ ...place, archive });
     await append(cluster, String(run));
     expect(await textOf(cluster)).toBe("012".slice(0, run + 1));
+    await cluster.archived(PATIENT);
   }
   expect(await raftError(startCluster({ directory, peers: 1, archive }))).toMatchObject(MISMATCH);
   expect(await restoredText(url)).toBe("012");

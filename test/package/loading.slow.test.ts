@@ -99,6 +99,8 @@ test.each([
     await supervisor.stop();`);
   const [peers, supervisors] = [threadsOf(threads, PEER), threadsOf(threads, SUPERVISOR)];
   expect([threads.length, peers.length, supervisors.length]).toEqual([3, 1, 1]);
+  const ofArchive = threads.flatMap(({ modules }) => modules.filter((module) => module.startsWith("archive/")));
+  expect(ofArchive).toEqual(["archive/location"]);
   const others = [...NOT_IN_THREADS, "object/"];
   for (const peer of peers) expectLean(peer, 10, [...others, "actors/supervision/", "options/schema"]);
   for (const supervisor of supervisors) {
