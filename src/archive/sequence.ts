@@ -131,18 +131,17 @@ export class Sequence {
   }
 
   /** Begins a history with a base that has been uploaded. @returns false if the number is taken. */
-  async begin(id: string, time: number, manifest: Manifest): Promise<boolean> {
+  async begin(id: string, time: number, manifest: Manifest): Promise<void> {
     const { header, lastTerm } = manifest;
     const start = { after: (this.#head?.number ?? 0) + 1, time, id };
     await this.#write({ time: this.wall(), start, lastIndex: header.lastIndex, lastTerm, position: 0 }, []);
-    if (this.#head?.start.id !== id) return false;
+    if (this.#head?.start.id !== id) return;
     this.#base = { name: start, manifest };
     await this.adopt(start).catch((error: unknown) => {
       // The next catalog finds the base.
       this.#checkedAt = undefined;
       throw error;
     });
-    return true;
   }
 
   /** Makes a base the latest one, and lists it if it is complete. */

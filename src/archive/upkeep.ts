@@ -52,7 +52,8 @@ export class Upkeep {
   readonly #shipping: Shipping;
   readonly #baseFailures: FailureLog;
   readonly #retentionMs: number;
-  #hasUploadedBase = false;
+  /** The ids of the bases of this run. One can be the latest before it is listed. */
+  readonly #uploaded = new Set<string>();
 
   constructor(options: UpkeepOptions, shipping: Shipping) {
     this.#options = options;
@@ -73,7 +74,7 @@ export class Upkeep {
   get needsBase(): boolean {
     const { head, base } = this.#shipping.sequence;
     if (head === undefined || base === undefined) return head !== undefined;
-    return !this.#hasUploadedBase && (base.manifest.header.machineKinds?.includes("own") ?? true);
+    return !this.#uploaded.has(base.name.id) && (base.manifest.header.machineKinds?.includes("own") ?? true);
   }
 
   /**
@@ -87,7 +88,7 @@ export class Upkeep {
   /** Uploads a base, and appends a segment that begins a history with it, unless its number is taken. */
   async beginHistory(): Promise<void> {
     const { id, time, manifest } = await this.#upload(0);
-    if (await this.#shipping.sequence.begin(id, time, manifest)) this.#hasUploadedBase = true;
+    await this.#shipping.sequence.begin(id, time, manifest);
   }
 
   async #addBases(): Promise<void> {
@@ -128,7 +129,6 @@ export class Upkeep {
     const isUnbroken = reached?.start.id === head.start.id && sequence.base?.name.id === base?.name.id;
     if (!isUnbroken || reached.lastIndex < manifest.header.lastIndex) return;
     await sequence.adopt({ after: head.number, time, id });
-    this.#hasUploadedBase = true;
     this.#baseFailures.succeeded();
   }
 
@@ -143,6 +143,7 @@ export class Upkeep {
       );
       // The saved state may be later than `committed`. The log's time may be ahead of the clock.
       const time = Math.ceil(Math.min(Math.max(began, lastTime), sequence.wall()));
+      this.#uploaded.add(upload.id);
       return { id: upload.id, time, manifest };
     } catch (error) {
       await upload.discard();

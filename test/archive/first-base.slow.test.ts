@@ -1,0 +1,39 @@
+import { expect, test, vi } from "vitest";
+import { FolderBucket } from "../../src/archive/folder-bucket.ts";
+import { openArchiver } from "../../src/archive/open-archiver.ts";
+import { readCluster } from "../../src/directory/stored-cluster.ts";
+import { delay } from "../../src/timers.ts";
+import { startCluster } from "../actors/fixtures/cluster.ts";
+import { newPlace } from "./fixtures/clusters.ts";
+
+test("the first base of a user's state machine that is slow to be listed does not cause a second one", async () => {
+  const { directory, url } = newPlace();
+  const machine = new URL("../actors/fixtures/draws.ts", import.meta.url);
+  const cluster = await startCluster({ directory, peers: 1, machine });
+  const { index } = await cluster.propose("draw");
+  await cluster.stop();
+  const { create } = FolderBucket.prototype;
+  using created = vi.spyOn(FolderBucket.prototype, "create").mockImplementation(async function (
+    this: FolderBucket,
+    name,
+    ...rest
+  ) {
+    // Upkeep looks once a second whether a base is due.
+    if (name.startsWith("bases/")) await delay(1_100);
+    return create.call(this, name, ...rest);
+  });
+  const identity = readCluster(directory);
+  const archiver = await openArchiver({
+    settings: { url, everyMs: 1_000, retainMs: Infinity, restore: false, maxLogBytes: 0 },
+    log: { committed: index, read: async () => undefined, hold() {} },
+    machine: machine.href,
+    stored: async () => ({ identity, present: { [identity.cluster]: directory } }),
+    report() {},
+    onTakeover() {},
+  });
+  await archiver.begin();
+  await archiver.archived();
+  await archiver.stop(false);
+  const manifests = created.mock.calls.filter(([name]) => /^data\/.*\.0$/.test(name));
+  expect(manifests).toHaveLength(1);
+});
