@@ -130,7 +130,7 @@ export class Sequence {
     if (this.#head !== head) this.#wasAhead = isAhead;
   }
 
-  /** Begins a history with a base that has been uploaded. @returns false if the number is taken. */
+  /** Begins a history with a base that has been uploaded, unless the number is taken. */
   async begin(id: string, time: number, manifest: Manifest): Promise<void> {
     const { header, lastTerm } = manifest;
     const start = { after: (this.#head?.number ?? 0) + 1, time, id };
