@@ -144,15 +144,17 @@ export class Sequence {
     });
   }
 
-  /** Makes a base the latest one, and lists it if it is complete. */
-  async adopt(name: BaseName): Promise<void> {
+  /** Makes a base the latest one, and lists it, if it is complete. */
+  async adopt(name: BaseName, isListed = false): Promise<void> {
     const manifest = await checkBase(this.#files, name.id);
     if (manifest instanceof DamagedFile) {
       this.#base = undefined;
       const message = `${manifest.message}, so a new base is uploaded. Check that nothing else deletes the archive's files`;
       return this.#options.warn(new RaftError(manifest.code, message));
     }
-    await this.#list(name);
+    if (!isListed) await this.#list(name);
+    // A store that is full may refuse the probe, and retention must still run.
+    else if (!this.#isProbed) await this.#list(name).catch(() => {});
     this.#base = { name, manifest };
   }
 
@@ -222,7 +224,7 @@ export class Sequence {
     this.#hasSeenEmpty = head === undefined;
     const base = catalog.bases.at(-1);
     if (base === undefined) this.#base = undefined;
-    else await this.adopt(base);
+    else await this.adopt(base, !catalog.unlisted.includes(base));
     this.#watch.record(head?.time ?? 0);
     this.#head = head;
   }

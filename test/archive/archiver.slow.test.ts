@@ -1,5 +1,7 @@
 import { crc32 } from "node:zlib";
 import { describe, expect, test, vi } from "vitest";
+import { withArchivedBackup } from "../../src/archive/choose-base.ts";
+import { ArchiveFiles } from "../../src/archive/files.ts";
 import { segmentFile } from "../../src/archive/format.ts";
 import { RaftError } from "../../src/base/errors.ts";
 import type { Entry } from "./fixtures/model-cluster.ts";
@@ -171,30 +173,67 @@ test("a takeover succeeds against a writer that calls archived() without a pause
   await world.until("the writer's end", () => !run.process.isAlive);
 });
 
-test("the writer's retention spares the base that a takeover is uploading", async () => {
-  const { world, run } = await begin({ retainMs: 2_000 });
+/** Begins a takeover that goes back, and that pauses for ten seconds when it has uploaded a piece. */
+function slowTakeover(world: World) {
   const process = world.newProcess();
-  // It pauses once it has uploaded a piece, for longer than the writer retains anything.
-  const { after } = process.clock;
+  const takeover = world.takeOver(world.now, process);
+  const [{ after }, observe] = [process.clock, process.onCreated];
   let pauseMs = 0;
   process.clock.after = (ms, task) => after(ms + pauseMs, task);
-  const takeover = world.takeOver(world.now, process);
-  const observe = process.onCreated;
   process.onCreated = (name, bytes) => {
     observe(name, bytes);
     pauseMs = name.endsWith(".1") ? 10_000 : 0;
   };
+  return takeover;
+}
+
+test("the writer's retention spares the base that a takeover is uploading", async () => {
+  const { world, run } = await begin({ retainMs: 2_000 });
+  const takeover = slowTakeover(world);
   await archive(world, run, 14);
   const { tip } = await world.finish("a takeover", takeover);
   expect(idOf(await world.restore())).toBe(tip.id);
 });
 
-test("a store that is full still loses its expired files", async () => {
-  const { world, run } = await begin({ retainMs: 20_000, minLogBytes: 300 });
+test("a successor finds a takeover that began before its own", async () => {
+  const { world } = await begin();
+  const takeover = slowTakeover(world);
+  const run = await world.started(await world.finish("a takeover", world.takeOver(LATEST)));
+  await archive(world, run);
+  await world.finish("a takeover", takeover);
+  world.write(run);
+  expect(await world.finish("archived()", world.archived(run))).toBe(false);
+  expect(run.conflict?.message).toContain("has taken the archive");
+});
+
+test("a restore begins again if retention deletes its segments meanwhile", async () => {
+  const { world, run } = await begin({ retainMs: 2_000 });
+  const files = new ArchiveFiles(world.store.bucket(), { attempts: 1 });
+  const onWarning = vi.fn();
+  let attempts = 0;
+  const { tip } = await withArchivedBackup(files, { at: LATEST, successor: undefined, onWarning }, async (backup) => {
+    async function* parts() {
+      for await (const part of backup.parts) {
+        yield part;
+        if (attempts++ === 0) await archive(world, run, 14);
+      }
+    }
+    return world.entries.restore(
+      Object.create(backup, { parts: { value: parts() }, header: { get: () => backup.header } }),
+      "",
+    );
+  });
+  expect(tip.id).toBe(run.cluster.directory.tip.id);
+  expect(onWarning).not.toHaveBeenCalled();
+});
+
+test.each([false, true])("a store that is full still loses its expired files (restarted: %s)", async (restarts) => {
+  const { world, run, directory } = await begin({ retainMs: 20_000, minLogBytes: 300 });
   await archive(world, run, 12);
   expect(world.store.names("bases").length).toBeGreaterThan(1);
   world.store.isFull = true;
-  world.write(run);
+  run.process.isAlive = !restarts;
+  world.write(restarts ? await world.started(directory) : run);
   await world.pass(40_000);
   expect(world.store.names("bases")).toHaveLength(1);
 });
