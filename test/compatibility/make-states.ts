@@ -10,6 +10,7 @@ import { brotliCompressSync, constants } from "node:zlib";
 import type * as etcd from "../../src/etcd/index.ts";
 import type * as hosts from "../../src/hosts/index.ts";
 import type * as flotilla from "../../src/index.ts";
+import { Lottery, lotteryIn, type Moment } from "./lottery.ts";
 import { fillMill, millOf } from "./mill.ts";
 import { fillRoster, Member } from "./roster.ts";
 import { fillShop, partsIn, SHOP_OPTIONS, shopOf } from "./shop.ts";
@@ -113,6 +114,36 @@ if (existsSync(join(checkout, "dist/hosts"))) {
     // Until the leases of the killed hosts have expired.
     await delay(12_000);
     await server.stop();
+  });
+}
+
+if (existsSync(join(checkout, "dist/archive"))) {
+  const built: typeof flotilla = await load("index.js");
+
+  // The second writer continues the log of the first. The third goes back to between the second one's two numbers.
+  await make("lottery", async (folder) => {
+    const { url, directory, moments: file } = lotteryIn(folder);
+    const moments: Moment[] = [];
+    const draw = async (count: number, archive?: string) => {
+      await using app = await built.open({ Lottery }, { directory, peers: 1, archive });
+      for (let drawn = 0; drawn < count; drawn++) {
+        const numbers = await app.Lottery.get("one").draw();
+        await delay(5);
+        if (archive !== undefined) moments.push({ at: new Date().toISOString(), numbers });
+        await delay(5);
+      }
+    };
+    const takeOver = async (at?: string) => {
+      await rm(directory, { recursive: true });
+      await built.restore(url, directory, { at, takeOver: true });
+    };
+    await draw(1);
+    await draw(1, url);
+    await takeOver();
+    await draw(2, url);
+    await takeOver(moments[1]?.at);
+    await draw(1, url);
+    await writeFile(file, JSON.stringify(moments));
   });
 }
 
