@@ -13,6 +13,7 @@ import type { SessionOptions } from "../client/session-options.ts";
 import type { DirectoryOptions } from "../directory/locked-cluster.ts";
 import { type OpenedCluster, openCluster } from "../directory/open-cluster.ts";
 import { checkHome } from "../home.ts";
+import { kindOfModule } from "../machine/kinds.ts";
 import type { AnswerOf, AnyStateMachine, CommandOf, QueryOf, ResultOf } from "../machine/state-machine.ts";
 import { type ClusterConfiguration, scrubReportOf } from "../monitoring/cluster-event.ts";
 import type { PeerDebugState } from "../monitoring/debug-state.ts";
@@ -102,7 +103,8 @@ export class Supervisor extends BaseEngine implements Engine {
       const { archive, directory, directories, logger } = parsed;
       const log = (message: string) => logger && logText(logger, "info", message);
       // A restored cluster must have the peers that `openCluster` expects.
-      await prepareStart(archive, directories ?? (directory as string), directories ? peers : parsed.peers, log);
+      const expected = { peers: directories ? peers : parsed.peers, kind: kindOfModule(parsed.machine.module) };
+      await prepareStart(archive, directories ?? (directory as string), expected, log);
     }
     const directory = await openCluster({ ...parsed, peers, prepare });
     const supervisor = await Supervisor.#create(parsed, directory);

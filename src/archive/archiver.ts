@@ -267,9 +267,7 @@ export class Archiver {
   }
 
   async #beginHistory(): Promise<void> {
-    const { log, writers } = this.#options;
-    // The file of writers must be writable before a base is worth uploading.
-    await writers.enrol(this.#files.url, this.#sequence.head?.writer);
+    const { log } = this.#options;
     log.hold(log.committed);
     const began = this.#clock.now();
     await this.#upkeep.beginHistory().catch((error: unknown) => {

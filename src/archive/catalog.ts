@@ -19,7 +19,9 @@ const RECENT_TAKEOVERS = 100;
 export interface Catalog {
   /** The number of the last segment; 0 if the archive is empty. */
   readonly last: number;
-  /** That segment. */
+  /** The last segment after the listed bases that is missing, although a later one exists; 0 if there is none. */
+  readonly missing: number;
+  /** The last segment. */
   readonly tail: Segment | DamagedFile | undefined;
   /** The last segment of the log that can be read. */
   readonly latest: LogSegment | undefined;
@@ -33,7 +35,7 @@ export interface Catalog {
 export async function readCatalog(files: ArchiveFiles): Promise<Catalog> {
   const listed = await listBases(files);
   const known = listed.at(-1)?.after ?? 0;
-  const last = await findLast(files, known);
+  const { last, missing } = await listSegments(files, known);
   const starts: BaseName[] = [];
   let tail: Catalog["tail"];
   let latest: LogSegment | undefined;
@@ -46,7 +48,7 @@ export async function readCatalog(files: ArchiveFiles): Promise<Catalog> {
     if (start !== undefined) starts.unshift(start);
   }
   const unlisted = starts.filter(({ after }) => after > known);
-  return { last, tail, latest, bases: [...listed, ...unlisted], unlisted };
+  return { last, missing, tail, latest, bases: [...listed, ...unlisted], unlisted };
 }
 
 export function listBases(files: ArchiveFiles): Promise<BaseName[]> {
@@ -55,9 +57,16 @@ export function listBases(files: ArchiveFiles): Promise<BaseName[]> {
 
 /** The number of the last segment. @param known that of a segment that has been written, or 0. */
 export async function findLast(files: ArchiveFiles, known: number): Promise<number> {
-  let last = known;
-  for await (const number of files.list("log", numberIn, padded(known))) last = number;
-  return last;
+  return (await listSegments(files, known)).last;
+}
+
+async function listSegments(files: ArchiveFiles, after: number): Promise<Pick<Catalog, "last" | "missing">> {
+  let [last, missing] = [after, 0];
+  for await (const number of files.list("log", numberIn, padded(after))) {
+    if (number > last + 1) missing = number - 1;
+    last = number;
+  }
+  return { last, missing };
 }
 
 /** Lists a base. @returns whether the store honours conditional writes, which listing it a second time reveals. */

@@ -59,7 +59,9 @@ export class History {
   /** The header of a backup of the base and the entries so far. */
   get header(): BackupHeader {
     const currentTerm = Math.max(this.#header.currentTerm, this.lastTerm);
-    return { ...this.#header, currentTerm, time: timeText(this.time) };
+    // An earlier entry may have the time of a clock that was ahead.
+    const time = this.latest?.since === undefined ? this.time : Math.min(this.time, this.latest.time);
+    return { ...this.#header, currentTerm, time: timeText(time) };
   }
 
   /** Passes the next segment. @param at Infinity for the latest state. */

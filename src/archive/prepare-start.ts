@@ -5,6 +5,8 @@ import { withTimeout } from "../base/with-timeout.ts";
 import { findIdentity, IDENTITY_FILE } from "../directory/identity-file.ts";
 import { type Directories, pathsOf } from "../directory/stored-cluster.ts";
 import { findRestoreMarker } from "../directory/unfinished-restore.ts";
+import type { StateMachineKind } from "../machine/kinds.ts";
+import type { BackupHeader } from "../storage/backup/backup-format.ts";
 import { performance } from "../timers.ts";
 import type { ArchiveSettings } from "./archived-log.ts";
 import { readCatalog } from "./catalog.ts";
@@ -20,13 +22,13 @@ const ATTEMPTS = 3;
 /**
  * Decides what becomes of directories that hold no cluster yet, before one is created there. For any others it does nothing,
  * except that it finishes its own interrupted restore.
- * @throws RaftError `ERR_ARCHIVE_MISMATCH` if the archive has data and `restore` is not set, `ERR_ARCHIVE_FAILED` if it cannot
+ * @throws RaftError `ERR_ARCHIVE_MISMATCH` if the archive has data and `restore` is not set, or is another state machine's, `ERR_ARCHIVE_FAILED` if it cannot
  * be reached; the errors of `restore`.
  */
 export async function prepareStart(
   { url, restore }: ArchiveSettings,
   directories: Directories,
-  peers: readonly string[] | undefined,
+  { peers, kind }: { readonly peers: readonly string[] | undefined; readonly kind: StateMachineKind },
   log: (message: string) => void,
 ): Promise<void> {
   const paths = pathsOf(directories);
@@ -51,7 +53,10 @@ export async function prepareStart(
   };
   const onWarning = ({ message }: RaftError) => log(message);
   try {
-    const { backup } = await restoreArchive(url, directories, { peers, takeOver: true, onProgress, onWarning });
+    const admit = ({ machineKinds = [kind] }: BackupHeader) => {
+      if (!machineKinds.includes(kind)) throw otherMachine(url, machineKinds, kind);
+    };
+    const { backup } = await restoreArchive(url, directories, { peers, takeOver: true, admit, onProgress, onWarning });
     log(`${where} has the state of ${backup.time}, and has taken ${url} over`);
   } catch (error) {
     // Another process may have restored it in the meantime, or have run it since the interruption.
@@ -82,5 +87,14 @@ function hasData(url: string, where: string): RaftError {
     `${where} holds no cluster, but the archive ${url} has data. If the directory's disk is not mounted, mount it. To ` +
       "continue from the archive, run `flotilla restore <archive> <directory> --take-over`, or set archive.restore: true; " +
       "both stop a cluster that still writes it. To begin anew, choose an empty archive",
+  );
+}
+
+/** The takeover would stop the archive's writer, and then this cluster could not start. */
+function otherMachine(url: string, found: readonly string[], kind: string): RaftError {
+  return new RaftError(
+    "ERR_ARCHIVE_MISMATCH",
+    `the archive ${url} has the data of another state machine: "${found[0]}", not "${kind}". It was not taken over. ` +
+      "Choose another archive, or run `flotilla restore <archive> <directory> --take-over` if this one can open that data",
   );
 }

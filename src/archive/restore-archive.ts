@@ -3,6 +3,7 @@ import { RaftError } from "../base/errors.ts";
 import { type Directories, pathsOf } from "../directory/stored-cluster.ts";
 import { restoredClusterId } from "../machine/restores.ts";
 import type { PeerId } from "../raft/message.ts";
+import type { BackupHeader } from "../storage/backup/backup-format.ts";
 import { storageError } from "../storage/tables/codec.ts";
 import type { RestoreProgress } from "./archived-backup.ts";
 import { withArchivedBackup } from "./choose-base.ts";
@@ -16,6 +17,8 @@ export interface ArchiveRestore {
   readonly peers: readonly PeerId[] | undefined;
   readonly at?: unknown;
   readonly takeOver?: boolean | undefined;
+  /** Throws if the data must not be restored. Nothing has been written then. */
+  readonly admit?: (header: BackupHeader) => void;
   readonly signal?: AbortSignal | undefined;
   readonly onProgress?: ((progress: RestoreProgress) => void) | undefined;
   readonly onWarning?: ((warning: RaftError) => void) | undefined;
@@ -30,7 +33,7 @@ export function restoreName(url: string, at: number, takeOver: boolean): string 
 export async function restoreArchive(
   url: string,
   directories: Directories,
-  { peers, takeOver = false, signal, onProgress, onWarning, ...options }: ArchiveRestore,
+  { peers, takeOver = false, admit, signal, onProgress, onWarning, ...options }: ArchiveRestore,
 ): Promise<RestoreResult> {
   const at = options.at === undefined ? Number.POSITIVE_INFINITY : parseTime("at", options.at);
   const cluster = restoredClusterId();
@@ -39,7 +42,10 @@ export async function restoreArchive(
   const path = pathsOf(directories).join(", ");
   try {
     const result = await withFiles(url, signal, (files) =>
-      withArchivedBackup(files, goal, (backup) => restoreInto(directories, backup, peers, signal, origin)),
+      withArchivedBackup(files, goal, (backup) => {
+        admit?.(backup.header);
+        return restoreInto(directories, backup, peers, signal, origin);
+      }),
     );
     return { ...result, time: new Date(Number.isFinite(at) ? at : result.backup.time) };
   } catch (error) {

@@ -67,7 +67,7 @@ export class Sequence {
     return this.#head;
   }
 
-  /** The latest base. Undefined if there is none, or a file of it is missing. */
+  /** The latest base. Undefined if there is none, or a file of it or a segment after it is missing. */
   get base(): { readonly name: BaseName; readonly manifest: Manifest } | undefined {
     return this.#base;
   }
@@ -102,6 +102,11 @@ export class Sequence {
    */
   async verifyBase(): Promise<void> {
     if (!(await this.#hasBase().catch(() => false))) this.#checkedAt = undefined;
+  }
+
+  /** Makes the next `check` list the archive, which reveals missing files. */
+  disconnect(): void {
+    this.#checkedAt = undefined;
   }
 
   /** Makes the next `check` send requests. */
@@ -147,15 +152,18 @@ export class Sequence {
   /** Makes a base the latest one, and lists it, if it is complete. */
   async adopt(name: BaseName, isListed = false): Promise<void> {
     const manifest = await checkBase(this.#files, name.id);
-    if (manifest instanceof DamagedFile) {
-      this.#base = undefined;
-      const message = `${manifest.message}, so a new base is uploaded. Check that nothing else deletes the archive's files`;
-      return this.#options.warn(new RaftError(manifest.code, message));
-    }
+    if (manifest instanceof DamagedFile) return this.#loseBase(manifest);
     if (!isListed) await this.#list(name);
     // A store that is full may refuse the probe, and retention must still run.
     else if (!this.#isProbed) await this.#list(name).catch(() => {});
     this.#base = { name, manifest };
+  }
+
+  /** No restore from the latest base can reach the head without this file. */
+  #loseBase({ code, message }: DamagedFile): void {
+    this.#base = undefined;
+    const advice = "Check that nothing else deletes the archive's files";
+    this.#options.warn(new RaftError(code, `${message}, so a new base is uploaded. ${advice}`));
   }
 
   /** Lists a base. The first one also reveals whether the store can fence a writer. */
@@ -189,6 +197,13 @@ export class Sequence {
     }
     [this.#head, this.#hasSeenEmpty] = [{ ...header, number, checksum }, false];
     this.#watch.reset(facts.time);
+    for (const { segment, from, to } of setbacks) {
+      if (segment !== number) continue;
+      const problem = `the clock was set back, so the times from ${timeText(from)} to ${timeText(to)} are ambiguous`;
+      const advice =
+        "The latest state can be restored. To restore coming times in that range, start with an empty archive";
+      this.#options.warn(new RaftError("ERR_ARCHIVE_FAILED", `${problem} in ${this.#files.url}. ${advice}`));
+    }
   }
 
   /** A missing head means that the archive was emptied, or that a successor's retention has passed it. */
@@ -225,6 +240,9 @@ export class Sequence {
     const base = catalog.bases.at(-1);
     if (base === undefined) this.#base = undefined;
     else await this.adopt(base, !catalog.unlisted.includes(base));
+    if (this.#base !== undefined && catalog.missing > this.#base.name.after) {
+      this.#loseBase(new DamagedFile(`${url}/${segmentFile(catalog.missing)}`, "is missing"));
+    }
     this.#watch.record(head?.time ?? 0);
     this.#head = head;
   }

@@ -157,8 +157,10 @@ export class Upkeep {
     const failures = new FailureLog(`deleting old files in ${files.url}`, clock, report);
     const pause = async () => {
       await sleep(clock, this.#retentionMs, ended);
-      // An idle writer learns here that it has been replaced.
-      if (this.#shipping.failures.last === undefined) round().catch(() => {});
+      if (this.#shipping.failures.last !== undefined) return;
+      // Here a writer learns that files are missing, and an idle one that it has been replaced.
+      sequence.disconnect();
+      round().catch(() => {});
     };
     if (isEmpty) await pause();
     while (!ended.aborted) {

@@ -30,3 +30,15 @@ export function loadedKinds(module: string | undefined): StateMachineKind[] {
   const isFlotillas = module === undefined || module.startsWith(new URL("./", ownModule("index")).href);
   return isFlotillas && builtIn.length > 0 ? builtIn : ["own", ...builtIn];
 }
+
+const BUILT_IN_MODULES = {
+  "kv/map/durable-key-value": "durable-map",
+  "object/store/object-store": "objects",
+  "etcd/machine": "etcd",
+} as const;
+
+/** The first of the {@link loadedKinds} of a module, without loading it. */
+export function kindOfModule(module: string | undefined): StateMachineKind {
+  if (module === undefined) return "map";
+  return Object.entries(BUILT_IN_MODULES).find(([path]) => ownModule(path).href === module)?.[1] ?? "own";
+}

@@ -1,6 +1,7 @@
-import { cpSync } from "node:fs";
+import { cpSync, readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "vitest";
-import { restore } from "../../src/index.ts";
+import { durableKeyValueMap, open, restore } from "../../src/index.ts";
 import { PATIENT, Recorder, raftError, startCluster } from "../actors/fixtures/cluster.ts";
 import {
   append,
@@ -53,6 +54,29 @@ test("restore: true begins a cluster, continues its own, and takes over into an 
   }
   expect(await raftError(startCluster({ directory, peers: 1, archive }))).toMatchObject(MISMATCH);
   expect(await restoredText(url)).toBe("012");
+});
+
+test("restore: true does not take over the archive of another state machine", async () => {
+  const { directory, url } = newPlace();
+  await runOnce(directory, url, "a");
+  const [before, archive] = [filesIn(url), { url, restore: true }];
+  const durable = startCluster({ directory: newDirectory(), archive, machine: durableKeyValueMap });
+  expect(await raftError(durable)).toMatchObject(MISMATCH);
+  expect(await raftError(open({ Empty: class {} }, { directory: newDirectory(), archive }))).toMatchObject(MISMATCH);
+  expect(filesIn(url)).toEqual(before);
+});
+
+test("a start that finds a segment missing uploads a base, and archived() waits for it", async () => {
+  const { directory, url } = newPlace();
+  for (const text of "abc") await runOnce(directory, url, text);
+  const missing = join(url, "log", readdirSync(join(url, "log")).sort().at(-2) as string);
+  rmSync(missing);
+  const { logger, problems } = problemLog();
+  await using cluster = await startCluster({ directory, peers: 1, archive: url, logger });
+  await append(cluster, "d");
+  await cluster.archived(PATIENT);
+  expect(await restoredText(url)).toBe("abcd");
+  expect(problems).toContainEqual(expect.stringContaining(`${missing} is missing`));
 });
 
 test("a writer that is taken over under load stops, and loses nothing that was archived", async () => {
