@@ -257,8 +257,9 @@ export class Archiver {
     const { head } = sequence;
     if (head === undefined) return this.#beginHistory();
     log.hold(head.lastIndex);
+    const { committed } = log;
     const page = await log.read(head.lastIndex + 1, SEGMENT_BYTES);
-    if (page !== undefined) return sequence.append(page, this.#caughtUp.wall ?? head.since ?? head.time);
+    if (page !== undefined) return sequence.append(page, this.#caughtUp.wall ?? head.since ?? head.time, committed);
     const problem = `the entries after ${head.lastIndex} were compacted before they reached ${this.#files.url}`;
     const message = `${problem}, so the archive has a gap, and continues from a new base. To avoid gaps, raise maxLogBytes`;
     if (this.#gapAfter !== head.lastIndex) this.#options.report("warn", new RaftError("ERR_ARCHIVE_FAILED", message));

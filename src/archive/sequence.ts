@@ -54,8 +54,10 @@ export class Sequence {
   #checkedAt: number | undefined;
   #isProbed = false;
   #hasSeenEmpty = false;
-  /** Whether the last entry that this run has written had a time ahead of the clock. */
+  /** Whether the next entries may have got their times while the log's time was ahead of the clock. */
   #wasAhead: boolean | undefined;
+  /** When the wall clock was last read, on the monotonic clock. */
+  #readAt: number | undefined;
 
   constructor(options: SequenceOptions) {
     this.#options = options;
@@ -80,7 +82,10 @@ export class Sequence {
   /** Reads the wall clock. @param isRecorded whether the log or the archive may have a time this late. */
   wall(isRecorded = true): number {
     const now = this.#files.clock.wall();
-    this.#watch.observe(now);
+    const monotonic = this.#files.clock.now();
+    // The clock may have been set back right after the last reading, and have caught up since.
+    this.#watch.observe(now - (monotonic - (this.#readAt ?? monotonic)));
+    this.#readAt = monotonic;
     if (isRecorded) this.#watch.record(now);
     return now;
   }
@@ -117,9 +122,10 @@ export class Sequence {
   /**
    * Appends committed entries, unless the number is taken. Call `check` before, and again afterwards if it is not connected.
    * @param since a time before they were committed.
+   * @param committed the last entry that was committed when they were read.
    * @throws Mismatch if they do not follow those of `head`.
    */
-  async append({ batches, previousTerm }: LogPage, since: number): Promise<void> {
+  async append({ batches, previousTerm }: LogPage, since: number, committed: number): Promise<void> {
     const [head, last] = [this.#head, batches.at(-1)];
     invariant(head !== undefined && last !== undefined, () => "entries are appended to no history");
     invariant(batches[0]?.firstIndex === head.lastIndex + 1, () => `entries do not follow entry ${head.lastIndex}`);
@@ -132,14 +138,16 @@ export class Sequence {
     const skew = (isAhead || wasAhead) && { since: since <= time ? since : 0 };
     const end = { start: head.start, lastIndex: last.lastIndex, lastTerm: last.term, position };
     await this.#write({ time, ...end, ...skew }, batches);
-    if (this.#head !== head) this.#wasAhead = isAhead;
+    if (this.#head !== head) this.#wasAhead = isAhead || (wasAhead && last.lastIndex < committed);
   }
 
   /** Begins a history with a base that has been uploaded, unless the number is taken. */
   async begin(id: string, time: number, manifest: Manifest): Promise<void> {
     const { header, lastTerm } = manifest;
     const start = { after: (this.#head?.number ?? 0) + 1, time, id };
-    await this.#write({ time: this.wall(), start, lastIndex: header.lastIndex, lastTerm, position: 0 }, []);
+    const now = this.wall();
+    if (this.#watch.isSetBack) this.#wasAhead = true;
+    await this.#write({ time: now, start, lastIndex: header.lastIndex, lastTerm, position: 0 }, []);
     if (this.#head?.start.id !== id) return;
     this.#base = { name: start, manifest };
     await this.adopt(start).catch((error: unknown) => {

@@ -65,7 +65,9 @@ export async function confirm(
   const watch = new ClockWatch();
   watch.record(Math.max(before?.time ?? 0, latestTime));
   const setbacks = watch.setbacks(before?.setbacks ?? [], takeover.number, time);
-  const header: LogHeader = { kind: "log", cluster, writer: cluster, time, previous, setbacks, ...end };
+  // The successor continues the log's time, which may be ahead of the clock.
+  const skew = before?.since !== undefined && { since: time };
+  const header: LogHeader = { kind: "log", cluster, writer: cluster, time, previous, setbacks, ...end, ...skew };
   if ((await files.create(segmentFile(takeover.number + 1), header)).isCreated) return;
   const found = await files.segment(takeover.number + 1);
   if (!(found instanceof DamagedFile) && found.cluster === cluster) return;

@@ -265,6 +265,19 @@ test("a setback is recorded although the clock has caught up before the next seg
   expect(idOf(await world.restore(at))).toContain("the writer's clock was wrong");
 });
 
+test("a setback is recorded although the clock has caught up before the next round", async () => {
+  const { world, run } = await begin({ everyMs: 60_000 });
+  world.offset = 20_000;
+  await archive(world, run);
+  world.offset = 0;
+  await world.pass(10_000);
+  world.write(run);
+  const at = world.now;
+  await world.pass(20_000);
+  await archive(world, run);
+  expect(idOf(await world.restore(at))).toContain("the writer's clock was wrong");
+});
+
 test("a clock that was wrong only while nothing was written makes no time ambiguous", async () => {
   const { world, run } = await begin();
   world.offset = 3_600_000;
