@@ -107,7 +107,10 @@ class Survey {
     const end = history?.advance(segment, Number.POSITIVE_INFINITY).end;
     if (history !== undefined && range !== undefined && end !== undefined) {
       if (end.kind === "damaged") this.problems.add(end.error.message);
-      range.to = end.kind === "start" && !end.isGap ? end.base.time - 1 : history.time;
+      const known = end.kind === "start" && !end.isGap ? Number.POSITIVE_INFINITY : history.time;
+      // The next base serves all times from its own on, also if the log's time has run ahead of that.
+      range.to = end.kind === "start" ? Math.min(known, end.base.time - 1) : known;
+      if (range.to < range.from) this.ranges.pop();
       this.#history = undefined;
     }
     const found = this.#history === undefined ? this.bases.find(([{ after }]) => after === number) : undefined;
