@@ -1,4 +1,3 @@
-import type { Archiver } from "../archive/archiver.ts";
 import {
   type AppMetricSources,
   callMetrics,
@@ -36,20 +35,6 @@ const GAUGES = [
 
 export function collectMetrics(sources: MetricSources): Metric[] {
   return [...peerMetrics(sources), ...eventMetrics(sources), ...networkMetrics(sources), ...callMetrics(sources)];
-}
-
-export function archiveMetrics({ lagMs, failures, bytes }: Archiver["status"]): Metric[] {
-  const only = (value: number) => [{ labels: {}, value }];
-  return [
-    gauge(
-      "flotilla_archive_lag_seconds",
-      "For how long committed commands have waited to be archived.",
-      only(lagMs / 1_000),
-      "seconds",
-    ),
-    counter("flotilla_archive_failures_total", "Attempts to use the archive that have failed.", only(failures)),
-    counter("flotilla_archive_bytes_total", "Bytes that were written to the archive.", only(bytes), "bytes"),
-  ];
 }
 
 function peerMetrics({ statuses }: MetricSources): Metric[] {

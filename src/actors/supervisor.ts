@@ -22,6 +22,7 @@ import type { Metric } from "../monitoring/metrics.ts";
 import type { ScrubReport } from "../monitoring/scrub-report.ts";
 import { type ParsedOptions, parseOptions, type SupervisorOptions } from "../options/supervisor-options.ts";
 import type { PeerId } from "../raft/message.ts";
+import { archiveMetrics } from "./archive-metrics.ts";
 import type { Exchange } from "./attach/exchange.ts";
 import { SharedEngine } from "./attach/shared-engine.ts";
 import { BACKUP } from "./backups.ts";
@@ -38,7 +39,7 @@ import {
 } from "./membership-options.ts";
 import { OwnPeers } from "./own-peers.ts";
 import type { Peer } from "./peer-handle.ts";
-import { archiveMetrics, collectMetrics } from "./peer-metrics.ts";
+import { collectMetrics } from "./peer-metrics.ts";
 import { awaitRestoredLog } from "./restored-start.ts";
 import type { Counters } from "./transport/network.ts";
 
