@@ -216,7 +216,7 @@ if (wanted.some((name) => name.startsWith("roster"))) {
     const parts = partsIn(folder);
     const roster = await built.open({ Member }, { directory: parts.directory });
     await fillRoster(roster);
-    await roster.supervisor.backup(parts.backup);
+    await built.backup(parts.directory, parts.backup);
     await roster.stop();
     const command = [join(checkout, "dist/cli/main.js"), "objects", parts.directory, "--export", parts.export];
     execFileSync(process.execPath, command);
