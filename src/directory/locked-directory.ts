@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { type ErrorData, errorData } from "../base/error-data.ts";
 import { invariant, type RaftError } from "../base/errors.ts";
 import type { Moment } from "../base/moment.ts";
+import { unlessThrown } from "../base/thrown.ts";
 import { makeDirectorySynced, syncNames } from "../storage/files/durable-files.ts";
 import { renewLockFile } from "../storage/lmdb/lmdb-file.ts";
 import { adoptLock, type DirectoryLock, lockDirectory } from "../storage/lock/directory-lock.ts";
@@ -13,7 +14,7 @@ import { prepareStores, refuseOtherBoot } from "./boot-marker.ts";
 import { absent, localPeers } from "./copies.ts";
 import { refuseForeignFiles } from "./foreign-files.ts";
 import { type Identity, textOf } from "./identity.ts";
-import { findIdentity, IDENTITY_FILE, writeIdentity } from "./identity-file.ts";
+import { describeSpareUse, findIdentity, IDENTITY_FILE, writeIdentity } from "./identity-file.ts";
 import { clearFolder, type Space, setAsideRetired, spaceOf } from "./peer-folders.ts";
 import { closeDirectory } from "./release-directory.ts";
 import { countsAsEmpty, refuseUnfinishedRestore } from "./unfinished-restore.ts";
@@ -146,7 +147,9 @@ export class LockedDirectory {
     if (this.#isNewlyTaken) setAsideRetired(path, copy);
     this.#isNewlyTaken = false;
     this.#written = copy;
-    this.#stamp = stampOf(join(path, IDENTITY_FILE));
+    const stamp = stampOf(join(path, IDENTITY_FILE));
+    // The file may have been damaged while its spares were written. With that stamp it would never be restored.
+    this.#stamp = unlessThrown(() => describeSpareUse(path)) === undefined ? stamp : undefined;
   }
 
   /** The copy on disk. Undefined if it is missing or damaged. */
