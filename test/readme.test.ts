@@ -106,7 +106,12 @@ test.each(PAGES.filter((page) => !page.includes("/api/")))("all headings that %s
 });
 
 test("all metrics that the pages name exist", async () => {
-  const files = ["src/monitoring/metrics.ts", "src/actors/peer-metrics.ts", "src/object/api/metrics.ts"];
+  const files = [
+    "src/monitoring/metrics.ts",
+    "src/actors/peer-metrics.ts",
+    "src/actors/archive-metrics.ts",
+    "src/object/api/metrics.ts",
+  ];
   const source = (await Promise.all(files.map((file) => read(file)))).join("");
   for (const page of PAGES) {
     for (const [name] of (await read(page)).matchAll(/flotilla_\w+/g)) expect(source).toContain(`"${name}"`);
