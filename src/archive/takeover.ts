@@ -20,7 +20,7 @@ import { ClockWatch } from "./times.ts";
  */
 
 /**
- * Lists the bases that an earlier writer has not, since only the last segments lead to those.
+ * Lists the bases that an earlier writer has left unlisted, since only the last segments lead to those.
  * @throws RaftError `ERR_ARCHIVE_FAILED` if the store ignores conditional writes, and so cannot fence a writer.
  */
 export async function prepareTakeover(files: ArchiveFiles, { bases, unlisted }: Catalog): Promise<void> {

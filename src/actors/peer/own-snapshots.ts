@@ -62,7 +62,7 @@ function longLogBytes(stateBytes: number): number {
  */
 export class OwnSnapshots {
   readonly #options: OwnSnapshotsOptions;
-  /** Raft, which is told of the hold with every snapshot. */
+  /** Raft, which receives the hold with every snapshot. */
   readonly #sink: ChunkSink;
   #snapshotter: Snapshotter | undefined;
   #isRequested = false;
