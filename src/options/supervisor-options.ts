@@ -203,7 +203,8 @@ export interface SupervisorOptions {
    *   is found later, and may then crash the app.
    * - false: verifies nothing.
    *
-   * Default "full".
+   * Default "full". With `attach`, a process that takes over from a running owner verifies by default only the ends
+   * before it serves, and the rest in the background, as `Supervisor.scrub` checks stores.
    */
   readonly verify?: Verify | undefined;
   /**
@@ -275,6 +276,14 @@ export interface ParsedOptions extends Settings {
   readonly logger: Logger | undefined;
 }
 
+/** Marks the options of a takeover. It is a symbol so that it survives a copy of the options, but is not an option. */
+const TAKEOVER = Symbol("takeover");
+
+/** The options with which a process takes over from a running owner, while calls wait for it. */
+export function forTakeover(options: SupervisorOptions): SupervisorOptions {
+  return options.verify === undefined ? { ...options, ...{ [TAKEOVER]: true } } : options;
+}
+
 /** The part of the options that the cluster's threads need. The logger cannot be sent to a thread. */
 export function settingsOf(options: ParsedOptions): Settings {
   const {
@@ -319,6 +328,7 @@ export function parseOptions(options: unknown = {}): ParsedOptions {
     cacheBytes: cacheBytesOf("logCacheBytes", logCacheBytes, output.cacheBytes) ?? fitted(16 << 20),
     directory: output.directory,
     directories: output.directories,
+    ...(TAKEOVER in Object(options) && { defersVerification: true }),
     scrub: output.scrub ?? (output.repair && DEFAULT_SCRUB),
     record: output.record,
     logger: output.logger,

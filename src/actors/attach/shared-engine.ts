@@ -21,7 +21,12 @@ import { peersToOpen } from "../../directory/identity.ts";
 import { findIdentity } from "../../directory/identity-file.ts";
 import { checkHome } from "../../home.ts";
 import { type ClusterConfiguration, type ClusterEvent, eventOf } from "../../monitoring/cluster-event.ts";
-import { type ParsedOptions, parseOptions, type SupervisorOptions } from "../../options/supervisor-options.ts";
+import {
+  forTakeover,
+  type ParsedOptions,
+  parseOptions,
+  type SupervisorOptions,
+} from "../../options/supervisor-options.ts";
 import { membersOf } from "../../raft/configurations.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { makeDirectorySynced } from "../../storage/files/durable-files.ts";
@@ -74,7 +79,7 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
   /** The peers that this process would start with. Undefined: any. */
   readonly #expectedPeers: readonly PeerId[] | undefined;
   readonly #machine: string;
-  readonly #startOwner: () => Promise<Supervisor>;
+  readonly #startOwner: (isTakeover: boolean) => Promise<Supervisor>;
   /** Outlives the owners, so its sessions resend their commands to the next one as they would to a new leader. */
   readonly #client: Client;
   readonly #stopping = new AbortController();
@@ -127,8 +132,8 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
     const { directory, record, archive } = options;
     const { module } = options.machine;
     const machine = module === undefined ? undefined : { ...options.machine, module };
-    this.#startOwner = () =>
-      startOwner({ ...others, directory, directories: options.directories, record, archive, machine });
+    const own = { ...others, directory, directories: options.directories, record, archive, machine };
+    this.#startOwner = (isTakeover) => startOwner(isTakeover ? forTakeover(own) : own);
   }
 
   /** @internal Becomes the owner, or attaches to the owner. @throws RaftError as `Supervisor.start` does. */
@@ -136,7 +141,7 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
     const { directory } = this.#options;
     if (directory !== undefined)
       await explainErrors(`cannot open the directory ${directory}`, async () => makeDirectorySynced(directory));
-    this.#run(await this.#join()).then(this.#ended.resolve, this.#ended.reject);
+    this.#run(await this.#join(false)).then(this.#ended.resolve, this.#ended.reject);
     // `stop()` reports a failure to close. Without this handler it would also be an unhandled rejection.
     this.#ended.promise.catch(() => {});
     return this;
@@ -238,7 +243,8 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
     }
   }
 
-  #join(): Promise<Role<Supervisor> | undefined> {
+  /** @param isTakeover whether the stores were in use until just now. */
+  #join(isTakeover: boolean): Promise<Role<Supervisor> | undefined> {
     const { maxPendingBytes } = this.#options;
     const search = {
       directories: this.#directories,
@@ -251,7 +257,7 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
       if (this.#cluster !== "") this.#checkCluster(surveys.flatMap(({ clusters }) => clusters));
     };
     return explainErrors(`cannot attach to ${this.#directories.join(", ")}`, async () => {
-      const role = await ownOrAttach(search, check, this.#startOwner);
+      const role = await ownOrAttach(search, check, () => this.#startOwner(isTakeover));
       if (role !== undefined && "socket" in role) this.#checkOwner(role);
       return role;
     });
@@ -278,11 +284,14 @@ export class SharedEngine<Supervisor extends Owner> extends BaseEngine implement
   async #rejoin(): Promise<Role<Supervisor> | undefined> {
     const { signal } = this.#stopping;
     this.#noOwner = NO_OWNER;
+    // Anything may happen to a store while its disk is absent.
+    let wasAbsent = false;
     while (!signal.aborted) {
       try {
-        return await this.#join();
+        return await this.#join(!wasAbsent);
       } catch (cause) {
         if (signal.aborted) break;
+        wasAbsent ||= isAbsence(cause);
         // Without descriptors, a start also fails with errors that do not say so.
         const obstacle = isShortage(cause) || isAbsence(cause) ? (cause as Error) : descriptorShortage();
         if (obstacle === undefined) this.#fail(cause as Error);

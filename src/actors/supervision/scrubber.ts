@@ -1,3 +1,4 @@
+import { type Backoff, backoff } from "../../base/backoff.ts";
 import { errorData } from "../../base/error-data.ts";
 import { RaftError } from "../../base/errors.ts";
 import type { EventData, ScrubData } from "../../monitoring/cluster-event.ts";
@@ -5,7 +6,7 @@ import type { ScrubFinding } from "../../monitoring/scrub-report.ts";
 import type { ScrubSettings } from "../../options/settings.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { markDiverged } from "../../storage/files/divergence.ts";
-import { clearTimeout, setTimeout } from "../../timers.ts";
+import { clearTimeout, delay, setTimeout } from "../../timers.ts";
 import type { DigestReport } from "../shared/digests.ts";
 import { Comparison } from "./comparison.ts";
 import { findDamage } from "./find-damage.ts";
@@ -14,6 +15,8 @@ import { type Judged, judge, skipped } from "./verdict.ts";
 
 /** The first pass begins no later than this, so that an app that restarts often is scrubbed too. */
 const FIRST_PASS_MS = 60_000;
+/** The delays before the attempts of `checkSoon`. The first leaves the CPU to the calls that have waited for the start. */
+const CHECK_SOON_MS: Backoff = [1_000, FIRST_PASS_MS];
 
 /** The cluster as a {@link Scrubber} sees it. The members may change between any two calls. */
 export interface ScrubberOptions {
@@ -35,7 +38,7 @@ type Finding = Omit<ScrubFinding, "check">;
 export class Scrubber {
   readonly #options: ScrubberOptions;
   readonly #abort = new AbortController();
-  /** Resolves when the last requested pass has ended. */
+  /** Resolves when the last requested pass or check has ended. */
   #idle: Promise<unknown> = Promise.resolve();
   #timer: NodeJS.Timeout | undefined;
   #comparison: Comparison | undefined;
@@ -59,11 +62,27 @@ export class Scrubber {
 
   /** Runs a pass after the one in progress. @throws RaftError `ERR_STOPPED` if `stop` is called first. */
   scrub(): Promise<ScrubData> {
-    const pass = this.#idle.then(() => this.#pass());
-    this.#idle = pass.catch(() => {});
-    return pass.catch((error: unknown) => {
+    return this.#enqueue(() => this.#pass()).catch((error: unknown) => {
       throw this.#abort.signal.aborted ? new RaftError("ERR_STOPPED", "the supervisor was stopped") : error;
     });
+  }
+
+  /**
+   * Checks one store in the background as a pass does, whatever the settings are. While its peer is not up, or the
+   * store cannot be read, it tries again.
+   */
+  checkSoon(id: PeerId): void {
+    const { peers } = this.#options;
+    const { signal } = this.#abort;
+    const check = async () => this.#report("store", await this.#checkStore(id));
+    const untilChecked = async () => {
+      for (let attempt = 0; peers().has(id); attempt++) {
+        await delay(backoff(CHECK_SOON_MS, attempt), undefined, { signal });
+        if (peers().get(id)?.isUp && (await this.#enqueue(check)).outcome !== "skipped") return;
+      }
+    };
+    // The finding is reported as an event.
+    untilChecked().catch(() => {});
   }
 
   /** Handles a peer's report about its digest. */
@@ -78,14 +97,23 @@ export class Scrubber {
     this.#timer = setTimeout(() => this.scrub().then(next, next), delayMs);
   }
 
+  #enqueue<Result>(work: () => Promise<Result>): Promise<Result> {
+    const result = this.#idle.then(work);
+    this.#idle = result.catch(() => {});
+    return result;
+  }
+
+  /** Emits a finding, and marks its peer as failed if it was stopped. */
+  #report(check: ScrubFinding["check"], { error, ...finding }: Finding): ScrubData["findings"][number] {
+    const data = { ...finding, check, error: error && errorData(error, "ERR_STORAGE_FAILED") };
+    this.#options.emit({ type: "scrub", ...data });
+    if (finding.isStopped && error !== undefined) this.#options.peers().get(finding.peer)?.fail(error);
+    return data;
+  }
+
   async #pass(): Promise<ScrubData> {
     const findings: ScrubData["findings"][number][] = [];
-    const report = (check: ScrubFinding["check"], { error, ...finding }: Finding) => {
-      const data = { ...finding, check, error: error && errorData(error, "ERR_STORAGE_FAILED") };
-      findings.push(data);
-      this.#options.emit({ type: "scrub", ...data });
-      if (finding.isStopped && error !== undefined) this.#options.peers().get(finding.peer)?.fail(error);
-    };
+    const report = (check: ScrubFinding["check"], finding: Finding) => findings.push(this.#report(check, finding));
     for (const id of [...this.#options.peers().keys()]) report("store", await this.#checkStore(id));
     const { index, judged } = await this.#compare();
     for (const one of judged) report("state", { ...one, isStopped: await this.#stopIfDiverged(one) });

@@ -179,7 +179,7 @@ class Supervision {
       position,
       startsCold,
       restart: settings.restart,
-      verify: verification && ((signal, at) => verification.verify(id, at, signal, !born)),
+      verify: verification && ((signal, at) => this.#verify(verification, id, at, signal, !born)),
       claims: claimsOf(this.#directories, id),
       watermarks: this.#watermarks,
       firstElection: this.#firstElection,
@@ -215,6 +215,13 @@ class Supervision {
     });
     this.#peers.set(id, peer);
     this.#peerDirectories.set(id, dirname(path));
+  }
+
+  /** Only the start defers a verification. No call waits for a store that is opened later, as when its disk returns. */
+  async #verify(verification: Verification, id: PeerId, path: string, signal: AbortSignal, isNew: boolean) {
+    const isDeferred = this.#data.settings.defersVerification && !this.#hasStarted;
+    await verification.verify(id, path, signal, isNew, isDeferred ? "ends" : undefined);
+    if (isDeferred) this.scrubber.checkSoon(id);
   }
 
   /** See `MembershipOptions.create`. */

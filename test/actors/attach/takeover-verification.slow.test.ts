@@ -1,0 +1,155 @@
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import {
+  durableKeyValueMap,
+  open,
+  type SharedCluster,
+  Supervisor,
+  type SupervisorOptions,
+} from "../../../src/index.ts";
+import { dataFile } from "../../../src/storage/lmdb/lmdb-file.ts";
+import { flipBit, liveFields } from "../../storage/fixtures/live-bits.ts";
+import { applied, PATIENT, temporaryFolder } from "../fixtures/cluster.ts";
+import { emptyDirectories, unmount } from "../fixtures/directories.ts";
+
+const KEYS = Array.from({ length: 300 }, (_, at) => `key-${1_000 + at}`);
+const DAMAGED = "key-1150";
+const textOf = (key: string) => key.repeat(40);
+const until = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000, interval: 20 });
+const get = (cluster: SharedCluster, key: string) => cluster.query({ op: "get", key }, PATIENT);
+
+/** A logger that keeps its lines. Unlike `events()`, it also gets what happens while a cluster starts. */
+function keepLog() {
+  const lines: string[] = [];
+  const keep = (...args: unknown[]) => void lines.push(args.filter((arg) => typeof arg === "string").join());
+  const matching = (pattern: RegExp) => lines.filter((line) => pattern.test(line));
+  return {
+    logger: { debug: keep, info: keep, warn: keep, error: keep },
+    matching,
+    wait: (pattern: RegExp, count = 1) => until(() => expect(matching(pattern)).toHaveLength(count)),
+  };
+}
+
+async function share(options: SupervisorOptions): Promise<SharedCluster> {
+  const cluster = await Supervisor.start({ ...options, machine: durableKeyValueMap, attach: true });
+  onTestFinished(() => cluster.stop());
+  return cluster;
+}
+
+/** Creates a cluster in which every peer has saved the keys, and stops it. */
+async function fill(options: SupervisorOptions): Promise<void> {
+  await using supervisor = await Supervisor.start({ ...options, machine: durableKeyValueMap });
+  const session = supervisor.session();
+  const puts = await Promise.all(KEYS.map((key) => session.propose({ op: "put", key, value: textOf(key) }, PATIENT)));
+  for (const peer of supervisor.peers) await applied(peer, Math.max(...puts.map(({ index }) => index)));
+}
+
+/** Flips a bit in the value of a key in the middle of a store's state. */
+function damageMiddle(store: string): void {
+  const fields = liveFields(dataFile(store)).get("machine leaf value") ?? [];
+  const [field] = fields.filter(({ near }) => near.endsWith(DAMAGED));
+  if (field === undefined) throw new Error(`${store} lacks ${DAMAGED}`);
+  flipBit(dataFile(store), field.at + (field.length >> 1), 0);
+}
+
+/** Attaches to an owner that has verified nothing, and takes over from it. */
+async function takeOver(options: SupervisorOptions) {
+  const owner = await share({ ...options, verify: false, repair: false });
+  const log = keepLog();
+  const next = await share({ ...options, logger: log.logger });
+  await owner.stop();
+  return { next, log, supervisor: await vi.waitUntil(() => next.supervisor, { timeout: 60_000 }) };
+}
+
+test.each(["one directory", "directories and an archive"])(
+  "damage in the middle of a store is found after a takeover, and repaired, without scrubbing: %s",
+  async (layout) => {
+    const directories = emptyDirectories();
+    const isOne = layout === "one directory";
+    const options = isOne ? { directory: directories[0] } : { directories, archive: { url: temporaryFolder() } };
+    await fill(options);
+    damageMiddle(join(directories[isOne ? 0 : 1], "p2"));
+    const { next, log, supervisor } = await takeOver({ ...options, repair: true, scrub: false });
+    await log.wait(/^scrubbing has stopped p2: ERR_STORAGE_CORRUPT/);
+    await until(() => expect(supervisor.configuration.voters.toSorted()).toEqual(["p1", "p2-r1", "p3"]));
+    await log.wait(/^the store of p[13] is sound/, 2);
+    await applied(supervisor.peer("p2-r1"), (await next.session().propose({ op: "get", key: "k" }, PATIENT)).index);
+    const local = { consistency: "local", ...PATIENT } as const;
+    expect(await supervisor.peer("p2-r1").query({ op: "get", key: DAMAGED }, local)).toBe(textOf(DAMAGED));
+  },
+);
+
+test("a damaged store serves nothing wrong before it is verified", async () => {
+  const directory = temporaryFolder();
+  await fill({ directory });
+  damageMiddle(join(directory, "p1"));
+  const { next, supervisor } = await takeOver({ directory });
+  // The check in the background may be first, and has stopped the peer then.
+  await supervisor.transferLeadership("p1", PATIENT).catch(() => {});
+  expect(await Promise.all(KEYS.map((key) => get(next, key)))).toEqual(KEYS.map(textOf));
+  await until(async () => expect((await supervisor.peer("p1").status()).state).toBe("given-up"));
+});
+
+test("a cold start, and a takeover with `verify` set, find the damage before the peer starts", async () => {
+  const directory = temporaryFolder();
+  await fill({ directory });
+  damageMiddle(join(directory, "p2"));
+  const cold = keepLog();
+  const owner = await share({ directory, logger: cold.logger });
+  await cold.wait(/p2 .* is broken/);
+  await owner.stop();
+  const { log } = await takeOver({ directory, verify: "full" });
+  await log.wait(/p2 .* is broken/);
+  for (const { matching } of [cold, log]) expect(matching(/^scrubbing/)).toEqual([]);
+});
+
+test("a disk that returns after a takeover is verified in full before its peer starts", async () => {
+  const directories = emptyDirectories();
+  await fill({ directories });
+  damageMiddle(join(directories[1], "p2"));
+  const mount = unmount(directories[1]);
+  const { log } = await takeOver({ directories });
+  mount();
+  await log.wait(/p2 .* is broken/);
+  expect(log.matching(/^scrubbing/)).toEqual([]);
+});
+
+test("objects are verified in the background too", async () => {
+  // Classes that are given directly would share one cluster in this thread.
+  const classes = new URL("../../object/fixtures/help-desk.ts", import.meta.url);
+  const options = { directory: temporaryFolder(), attach: true, peers: 1 } as const;
+  const log = keepLog();
+  await using owner = await open(classes, options);
+  await using _next = await open(classes, { ...options, logger: log.logger });
+  await owner.stop();
+  await log.wait(/^the store of p1 is sound/);
+});
+
+/** The ids of the running processes that read stores for this one. */
+function readers(): number[] {
+  const read = (file: string) => {
+    try {
+      return readFileSync(file, "utf8");
+    } catch {
+      // The thread or the process has ended.
+      return "";
+    }
+  };
+  const pids = readdirSync("/proc/self/task").flatMap((task) => read(`/proc/self/task/${task}/children`).split(" "));
+  return pids.filter((pid) => pid !== "" && read(`/proc/${pid}/cmdline`).includes("reading-process")).map(Number);
+}
+
+test.runIf(existsSync(`/proc/self/task/${process.pid}/children`))("a stop ends the verification", async () => {
+  const directory = temporaryFolder();
+  const { next, log } = await takeOver({ directory });
+  // From here on, a reader belongs to the verification in the background.
+  await get(next, "k");
+  await until(() => {
+    if (log.matching(/^the store of p\d is sound/).length === 3) return;
+    expect(readers().map((pid) => process.kill(pid, "SIGSTOP"))).toEqual([true]);
+  });
+  await next.stop();
+  await until(() => expect(readers()).toEqual([]));
+  expect(readdirSync(directory).sort()).toEqual(["cluster.json", "p1", "p2", "p3"]);
+});
