@@ -1,0 +1,48 @@
+import { join } from "node:path";
+import { integer, listOf, option, someOf } from "../src/cli/bench/harness/options.ts";
+import { BUILD } from "./build.ts";
+import { compile } from "./compile.ts";
+import { compareWithFirst, folderOption, ROUNDS, runScript } from "./script.ts";
+import { forkSubject } from "./subject.ts";
+import type { App, Setup } from "./takeover/app-process.ts";
+
+const WARM_UP_MS = 500;
+const NOTE = "The pause is the longest call of an attached process, which writes one object at a time and takes over.";
+
+await runScript({
+  name: "takeover",
+  summary: "how long calls pause when the owner of a directory ends; needs a build",
+  options: {
+    objects: option(listOf(integer()), "how many objects of 1 KB are stored", "1000,200000", "100,1000"),
+    ends: option(someOf(["stop", "kill"]), "how the owner ends", "stop,kill"),
+    checkout: folderOption("another built checkout to measure, instead of this one"),
+    runs: { ...ROUNDS, default: "5" },
+  },
+  async run(context, { objects: sizes, ends, checkout, runs }) {
+    await compile(context.folder, ["takeover/app-process.ts"]);
+    const build = checkout === undefined ? BUILD : join(checkout, "dist/index.js");
+    const start = (objects: number) => {
+      const setup: Setup = { build, directory: join(context.folder, `${objects}`), objects };
+      return forkSubject<App>(join(context.folder, "app-process.mjs"), setup, { execArgv: [], signal: context.signal });
+    };
+    for (const objects of sizes) {
+      context.progress(`storing ${objects} objects`);
+      await using filler = await start(objects);
+      await filler.fill();
+    }
+    for (const end of ends) {
+      const contestants = sizes.map((objects) => ({
+        series: `${objects} objects`,
+        async run() {
+          await using owner = await start(objects);
+          await using next = await start(objects);
+          await next.begin(WARM_UP_MS);
+          if (end === "kill") owner.kill();
+          else await owner[Symbol.asyncDispose]();
+          return { figures: { "pause ms": await next.longestCallMs() } };
+        },
+      }));
+      await compareWithFirst(context, { parameters: { end }, notes: [NOTE], runs }, contestants);
+    }
+  },
+});
