@@ -41,6 +41,8 @@ export type RaftErrorCode =
   | "ERR_DUPLICATE_KEY"
   /** An index is still being built, or some objects have duplicate or invalid keys. */
   | "ERR_INDEX_UNAVAILABLE"
+  /** The objects were opened with `readOnly: true`, and the call or the start would change them. Nothing was changed. */
+  | "ERR_READ_ONLY"
   /** An option is misspelt or out of range; the message quotes it. */
   | "ERR_INVALID_OPTION"
   /** The cluster has no peer of this name. */

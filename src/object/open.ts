@@ -41,7 +41,8 @@ const NO_UPGRADE: Upgrade = { class: undefined, argument: undefined, ignoreCodeH
  * classes, these replace them: the earlier handles, with their subscriptions and consumers, forward to the new objects.
  * If this call fails, they keep their own.
  * @throws RaftError as `Supervisor.start` or `Host.start` does; `ERR_MACHINE_MODULE` if a class cannot be replicated;
- * `ERR_INVALID_OPTION` if the data is that of `replicate`. Nothing is left running after an error.
+ * `ERR_INVALID_OPTION` if the data is that of `replicate`; `ERR_READ_ONLY` if `readOnly` is set, and the data would have to
+ * be created or upgraded. Nothing is left running after an error.
  */
 export async function open<Classes extends ClassesByName & Openable<Classes>>(
   classes: Classes | URL | string,
@@ -62,8 +63,15 @@ export async function open<Classes extends ClassesByName & Openable<Classes>>(
   checkHome();
   if (typeof all !== "object" || all === null) throw invalidOption("", "an object", all);
   OPEN.check(all, warningsTo(parseOptions({ logger: all.logger }).logger));
-  const { idempotencyMs, eventRetentionMs, runTimers, objectCacheBytes, cacheBytes, ...options } = all;
-  const settings = parseObjectOptions({ idempotencyMs, eventRetentionMs, runTimers, objectCacheBytes, cacheBytes });
+  const { idempotencyMs, eventRetentionMs, runTimers, readOnly, objectCacheBytes, cacheBytes, ...options } = all;
+  const settings = parseObjectOptions({
+    idempotencyMs,
+    eventRetentionMs,
+    runTimers,
+    readOnly,
+    objectCacheBytes,
+    cacheBytes,
+  });
   const isModule = typeof classes === "string" || classes instanceof URL;
   const source = isModule ? parseOptions({ machine: classes }).machine.module : classes;
   // Validate before the objects of an earlier call are replaced.

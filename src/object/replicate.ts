@@ -19,6 +19,7 @@ const REPLICATE = strictOptions<ReplicateOptions & ReplicateOnHostsOptions>(
     idempotencyMs: true,
     eventRetentionMs: true,
     runTimers: true,
+    readOnly: true,
     argument: true,
     upgrade: true,
     etcd: true,
@@ -59,8 +60,8 @@ export interface ReplicateOnHostsOptions<Class extends Replicable = Replicable>
  * is passed and this thread has already opened the directory with a class, this one replaces it: the earlier handles,
  * with their subscriptions and consumers, forward to the new object. If this call fails, they keep their own.
  * @throws RaftError as `Supervisor.start` or `Host.start` does; `ERR_MACHINE_MODULE` if the class cannot be replicated,
- * if its constructor or `migrate` throws, or if the data was written by a higher `version` of it. Nothing is left
- * running after an error.
+ * if its constructor or `migrate` throws, or if the data was written by a higher `version` of it; `ERR_READ_ONLY` if
+ * `readOnly` is set, and the data would have to be created or upgraded. Nothing is left running after an error.
  */
 export async function replicate<Class extends Replicable & WithReads<Class>>(
   source: Class | URL | string,
@@ -81,7 +82,7 @@ export async function replicate<Class extends Replicable & WithReads<Class>>(
   checkHome();
   if (typeof all !== "object" || all === null) throw invalidOption("", "an object", all);
   REPLICATE.check(all, warningsTo(parseOptions({ logger: all.logger }).logger));
-  const { argument, upgrade: upgradeOptions, idempotencyMs, eventRetentionMs, runTimers, ...options } = all;
+  const { argument, upgrade: upgradeOptions, idempotencyMs, eventRetentionMs, runTimers, readOnly, ...options } = all;
   const classSource = parseSource(source, argument);
   const upgrade = parseUpgrade(upgradeOptions, classSource);
   const code = { ...classSource, isMany: false };
@@ -89,6 +90,7 @@ export async function replicate<Class extends Replicable & WithReads<Class>>(
     idempotencyMs,
     eventRetentionMs,
     runTimers,
+    readOnly,
     cacheBytes: Number.POSITIVE_INFINITY,
   });
   if ("etcd" in options) {

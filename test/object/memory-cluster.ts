@@ -71,7 +71,8 @@ export class MemoryCluster {
       commandBytes = 1 << 20,
       isAlone = false,
       cacheBytes = 1 << 30,
-      runTimers = true,
+      readOnly = false as boolean,
+      runTimers = !readOnly,
       eventRetentionMs = undefined as number | undefined,
       holdsTimers = (): boolean => false,
       stuckMs = 60_000,
@@ -94,7 +95,7 @@ export class MemoryCluster {
       source instanceof URL
         ? await loadClasses({ source: source.href, isMany, argument: undefined }, cacheBytes, { stuckMs, logger })
         : this.#load(source, isMany, cacheBytes);
-    return serve(backend, loaded, { ...settings, logger, cacheBytes, runTimers, eventRetentionMs });
+    return serve(backend, loaded, { ...settings, logger, cacheBytes, runTimers, readOnly, eventRetentionMs });
   }
 
   #load(source: unknown, isMany: boolean, cacheBytes: number) {

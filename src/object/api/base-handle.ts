@@ -7,6 +7,7 @@ import type { Metric } from "../../monitoring/metrics.ts";
 import { MAX_TIMER_MS } from "../../timers.ts";
 import { checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES } from "../common/limits.ts";
 import { nameOf, SINGLETON } from "../common/object-names.ts";
+import { checkWritable } from "../common/read-only.ts";
 import {
   type ConsumeOptions,
   type EventConsumer,
@@ -41,7 +42,10 @@ const ENQUEUE = strictOptions<TaskOptions & ObjectCallOptions>("enqueue: ", {
   idempotencyKey: true,
 });
 
-/** What the results of `open` and `replicate` have in common. */
+/**
+ * What the results of `open` and `replicate` have in common. With the option `readOnly`, the methods that change anything
+ * reject with a RaftError `ERR_READ_ONLY`.
+ */
 export class ObjectHandle<Event = unknown> implements AsyncDisposable {
   readonly #served: HandleTarget;
   #stopped: Promise<void> | undefined;
@@ -69,6 +73,7 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
     handler: EventHandler<Consumed>,
     options: ConsumeOptions = {},
   ): Promise<EventConsumer> {
+    checkWritable(this.#served, "consume");
     CONSUME.check(options, this.#served.warnOnce);
     const { leaseMs = LEASE_MS, from = "oldest" } = options;
     const served = this.#served;
@@ -98,6 +103,7 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
    * @throws RaftError `ERR_INVALID_OPTION`; the errors of `Session`.
    */
   async removeConsumer(name: string): Promise<boolean> {
+    checkWritable(this.#served, "removeConsumer");
     const consumer = named(name);
     await this.#allHandlers.get(`consumer ${name}`)?.stop();
     return (await sendConsume(this.#served.session, "remove", "", consumer)) !== null;
@@ -110,6 +116,7 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
    * @throws RaftError `ERR_INVALID_OPTION`, also for an unknown consumer; the errors of `Session`.
    */
   async skipEvent(name: string, position: number): Promise<boolean> {
+    checkWritable(this.#served, "skipEvent");
     const { session } = this.#served;
     if (!(Number.isSafeInteger(position) && position >= 1))
       throw invalidOption("position", "that of an event", position);
@@ -152,6 +159,7 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
     options: WorkOptions = {},
   ): Promise<TaskWorker> {
     const served = this.#served;
+    checkWritable(served, "work");
     checkQueue(queue);
     const key = `worker ${queue}` as const;
     const { rate, ...settings } = parseWorkOptions(options);

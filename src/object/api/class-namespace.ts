@@ -18,6 +18,7 @@ import { mistakeOfPath, mistakeOfSelect } from "../classes/mistakes.ts";
 import type { EventOf, Methods, ReadName, Replicable } from "../classes/types.ts";
 import { checkLimit, checkName, checkPrefix, MAX_ID_BYTES, MAX_NAME_BYTES, MAX_PAGE } from "../common/limits.ts";
 import { idIn, nameOf } from "../common/object-names.ts";
+import { checkWritable } from "../common/read-only.ts";
 import type { ObjectEvent, ObjectEventsOptions } from "../events/read-events.ts";
 import { EVENTS } from "../events/read-events.ts";
 import type { Subscriptions } from "../events/subscriptions.ts";
@@ -250,6 +251,7 @@ export class ClassObjects<Class extends Replicable> {
    */
   dropIndex(name: string): Promise<boolean>;
   async dropIndex(name: string, ignored?: unknown): Promise<boolean> {
+    checkWritable(this.#served, "dropIndex");
     warnOfOptions(this.#served, "dropIndex", ignored);
     checkName("index", name, MAX_NAME_BYTES);
     if (this.#description.indexes.some((index) => index.name === name)) {
@@ -265,6 +267,7 @@ export class ClassObjects<Class extends Replicable> {
    * @throws RaftError as a call does.
    */
   async migrateAll(options: Pick<ObjectCallOptions, "signal"> = {}): Promise<MigrationResult> {
+    checkWritable(this.#served, "migrateAll");
     MIGRATE_ALL.check(options);
     return migrateAll(this.#served, this.#name, options.signal);
   }

@@ -29,7 +29,7 @@ const SUCCESSORS: Readonly<Record<Standing, readonly Standing[]>> = {
 export class Committer {
   readonly #store: StoreClient;
   readonly #clock: Clock;
-  /** Defined for the sole owner of a store. */
+  /** Defined for the sole owner of a store, unless it is read-only. */
   readonly #directLeases: DirectLeases | undefined;
   #standing: Standing;
   /** The time from the start of the last batch to the end of its commit, if that commit had a conflict. */

@@ -73,6 +73,8 @@ export interface ExecutorOptions {
   readonly maxPendingBytes: number;
   /** Whether no other executor can commit right now. Undefined if the store is shared. */
   readonly isAlone: (() => boolean) | undefined;
+  /** See `Work.isReadOnly`. Such an executor sends no command. Default false. */
+  readonly isReadOnly?: boolean;
   /** Why the cluster is currently not responding, for the errors of calls that time out. */
   readonly stallCause?: () => StallCause;
 }
@@ -91,7 +93,7 @@ export interface ExecutorOptions {
  */
 export class Executor {
   readonly commitFeed: CommitFeed;
-  /** Undefined if the store is shared. */
+  /** Undefined if the store is shared or read-only. */
   readonly directLeases: DirectLeases | undefined;
   /** See `Head.heir`. It is known once `open` has resolved. */
   heir: string | undefined;
@@ -120,7 +122,7 @@ export class Executor {
     const queue = new CallQueue(clock, options.maxPendingBytes, options.stallCause);
     const timers = new TimerWatch(timerClasses, clock, onTimerFailure);
     const commitFeed = new CommitFeed(isAlone !== undefined, clock);
-    this.directLeases = isAlone && new DirectLeases();
+    this.directLeases = options.isReadOnly ? undefined : isAlone && new DirectLeases();
     const committer = new Committer(store, clock, this.directLeases);
     this.#options = options;
     this.#runner = runner;
@@ -273,8 +275,10 @@ export class Executor {
     if (batch.isDeferred && calls.length === 0) this.#suspects.add("pessimistic", NO_TIMERS, work.calls[0]?.number);
     if (calls.length > 0 || effects.length > 0) store.forgetAnswers();
     // If another executor has committed meanwhile, an empty commit queues for the lease, during which the version stays.
-    if (unanswered && effects.length === 0 && !(await store.answerAhead(unanswered, timeouts.timeoutMs())))
-      await this.#commit([], began, timeouts);
+    // A read-only executor can only try again.
+    const isOutdated =
+      unanswered && effects.length === 0 && !(await store.answerAhead(unanswered, timeouts.timeoutMs()));
+    if (isOutdated && !work.isReadOnly) await this.#commit([], began, timeouts);
     return batch;
   }
 
@@ -296,6 +300,7 @@ export class Executor {
       receipts,
       lastEvent,
       keepsRows,
+      isReadOnly: this.#options.isReadOnly === true,
       indexes,
       holders,
     };

@@ -14,6 +14,8 @@ export interface FeatureHost {
   readonly stopping: AbortSignal;
   /** Whether no other process can have the objects open. */
   readonly isAlone: () => boolean;
+  /** The option `readOnly`. The session then refuses every command. */
+  readonly isReadOnly: boolean;
   /** Those of the present executor; undefined if the store is shared. */
   readonly directLeases: () => Pick<DirectLeases, "offerTo"> | undefined;
   /** See `Executor.cachedText`. */

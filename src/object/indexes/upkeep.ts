@@ -4,6 +4,7 @@ import type { QueryOptions } from "../../client/call-options.ts";
 import { delay, nextIteration, performance } from "../../timers.ts";
 import { isSameIndex } from "../classes/index-definition.ts";
 import { randomId } from "../common/ids.ts";
+import { unbuiltIndex } from "../common/read-only.ts";
 import { OPEN_MS } from "../executor/executor.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { ask } from "../executor/store-reads.ts";
@@ -33,10 +34,12 @@ import { type AskIndex, findPage } from "./queries.ts";
 const PROGRESS_MS = 2_000;
 const POLL_MS = 20;
 const RETRY_MS = 200;
+/** After how long without progress a read-only process concludes that nobody builds an index. */
+const STALLED_MS = 4_000;
 
 /**
  * Stores the indexes that the classes declare, unless the store has them. After an import it builds the unique ones, so that
- * they are enforced from the first call.
+ * they are enforced from the first call. A read-only process only compares the definitions.
  * @returns all stored indexes.
  * @throws RaftError `ERR_MACHINE_MODULE` if one is stored with another definition; the errors of `Session`.
  */
@@ -51,6 +54,7 @@ export async function defineIndexes(host: FeatureHost): Promise<readonly StoredI
       if (format < INDEX_FORMAT) throw oldOwner("indexes");
       if (format < EACH_FORMAT && definition.each !== undefined) throw oldOwner("indexes with `each`");
       if (findIndex(all, className, definition.name) === undefined) {
+        if (host.isReadOnly) continue;
         all = await send(session, [define, randomId(), className, definition], options);
       }
       const stored = findIndex(all, className, definition.name) as StoredIndex;
@@ -60,6 +64,7 @@ export async function defineIndexes(host: FeatureHost): Promise<readonly StoredI
       throw new RaftError("ERR_MACHINE_MODULE", `${problem}: ${advice}`);
     }
   }
+  if (host.isReadOnly) return all;
   // An import before format 11 does not set `isAwaited`. Only an import leaves a build that has not begun.
   const awaited = all.filter(({ unique, isAwaited, visited }) => isAwaited || (unique && visited === 0));
   const isPending = ({ id, phase }: StoredIndex) => phase === "building" && awaited.some((index) => index.id === id);
@@ -137,6 +142,7 @@ export async function waitForIndex(
   const patienceMs = options.timeoutMs ?? Number.POSITIVE_INFINITY;
   const until = performance.now() + patienceMs;
   const query = askIndex(host, options, patienceMs);
+  if (host.isReadOnly) return probe(query, className, name);
   // The problems of an index count only once it is verified, since they may be stale.
   await probe(query, className, name).catch((error: RaftError) => error.objects ?? Promise.reject(error));
   const { format = 0, indexes = [] } = await ask<Head>(host.session, HEAD, options);
@@ -207,19 +213,30 @@ async function probe(query: AskIndex, className: string, name: string): Promise<
   await findPage(query, className, name, { limit: 1, select: [] });
 }
 
-/** Sends the requests of one query. While the index is being built it waits, for up to `patienceMs`. */
+/**
+ * Sends the requests of one query. While the index is being built it waits, for up to `patienceMs`. A read-only
+ * process waits only while another one may be building it.
+ */
 export function askIndex(
-  { session }: FeatureHost,
+  { session, descriptions, isReadOnly, isAlone }: FeatureHost,
   options: Omit<QueryOptions, "client">,
   patienceMs = options.timeoutMs ?? DEFAULT_OPTIONS.timeoutMs,
 ): AskIndex {
   const until = performance.now() + patienceMs;
   return async (query) => {
-    for (let progress = -1; ; await delay(POLL_MS)) {
+    for (let progress = -1, progressAt = 0; ; await delay(POLL_MS)) {
       const { answer } = await session.read<Awaited<ReturnType<AskIndex>>>(query, options).catch(explainOldOwner);
-      if (!isBuilding(answer) || performance.now() + POLL_MS >= until) return answer;
+      if (isReadOnly && "refusal" in answer && answer.refusal === "unknown") {
+        const isDeclared = descriptions.get(query.class)?.indexes.some(({ name }) => name === query.index);
+        if (isDeclared) throw unbuiltIndex(query.class, query.index);
+      }
+      if (!isBuilding(answer)) return answer;
+      if (answer.progress !== progress) progressAt = performance.now();
+      if (isReadOnly && (isAlone() || performance.now() - progressAt > STALLED_MS))
+        throw unbuiltIndex(query.class, query.index);
+      if (performance.now() + POLL_MS >= until) return answer;
       // The process that began the build may have died.
-      if (answer.progress === progress) await send(session, [INDEX_STEP]).catch(() => {});
+      if (answer.progress === progress && !isReadOnly) await send(session, [INDEX_STEP]).catch(() => {});
       progress = answer.progress;
     }
   };

@@ -1,4 +1,4 @@
-import { RaftError } from "../../base/errors.ts";
+import { invariant, RaftError } from "../../base/errors.ts";
 import { messageOf } from "../../base/thrown.ts";
 import type { ObjectClass } from "../classes/class-definition.ts";
 import { MAX_OBJECT_LENGTH, quote } from "../common/limits.ts";
@@ -46,6 +46,8 @@ class Content {
    */
   initial: object | undefined;
   isAdopted = false;
+  /** The committed rows, if the instance differs from them for good; see `adoptInMemory`. */
+  stored: Lines | undefined;
   /** Why the stored object cannot be instantiated. Its calls in this batch fail with this error. */
   failure: RaftError | undefined;
 }
@@ -101,8 +103,8 @@ export class CachedObject {
 
   /** An estimate of its memory, in bytes. */
   get bytes(): number {
-    const { state, text = "", rowLength } = this.#content;
-    return ENTRY_BYTES + this.name.length + text.length + 2 * rowLength + (state?.bytes ?? 0);
+    const { state, text = "", stored = "", rowLength } = this.#content;
+    return ENTRY_BYTES + this.name.length + text.length + stored.length + 2 * rowLength + (state?.bytes ?? 0);
   }
 
   /** Whether it has grown too large for one row. */
@@ -113,8 +115,8 @@ export class CachedObject {
 
   /** Its text, if it is small and no rows are buffered. Valid only while `isChanged` is false. */
   get committedText(): string | undefined {
-    const { state, text, rows } = this.#content;
-    if (rows.length > 0) return undefined;
+    const { state, text, rows, stored } = this.#content;
+    if (rows.length > 0 || stored !== undefined) return undefined;
     return state instanceof SmallState && state.isStored ? state.text : text;
   }
 
@@ -144,6 +146,11 @@ export class CachedObject {
   /** Adds what another executor has committed. A page that arrives later is newer than this. */
   addChange(rows: Lines): void {
     if (this.next === "") return;
+    const { stored } = this.#content;
+    if (stored !== undefined) {
+      this.discard();
+      this.#add(stored);
+    }
     this.#content.mayRepeat = true;
     this.#add(rows);
   }
@@ -250,6 +257,22 @@ export class CachedObject {
       this.inBatch = "replaced";
       throw content.failure;
     }
+  }
+
+  /**
+   * Runs `instantiate`, and keeps its changes without a commit. Other executors' changes do not fit such an instance, so
+   * the entry also keeps the committed rows, and is built from those again after a change.
+   */
+  adoptInMemory(instantiate: () => void): void {
+    invariant(this.state === undefined, () => `${this.title} has an instance that was not adopted`);
+    let stored = "";
+    this.#takeRows()((key, text) => {
+      if (!text.startsWith(REMOVED)) stored += lineOf(key, text);
+    });
+    this.#add(stored);
+    instantiate();
+    if (this.seal(false) !== "") this.#content.stored = stored;
+    this.keep();
   }
 
   /** The batch is committed. @returns whether the entry is still valid. */

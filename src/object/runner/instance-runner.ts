@@ -30,6 +30,7 @@ export const NO_WORK: Work = {
     format: STORE_FORMAT,
     timers: [],
     dueBy: 0,
+    isReadOnly: false,
     strategy: "optimistic",
     crashed: new Map(),
   },

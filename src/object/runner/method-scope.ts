@@ -7,6 +7,7 @@ import { mistakeOfPath } from "../classes/mistakes.ts";
 import type { Replicable } from "../classes/types.ts";
 import { checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_TIMER_BYTES, quote } from "../common/limits.ts";
 import { classIn, idIn, nameOf, SINGLETON } from "../common/object-names.ts";
+import { unbuiltIndex } from "../common/read-only.ts";
 import type { EnqueueOptions } from "../methods/in-methods.ts";
 import { perThread, type Scope } from "../methods/per-thread.ts";
 import { PAGE_NAMES, planPage } from "../methods/plan-query.ts";
@@ -84,8 +85,11 @@ export class MethodScope implements Scope {
       const mistake = mistakeOfPath(name, loaded, path);
       if (mistake !== undefined) batch.warnings.once(mistake, "ERR_INVALID_OPTION", mistake);
     }
+    const stored = batch.indexes?.forQuery(name, index);
+    if (batch.isReadOnly && stored === undefined && loaded.indexes.some((declared) => declared.name === index))
+      throw transaction.abort(unbuiltIndex(name, index));
     return findInMethod(plan, {
-      index: batch.indexes?.forQuery(name, index),
+      index: stored,
       classes: loaded.classes,
       overrides: transaction.overriding(batch.cache.used.filter((object) => classIn(object.name) === name)),
       ask: (query) => batch.search(query),

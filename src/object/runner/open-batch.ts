@@ -2,6 +2,7 @@ import { invariant, RaftError } from "../../base/errors.ts";
 import { emptyContext } from "../common/async-context.ts";
 import { MAX_INTERRUPTIONS } from "../common/limits.ts";
 import { classIn, idIn } from "../common/object-names.ts";
+import { readOnlyError } from "../common/read-only.ts";
 import { traceSync } from "../common/tracing.ts";
 import { perThread, type Scope } from "../methods/per-thread.ts";
 import { noTasks, taskOf } from "../methods/plan-task.ts";
@@ -71,6 +72,9 @@ const BATCHED_REACH = 3;
 /** How many requests the queries of one call may make. */
 const MAX_SEARCHES = 1_000;
 
+/** The builtins that a read-only batch runs. */
+const READING: readonly Builtin[] = ["exists", "load", "position"];
+
 /** Stands for the outcome of a call that needs an object loaded, or its receipt read. */
 const STALLED = Symbol("stalled");
 
@@ -100,6 +104,7 @@ export class OpenBatch implements TransactionHost, KeySource {
   readonly warnings: Warnings;
   readonly argument: unknown;
   readonly isPeeking: boolean;
+  readonly isReadOnly: boolean;
   readonly indexes: BatchIndexes | undefined;
   readonly effects: Effect[] = [];
   /** See `Batch.assumed`. */
@@ -148,6 +153,7 @@ export class OpenBatch implements TransactionHost, KeySource {
     this.cache = cache;
     this.argument = environment.argument;
     this.isPeeking = interruptions === undefined;
+    this.isReadOnly = work.isReadOnly;
     this.#interruptions = interruptions;
     interruptions?.begin();
     this.#work = work;
@@ -400,6 +406,7 @@ export class OpenBatch implements TransactionHost, KeySource {
     }
     const outcome = this.#run(call);
     if (outcome === STALLED || hasThrown(outcome)) return outcome;
+    if (this.isReadOnly) return { thrown: readOnlyError(`${call.method}() would store its idempotencyKey`) };
     const result = isObject(outcome) ? outcome.serialized : serialize(outcome, "", NO_CLASSES);
     const added = receiptOf(idempotency, now, result);
     this.#receipts.set(key, added);
@@ -449,6 +456,8 @@ export class OpenBatch implements TransactionHost, KeySource {
 
   #runBuiltin({ object, method, args: [key] }: Invocation): Outcome {
     const { transaction } = this;
+    if (this.isReadOnly && !READING.includes(method as Builtin))
+      throw readOnlyError(`the operation "${method}" changes the stored state`);
     switch (method as Builtin) {
       case "create":
         transaction.create(object);

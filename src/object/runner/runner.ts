@@ -94,6 +94,8 @@ export interface Work {
   readonly lastEvent: number;
   /** Whether the store is older than format 4. All objects are then stored as large ones. */
   readonly keepsRows: boolean;
+  /** Whether the batch must have no effects. Migrations then stay in the cache, and a call that changes anything fails. */
+  readonly isReadOnly: boolean;
   /** The indexes whose keys are to be checked. */
   readonly indexes: readonly StoredIndex[];
   /** What the executor has looked up. */

@@ -2,6 +2,7 @@ import { invariant, RaftError } from "../../base/errors.ts";
 import { mistakesOfInstance } from "../classes/mistakes.ts";
 import { MAX_DEPTH, MAX_REACH } from "../common/limits.ts";
 import { classIn, idIn, SINGLETON } from "../common/object-names.ts";
+import { readOnlyError } from "../common/read-only.ts";
 import { AFTER_RETURN, READ_ONLY, type State } from "../state/state.ts";
 import { DELETE, type Effect, EVENT, type FindQuery, RENEW, TASK, TIMER } from "../store/protocol.ts";
 import { callbacksOf } from "../store/tasks.ts";
@@ -24,6 +25,8 @@ export interface TransactionHost {
   readonly argument: unknown;
   /** Whether only the committed state may be seen, and nothing may be added to the batch. */
   readonly isPeeking: boolean;
+  /** See `Work.isReadOnly`. */
+  readonly isReadOnly: boolean;
   /** Undefined if the store has no indexes. */
   readonly indexes: BatchIndexes | undefined;
   /** Runs the user's code. Reentrant: it may be running already. */
@@ -147,6 +150,7 @@ export class Transaction {
       if (outer !== undefined) return this.#reenter(outer, frame, args);
       const outcome = object.exists ? this.#callExisting(frame, args) : this.#callAbsent(frame, args);
       if (frame.isDeleting) this.delete(name);
+      if (frames.length === 0 && this.#host.isReadOnly) this.#checkUnchanged(frame);
       if (frames.length === 0) this.checkKeys();
       return outcome;
     } catch (thrown) {
@@ -182,6 +186,7 @@ export class Transaction {
   /** Deletes an object, now or when its running method returns. @returns whether it exists. */
   delete(name: string): boolean {
     const object = this.use(name);
+    if (this.#host.isReadOnly) throw this.abort(readOnlyError(`the call would delete ${object.title}`));
     const { exists } = object;
     const running = this.#frames.find((frame) => frame.object === object);
     if (running === undefined) {
@@ -281,14 +286,24 @@ export class Transaction {
     }
   }
 
+  /** Ends the outermost call of a read-only batch, whose earlier calls have changed nothing. @throws RaftError `ERR_READ_ONLY` */
+  #checkUnchanged({ object, method }: Frame): void {
+    const changed = this.#reached.find(({ state }) => state?.isChanged);
+    if (changed === undefined && this.effects.length === 0) return;
+    const [op] = this.effects[0] ?? [];
+    const effect = op === EVENT ? "emit an event" : op === TASK ? "change a queue" : "change a timer";
+    throw readOnlyError(`${method}() of ${object.title} would ${changed ? `change ${changed.title}` : effect}`);
+  }
+
   #callExisting(frame: Frame, args: Invocation["args"]): Outcome {
     const { object } = frame;
+    const { isPeeking, isReadOnly, indexes } = this.#host;
     this.#ready(object);
     // Calls must not keep encoding a small object that has grown, even within one batch.
-    if (object.isOutgrown && !this.#host.isPeeking) this.#undoLog.push(object.enlarge());
+    if (object.isOutgrown && !isPeeking && !isReadOnly) this.#undoLog.push(object.enlarge());
     const state = object.state as State;
-    // Only a key can fail after the outermost method, so without indexes that needs no savepoint.
-    const isFinal = this.#frames.length === 0 && !this.#isProbing && this.#host.indexes === undefined;
+    // Only a key or `readOnly` can fail after the outermost method, so without those it needs no savepoint.
+    const isFinal = this.#frames.length === 0 && !this.#isProbing && indexes === undefined && !isReadOnly;
     if (frame.read !== undefined || isFinal) return this.#transact(state, frame, args);
     this.#noteIndexKeys(object);
     const mark = state.mark();
@@ -350,7 +365,8 @@ export class Transaction {
   #ready(object: CachedObject): void {
     if (object.failure !== undefined) throw this.abort(object.failure);
     if (!object.isAdopted) {
-      this.#host.addEffects(this.#instantiate(object));
+      if (this.#host.isReadOnly) object.adoptInMemory(() => this.#instantiate(object));
+      else this.#host.addEffects(this.#instantiate(object));
       this.#host.indexes?.loaded(object);
       this.#keysBefore?.delete(object);
     }

@@ -29,14 +29,19 @@ export async function serveInDirectory(
   const parsed = parseOptions(options);
   const { directory, directories, stuckMs, attach, maxPendingBytes } = parsed;
   const logCacheBytes = options.logCacheBytes ?? options.cacheBytes ?? fitted(LOG_CACHE_BYTES);
-  const storeOptions = withObjectStore({ ...options, logCacheBytes }, stuckMs, { isShared: attach });
-  const startOwner = (own: SupervisorOptions) => {
+  const readOnly = settings.readOnly ? await import("./read-only-directory.ts") : undefined;
+  const archive = readOnly === undefined ? options.archive : readOnly.archiveOf(parsed);
+  const storeOptions = withObjectStore({ ...options, logCacheBytes, archive }, stuckMs, { isShared: attach });
+  const startOwner = async (own: SupervisorOptions) => {
+    if (readOnly !== undefined) return readOnly.checkFormat(parsed).then(() => Supervisor.start(own));
     if (directories !== undefined) return startSpread(directories, { options: own, stuckMs, upgrade });
     return directory === undefined
       ? Supervisor.start(own)
       : startUpgraded(directory, { options: own, stuckMs, upgrade }, code.isMany);
   };
   const start = async (): Promise<Started> => {
+    // Attaching would create the directory.
+    if (attach) await readOnly?.findDirectories(parsed);
     const loaded = await loadClasses(code, settings.cacheBytes, parsed);
     try {
       const engine = await (attach
@@ -54,6 +59,8 @@ export async function serveInDirectory(
   const paths = directories?.toSorted() ?? (directory === undefined ? undefined : [realPathOf(directory)]);
   if (typeof code.source === "string" || paths === undefined) return start();
   const evaluation = { catalog: readCatalog(code.source, code.isMany), maxPendingBytes, start };
-  const { group, served } = await joinGroup(JSON.stringify(paths), evaluation);
+  // Read-only objects neither replace those that may write, nor are replaced by them.
+  const key = JSON.stringify(paths) + (settings.readOnly ? " read-only" : "");
+  const { group, served } = await joinGroup(key, evaluation);
   return { served: new Forwarder(group, evaluation, served).target, engines: group.engines };
 }

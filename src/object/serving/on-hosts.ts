@@ -19,8 +19,9 @@ export async function serveOnHosts(
   const loaded = await loadClasses(code, settings.cacheBytes, parsed);
   try {
     const storeOptions = withObjectStore(options, stuckMs, { isShared: true });
-    const engine = await startStoreHost(storeOptions).catch(async (error: unknown) => {
-      if (!needsUpgrade(error)) throw error;
+    const start = settings.readOnly ? (await import("./read-only-host.ts")).startReadOnlyHost : startStoreHost;
+    const engine = await start(storeOptions).catch(async (error: unknown) => {
+      if (settings.readOnly || !needsUpgrade(error)) throw error;
       const { upgradePrefix } = await import("../legacy/upgrade-prefix.ts");
       return upgradePrefix({ options: storeOptions, stuckMs, upgrade }, error);
     });

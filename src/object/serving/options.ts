@@ -15,6 +15,13 @@ export interface CommonObjectOptions {
   readonly eventRetentionMs?: number | undefined;
   /** Whether this process runs the timers of its classes. Turn it off in a script beside the app. Default true. */
   readonly runTimers?: boolean | undefined;
+  /**
+   * Whether this process leaves the stored state as it is, for a script, a canary or a restored copy. It migrates objects
+   * only in memory, defines no index, and ignores `runTimers` and `eventRetentionMs`. Whatever would change anything
+   * rejects with `ERR_READ_ONLY`. So does the start, if the directory or prefix is empty or has an earlier format.
+   * It never restores from `archive`, and ignores that option without `attach`. Default false.
+   */
+  readonly readOnly?: boolean | undefined;
 }
 
 /** The options that `open` adds to those of its cluster. */
@@ -33,6 +40,7 @@ export interface ObjectSettings {
   readonly idempotencyMs: number;
   readonly eventRetentionMs?: number | undefined;
   readonly runTimers: boolean;
+  readonly readOnly: boolean;
   /** The budget of the object cache. */
   readonly cacheBytes: number;
 }
@@ -49,6 +57,7 @@ export const objectOptionsSchema = optionsObject("", {
   idempotencyMs: v.optional(duration, DAY_MS),
   eventRetentionMs: v.optional(duration),
   runTimers: v.optional(v.boolean("true or false"), true),
+  readOnly: v.optional(v.boolean("true or false"), false),
   objectCacheBytes: bytes,
   cacheBytes: bytes,
 });
@@ -56,5 +65,9 @@ export const objectOptionsSchema = optionsObject("", {
 /** @throws RaftError `ERR_INVALID_OPTION` */
 export function parseObjectOptions(options: ManyObjectOptions): ObjectSettings {
   const { objectCacheBytes, cacheBytes, ...others } = parseStrictly(objectOptionsSchema, options);
-  return { ...others, cacheBytes: cacheBytesOf("objectCacheBytes", objectCacheBytes, cacheBytes) ?? fitted(64 << 20) };
+  return {
+    ...others,
+    ...(others.readOnly && { runTimers: false, eventRetentionMs: undefined }),
+    cacheBytes: cacheBytesOf("objectCacheBytes", objectCacheBytes, cacheBytes) ?? fitted(64 << 20),
+  };
 }

@@ -10,6 +10,7 @@ import { emptyContext } from "../common/async-context.ts";
 import { randomId } from "../common/ids.ts";
 import { quote } from "../common/limits.ts";
 import { SINGLETON } from "../common/object-names.ts";
+import { readOnlyError } from "../common/read-only.ts";
 import { Retention } from "../events/retention.ts";
 import { Executor, OPEN_MS, type Tally } from "../executor/executor.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
@@ -91,7 +92,9 @@ export async function serve(
   settings: CallSettings & ObjectSettings,
 ): Promise<Served> {
   const { maxCommandBytes, maxPendingBytes, logger, idempotencyMs, eventRetentionMs, runTimers } = settings;
-  const { session, clock, isAlone } = backend;
+  const { readOnly: isReadOnly } = settings;
+  const { clock, isAlone } = backend;
+  const session = isReadOnly ? withoutCommands(backend.session) : backend.session;
   const commandBytes = Math.min(MAX_COMMAND_BYTES, Math.max(MIN_COMMAND_BYTES, maxCommandBytes));
   const warn = warnerOf(logger, clock);
   const warnOnce = onceWarnerOf(logger);
@@ -100,16 +103,16 @@ export async function serve(
   }
   const shared = withCommitFeed(session, () => executor.commitFeed);
   const executor: Executor = new Executor({
-    ...{ runner, session: shared, clock, maxPendingBytes, isAlone },
+    ...{ runner, session: shared, clock, maxPendingBytes, isAlone, isReadOnly },
     store: new StoreClient(session, randomId(), commandBytes),
     timerClasses: runTimers ? [...descriptions.keys()] : [],
     onTimerFailure: (timer) => warn(failureOf(timer)),
     onWarning: warnOnce,
-    stallCause: () => session.stallCause,
+    stallCause: () => backend.session.stallCause,
   });
   const stopping = new AbortController();
   const served: Served = {
-    ...{ executor, descriptions, maxCommandBytes, idempotencyMs, backend, warn, warnOnce },
+    ...{ executor, descriptions, maxCommandBytes, idempotencyMs, backend, warn, warnOnce, isReadOnly },
     session: shared,
     directLeases: () => (backend.isImmediate ? undefined : executor.directLeases),
     cachedText: (object, version) => executor.cachedText(object, version),
@@ -125,7 +128,8 @@ export async function serve(
   };
   void backend.ended.then(() => {
     // Only a failure has a cause. The engine has logged it; an app with nothing but timers would never learn of it.
-    const failure = session.stopReason?.cause === undefined ? undefined : session.stopReason;
+    const { stopReason } = backend.session;
+    const failure = stopReason?.cause === undefined ? undefined : stopReason;
     if (failure !== undefined && logger === undefined) warn(failure);
     return stopExecutor(served, failure ?? new RaftError("ERR_STOPPED", "the object's cluster has stopped"));
   });
@@ -136,13 +140,24 @@ export async function serve(
     await served.retention?.open();
     await executor.open();
     void emptyContext().runInAsyncScope(() => served.retention?.run());
-    void emptyContext().runInAsyncScope(() => finishIndexes(served, indexes));
-    if (descriptions.has(SINGLETON)) await callBuiltin(served, "create", SINGLETON, { patienceMs: OPEN_MS });
+    if (!isReadOnly) void emptyContext().runInAsyncScope(() => finishIndexes(served, indexes));
+    if (descriptions.has(SINGLETON))
+      await callBuiltin(served, isReadOnly ? "load" : "create", SINGLETON, { patienceMs: OPEN_MS });
     return served;
   } catch (error) {
     await stopServing(served, "the objects could not be opened");
     throw error;
   }
+}
+
+/** Enforces `readOnly`: every command of the objects passes through their session. Other checks only give better errors. */
+function withoutCommands(session: Backend["session"]): Backend["session"] {
+  return {
+    read: (query, options) => session.read(query, options),
+    propose: () => Promise.reject(readOnlyError("this would change the stored state")),
+    ...(session.readNow && { readNow: session.readNow.bind(session) }),
+    ...(session.restarts && { restarts: session.restarts }),
+  };
 }
 
 /** The session of the executor and all its waiters. They must use this one object to share a watch. */

@@ -82,8 +82,9 @@ export async function serveInMemory<Classes extends ClassesByName & Openable<Cla
     const due = nextTaskDue(store.state, queueObject(queue));
     return due === null ? null : Math.max(due, blockedUntil ?? due);
   };
+  const timerClasses = settings.runTimers ? [...catalog.keys()] : [];
   const firstDue = () => {
-    const dues = [nextDue(store.state, [...catalog.keys()]), ...workers().map(taskDue)].filter((due) => due !== null);
+    const dues = [nextDue(store.state, timerClasses), ...workers().map(taskDue)].filter((due) => due !== null);
     return dues.length === 0 ? null : Math.min(...dues);
   };
   const advance = async (ms: number) => {
