@@ -34,11 +34,11 @@ await app.Product.get("nut").setPrice(300);
 await app.Product.delete("pin");
 await app.archived();
 
-// The copies have no archive, timers or workers, so they affect nothing.
+// The copies are read-only, so they affect nothing.
 await restore("./shop-archive", "./before", { at: before, peers: 1 });
 await restore("./shop-archive", "./after", { at: after, peers: 1 });
-await using good = await open({ Product }, { directory: "./before", peers: 1, runTimers: false });
-await using bad = await open({ Product }, { directory: "./after", peers: 1, runTimers: false });
+await using good = await open({ Product }, { directory: "./before", peers: 1, readOnly: true });
+await using bad = await open({ Product }, { directory: "./after", peers: 1, readOnly: true });
 let next: string | undefined;
 do {
   const page = await good.Product.list({ after: next });

@@ -71,8 +71,8 @@ export class MemoryCluster {
       commandBytes = 1 << 20,
       isAlone = false,
       cacheBytes = 1 << 30,
-      readOnly = false as boolean,
-      runTimers = !readOnly,
+      readOnly = false,
+      runTimers = true,
       eventRetentionMs = undefined as number | undefined,
       holdsTimers = (): boolean => false,
       stuckMs = 60_000,
@@ -95,7 +95,14 @@ export class MemoryCluster {
       source instanceof URL
         ? await loadClasses({ source: source.href, isMany, argument: undefined }, cacheBytes, { stuckMs, logger })
         : this.#load(source, isMany, cacheBytes);
-    return serve(backend, loaded, { ...settings, logger, cacheBytes, runTimers, readOnly, eventRetentionMs });
+    return serve(backend, loaded, {
+      ...settings,
+      logger,
+      cacheBytes,
+      runTimers: runTimers && !readOnly,
+      readOnly,
+      eventRetentionMs,
+    });
   }
 
   #load(source: unknown, isMany: boolean, cacheBytes: number) {

@@ -15,6 +15,9 @@ import { STORE_FORMAT } from "../store/protocol.ts";
 
 // What precedes the start of a cluster with `readOnly`. That start neither seals the cluster nor writes a marker.
 
+/** No earlier version writes an archive. Its first base precedes the seal, so a copy's stores may not show that format. */
+const FIRST_ARCHIVED_FORMAT = 11;
+
 /** A read-only owner needs its archive only for the commits of attached processes. It never takes one over. */
 export function archiveOf({ archive, attach }: ParsedOptions): SupervisorOptions["archive"] {
   return attach && archive !== undefined ? { ...archive, restore: false } : undefined;
@@ -38,8 +41,8 @@ export async function checkFormat(options: ParsedOptions): Promise<void> {
   const place = found.join(", ");
   const reports: StoreReport[] = [];
   for (const directory of found) {
-    const { cluster, peers } = readIdentity(directory);
-    const format = readMarker(directory, cluster)?.format ?? 0;
+    const { cluster, peers, isFromArchive } = readIdentity(directory);
+    const format = readMarker(directory, cluster)?.format ?? (isFromArchive ? FIRST_ARCHIVED_FORMAT : 0);
     if (format >= STORE_FORMAT) return;
     if (format === 1) throw wouldUpgrade(place);
     reports.push(...(await inspectStores(directory, Object.keys(peers))));

@@ -21,7 +21,7 @@ async function setUp(options = {}) {
   return { cluster, old, app, propose };
 }
 
-describe.each([{ isAlone: true }, { answersAtOnce: true }, { cacheBytes: 0 }])("with %o", (options) => {
+describe.each([{ isAlone: true, answersAtOnce: true }, { cacheBytes: 0 }])("with %o", (options) => {
   test("reads see migrated objects, and propose nothing", async () => {
     const { app, propose } = await setUp(options);
     for (let round = 0; round < 2; round++) {
@@ -114,8 +114,11 @@ test("a query in a method that is overtaken by a commit runs again, without queu
 });
 
 test("an index that is not stored, or that nobody builds, is unavailable at once", async () => {
-  const { cluster, app } = await setUp({ isAlone: true });
-  const queries = () => [app.Cart.find("byCents"), app.Cart.count("byCents"), app.Cart.waitForIndex("byCents")];
+  const { cluster, old, app } = await setUp();
+  // The command that defines an index also builds a small one.
+  await Promise.all(Array.from({ length: 1_100 }, (_, id) => old.Cart.get(String(id)).add(1)));
+  await using alone = await cluster.openMany({ Cart }, { readOnly: true, isAlone: true });
+  const queries = () => [alone.Cart.find("byCents"), alone.Cart.count("byCents"), alone.Cart.waitForIndex("byCents")];
   await expect(app.Cart.get("small").query("byCents")).rejects.toMatchObject(UNBUILT);
   expect(await Promise.allSettled(queries())).toMatchObject(Array(3).fill({ reason: UNBUILT }));
   await cluster.store.propose([
