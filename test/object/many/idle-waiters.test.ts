@@ -4,7 +4,7 @@ import type { QueryOptions } from "../../../src/client/call-options.ts";
 import { Restarts } from "../../../src/client/restarts.ts";
 import { emit, RaftError } from "../../../src/index.ts";
 import { type WatchedSession, watchOf } from "../../../src/object/executor/store-watch.ts";
-import { EXCHANGE, type Head, type Query } from "../../../src/object/store/protocol.ts";
+import { EXCHANGE, HEAD, type Head, type Query } from "../../../src/object/store/protocol.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 
 // Workers, consumers and subscriptions that have nothing to do wait to be told, through one watch.
@@ -36,8 +36,16 @@ async function start(isAlone = true) {
       quiet = requests() === before ? quiet + 1 : 0;
     }
   };
+  /** The watch of a shared store pauses between its polls, and then reports the queues that have changed meanwhile. */
+  const caughtUp = () =>
+    until(async () => {
+      const { index } = await cluster.store.read(HEAD);
+      expect(read).toHaveBeenCalledWith(expect.objectContaining({ changedAfter: index }), expect.anything());
+    });
   /** How many queries the work causes, without those that follow a long poll's timeout. */
   const queriesOf = async (work: () => Promise<unknown>) => {
+    await settled();
+    if (!isAlone) await caughtUp();
     await settled();
     read.mockClear();
     await work();
