@@ -63,7 +63,7 @@ export type { ScrubFinding, ScrubReport } from "./monitoring/scrub-report.ts";
 export type { AppliedEntry, TracedMessage, TraceStep } from "./monitoring/trace.ts";
 export type { ObjectHandle } from "./object/api/base-handle.ts";
 export type { ClassObjects, IdPage, ListOptions } from "./object/api/class-namespace.ts";
-export type { MigrationResult } from "./object/api/migrate-all.ts";
+export type { MigrationResult } from "./object/api/migration.ts";
 export type { AllObjects, Objects } from "./object/api/open-handle.ts";
 export type {
   Replicated,

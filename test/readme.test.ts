@@ -55,6 +55,12 @@ test("the archive's recipe is a part of examples/take-back.ts, which another tes
   for (const block of blocks) expect(await read("examples/take-back.ts")).toContain(block);
 });
 
+test("the recipes for migrations are parts of examples/rename-field.ts, which another test runs", async () => {
+  const blocks = codeBlocks(await read("docs/guides/migrations.md"));
+  expect(blocks).toHaveLength(4);
+  for (const block of blocks) expect(await read("examples/rename-field.ts")).toContain(block);
+});
+
 test("the table of options has every option, and no other", async () => {
   const table = (await read("docs/reference/options.md")).split("\n## ")[0] ?? "";
   const named = [...table.matchAll(/^\| `(\w+)` +\|/gm)].map(([, name]) => name);

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import FencedLock from "../../examples/fenced-lock.ts";
 import JobQueue from "../../examples/job-queue.ts";
 import RateLimiter from "../../examples/rate-limiter.ts";
+import { Contracted, Expanded, Original, Reverted } from "../../examples/rename-field.ts";
 import ShoppingCart from "../../examples/shopping-cart.ts";
 import { openInMemory } from "../../src/testing/memory/open-in-memory.ts";
 import { MemoryCluster } from "./memory-cluster.ts";
@@ -58,4 +59,39 @@ test("the shop sells a whole cart or nothing", async () => {
   await shop.checkOut("bob");
   expect(await shop.show("bob")).toEqual(new Map());
   await expect(shop.checkOut("ann")).rejects.toThrow("there are only 0 of apple");
+});
+
+test("a field is renamed in two releases, each of which serves beside the one before it", async () => {
+  const cluster = new MemoryCluster();
+  const original = (await cluster.openMany({ Order: Original })).Order;
+  await original.get("idle").add(7);
+  const expanded = (await cluster.openMany({ Order: Expanded })).Order;
+  for (const orders of [original, expanded, original, expanded]) await orders.get("1").add(1);
+  expect([await original.get("1").due(), await expanded.get("1").due()]).toEqual([4, 4]);
+  await original.get("1").add(1);
+  expect(await expanded.migrateAll()).toEqual({ objects: 2, failed: [] });
+
+  const contracted = (await cluster.openMany({ Order: Contracted })).Order;
+  for (const id of ["1", "new"]) {
+    for (const orders of [contracted, expanded, contracted]) await orders.get(id).add(1);
+    await expect(original.get(id).due()).rejects.toMatchObject({ code: "ERR_MACHINE_MODULE" });
+  }
+  for (const orders of [expanded, contracted]) {
+    expect(await Promise.all(["idle", "1", "new"].map((id) => orders.get(id).due()))).toEqual([7, 8, 3]);
+  }
+  await cluster.store.stop();
+});
+
+test("a migration that was not compatible is undone without losing a write", async () => {
+  const first = await openInMemory({ Order: Original });
+  for (const id of ["idle", "1"]) await first.Order.get(id).add(5);
+  await first.stop();
+  const withdrawn = await openInMemory({ Order: Contracted }, { from: first });
+  for (const id of ["1", "new"]) await withdrawn.Order.get(id).add(1);
+  await withdrawn.stop();
+  const reverted = await openInMemory({ Order: Reverted }, { from: withdrawn });
+  expect(await reverted.Order.migrateAll()).toEqual({ objects: 3, failed: [] });
+  await reverted.stop();
+  await using app = await openInMemory({ Order: Original }, { from: reverted });
+  expect(await Promise.all(["idle", "1", "new"].map((id) => app.Order.get(id).due()))).toEqual([5, 6, 1]);
 });

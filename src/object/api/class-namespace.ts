@@ -25,7 +25,7 @@ import type { Subscriptions } from "../events/subscriptions.ts";
 import type { ObjectCallOptions, ObjectReadOptions } from "../executor/call-queue.ts";
 import { callBuiltin, stubMaker } from "../executor/stubs.ts";
 import { CachedPages } from "../indexes/cached-pages.ts";
-import { countAll, findPage, sumAll } from "../indexes/queries.ts";
+import { type AskIndex, countAll, findPage, sumAll } from "../indexes/queries.ts";
 import type { CountOptions, FindOptions } from "../indexes/types.ts";
 import { askIndex, removeIndex, waitForIndex } from "../indexes/upkeep.ts";
 import { fieldsOf, PAGE_NAMES, RANGE_NAMES } from "../methods/plan-query.ts";
@@ -33,7 +33,7 @@ import type { Served } from "../serving/serve.ts";
 import type { Query } from "../store/protocol.ts";
 import { readTimers, type TimerInfo } from "../timers/timer-info.ts";
 import { warnOfOptions } from "./ignored-arguments.ts";
-import { type MigrationResult, migrateAll } from "./migrate-all.ts";
+import { Migration, type MigrationResult } from "./migration.ts";
 
 const READ_NAMES = { ...WAIT_NAMES, consistency: true };
 const EXISTS = lenientOptions<Omit<ObjectReadOptions, "idempotencyKey">>("exists: ", READ_NAMES);
@@ -72,6 +72,7 @@ export class ClassObjects<Class extends Replicable> {
   readonly #subscriptions: Subscriptions;
   readonly #stubsOf: ReturnType<typeof stubMaker>;
   readonly #pages: CachedPages;
+  readonly #migration: Migration;
 
   /** @internal Use `open`. */
   constructor(served: Served, name: string, subscriptions: Subscriptions) {
@@ -79,6 +80,7 @@ export class ClassObjects<Class extends Replicable> {
     this.#name = name;
     this.#subscriptions = subscriptions;
     this.#pages = new CachedPages(served.cachedText);
+    this.#migration = new Migration(served, name);
     this.#stubsOf = stubMaker(served, served.descriptions.get(name) as Description);
   }
 
@@ -140,7 +142,8 @@ export class ClassObjects<Class extends Replicable> {
 
   /**
    * A page of the objects in an index, in the order of their keys and then of their ids. It is one state of all objects,
-   * which reflects all calls that have resolved before, and runs none of the class's code. While the index is being built
+   * which reflects all calls that have resolved before, and runs no method and no `migrate`. If objects
+   * may need {@link migrateAll}, the first query logs a warning. While the index is being built
    * it waits for up to `timeoutMs`, by default 5 seconds.
    * @throws RaftError `ERR_INDEX_UNAVAILABLE` if the build takes longer, or objects have duplicate or invalid keys;
    * `ERR_LIMIT_EXCEEDED` if the fields of one object have more than 2 Mi characters; `ERR_INVALID_OPTION`; and as
@@ -189,12 +192,7 @@ export class ClassObjects<Class extends Replicable> {
     options: CountOptions<Where, NextOf<KeyOf<Class, Name>, Where>, FilterOf<Class>> = {},
   ): Promise<number> {
     COUNT.check(options);
-    const count = await countAll(
-      askIndex(this.#served, waitOptionsOf(options)),
-      this.#name,
-      index,
-      options as CountOptions,
-    );
+    const count = await countAll(this.#askIndex(options), this.#name, index, options as CountOptions);
     this.#warnOfPaths(Object.keys(options.filter ?? {}));
     return count;
   }
@@ -217,13 +215,7 @@ export class ClassObjects<Class extends Replicable> {
     options: CountOptions<Where, NextOf<KeyOf<Class, Name>, Where>, FilterOf<Class>> = {},
   ): Promise<SumAt<Class, Path>> {
     SUM.check(options);
-    const sum = await sumAll(
-      askIndex(this.#served, waitOptionsOf(options)),
-      this.#name,
-      index,
-      path,
-      options as CountOptions,
-    );
+    const sum = await sumAll(this.#askIndex(options), this.#name, index, path, options as CountOptions);
     this.#warnOfPaths([path, ...Object.keys(options.filter ?? {})]);
     return sum as SumAt<Class, Path>;
   }
@@ -263,13 +255,14 @@ export class ClassObjects<Class extends Replicable> {
 
   /**
    * Loads every object, so that its migration and its new fields are stored, and indexes see them. Calls continue
-   * meanwhile, and the `logger` receives its progress. If it is interrupted, call it again.
+   * meanwhile, and the `logger` receives its progress. If it is interrupted, call it again. If no object is left to migrate,
+   * it returns at once.
    * @throws RaftError as a call does.
    */
   async migrateAll(options: Pick<ObjectCallOptions, "signal"> = {}): Promise<MigrationResult> {
     checkWritable(this.#served, "migrateAll");
     MIGRATE_ALL.check(options);
-    return migrateAll(this.#served, this.#name, options.signal);
+    return this.#migration.run(options.signal);
   }
 
   /**
@@ -302,10 +295,14 @@ export class ClassObjects<Class extends Replicable> {
     return this.#served.descriptions.get(this.#name) as Description;
   }
 
+  #askIndex(options: Omit<ObjectReadOptions, "idempotencyKey">): AskIndex {
+    return this.#migration.over(askIndex(this.#served, waitOptionsOf(options)));
+  }
+
   async #find<Fields>(index: string, options: FindOptions = {}): Promise<IndexPage<Fields>> {
     FIND.check(options);
     const { select } = options;
-    const ask = this.#pages.over(askIndex(this.#served, waitOptionsOf(options)));
+    const ask = this.#pages.over(this.#askIndex(options));
     const page = await findPage(ask, this.#name, index, options);
     const { classes } = this.#description;
     const items = page.items.map(([id, text]) => ({ id, fields: fieldsOf(text, select, classes) as Fields }));

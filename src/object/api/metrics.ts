@@ -1,12 +1,14 @@
 import type { Metric } from "../../monitoring/metrics.ts";
-import { queueIn } from "../common/object-names.ts";
+import { queueIn, SINGLETON } from "../common/object-names.ts";
 import { ask } from "../executor/store-reads.ts";
 import type { Served } from "../serving/serve.ts";
 import type { Backlog } from "../store/protocol.ts";
 import { MAX_COUNTED_TIMERS } from "../store/timers.ts";
+import { Migration } from "./migration.ts";
 
 /** This process's counters, and the backlogs in the store. The backlogs are omitted if no replica answers. */
-export async function objectMetrics({ session, backend, tally: current }: Served): Promise<Metric[]> {
+export async function objectMetrics(served: Served): Promise<Metric[]> {
+  const { session, backend, tally: current } = served;
   const tally = current();
   const calls = (["ok", "failed"] as const).map((outcome) => ({ labels: { outcome }, value: tally[outcome] }));
   const counted = [
@@ -41,7 +43,21 @@ export async function objectMetrics({ session, backend, tally: current }: Served
     metric("flotilla_tasks_failed", "The tasks that have failed for good.", failed),
     metric("flotilla_task_age_seconds", "For how long the first task has been due.", ages),
     metric("flotilla_consumer_lag", "The events after the consumer's position.", lags),
+    metric(
+      "flotilla_class_unmigrated",
+      "1 while objects of the class may need migrateAll().",
+      await unmigratedOf(served),
+    ),
   ];
+}
+
+/** Omits a class if the store does not tell. */
+async function unmigratedOf(served: Served) {
+  const valuesOf = async (name: string) => {
+    const isPending = await new Migration(served, name).isPending({ consistency: "local" }).catch(() => undefined);
+    return isPending === undefined ? [] : [{ labels: { class: name }, value: Number(isPending) }];
+  };
+  return (await Promise.all([...served.descriptions.keys()].filter((name) => name !== SINGLETON).map(valuesOf))).flat();
 }
 
 /** The end of its name gives its kind and unit, as in Prometheus. A number is a value without labels. */

@@ -34,8 +34,9 @@ export function readCatalog(source: unknown, isMany: boolean): Catalog {
 
 /** @param name its name in the catalog. */
 export function describeClass(name: string, loaded: ObjectClass): Description {
-  const { methods, reads, classes, indexes, fields } = loaded;
-  return { methods: [...methods.keys()], reads, classes, indexes, fields, mistakes: mistakesOfClass(name, loaded) };
+  const { version, compatibleSince, methods, reads, classes, indexes, fields } = loaded;
+  const mistakes = mistakesOfClass(name, loaded);
+  return { version, compatibleSince, methods: [...methods.keys()], reads, classes, indexes, fields, mistakes };
 }
 
 function refusal(problem: string): RaftError {

@@ -11,12 +11,16 @@ import { privateFieldOf } from "./private-fields.ts";
 
 type Constructor = new (argument: unknown) => object;
 
+type Statics = Partial<Record<"reads" | "version" | "compatibleSince" | "classes" | "indexes", unknown>>;
+
 export type Method = (...args: unknown[]) => unknown;
 
 /** The user's class, validated. */
 export interface ObjectClass {
   readonly name: string;
   readonly version: number;
+  /** The lowest version whose code can use the objects that this one has stored; undefined if no lower one can. */
+  readonly compatibleSince: number | undefined;
   /** By name, the methods that an app can call. */
   readonly methods: ReadonlyMap<string, Method>;
   /** The names of the read-only methods. */
@@ -36,8 +40,8 @@ const NOT_REMOTE = ["constructor", "migrate"];
  * @throws RaftError `ERR_MACHINE_MODULE` for a class that cannot be replicated.
  */
 export function readClass(source: unknown, hasIndexes = false): ObjectClass {
-  const Class = source as Constructor & { reads?: unknown; version?: unknown; classes?: unknown; indexes?: unknown };
-  const { reads = [], version = 0, classes = {} } = Class;
+  const Class = source as Constructor & Statics;
+  const { reads = [], version = 0, compatibleSince: since = version, classes = {} } = Class;
   const name = Class.name || "the class";
   const refuse = (problem: string) => new RaftError("ERR_MACHINE_MODULE", `${name} cannot be replicated: ${problem}`);
   if (!isClass(Class)) throw refuse("it is a function, not a class");
@@ -45,8 +49,11 @@ export function readClass(source: unknown, hasIndexes = false): ObjectClass {
   if (methods.has("then")) throw refuse("a method named `then` would make the object a thenable");
   if (!Array.isArray(reads)) throw refuse(`reads: expected names of methods, got ${inspect(reads)}`);
   for (const read of reads) if (!methods.has(read)) throw refuse(`reads: there is no method ${inspect(read)}`);
-  if (!Number.isSafeInteger(version) || (version as number) < 0) {
-    throw refuse(`version: expected a whole number, 0 or more, got ${inspect(version)}`);
+  if (!isVersion(version)) throw refuse(`version: expected a whole number, 0 or more, got ${inspect(version)}`);
+  if (!isVersion(since) || since > version) {
+    throw refuse(
+      `compatibleSince: expected a whole number from 0 to its \`version\`, ${version}, got ${inspect(since)}`,
+    );
   }
   const problem = hiddenStateOf(Class);
   if (problem !== undefined) throw refuse(problem);
@@ -58,7 +65,12 @@ export function readClass(source: unknown, hasIndexes = false): ObjectClass {
   }
   const listed = readClasses(classes, refuse);
   const fields = readFields(Class.prototype);
-  return { name, version: version as number, methods, reads, indexes, classes: listed, fields, Class };
+  const compatibleSince = since < version ? since : undefined;
+  return { name, version, compatibleSince, methods, reads, indexes, classes: listed, fields, Class };
+}
+
+function isVersion(value: unknown): value is number {
+  return Number.isSafeInteger(value) && (value as number) >= 0;
 }
 
 /** Validates `static classes`: an array or an object, whose entries are classes or have the form of `ClassCodec`. */

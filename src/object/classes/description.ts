@@ -2,7 +2,8 @@ import { type Classes, NO_CLASSES } from "../values/classes.ts";
 import type { ObjectClass } from "./class-definition.ts";
 
 /** The metadata of a class that the app's thread needs. */
-export interface Description extends Pick<ObjectClass, "reads" | "classes" | "indexes" | "fields"> {
+export interface Description
+  extends Pick<ObjectClass, "version" | "compatibleSince" | "reads" | "classes" | "indexes" | "fields"> {
   readonly methods: readonly string[];
   /** Warnings about its declarations. */
   readonly mistakes: readonly string[];

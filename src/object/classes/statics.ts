@@ -32,6 +32,12 @@ const STATICS: readonly Static[] = [
     fits: (value) => isObject(value) && Object.values(value).some((entry) => typeof entry === "function"),
     fitsSource: (source) => /^[[{]\s*[A-Z][a-z]\w*\s*([,\]}]|:\s*([\w.]+\.)?[A-Z][a-z])/.test(source),
   },
+  {
+    name: "compatibleSince",
+    synonyms: ["compatible", "compatiblewith", "compatiblefrom", "compatible_since"],
+    fits: (value, { version }) => Number.isInteger(value) && version > 0,
+    fitsSource: (source, { version }) => /^\d+$/.test(source) && version > 0,
+  },
 ];
 
 /** Describes the static members of a class that have no effect: misspelt, without `static`, or wrongly with it. */

@@ -66,7 +66,14 @@ const RULES: Readonly<Record<Line["type"], Readonly<Record<string, Rule>>>> = {
     unique: ["true or false", (value) => typeof value === "boolean"],
     each: optional(TEXT),
   },
-  object: { ...ADDRESS, version: COUNT, fields: ["an object", isRecord], declared: TEXTS, shared },
+  object: {
+    ...ADDRESS,
+    version: COUNT,
+    compatibleSince: optional(COUNT),
+    fields: ["an object", isRecord],
+    declared: TEXTS,
+    shared,
+  },
   timer: {
     ...{ ...ADDRESS, key: TEXT, method: TEXT, arguments: ["an array", Array.isArray], shared, at: TIME, order: COUNT },
     due: DUE,

@@ -1,5 +1,6 @@
 import type { IndexDefinition } from "../classes/index-definition.ts";
 import type { Rate } from "../schedules/rate.ts";
+import type { Declaration } from "../state/rows.ts";
 import type { Gap } from "../store/positions.ts";
 import type { Task, Timer } from "../store/protocol.ts";
 import type { Handout } from "../store/rates.ts";
@@ -8,10 +9,10 @@ import type { Json } from "../values/format.ts";
 // The lines of an export. docs/guides/object-data.md describes them to users. This is a stored format: add, never change.
 
 /**
- * Format 6 lacks `each`, rates and `postponedSince`, format 5 also `heir` and the codes and causes of errors, format 4 also the `time` of events, format 3 also tasks,
+ * Format 7 lacks `compatibleSince`, format 6 also `each`, rates and `postponedSince`, format 5 also `heir` and the codes and causes of errors, format 4 also the `time` of events, format 3 also tasks,
  * format 2 also indexes, cron and retry policies, and format 1 also `gaps` and `eventId`. They are otherwise the same.
  */
-export const EXPORT_FORMAT = 7;
+export const EXPORT_FORMAT = 8;
 
 /** The first line. */
 export interface HeaderLine {
@@ -37,13 +38,9 @@ export interface Sharing {
   readonly shared?: readonly Json[] | undefined;
 }
 
-export interface ObjectLine extends Address, Sharing {
+export interface ObjectLine extends Address, Declaration, Sharing {
   readonly type: "object";
-  /** The `version` of the class. */
-  readonly version: number;
   readonly fields: Readonly<Record<string, Json>>;
-  /** See `Shape.declared`. */
-  readonly declared: readonly string[];
 }
 
 /** See `Timer`. */

@@ -19,8 +19,10 @@ export function addressOf(object: string): Address {
 /** The line of an object. @param rows all its keys and texts, in the order of the keys. */
 export function lineOfRows(object: string, rows: readonly (readonly [key: string, text: string])[]): ObjectLine {
   const [key, text = ""] = rows[0] ?? [];
-  const { version, fields, shared, declared } = key === WHOLE_KEY ? parseWhole(text) : joinRows(rows, object);
-  return { type: "object", ...addressOf(object), version, fields, ...(shared && { shared }), declared };
+  const whole = key === WHOLE_KEY ? parseWhole(text) : joinRows(rows, object);
+  const { version, compatibleSince, fields, shared, declared } = whole;
+  const versions = { version, ...(compatibleSince !== undefined && { compatibleSince }) };
+  return { type: "object", ...addressOf(object), ...versions, fields, ...(shared && { shared }), declared };
 }
 
 /**

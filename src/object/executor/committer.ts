@@ -1,8 +1,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { invariant, type RaftError } from "../../base/errors.ts";
-import type { Effect } from "../store/protocol.ts";
 import type { DirectLeases } from "./direct-leases.ts";
-import type { StoreClient, Timeouts } from "./store-client.ts";
+import type { StoreClient, Timeouts, Writes } from "./store-client.ts";
 
 /** The base duration of the commit lease that an executor requests; twice the duration of its last attempt is added. */
 const COMMIT_LEASE_MS = 250;
@@ -52,7 +51,7 @@ export class Committer {
    * @returns the effects as they were applied, and their answers; undefined after a conflict.
    * @throws the errors of `Session`.
    */
-  async commit(planned: readonly Effect[], began: number, timeouts: Timeouts) {
+  async commit({ effects: planned, layouts }: Writes, began: number, timeouts: Timeouts) {
     const clock = this.#clock;
     const before = this.#standing;
     this.#become("committing");
@@ -61,7 +60,7 @@ export class Committer {
     const { effects, leases } = this.#directLeases?.grant(planned, now) ?? { effects: planned, leases: [] };
     let answers: readonly boolean[] | undefined;
     try {
-      answers = await this.#store.commit(effects, commitLeaseMs, now, timeouts);
+      answers = await this.#store.commit({ effects, layouts }, commitLeaseMs, now, timeouts);
     } catch (error) {
       this.#become((error as RaftError).outcome === "unknown" ? "indeterminate" : before);
       throw error;

@@ -19,7 +19,7 @@ import { CommitFeed } from "./commit-feed.ts";
 import { Committer } from "./committer.ts";
 import { DirectLeases } from "./direct-leases.ts";
 import { LocalReads } from "./local-reads.ts";
-import { notApplied, type StoreClient, type Timeouts } from "./store-client.ts";
+import { notApplied, type StoreClient, type Timeouts, type Writes } from "./store-client.ts";
 import type { WatchedSession } from "./store-watch.ts";
 import { Suspects } from "./suspects.ts";
 import { type Items, ThreadLosses } from "./thread-losses.ts";
@@ -69,7 +69,7 @@ export interface ExecutorOptions {
   /** Called with each timer that has thrown, once its failure is committed. */
   readonly onTimerFailure?: (timer: KeyedTimer) => void;
   /** Called with the runner's warnings for the logger. */
-  readonly onWarning?: (warning: RaftError) => void;
+  readonly onWarning?: (warning: RaftError, subject: string) => void;
   readonly maxPendingBytes: number;
   /** Whether no other executor can commit right now. Undefined if the store is shared. */
   readonly isAlone: (() => boolean) | undefined;
@@ -177,6 +177,19 @@ export class Executor {
     return this.#store.isOwn(version) ? this.#runner.storedText?.(object) : undefined;
   }
 
+  /** The fields that the constructor gives an object; undefined if it fails. It waits for neither the queue nor the store. */
+  async declaredBy(object: string): Promise<readonly string[] | undefined> {
+    const { version, format } = this.#store;
+    const call = { object, method: "declared", isBuiltin: true, args: [], isRead: true, idempotency: undefined };
+    try {
+      const { outcomes } = await this.#runner.runAside({ calls: [call], version, format, indexes: [], pages: [] });
+      return typeof outcomes[0] === "string" ? JSON.parse(outcomes[0]) : undefined;
+    } catch {
+      // The runner's thread has died or stopped. The object's calls report why.
+      return undefined;
+    }
+  }
+
   get tally(): Tally {
     return { ...this.#queue.settled, ...this.#counts, loads: this.#counts.loads + this.#sync.loads };
   }
@@ -278,7 +291,7 @@ export class Executor {
     // A read-only executor can only try again.
     const isOutdated =
       unanswered && effects.length === 0 && !(await store.answerAhead(unanswered, timeouts.timeoutMs()));
-    if (isOutdated && !work.isReadOnly) await this.#commit([], began, timeouts);
+    if (isOutdated && !work.isReadOnly) await this.#commit({ effects: [], layouts: [] }, began, timeouts);
     return batch;
   }
 
@@ -321,7 +334,8 @@ export class Executor {
     if (length + batch.timers > 0) this.#losses.progress();
     this.#counts.loads += batch.loads;
     this.#counts.evictions += batch.evictions;
-    for (const [code, message] of batch.warnings) this.#options.onWarning?.(new RaftError(code, message));
+    for (const [code, message, subject] of batch.warnings)
+      this.#options.onWarning?.(new RaftError(code, message), subject);
     return batch;
   }
 
@@ -359,12 +373,13 @@ export class Executor {
 
   /** @returns the answers of the commit; undefined if the calls that are still unsettled must run again. */
   async #commitCalls(batch: Batch, calls: readonly Call[], began: number, timeouts: Timeouts) {
-    const { effects, freeKeys, outcomes, independent } = batch;
+    const { effects, layouts, freeKeys, outcomes, independent } = batch;
     const queue = this.#queue;
     // A step of an index's build adds entries without changing the version, so it may have taken a key since the check.
     const required = this.#store.format < FREE_KEYS_FORMAT ? [] : freeKeys.map((key): Effect => [REQUIRE_FREE, key]);
     try {
-      const committed = this.#commit(required.length === 0 ? effects : [...required, ...effects], began, timeouts);
+      const writes = { effects: required.length === 0 ? effects : [...required, ...effects], layouts };
+      const committed = this.#commit(writes, began, timeouts);
       if (this.#options.isAlone !== undefined)
         for (const at of independent) queue.settle(calls[at] as Call, outcomes[at]);
       return await committed;
@@ -381,13 +396,13 @@ export class Executor {
    * @param began when the batch began to run.
    * @returns the answers of the effects that have one; undefined after a conflict.
    */
-  async #commit(effects: readonly Effect[], began: number, timeouts: Timeouts) {
+  async #commit(writes: Writes, began: number, timeouts: Timeouts) {
     this.#enter("committing");
     const { last, first } = this.#queue;
     if (first?.isRead) this.#peekSoon();
     let applied: Awaited<ReturnType<Committer["commit"]>>;
     try {
-      applied = await this.#committer.commit(effects, began, timeouts);
+      applied = await this.#committer.commit(writes, began, timeouts);
     } finally {
       this.#enter("releasing");
       this.#yieldedAt = this.#clock.now();

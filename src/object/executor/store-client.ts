@@ -4,7 +4,8 @@ import type { Proposed, QueryOptions } from "../../client/call-options.ts";
 import { pack } from "../../machine/codec.ts";
 import type { StateRecord } from "../../machine/offers.ts";
 import { queriesForHolders, queryForPages, unchangedPages } from "../runner/lookups.ts";
-import type { Source, Work } from "../runner/runner.ts";
+import type { Batch, Source, Work } from "../runner/runner.ts";
+import { isSameLayout } from "../store/layouts.ts";
 import {
   ABSENT,
   BEGIN,
@@ -12,7 +13,6 @@ import {
   type Command,
   type Commit,
   type Cursor,
-  type Effect,
   EVENT,
   FINISH,
   type FindQuery,
@@ -20,6 +20,8 @@ import {
   type Head,
   type Holders,
   type IndexRefusal,
+  LAYOUT_FORMAT,
+  type Layout,
   type Needs,
   type Query,
   RELEASE,
@@ -43,6 +45,8 @@ const VALUE_OVERHEAD = 9;
 /** How long a running method waits for an answer. That covers a save of the leader. */
 const LOOKUP_MS = 100;
 const PATIENT_LOOKUP_MS = 1_000;
+/** How many layouts are remembered. Reporting one again only makes a commit larger. */
+const MAX_REPORTED = 64;
 const NO_HOLDERS: Work["holders"] = new Map();
 
 /** What an executor uses of a `Session`. It has one command in flight at a time. */
@@ -60,6 +64,9 @@ export interface Timeouts {
   /** Reports that a request was answered. The next one may take `extraMs` longer than usual. */
   progress(extraMs?: number): void;
 }
+
+/** What a commit applies. */
+export type Writes = Pick<Batch, "effects" | "layouts">;
 
 /** The requests of one executor to the object store. Each throws the errors of `Session`. */
 export class StoreClient {
@@ -86,6 +93,8 @@ export class StoreClient {
   #found = { version: ABSENT, holders: new Map<string, string | null>() };
   /** By request, the answers that `answerAhead` has got, and for which version. */
   #answered = { version: ABSENT, answers: new Map<string, unknown>() };
+  /** The layouts that it has committed since another command last changed the version. */
+  #reported: readonly Layout[] = [];
 
   /** @param commandBytes the size of the largest command. */
   constructor(channel: Channel, id: string, commandBytes: number) {
@@ -185,6 +194,7 @@ export class StoreClient {
     this.keepsRows = format === undefined;
     this.format = format ?? 0;
     this.#toBegin = toBegin;
+    if (version !== this.version) this.#reported = [];
     this.version = version;
     this.lastEvent = lastEvent;
   }
@@ -196,7 +206,7 @@ export class StoreClient {
    * @returns the answers of the effects that have one; undefined after a conflict.
    */
   async commit(
-    original: readonly Effect[],
+    { effects: original, layouts: written }: Writes,
     commitLeaseMs: number,
     now: number,
     timeouts: Timeouts,
@@ -211,8 +221,12 @@ export class StoreClient {
       await this.#prepare([BEGIN, this.id, id, now, this.#toBegin], timeouts);
       this.#toBegin = undefined;
     }
-    const commit: Commit = [COMMIT, this.id, id, commitLeaseMs, this.version, now, effects];
-    const last = sizeOf(effects) <= this.#partBytes ? commit : await this.#stage(id, pack(commit), timeouts);
+    const layouts = written.filter((layout) => !this.#reported.some((other) => isSameLayout(layout, other)));
+    const common = [COMMIT, this.id, id, commitLeaseMs, this.version, now, effects] as const;
+    // An earlier store would ignore them, and a replica that replays its log after an upgrade would not.
+    const commit: Commit = this.format < LAYOUT_FORMAT ? common : [...common, layouts];
+    const last =
+      sizeOf(effects) + sizeOf(layouts) <= this.#partBytes ? commit : await this.#stage(id, pack(commit), timeouts);
     let result: unknown;
     try {
       this.#committing = id;
@@ -222,6 +236,7 @@ export class StoreClient {
     }
     if (result !== true && !Array.isArray(result)) return undefined;
     this.version = id;
+    if (layouts.length > 0) this.#reported = [...layouts, ...this.#reported].slice(0, MAX_REPORTED);
     for (const [op] of effects) if (op === EVENT) this.lastEvent++;
     return result === true ? answers : result;
   }

@@ -7,11 +7,11 @@ import { SHRUNK_LENGTH, toLarge, toSmall } from "../state/convert.ts";
 import { LargeState } from "../state/large-state.ts";
 import { forEachLine, type Lines, lineOf, REMOVED, WHOLE_KEY } from "../state/lines.ts";
 import { type Fields, holdsObjects, plainNamesOf } from "../state/properties.ts";
-import type { RowSource } from "../state/rows.ts";
+import type { Declaration, RowSource } from "../state/rows.ts";
 import { SMALL_LENGTH, SmallState } from "../state/small-state.ts";
 import type { Rules, State } from "../state/state.ts";
 import type { RowPage } from "../store/protocol.ts";
-import { adopt, type Migrate } from "./adoption.ts";
+import { adopt, declarationAfterChange, type Migrate } from "./adoption.ts";
 
 /** An estimate of the memory of an entry without its state, in bytes. */
 const ENTRY_BYTES = 280;
@@ -43,6 +43,7 @@ class Content {
   wasSmall = false;
   /**
    * An object with the properties that the constructor has produced, until the instance has adopted them permanently.
+   * One of a higher version never does.
    */
   initial: object | undefined;
   isAdopted = false;
@@ -130,6 +131,12 @@ export class CachedObject {
     return this.name === SINGLETON ? this.class.name : `${classIn(this.name)} ${quote(idIn(this.name))}`;
   }
 
+  /** What it must record if this code changes it; undefined if it records that already. It must be adopted. */
+  get declarationAfterChange(): Declaration | undefined {
+    const { state, initial } = this.#content;
+    return declarationAfterChange(state as State, this.class, initial);
+  }
+
   /** An entry of its own, outside the cache, if it is small and has no instance yet. */
   copy(): CachedObject | undefined {
     const text = this.state === undefined ? this.committedText : undefined;
@@ -179,7 +186,7 @@ export class CachedObject {
 
   /**
    * Applies the buffered changes to the instance. If another executor has migrated or converted it, or a row cannot be
-   * decoded, the instance is unsound.
+   * decoded, the instance is unsound. So is one of a higher version, which may no longer be compatible.
    */
   catchUp(): void {
     const { state, rows } = this.#content;
@@ -194,7 +201,7 @@ export class CachedObject {
     } catch {
       // Loading it again reports the error.
     }
-    if (state.version !== version) state.isSound = false;
+    if (state.version !== version || this.#isNewer) state.isSound = false;
   }
 
   /** Splits a small object into rows. None of its methods may be running. @returns a function that undoes this. */
@@ -278,7 +285,7 @@ export class CachedObject {
   /** The batch is committed. @returns whether the entry is still valid. */
   keep(): boolean {
     this.state?.keep();
-    if (this.isAdopted) this.#content.initial = undefined;
+    if (this.isAdopted && !this.#isNewer) this.#content.initial = undefined;
     this.inBatch = "no";
     return this.failure === undefined && this.state?.isSound !== false;
   }
@@ -292,6 +299,10 @@ export class CachedObject {
     return this.state?.isSound !== false;
   }
 
+  get #isNewer(): boolean {
+    return (this.state?.version ?? 0) > this.class.version;
+  }
+
   get #rules(): Rules {
     return rulesOf(this.class, this.name === SINGLETON);
   }
@@ -302,7 +313,8 @@ export class CachedObject {
     const names = plainNamesOf(instance);
     // Primitives need not be copied, so a new object with only primitives needs no adoption.
     if (!this.exists && names !== undefined && !holdsObjects(instance as Fields)) {
-      return SmallState.create(instance, this.#rules, this.class.version, names);
+      const { version, compatibleSince } = this.class;
+      return SmallState.create(instance, this.#rules, { version, compatibleSince, declared: names });
     }
     content.initial =
       names === undefined ? Object.defineProperties({}, Object.getOwnPropertyDescriptors(instance)) : { ...instance };

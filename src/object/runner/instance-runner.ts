@@ -85,7 +85,7 @@ export class InstanceRunner implements Runner {
     const freeKeys = [...(batch.indexes?.freeKeys ?? [])];
     this.#batch = undefined;
     this.#mayEvict = outcomes.length > 0 || !this.#interruptions.isStuck;
-    this.cache.seal(effects, work.keepsRows);
+    const layouts = this.cache.seal(effects, work.keepsRows);
     if (effects.length + assumed.length + freeKeys.length === 0) this.keep();
     this.#areTimersFirst = !this.#areTimersFirst;
     const missing = this.#areTimersFirst ? forTimers.concat(forCalls) : forCalls.concat(forTimers);
@@ -93,6 +93,7 @@ export class InstanceRunner implements Runner {
       outcomes,
       independent,
       effects,
+      layouts,
       assumed,
       freeKeys,
       timers: batch.timers,

@@ -5,6 +5,7 @@ import type { ObjectClass } from "../classes/class-definition.ts";
 import type { PageOptions } from "../classes/index-types.ts";
 import { mistakeOfPath } from "../classes/mistakes.ts";
 import type { Replicable } from "../classes/types.ts";
+import { isDoubtful, lacksAny, unmigratedWarning } from "../classes/unmigrated.ts";
 import { checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_TIMER_BYTES, quote } from "../common/limits.ts";
 import { classIn, idIn, nameOf, SINGLETON } from "../common/object-names.ts";
 import { unbuiltIndex } from "../common/read-only.ts";
@@ -13,7 +14,16 @@ import { perThread, type Scope } from "../methods/per-thread.ts";
 import { PAGE_NAMES, planPage } from "../methods/plan-query.ts";
 import { checkQueue, limitedText, planTask, TASK_NAMES, taskOf } from "../methods/plan-task.ts";
 import { planTimer } from "../methods/timer-rules.ts";
-import { type Callback, isRecentTimer, RENEW, TASK, TIMER } from "../store/protocol.ts";
+import {
+  type Callback,
+  isRecentTimer,
+  type Layout,
+  type Layouts,
+  type LayoutsText,
+  RENEW,
+  TASK,
+  TIMER,
+} from "../store/protocol.ts";
 import { PROBED } from "../values/classes.ts";
 import { serialize, serializeSized } from "../values/copy.ts";
 import { isObject } from "../values/format.ts";
@@ -54,6 +64,8 @@ export class MethodScope implements Scope {
   readonly #batch: () => OpenBatch;
   /** For each class of `open`: its name, and the prototype of the results of `objectOf`. */
   readonly #stubs = new Map<unknown, readonly [name: string, prototype: object]>();
+  /** By class name, the layouts that a query has last reported. */
+  readonly #checked = new Map<string, LayoutsText>();
 
   /** @param batch returns the batch that is running. */
   constructor(catalog: Catalog, batch: () => OpenBatch) {
@@ -92,7 +104,11 @@ export class MethodScope implements Scope {
       index: stored,
       classes: loaded.classes,
       overrides: transaction.overriding(batch.cache.used.filter((object) => classIn(object.name) === name)),
-      ask: (query) => batch.search(query),
+      ask: (query) => {
+        const answer = batch.search(query);
+        if (!("refusal" in answer) && answer.layouts !== undefined) this.#checkLayouts(name, answer.layouts);
+        return answer;
+      },
       requireFirst: () => batch.requireFirst(),
       abort: (error) => transaction.abort(error),
     });
@@ -166,6 +182,20 @@ export class MethodScope implements Scope {
     const transaction = this.#inMethod("delete an object");
     transaction.checkWritable("deletes an object");
     transaction.delete(object);
+  }
+
+  /** Warns of a query over objects that are not migrated. */
+  #checkLayouts(name: string, text: LayoutsText): void {
+    if (this.#checked.get(name) === text) return;
+    this.#checked.set(name, text);
+    const { transaction, warnings } = this.#batch();
+    const loaded = this.#catalog.get(name) as ObjectClass;
+    const { listed, completed }: Layouts = JSON.parse(text);
+    const isBehind = (layout: Layout) =>
+      layout.version < loaded.version || lacksAny(layout, transaction.declaredBy(layout.object));
+    if (!listed.some(([, layout]) => isDoubtful(layout, loaded) && isBehind(layout))) return;
+    const [subject, message] = unmigratedWarning(name, completed);
+    warnings.once(subject, "ERR_MACHINE_MODULE", message);
   }
 
   #entryOf(Class: Replicable, caller: string): readonly [name: string, prototype: object] {

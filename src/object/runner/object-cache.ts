@@ -1,8 +1,10 @@
 import { invariant } from "../../base/errors.ts";
 import type { Catalog } from "../classes/catalog.ts";
 import type { ObjectClass } from "../classes/class-definition.ts";
-import { classIn } from "../common/object-names.ts";
-import { type Effect, ROWS } from "../store/protocol.ts";
+import { classIn, SINGLETON } from "../common/object-names.ts";
+import type { State } from "../state/state.ts";
+import { isSameLayout } from "../store/layouts.ts";
+import { type Effect, type Layout, ROWS } from "../store/protocol.ts";
 import { CachedObject } from "./cached-object.ts";
 import type { Update } from "./runner.ts";
 import type { Warnings } from "./warnings.ts";
@@ -106,12 +108,23 @@ export class ObjectCache {
     for (const page of pages) this.use(page[0]).addPage(page);
   }
 
-  /** Ends the open batch, and appends its changed rows. @param keepsRows see `Work`. */
-  seal(effects: Effect[], keepsRows: boolean): void {
+  /** Ends the open batch, and appends its changed rows. @param keepsRows see `Work`. @returns `Batch.layouts`. */
+  seal(effects: Effect[], keepsRows: boolean): Layout[] {
+    const layouts: Layout[] = [];
+    let last: CachedObject | undefined;
     for (const object of this.#used) {
       const rows = object.seal(keepsRows);
-      if (rows) effects.push([ROWS, object.name, rows]);
+      if (!rows) continue;
+      effects.push([ROWS, object.name, rows]);
+      const { version = 0, declared } = object.state as State;
+      const isAsLast =
+        last?.class === object.class && last.state?.version === version && last.state.declared === declared;
+      last = object;
+      if (isAsLast || object.name === SINGLETON) continue;
+      const layout = { object: object.name, version, declared };
+      if (!layouts.some((other) => isSameLayout(other, layout))) layouts.push(layout);
     }
+    return layouts;
   }
 
   /** Switches the objects that the sealed batch has only changed to their state before or after it. */

@@ -5,6 +5,7 @@ import type {
   Effect,
   FindQuery,
   KeyedTimer,
+  Layout,
   Query,
   Receipt,
   StoredIndex,
@@ -17,6 +18,7 @@ import type { Idempotency } from "./idempotency.ts";
  * The operations that are ordered with calls, but run no method:
  * - `create` stores the object as its constructor makes it, unless it exists.
  * - `load` migrates the object, if it exists and needs that.
+ * - `declared` runs only the constructor, without any effect, and returns the names of its fields as JSON.
  * - `exists` and `delete` return whether it exists, or existed.
  * - `cancel` takes the key of one of its timers, and `retry` and `discard` that of one which has failed permanently.
  * - `enqueue` takes a `TaskPlan` as JSON, and returns the task's key. `cancel task` and `retry task` take that key.
@@ -25,6 +27,7 @@ import type { Idempotency } from "./idempotency.ts";
 export type Builtin =
   | "create"
   | "load"
+  | "declared"
   | "exists"
   | "delete"
   | "cancel"
@@ -120,6 +123,8 @@ export interface Batch {
   /** The positions of the outcomes of those reads that have used nothing which the batch had changed. */
   readonly independent: readonly number[];
   readonly effects: readonly Effect[];
+  /** The different layouts of the objects that it writes. */
+  readonly layouts: readonly Layout[];
   /** What must be loaded for the remaining work, the most urgent first. */
   readonly missing: readonly Cursor[];
   /** The query for which a call or a timer was interrupted, since it got no answer in the batch's version. */
@@ -146,8 +151,8 @@ export type AsideWork = Pick<Work, "calls" | "version" | "format" | "indexes"> &
 /** The outcomes of those reads that had all they needed, with their positions. */
 export type Peeked = readonly (readonly [position: number, outcome: Outcome])[];
 
-/** The fields of a `RaftError`, which itself cannot cross threads. */
-export type Warning = readonly [code: RaftErrorCode, message: string];
+/** The fields of a `RaftError`, which itself cannot cross threads, and what it is about. */
+export type Warning = readonly [code: RaftErrorCode, message: string, subject: string];
 
 /** Queries a replica, and blocks meanwhile. @returns undefined if no answer arrives within a short time. */
 export type ReadNow = (query: Query) => unknown;

@@ -8,6 +8,7 @@ import { DELETE, type Effect, EVENT, type FindQuery, RENEW, TASK, TIMER } from "
 import { callbacksOf } from "../store/tasks.ts";
 import { serialize } from "../values/copy.ts";
 import { Misuse } from "../values/refusal.ts";
+import { declaring } from "./adoption.ts";
 import type { BatchIndexes, IndexKeys } from "./batch-indexes.ts";
 import type { CachedObject, Loader } from "./cached-object.ts";
 import type { Override } from "./find-in-method.ts";
@@ -181,6 +182,16 @@ export class Transaction {
   load(name: string): void {
     const object = this.use(name);
     if (object.exists) this.#ready(object);
+  }
+
+  /** The fields that the constructor gives an object, which need not be loaded; undefined if it throws. Nothing changes. */
+  declaredBy(name: string): string[] | undefined {
+    const object = this.#host.entryOf(name);
+    try {
+      return this.#loading(object, () => Object.keys(this.#host.enter(() => new object.class.Class(idIn(name)))));
+    } catch {
+      return undefined;
+    }
   }
 
   /** Deletes an object, now or when its running method returns. @returns whether it exists. */
@@ -376,7 +387,6 @@ export class Transaction {
   /** @returns the effects of `migrate` or, for a new object, of the constructor. */
   #instantiate(object: CachedObject): Effect[] {
     const host = this.#host;
-    const { effects } = this;
     const { exists } = object;
     const loader: Loader = {
       construct: ({ name, class: { Class } }) => {
@@ -388,13 +398,23 @@ export class Transaction {
         host.enter(() => invoke(migrate, "migrate", (object.state as State).instance, args, this));
       },
     };
+    try {
+      return this.#loading(object, () => {
+        object.instantiate(loader);
+        return this.effects;
+      });
+    } catch (error) {
+      throw this.abort(error as RaftError);
+    }
+  }
+
+  /** Runs a constructor or `migrate` in a frame of its own, with a list of effects of its own. */
+  #loading<Result>(object: CachedObject, work: () => Result): Result {
+    const { effects } = this;
     this.effects = [];
     this.#frames.push({ object, method: undefined, read: undefined, isDeleting: false, failure: undefined });
     try {
-      object.instantiate(loader);
-      return this.effects;
-    } catch (error) {
-      throw this.abort(error as RaftError);
+      return work();
     } finally {
       this.#frames.pop();
       this.effects = effects;
@@ -421,7 +441,10 @@ export class Transaction {
   }
 
   #transact(state: State, frame: Frame, args: Invocation["args"]): Outcome {
-    const outcome = state.transact(() => this.#invoke(state, frame, args), frame.read !== undefined);
+    const isRead = frame.read !== undefined;
+    const declaration = isRead ? undefined : frame.object.declarationAfterChange;
+    const work = () => this.#invoke(state, frame, args);
+    const outcome = state.transact(declaration === undefined ? work : declaring(state, declaration, work), isRead);
     this.changedLength += state.changedLength;
     state.changedLength = 0;
     return outcome;

@@ -9,7 +9,7 @@ export class Warnings {
   once(subject: string, code: RaftErrorCode, message: string): void {
     if (this.#subjects.has(subject)) return;
     this.#subjects.add(subject);
-    this.#untold.push([code, message]);
+    this.#untold.push([code, message, subject]);
   }
 
   /** The warnings since the last call. */

@@ -19,7 +19,8 @@ import { callBuiltin, type Target } from "../executor/stubs.ts";
 import { checkDataKind, FIRST_OBJECT } from "../format/data-kind.ts";
 import { defineIndexes, finishIndexes } from "../indexes/upkeep.ts";
 import type { LoadedClasses } from "../runner/load-classes.ts";
-import type { KeyedTimer } from "../store/protocol.ts";
+import { oldOwner } from "../store/format-errors.ts";
+import { HEAD, type Head, type KeyedTimer, LAYOUT_FORMAT } from "../store/protocol.ts";
 import type { ObjectSettings } from "./options.ts";
 
 /** The bounds on the size of a command. Larger commands would delay others, and exceed etcd's default limit. */
@@ -60,8 +61,10 @@ export interface Served extends Target, FeatureHost {
   /** Undefined without `eventRetentionMs`. */
   readonly retention: Retention | undefined;
   readonly tally: () => Tally;
-  /** Warns of a mistake in the program, unless it has done so already. */
-  readonly warnOnce: (error: RaftError) => void;
+  /** Warns of a mistake in the program, unless it has warned of this subject, which by default is the message. */
+  readonly warnOnce: (error: RaftError, subject?: string) => void;
+  /** See `Executor.declaredBy`. */
+  readonly declaredBy: Executor["declaredBy"];
   /** Aborts `stopping`. */
   readonly stop: () => void;
 }
@@ -123,6 +126,7 @@ export async function serve(
     stopping: stopping.signal,
     stop: () => stopping.abort(),
     inform: (message) => logger && logText(logger, "info", message),
+    declaredBy: (object) => executor.declaredBy(object),
     tally: () => executor.tally,
     refresh: () => executor.refresh(),
   };
@@ -136,6 +140,7 @@ export async function serve(
   try {
     const { answer: first } = await session.read<string[]>(FIRST_OBJECT, { timeoutMs: OPEN_MS });
     checkDataKind(first, !descriptions.has(SINGLETON));
+    await checkCompatibleSince(served);
     const indexes = descriptions.has(SINGLETON) ? [] : await defineIndexes(served);
     await served.retention?.open();
     await executor.open();
@@ -158,6 +163,13 @@ function withoutCommands(session: Backend["session"]): Backend["session"] {
     ...(session.readNow && { readNow: session.readNow.bind(session) }),
     ...(session.restarts && { restarts: session.restarts }),
   };
+}
+
+/** An earlier owner would let its own executor misread objects that have a `compatibleSince`. */
+async function checkCompatibleSince({ session, descriptions }: Served): Promise<void> {
+  if ([...descriptions.values()].every(({ compatibleSince }) => compatibleSince === undefined)) return;
+  const { format = 0 } = (await session.read<Head>(HEAD, { timeoutMs: OPEN_MS })).answer;
+  if (format < LAYOUT_FORMAT) throw oldOwner("`compatibleSince`");
 }
 
 /** The session of the executor and all its waiters. They must use this one object to share a watch. */
@@ -203,12 +215,12 @@ function warnerOf(logger: Logger | undefined, clock: Clock): (error: RaftError) 
 }
 
 /** These warnings are not repeated, so none may be dropped for following another closely. */
-function onceWarnerOf(logger: Logger | undefined): (error: RaftError) => void {
+function onceWarnerOf(logger: Logger | undefined): Served["warnOnce"] {
   const told = new Set<string>();
   const warn = warningsTo(logger);
-  return (error) => {
-    if (told.has(error.message) || told.size === MAX_MISTAKES) return;
-    told.add(error.message);
+  return (error, subject = error.message) => {
+    if (told.has(subject) || told.size === MAX_MISTAKES) return;
+    told.add(subject);
     warn(error);
   };
 }

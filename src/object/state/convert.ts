@@ -21,7 +21,7 @@ export function toLarge(text: string, instance: object, rules: Rules): LargeStat
   // The rows are longer than the text, which was within the limit.
   state.transactWithoutLimit(() => {
     defineFields(instance, decodeFields(whole, instance, rules.classes));
-    state.declare(whole.version, whole.declared);
+    state.declare(whole);
   });
   state.changedLength = 0;
   return state;

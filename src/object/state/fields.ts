@@ -1,7 +1,7 @@
 import { hasSymbols } from "../values/encoder.ts";
 import { isObject } from "../values/format.ts";
 import { isPlain, lockedInstance, notAField, removeProperties } from "./properties.ts";
-import { FIELD_PREFIX, ROOT_KEY, Row, type Shape, type Tracker } from "./rows.ts";
+import { type Declaration, FIELD_PREFIX, ROOT_KEY, Row, type Shape, type Tracker } from "./rows.ts";
 import { observerOf } from "./tracked-collection.ts";
 
 export class Field extends Row {
@@ -34,6 +34,7 @@ export class Root extends Row {
   /** See `Shape`. */
   version = 0;
   declared: readonly string[] = [];
+  compatibleSince: number | undefined = undefined;
   readonly #tracker: Tracker;
   #properties: readonly Property[] = [];
   /** The field whose getter was last called outside a call. */
@@ -51,7 +52,13 @@ export class Root extends Row {
 
   get shape(): Shape {
     const fields = this.#properties.map(({ name, field }) => [name, field.id] as const);
-    return { version: this.version, fields, declared: this.declared };
+    return { version: this.version, fields, declared: this.declared, compatibleSince: this.compatibleSince };
+  }
+
+  declare({ version, declared, compatibleSince }: Declaration): void {
+    this.version = version;
+    this.declared = declared;
+    this.compatibleSince = compatibleSince;
   }
 
   /** The values of the fields by name, without touching them. */

@@ -14,7 +14,7 @@ const MAX_NESTING = 3;
  */
 export function joinRows(rows: readonly (readonly [key: string, text: string])[], title: string): Whole {
   const parsed = parseRows(rows);
-  const { version, fields: ids, declared } = parsed.get(ROOT_KEY) as Shape;
+  const { fields: ids, ...declaration } = parsed.get(ROOT_KEY) as Shape;
   parsed.delete(ROOT_KEY);
   const uses = new Map<number, number>();
   for (const json of parsed.values()) mapReferences(json, (id) => uses.set(id, (uses.get(id) ?? 0) + 1));
@@ -33,7 +33,7 @@ export function joinRows(rows: readonly (readonly [key: string, text: string])[]
   const shared: Json[] = [];
   // The loop also visits the nodes that it adds.
   for (const id of places.keys()) shared.push(expand(NODE_PREFIX + id, 0));
-  return { version, fields, declared, shared: shared.length > 0 ? shared : undefined };
+  return { ...declaration, fields, shared: shared.length > 0 ? shared : undefined };
 }
 
 /** The rows by key, with pages joined and with the entries of each table inside it. */

@@ -10,7 +10,7 @@ import { type Lines, lineOf, REMOVED } from "./lines.ts";
 import { Pages } from "./pages.ts";
 import { Patch, removalOf } from "./patch.ts";
 import { fixedInstance } from "./properties.ts";
-import { type Encoding, NEXT_KEY, Node, type Row, type RowSource } from "./rows.ts";
+import { type Declaration, type Encoding, NEXT_KEY, Node, type Row, type RowSource } from "./rows.ts";
 import { checkGrowth, READ_ONLY, type Rules, restoreOrSpoil, type Savepoint, type State } from "./state.ts";
 import { Entry, Table } from "./table.ts";
 
@@ -74,6 +74,10 @@ export class LargeState implements State {
 
   get declared(): readonly string[] {
     return this.#root.declared;
+  }
+
+  get compatibleSince(): number | undefined {
+    return this.#root.compatibleSince;
   }
 
   get length(): number {
@@ -145,10 +149,9 @@ export class LargeState implements State {
   }
 
   /** It also removes unreachable rows. */
-  declare(version: number, declared: readonly string[]): void {
+  declare(declaration: Declaration): void {
     this.#graph.touch(this.#root);
-    this.#root.version = version;
-    this.#root.declared = declared;
+    this.#root.declare(declaration);
     this.#graph.touchUnreachable();
   }
 

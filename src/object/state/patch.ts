@@ -187,8 +187,7 @@ export class Patch {
     const isRemoved = text.startsWith(REMOVED);
     const shape: Shape = isRemoved ? { version: 0, fields: [], declared: [] } : JSON.parse(text);
     this.#graph.store(root, isRemoved ? undefined : { row: root, text: JSON.stringify(shape), refs: NO_REFS });
-    root.version = shape.version;
-    root.declared = shape.declared;
+    root.declare(shape);
     if (!root.install(shape.fields.map(([name, id]) => [name, fields.get(id) as Field]))) this.#isComplete = false;
   }
 

@@ -1,7 +1,7 @@
 /*
  * A large object is stored as rows, each with a key and a text; for a small one, see whole.ts. Values are the JSON of values/format.ts.
  *
- *     root               {"version":0,"fields":[[name,id],...],"declared":[name,...]}
+ *     root               {"version":0,"fields":[[name,id],...],"declared":[name,...]}, and perhaps "compatibleSince"
  *     next               the lowest id that was never used
  *     f<id>              the value of a field
  *     n<id>              an object that has an identity: it is shared, a key of a table, or nested very deep
@@ -36,14 +36,20 @@ export function tableText(kind: "Map" | "Set"): string {
   return `{"$":"table","of":"${kind}"}`;
 }
 
-/** The content of the root row. */
-export interface Shape {
+/** What an object records of the class that has stored it. */
+export interface Declaration {
   /** The `version` of the class whose fields these are. */
   readonly version: number;
-  /** The fields in their order. */
-  readonly fields: readonly (readonly [name: string, id: number])[];
   /** The fields that a constructor of this version has ever produced. One that is missing now was deleted. */
   readonly declared: readonly string[];
+  /** The lowest version whose code may use the object, if that is below `version`. Format 10 has none. */
+  readonly compatibleSince?: number | undefined;
+}
+
+/** The content of the root row. */
+export interface Shape extends Declaration {
+  /** The fields in their order. */
+  readonly fields: readonly (readonly [name: string, id: number])[];
 }
 
 /** Calls `visit` with the key and text of each row in a set. It can be called repeatedly. */

@@ -12,7 +12,7 @@ import {
   plainNamesOf,
   removeProperties,
 } from "./properties.ts";
-import type { RowSource } from "./rows.ts";
+import type { Declaration, RowSource } from "./rows.ts";
 import { Stamps } from "./stamp.ts";
 import { checkGrowth, READ_ONLY, type Rules, restoreOrSpoil, type Savepoint, type State } from "./state.ts";
 import { decodeFields, parseWhole, stringifyFlat, stringifyWhole, type Whole } from "./whole.ts";
@@ -41,6 +41,7 @@ export class SmallState implements State {
   readonly instance: object;
   version: number | undefined = undefined;
   declared = NO_NAMES;
+  compatibleSince: number | undefined = undefined;
   changedLength = 0;
   isSound = true;
   readonly #rules: Rules;
@@ -74,9 +75,9 @@ export class SmallState implements State {
   }
 
   /** A state whose open batch creates the object with the values that the instance has. @throws as `transact` does. */
-  static create(instance: object, rules: Rules, version: number, declared: readonly string[]): SmallState {
+  static create(instance: object, rules: Rules, declaration: Declaration): SmallState {
     const state = new SmallState(instance, rules);
-    state.transact(() => state.declare(version, declared), false);
+    state.transact(() => state.declare(declaration), false);
     return state;
   }
 
@@ -84,7 +85,7 @@ export class SmallState implements State {
   static of(whole: Whole, instance: object, rules: Rules): SmallState {
     if (!removeProperties(instance)) throw fixedInstance();
     defineFields(instance, decodeFields(whole, instance, rules.classes));
-    return SmallState.create(instance, rules, whole.version, whole.declared);
+    return SmallState.create(instance, rules, whole);
   }
 
   get text(): string {
@@ -157,8 +158,9 @@ export class SmallState implements State {
     return thrown;
   }
 
-  declare(version: number, declared: readonly string[]): void {
+  declare({ version, declared, compatibleSince }: Declaration): void {
     this.version = version;
+    this.compatibleSince = compatibleSince;
     this.declared = interned(declared);
     this.#names = UNKNOWN_NAMES;
   }
@@ -259,15 +261,15 @@ export class SmallState implements State {
 
   /** @param fields a plain object. @throws Refusal */
   #encode(fields: Fields): string {
-    const { version = 0, declared } = this;
+    const { version = 0, declared, compatibleSince } = this;
     const flat =
       fields === this.#fields && declared === this.#names && this.#sizes === 0
-        ? stringifyFlat(version, declared, fields)
+        ? stringifyFlat({ version, declared, compatibleSince }, fields)
         : undefined;
     if (flat !== undefined) return flat;
     if (holdsObjects(fields)) this.#stamps ??= new Stamps();
     const encoded = new WholeEncoder(this.instance, this.#rules.classes, this.#stamps ?? new Stamps()).run(fields);
-    return stringifyWhole({ version, declared, fields: encoded.fields, shared: encoded.shared });
+    return stringifyWhole({ version, declared, compatibleSince, fields: encoded.fields, shared: encoded.shared });
   }
 
   /** Replaces all values, after notifying the states that they may belong to. */
@@ -298,6 +300,7 @@ export class SmallState implements State {
     else return false;
     this.#stamps = undefined;
     this.version = whole?.version;
+    this.compatibleSince = whole?.compatibleSince;
     this.declared = interned(whole?.declared ?? NO_NAMES);
     return true;
   }

@@ -1,7 +1,7 @@
 import { InvariantError, RaftError } from "../../base/errors.ts";
 import type { Classes } from "../values/classes.ts";
 import type { Lines } from "./lines.ts";
-import type { RowSource } from "./rows.ts";
+import type { Declaration, RowSource } from "./rows.ts";
 
 /** The message for a read that changes its object. */
 export const READ_ONLY = "a method that is listed in `reads` must not change the state";
@@ -28,8 +28,9 @@ export interface State {
   readonly instance: object;
   /** The `version` of the class whose fields these are. Undefined until the first `declare`. */
   readonly version: number | undefined;
-  /** The fields that a constructor of this version has ever produced. One that is missing now was deleted. */
+  /** See {@link Declaration}. */
   readonly declared: readonly string[];
+  readonly compatibleSince: number | undefined;
   /** About how many characters it has when stored. */
   readonly length: number;
   /** An estimate of its memory, in bytes. The heap of common shapes measures 0.4 to 2 times as much. */
@@ -48,8 +49,8 @@ export interface State {
   transact<Result>(work: () => Result, isReadOnly: boolean): Result;
   /** Within a transaction: replaces the parts of a thrown value that belong to the state with copies. */
   detach(value: unknown): unknown;
-  /** Within a transaction: records the class's version and declared fields. */
-  declare(version: number, declared: readonly string[]): void;
+  /** Within a transaction: replaces its declaration. */
+  declare(declaration: Declaration): void;
   /**
    * Within a transaction: describes what it has changed so far. Two descriptions are equal only if nothing has changed
    * in between.

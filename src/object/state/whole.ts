@@ -2,7 +2,7 @@ import type { Classes } from "../values/classes.ts";
 import { Decoder } from "../values/decoder.ts";
 import type { Json } from "../values/format.ts";
 import { areSameNames, type Fields } from "./properties.ts";
-import { INSTANCE_ID } from "./rows.ts";
+import { type Declaration, INSTANCE_ID } from "./rows.ts";
 
 /*
  * A small object is stored whole, in one row with the empty key:
@@ -10,24 +10,25 @@ import { INSTANCE_ID } from "./rows.ts";
  *     [version, fields]
  *     [version, fields, declared, ...shared]
  *
- * `declared` is null, or left out, if it lists exactly the fields. Values are the JSON of values/format.ts.
+ * `declared` is null, or left out, if it lists exactly the fields. Values are the JSON of values/format.ts. From
+ * format 11 on, `[version, compatibleSince]` stands in the place of `version` if there is a `compatibleSince`.
  */
 
 /** A whole object as JSON. */
-export interface Whole {
-  /** See `State`. */
-  readonly version: number;
-  readonly declared: readonly string[];
+export interface Whole extends Declaration {
   readonly fields: Readonly<Record<string, Json>>;
   /** The objects that are encoded by reference. Their ids are their 1-based positions. Id 0 is the instance. */
   readonly shared?: readonly Json[] | undefined;
 }
 
+type Versions = number | [version: number, compatibleSince: number];
+
 /** The text of its row. */
-export function stringifyWhole({ version, fields, declared, shared }: Whole): string {
+export function stringifyWhole({ version, compatibleSince, fields, declared, shared }: Whole): string {
+  const versions: Versions = compatibleSince === undefined ? version : [version, compatibleSince];
   const others = areSameNames(declared, Object.keys(fields)) ? null : declared;
-  if (shared === undefined) return JSON.stringify(others === null ? [version, fields] : [version, fields, others]);
-  return JSON.stringify([version, fields, others, ...shared]);
+  if (shared === undefined) return JSON.stringify(others === null ? [versions, fields] : [versions, fields, others]);
+  return JSON.stringify([versions, fields, others, ...shared]);
 }
 
 /** The text before each value, by the names of the fields. */
@@ -39,13 +40,16 @@ const ESCAPED = /[^ !#-[\]-\ud7ff]/;
  * Like {@link stringifyWhole} for an object with exactly its declared fields, and at less than half the cost.
  * @returns undefined unless all values are primitives that JSON can express.
  */
-export function stringifyFlat(version: number, names: readonly string[], fields: Fields): string | undefined {
+export function stringifyFlat(
+  { version, compatibleSince, declared: names }: Declaration,
+  fields: Fields,
+): string | undefined {
   let before = labels.get(names);
   if (before === undefined) {
     before = names.map((name, at) => `${at === 0 ? "" : ","}${JSON.stringify(name)}:`);
     labels.set(names, before);
   }
-  let text = `[${version},{`;
+  let text = compatibleSince === undefined ? `[${version},{` : `[[${version},${compatibleSince}],{`;
   let at = 0;
   for (const name in fields) {
     const value = fields[name];
@@ -65,10 +69,11 @@ function isLiteral(value: unknown): boolean {
 
 /** Reads the text of a row, without decoding its values. */
 export function parseWhole(text: string): Whole {
-  const json: [number, Whole["fields"], (string[] | null)?, ...Json[]] = JSON.parse(text);
-  const [version, fields, declared] = json;
+  const json: [Versions, Whole["fields"], (string[] | null)?, ...Json[]] = JSON.parse(text);
+  const [versions, fields, declared] = json;
   return {
-    version,
+    version: typeof versions === "number" ? versions : versions[0],
+    compatibleSince: typeof versions === "number" ? undefined : versions[1],
     fields,
     declared: declared ?? Object.keys(fields),
     shared: json.length > 3 ? json.slice(3) : undefined,

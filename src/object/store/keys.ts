@@ -30,6 +30,8 @@
  *     k/<index>/e<key><id>       an entry of an index: <id>. An exclusive key is not followed by the id
  *     k/<index>/p!<id>           an object whose key is invalid: [id, why]
  *     k/<index>/p=<key><id>      an object whose exclusive key another one has: [id, key]
+ *     y/<class>                  the `LayoutsText` of a class. Format 10 has none
+ *     layouts                    true, once any class has one
  *     turns                      the queue for the commit lease, if any executor waits
  *     staged                     the commits that are being staged, if any are
  *     s/<commit>/<part>          a part of one
@@ -61,12 +63,17 @@ export const EXPIRY_PREFIX = "x/";
 export const INDEXES = "indexes";
 export const INVALID = "!";
 export const DUPLICATE = "=";
+export const HAS_LAYOUTS = "layouts";
 export const COMMIT_LEASES = "turns";
 export const STAGED = "staged";
 
 /** The key prefix of an object's rows. */
 export function rowPrefix(object: string): string {
   return `${ROW_PREFIX}${object}\0`;
+}
+
+export function layoutsKey(className: string): string {
+  return `y/${className}`;
 }
 
 export function eventKey(number: number): string {

@@ -20,10 +20,12 @@ import { find } from "./index-reads.ts";
 import { verifyIndexes } from "./index-verification.ts";
 import { advanceIndexes, areKeysFree, defineIndex, dropIndex, IndexUpdate, indexesIn } from "./indexes.ts";
 import { FAILED_TASK_PREFIX, FORMAT, HEIR, VERSION } from "./keys.ts";
+import { beginPass, endPass, layoutsText, recordLayouts } from "./layouts.ts";
 import { areSmallWrites, listObjects, readPages, writeSmall } from "./object-rows.ts";
 import {
   ABSENT,
   BEGIN,
+  BEGIN_PASS,
   CHANGE_TASK,
   type Change,
   COMMIT,
@@ -31,23 +33,28 @@ import {
   type Command,
   type Commit,
   type Consumer,
+  type CountStep,
   DEFINE_INDEX,
   DEFINE_VERIFIED_INDEX,
   DELETE,
   DROP_INDEX,
   EACH_FORMAT,
   type Effect,
+  END_PASS,
   EVENT,
   EXCHANGE,
   EXPIRE,
   type Exchanged,
   FINISH,
+  type FoundPage,
   FULL_SIZE_FORMAT,
   type Head,
   type Holders,
   INDEX_STEP,
   type IndexCommand,
+  type IndexRefusal,
   isRecentTimer,
+  LAYOUT_FORMAT,
   type Query,
   RELEASE,
   RETRY_TASK,
@@ -191,6 +198,12 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       case VERIFY_STEP:
         this.#changeIndexes(command, state);
         return indexesIn(state);
+      case BEGIN_PASS:
+        this.#renewVersion(command[1], state);
+        return beginPass(state, command[2]);
+      case END_PASS:
+        endPass(state, command[1], command[2]);
+        return true;
       default:
         throw new TypeError(`${inspect(command)} is not a command of the object store: call the object's methods`);
     }
@@ -202,6 +215,7 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
         const view = this.#view(query, state);
         if (query.format === undefined) refuseRecentFormats(view);
         if ((query.format ?? 0) < EACH_FORMAT && view.indexes?.some(({ each }) => each !== undefined)) throw tooOld();
+        if ((query.format ?? 0) < LAYOUT_FORMAT && hasRows(view, `${WHOLE_KEY}\t[[`)) throw tooOld();
         return view;
       }
       case "head": {
@@ -231,12 +245,14 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
         const ids = query.keys.map((key) => (state.get(key) as string | undefined) ?? null);
         return { version: versionOf(state), ids } satisfies Holders;
       }
+      case "layouts":
+        return layoutsText(state, query.class) ?? null;
       case "find":
       case "search":
-        return find(state, query, versionOf(state));
+        return withLayouts(find(state, query, versionOf(state)), state, query.class);
       case "count":
       case "total":
-        return this.#totals.step(state, query, versionOf(state));
+        return withLayouts(this.#totals.step(state, query, versionOf(state)), state, query.class);
       default:
         throw new TypeError(`${inspect(query)} ${UNKNOWN_QUERY}: call the object's methods`);
     }
@@ -281,10 +297,11 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
     { index, time }: ApplyContext,
     state: StateWriter,
   ): boolean | readonly boolean[] {
-    const [, executor, id, commitLeaseMs, expected, now, effects] =
+    const [, executor, id, commitLeaseMs, expected, now, effects, layouts] =
       command[0] === COMMIT ? command : widened(command, time);
     const isCurrent = versionOf(state) === expected && areKeysFree(state, effects);
     if (!takeCommitLease(state, [executor, commitLeaseMs], isCurrent, time)) return false;
+    recordLayouts(state, layouts, effects);
     const indexes = indexesIn(state);
     const update = indexes.length === 0 ? undefined : new IndexUpdate(state, indexes, effects);
     const finishRecord = this.#totals.record(state, effects, time);
@@ -318,8 +335,13 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       case VERIFY_STEP:
         if (!verifyIndexes(state)) return;
     }
-    this.#recent.add(versionOf(state), command[1], []);
-    state.put(VERSION, command[1]);
+    this.#renewVersion(command[1], state);
+  }
+
+  /** Gives the store a new version with the same objects. */
+  #renewVersion(id: Version, state: StateWriter): void {
+    this.#recent.add(versionOf(state), id, []);
+    state.put(VERSION, id);
   }
 }
 
@@ -332,9 +354,18 @@ function versionOf(state: StateReader): Version {
 }
 
 /** An executor before format 4 cannot read small objects, nor run timers with cron or a retry policy. */
-function refuseRecentFormats({ pages, changes = [], timers }: View): void {
-  const hasSmall = [...pages, ...changes].some(([, , rows = ""]) => rows.startsWith(`${WHOLE_KEY}\t`));
-  if (hasSmall || timers.some(([, , timer]) => isRecentTimer(timer))) throw tooOld();
+function refuseRecentFormats(view: View): void {
+  if (hasRows(view, `${WHOLE_KEY}\t`) || view.timers.some(([, , timer]) => isRecentTimer(timer))) throw tooOld();
+}
+
+function hasRows({ pages, changes = [] }: View, start: string): boolean {
+  return [...pages, ...changes].some(([, , rows = ""]) => rows.startsWith(start));
+}
+
+function withLayouts(answer: FoundPage | CountStep | IndexRefusal, state: StateReader, className: string) {
+  if ("refusal" in answer) return answer;
+  const found = "items" in answer ? answer.items.length : answer.count;
+  return { ...answer, layouts: layoutsText(state, className, found > 0) };
 }
 
 function tooOld(): Error {

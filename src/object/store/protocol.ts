@@ -4,6 +4,7 @@ import type { EncodedFilter } from "../classes/index-key.ts";
 import type { Rate } from "../schedules/rate.ts";
 import type { RetryPolicy } from "../schedules/retry.ts";
 import type { Lines } from "../state/lines.ts";
+import type { Declaration } from "../state/rows.ts";
 import type { ExactSum } from "./exact-sum.ts";
 import type { Gap } from "./positions.ts";
 
@@ -13,10 +14,11 @@ import type { Gap } from "./positions.ts";
 /**
  * The format of the store. Format 4 has added small objects, 5 indexes, cron and retry policies, 6 tasks, 7 expiry, 8
  * timers that keep their next occurrence, and the codes and causes of errors, 9 commits that require free
- * keys, 10 indexes with `each`, rates, and postponed attempts, and 11 the verification of indexes.
+ * keys, 10 indexes with `each`, rates, and postponed attempts, and 11 the verification of indexes, layouts, and `compatibleSince`.
  */
 export const STORE_FORMAT = 11;
 export const VERIFICATION_FORMAT = 11;
+export const LAYOUT_FORMAT = 11;
 export const EACH_FORMAT = 10;
 export const RATE_FORMAT = 10;
 export const FREE_KEYS_FORMAT = 9;
@@ -215,10 +217,36 @@ export type Effect =
   /** Stores a receipt. From format 4 on, 7 does so without reading, and with one entry in the index for the commit. */
   | readonly [op: 5 | 7, key: string, receipt: Receipt];
 
+/** The version and the declared fields with which some objects of a class are stored, and one of those objects. */
+export interface Layout extends Pick<Declaration, "version" | "declared"> {
+  readonly object: string;
+}
+
+/** The layouts of a class; see layouts.ts. */
+export interface Layouts {
+  /** How many passes of `migrateAll` have begun, and how many have completed. */
+  readonly pass: number;
+  readonly completed: number;
+  /** Each with the value that `pass` had when it was last written. */
+  readonly listed: readonly (readonly [writtenIn: number, layout: Layout])[];
+}
+
+/** {@link Layouts} as JSON. Each query of an index returns it, and a text is cheap to send and to compare. */
+export type LayoutsText = string;
+
+/**
+ * Begins or completes a pass of `migrateAll`. The first gives the store a new version, so that executors report their layouts
+ * again, and its result is the number of the pass.
+ */
+export type PassCommand =
+  | readonly [op: 14, id: Version, className: string]
+  | readonly [op: 15, pass: number, layout: Layout];
+
 /**
  * Applies the effects in order, if the store has the expected version and no other executor holds the commit lease. The
  * result says whether it did; instead of true, it is the list of answers if any effect has one. After a conflict the
- * executor queues for a commit lease of `commitLeaseMs`. `now` is the executor's wall clock.
+ * executor queues for a commit lease of `commitLeaseMs`. `now` is the executor's wall clock. From format 11 on,
+ * `layouts` has those of the written objects, except any that the executor has reported since another last changed the version.
  */
 export type Commit = readonly [
   op: 4,
@@ -228,6 +256,7 @@ export type Commit = readonly [
   expected: Version,
   now: number,
   effects: readonly Effect[],
+  layouts?: readonly Layout[],
 ];
 
 /** A commit to the object of `replicate` alone. Logs may hold it, but executors no longer send it. */
@@ -336,6 +365,7 @@ export type Command =
   | Consume
   | Begin
   | IndexCommand
+  | PassCommand
   | Exchange;
 
 export const SINGLE_COMMIT = 0;
@@ -352,6 +382,8 @@ export const EXCHANGE = 10;
 export const EXPIRE = 11;
 export const DEFINE_VERIFIED_INDEX = 12;
 export const VERIFY_STEP = 13;
+export const BEGIN_PASS = 14;
+export const END_PASS = 15;
 
 /** An executor that has lost a conflict, and how long the others wait for it, in milliseconds. */
 export type CommitLease = readonly [executor: string, ms: number];
@@ -396,6 +428,8 @@ export type Query =
   | { readonly ask: "expiry"; readonly retentionMs: number }
   /** Answered with {@link Holders}. */
   | { readonly ask: "holders"; readonly keys: readonly string[] }
+  /** Answered with the {@link LayoutsText} of a class, or with null if it has no objects. */
+  | { readonly ask: "layouts"; readonly class: string }
   | FindQuery
   | CountQuery;
 
@@ -435,6 +469,8 @@ export interface FoundPage {
   readonly last: string | undefined;
   /** Absent before format 10. */
   readonly version?: Version;
+  /** Those of the class. Absent if it has no objects, and before format 11. */
+  readonly layouts?: LayoutsText | undefined;
 }
 
 /** Answered with a {@link CountStep} or an {@link IndexRefusal}. */
@@ -447,7 +483,7 @@ export interface CountQuery extends IndexRange {
 }
 
 /** The number of entries before the key `next` in a version. `next` is undefined at the end of the range. */
-export interface CountStep {
+export interface CountStep extends Pick<FoundPage, "layouts"> {
   readonly version: Version;
   readonly count: number;
   readonly sum?: ExactSum;

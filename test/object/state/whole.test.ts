@@ -14,11 +14,11 @@ test("the short way to encode primitive fields gives the same text", () => {
     fc.property(fc.nat(), entries, (version, some) => {
       const fields = Object.fromEntries(some);
       const declared = Object.keys(fields);
-      expect(stringifyFlat(version, declared, fields)).toBe(stringifyWhole({ version, declared, fields }));
+      expect(stringifyFlat({ version, declared }, fields)).toBe(stringifyWhole({ version, declared, fields }));
     }),
   );
 });
 
 test.each([-0, Number.NaN, 1n, undefined, {}])("it declines %s", (value) => {
-  expect(stringifyFlat(0, ["value"], { value })).toBeUndefined();
+  expect(stringifyFlat({ version: 0, declared: ["value"] }, { value })).toBeUndefined();
 });

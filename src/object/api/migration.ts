@@ -1,0 +1,131 @@
+import { RaftError } from "../../base/errors.ts";
+import type { QueryOptions } from "../../client/call-options.ts";
+import { performance } from "../../timers.ts";
+import type { Description } from "../classes/description.ts";
+import { isDoubtful, lacksAny, unmigratedWarning } from "../classes/unmigrated.ts";
+import { randomId } from "../common/ids.ts";
+import { quote } from "../common/limits.ts";
+import { idIn, nameOf } from "../common/object-names.ts";
+import { ask } from "../executor/store-reads.ts";
+import { callBuiltin } from "../executor/stubs.ts";
+import type { AskIndex } from "../indexes/queries.ts";
+import type { Served } from "../serving/serve.ts";
+import {
+  BEGIN_PASS,
+  END_PASS,
+  HEAD,
+  type Head,
+  LAYOUT_FORMAT,
+  type Layouts,
+  type LayoutsText,
+  type Query,
+} from "../store/protocol.ts";
+
+/** How many objects are loaded at a time. Calls that arrive meanwhile wait for these. */
+const STEP = 256;
+const PROGRESS_MS = 2_000;
+/** How many failures a result lists. */
+const MAX_FAILED = 1_000;
+
+/** What `migrateAll` has done. */
+export interface MigrationResult {
+  /** How many objects it has loaded, including those that needed no change. It is 0 if none was left to migrate. */
+  readonly objects: number;
+  /** The first 1,000 objects whose constructor or `migrate` has thrown. They are unchanged. */
+  readonly failed: readonly { readonly id: string; readonly error: RaftError }[];
+}
+
+/** Tells whether the stored objects of one class are migrated, and migrates them; see store/layouts.ts. */
+export class Migration {
+  readonly #served: Served;
+  readonly #name: string;
+  /** The layouts that a query has last reported, and the check that has warned of them if necessary. */
+  #checked: { readonly text: LayoutsText; readonly done: Promise<void> } | undefined;
+
+  constructor(served: Served, className: string) {
+    this.#served = served;
+    this.#name = className;
+  }
+
+  /** Answers as `askIndex` does, after the warning that objects are not migrated. */
+  over(askIndex: AskIndex): AskIndex {
+    return async (query) => {
+      const answer = await askIndex(query);
+      const text = "refusal" in answer ? undefined : answer.layouts;
+      if (text === undefined) return answer;
+      if (this.#checked?.text !== text) this.#checked = { text, done: this.#warnOf(JSON.parse(text)) };
+      await this.#checked.done;
+      return answer;
+    };
+  }
+
+  /**
+   * Whether an object may have an older version, or lack a field.
+   * @returns undefined if the directory's owner has a flotilla that cannot tell. @throws the errors of `Session`.
+   */
+  async isPending(options: QueryOptions): Promise<boolean | undefined> {
+    const { session } = this.#served;
+    const { format = 0 } = await ask<Head>(session, HEAD, options);
+    if (format < LAYOUT_FORMAT) return undefined;
+    const text = await ask<LayoutsText | null>(session, { ask: "layouts", class: this.#name }, options);
+    return text !== null && this.#isBehind(JSON.parse(text));
+  }
+
+  /** Loads each object, which stores its migration and its new fields. */
+  async run(signal: AbortSignal | undefined): Promise<MigrationResult> {
+    const { session, refresh, declaredBy, warn } = this.#served;
+    const options = signal === undefined ? {} : { signal };
+    const isPending = await this.isPending(options);
+    if (isPending === false) return { objects: 0, failed: [] };
+    const pass = isPending && (await session.propose<number>([BEGIN_PASS, randomId(), this.#name], options)).result;
+    refresh();
+    const { last: object, ...result } = await this.#loadAll(options);
+    if (result.failed[0] !== undefined) warn(result.failed[0].error);
+    else if (pass !== undefined && object !== undefined) {
+      const declared = await declaredBy(object);
+      if (declared)
+        await session.propose([END_PASS, pass, { object, version: this.#class.version, declared }], options);
+    }
+    return result;
+  }
+
+  get #class(): Description {
+    return this.#served.descriptions.get(this.#name) as Description;
+  }
+
+  async #warnOf(layouts: Layouts): Promise<void> {
+    if (!(await this.#isBehind(layouts))) return;
+    const [subject, message] = unmigratedWarning(this.#name, layouts.completed);
+    this.#served.warnOnce(new RaftError("ERR_MACHINE_MODULE", message), subject);
+  }
+
+  async #isBehind({ listed }: Layouts): Promise<boolean> {
+    const doubtful = listed.map(([, layout]) => layout).filter((layout) => isDoubtful(layout, this.#class));
+    if (doubtful.some(({ version }) => version < this.#class.version)) return true;
+    for (const layout of doubtful) if (lacksAny(layout, await this.#served.declaredBy(layout.object))) return true;
+    return false;
+  }
+
+  async #loadAll(options: QueryOptions): Promise<MigrationResult & { readonly last: string | undefined }> {
+    const served = this.#served;
+    const failed: { id: string; error: RaftError }[] = [];
+    const load = (object: string) =>
+      callBuiltin(served, "load", object, options).catch((error: RaftError) => {
+        if (error.code !== "ERR_MACHINE_MODULE") throw error;
+        if (failed.length < MAX_FAILED) failed.push({ id: idIn(object), error });
+      });
+    let objects = 0;
+    let reportedAt = performance.now();
+    for (let last: string | undefined; ; ) {
+      const query: Query = { ask: "objects", prefix: nameOf(this.#name, ""), after: last, limit: STEP };
+      const names: string[] = await ask(served.session, query, options);
+      if (names.length === 0) return { objects, failed, last };
+      await Promise.all(names.map(load));
+      objects += names.length;
+      last = names.at(-1);
+      if (performance.now() - reportedAt < PROGRESS_MS) continue;
+      served.inform(`migrating ${this.#name}: ${objects} objects so far, up to ${quote(idIn(last as string))}`);
+      reportedAt = performance.now();
+    }
+  }
+}

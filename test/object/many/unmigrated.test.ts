@@ -1,0 +1,198 @@
+import fc from "fast-check";
+import { expect, test, vi } from "vitest";
+import { find } from "../../../src/index.ts";
+import { parseWhole } from "../../../src/object/state/whole.ts";
+import { COMMIT, type Command } from "../../../src/object/store/protocol.ts";
+import { MemoryCluster, poseAsFormat7 } from "../memory-cluster.ts";
+
+// The warning and the gauge for objects that are not migrated, and when `migrateAll` has nothing to do.
+
+let constructed = 0;
+
+class Old {
+  static indexes = { byTotal: ["total"] } as const;
+  total = 0;
+  constructor() {
+    constructed++;
+  }
+  add(): void {
+    this.total++;
+  }
+  search(): number {
+    return find(this.constructor as typeof Old, "byTotal").items.length;
+  }
+}
+
+class Versioned extends Old {
+  static version = 1;
+  static compatibleSince = 0;
+  migrate(): void {}
+}
+
+class WithField extends Old {
+  note = "";
+}
+
+const DEFAULTS = { vat: 0 };
+
+class WithAssigned extends Old {
+  constructor() {
+    super();
+    Object.assign(this, DEFAULTS);
+  }
+}
+
+class WithOptional extends Old {
+  declare paidAt: number;
+  pay(): void {
+    this.paidAt = 1;
+  }
+}
+
+function start() {
+  const cluster = new MemoryCluster();
+  const open = async (Order: typeof Old, options = {}) => {
+    const app = await cluster.openMany({ Order }, options);
+    await app.Order.waitForIndex("byTotal");
+    const gauge = async () => (await app.metrics()).find(({ name }) => name === "flotilla_class_unmigrated")?.values;
+    return Object.assign(app.Order, { gauge, stop: () => app.stop() });
+  };
+  /** How many warnings have named `migrateAll` since the last call. */
+  const warned = () => cluster.warnings.splice(0).filter((text) => text.includes("app.Order.migrateAll()")).length;
+  return { cluster, open, warned, [Symbol.asyncDispose]: () => cluster.store.stop() };
+}
+
+const QUERIES = {
+  find: (orders) => orders.find("byTotal"),
+  findAll: (orders) => orders.findAll("byTotal").next(),
+  count: (orders) => orders.count("byTotal", { from: 1_000 }),
+  sum: (orders) => orders.sum("byTotal", "total"),
+  "find in a method": (orders) => orders.get("absent").search(),
+} satisfies Record<string, (orders: Awaited<ReturnType<ReturnType<typeof start>["open"]>>) => Promise<unknown>>;
+
+const CASES = [Versioned, WithField, WithAssigned].flatMap((New) =>
+  Object.entries(QUERIES).map(([name, query]) => [name, New.name, query, New] as const),
+);
+
+test.each(CASES)("%s of %s warns once, and again after older code has written", async (_query, _class, query, New) => {
+  await using run = start();
+  const [old, orders] = [await run.open(Old), await run.open(New)];
+  await query(orders);
+  await old.get("1").add();
+  await query(old);
+  expect(run.warned()).toBe(0);
+
+  for (const id of ["2", "3"]) {
+    await query(orders);
+    expect(run.warned()).toBe(1);
+    await orders.get(`new ${id}`).add();
+    await Promise.all(Object.values(QUERIES).map((other) => other(orders)));
+    expect(run.warned()).toBe(0);
+    expect(await orders.gauge()).toEqual([{ labels: { class: "Order" }, value: 1 }]);
+    expect((await orders.migrateAll()).objects).toBeGreaterThan(0);
+    expect(await orders.gauge()).toEqual([{ labels: { class: "Order" }, value: 0 }]);
+    await query(await run.open(New));
+    expect(run.warned()).toBe(0);
+    await old.get(id).add();
+  }
+});
+
+test("with nothing to migrate, a query runs no constructor, and migrateAll neither loads nor commits", async () => {
+  await using run = start();
+  const first = await run.open(Old, { isAlone: true });
+  await Promise.all(Array.from({ length: 600 }, (_, id) => first.get(`${id}`).add()));
+  await first.stop();
+  const orders = await run.open(Old, { isAlone: true });
+  const before = [constructed, run.cluster.logBytes];
+  await orders.count("byTotal");
+  expect(await orders.migrateAll()).toEqual({ objects: 0, failed: [] });
+  expect([constructed, run.cluster.logBytes]).toEqual(before);
+  expect(await (await run.open(WithOptional)).migrateAll()).toEqual({ objects: 0, failed: [] });
+  expect(run.warned()).toBe(0);
+});
+
+test("an executor reports a layout once, and never to an earlier store", async () => {
+  await using run = start();
+  const propose = vi.spyOn(run.cluster.store, "propose");
+  const reported = () =>
+    propose.mock.calls
+      .map(([sent]) => sent as Command)
+      .flatMap((sent) => (sent[0] === COMMIT ? [sent[7]?.length] : []));
+  const orders = await run.open(Old, { isAlone: true });
+  for (const id of ["1", "2"]) await orders.get(id).add();
+  await orders.stop();
+  poseAsFormat7(run.cluster);
+  const attached = await run.open(WithField);
+  await attached.get("3").add();
+  expect(reported()).toEqual([1, 0, undefined]);
+  expect(await attached.gauge()).toEqual([]);
+  expect((await attached.migrateAll()).objects).toBe(3);
+});
+
+test("objects of an earlier flotilla count as unmigrated until a migrateAll, before and after the upgrade", async () => {
+  await using run = start();
+  const orders = await run.open(Old);
+  for (const id of ["1", "2"]) {
+    const propose = run.cluster.store.propose.bind(run.cluster.store);
+    vi.spyOn(run.cluster.store, "propose").mockImplementationOnce((command) =>
+      propose((command as unknown[]).slice(0, 7)),
+    );
+    await orders.get(id).add();
+    await orders.get(`new ${id}`).add();
+    await orders.count("byTotal");
+    expect(run.warned()).toBe(1);
+    await orders.migrateAll();
+    expect(await orders.gauge()).toMatchObject([{ value: 0 }]);
+  }
+});
+
+test("a migrateAll that fails for an object or is aborted leaves the warning, and deleting all objects ends it", async () => {
+  await using run = start();
+  class Failing extends Versioned {
+    override migrate(): void {
+      if (this.total === 2) throw new Error("unlucky");
+    }
+  }
+  const [old, orders] = [await run.open(Old), await run.open(Failing)];
+  for (const id of ["1", "2", "2"]) await old.get(id).add();
+  await expect(orders.migrateAll({ signal: AbortSignal.abort() })).rejects.toMatchObject({ code: "ERR_ABORTED" });
+  expect((await orders.migrateAll()).failed).toMatchObject([{ id: "2" }]);
+  expect(await orders.gauge()).toMatchObject([{ value: 1 }]);
+  for (const id of ["1", "2"]) await orders.delete(id);
+  expect(await orders.gauge()).toMatchObject([{ value: 0 }]);
+});
+
+test("whatever three releases do, also during a migrateAll, the gauge is 1 while an object is behind", async () => {
+  const step = fc.tuple(fc.nat(2), fc.constantFrom("add", "add", "delete", "migrateAll"), fc.nat(3), fc.nat(40));
+  await fc.assert(
+    fc.asyncProperty(fc.array(fc.array(step, { maxLength: 4 }), { maxLength: 6, size: "max" }), async (rounds) => {
+      await using run = start();
+      const releases = [await run.open(Old), await run.open(WithField), await run.open(Versioned)] as const;
+      for (const concurrent of rounds) {
+        const steps = concurrent.map(async ([release, action, id, ticks]) => {
+          for (let tick = 0; tick < ticks; tick++) await undefined;
+          const orders = releases[release as 0];
+          if (action === "migrateAll") await orders.migrateAll();
+          else if (action === "delete") await orders.delete(`${id}`);
+          // An object of the higher version lacks the field of `WithField`.
+          else
+            await orders
+              .get(`${id}`)
+              .add()
+              .catch((error) => expect(error.code).toBe("ERR_MACHINE_MODULE"));
+        });
+        await Promise.all(steps);
+        const stored = Array.from(run.cluster.store.state.entries({ prefix: "r/" }), ([, text]) =>
+          parseWhole(text as string),
+        );
+        if (stored.some(({ declared }) => !declared.includes("note")))
+          expect(await releases[1].gauge()).toMatchObject([{ value: 1 }]);
+        if (stored.some(({ version }) => version === 0))
+          expect(await releases[2].gauge()).toMatchObject([{ value: 1 }]);
+      }
+      await releases[2].migrateAll();
+      expect(await releases[2].gauge()).toMatchObject([{ value: 0 }]);
+    }),
+    { numRuns: 40 },
+  );
+});
