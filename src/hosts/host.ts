@@ -43,9 +43,14 @@ export class Host extends BaseEngine implements Engine {
    * machine cannot be loaded or is older than the log's; `ERR_TIMEOUT` if no member of etcd responds. Nothing is left
    * running after a failure.
    */
-  static async start(options: HostOptions): Promise<Host> {
+  static start(options: HostOptions): Promise<Host> {
+    return Host.tryStart(options, () => false);
+  }
+
+  /** @internal Like {@link start}. @param isHandled whether the caller recovers from a failed start, which is then not logged. */
+  static async tryStart(options: HostOptions, isHandled: (error: unknown) => boolean): Promise<Host> {
     checkHome();
-    const host = new Host(parseHostOptions(options));
+    const host = new Host(parseHostOptions(options), isHandled);
     try {
       await host.#runner.up;
       return host;
@@ -55,7 +60,7 @@ export class Host extends BaseEngine implements Engine {
     }
   }
 
-  private constructor(options: ReturnType<typeof parseHostOptions>) {
+  private constructor(options: ReturnType<typeof parseHostOptions>, isHandled: (error: unknown) => boolean) {
     const { name, settings, restart, stuckMs, logger } = options;
     const restarts = new Restarts();
     const backend: Backend = {
@@ -83,7 +88,7 @@ export class Host extends BaseEngine implements Engine {
         restarts.begin();
         client.proposer.addChannel(name, new AppEnd(port));
       },
-      emit: (event) => this.#onEvent(event),
+      emit: (event) => this.#onEvent(event, isHandled),
       stallCause: (error) => this.#onStall(error),
       warn: (message) => (logger === undefined ? process.emitWarning(message) : logText(logger, "warn", message)),
     });
@@ -111,8 +116,10 @@ export class Host extends BaseEngine implements Engine {
     if (before !== undefined && error === undefined) logText(this.#logger, "info", "requests to etcd succeed again");
   }
 
-  #onEvent(data: EventData): void {
+  #onEvent(data: EventData, isHandled: (error: unknown) => boolean): void {
     const event = eventOf(data);
+    // Before the first start has succeeded, only the logger can receive an event.
+    if ("error" in event && isHandled(event.error) && this.#runner.cluster === undefined) return;
     if (event.type === "up") this.#replicaStall = undefined;
     if (event.type === "crash" || event.type === "disk-full") this.#replicaStall = event.error;
     this.#client.publish(event);

@@ -12,8 +12,11 @@ import { versionsOf } from "./versions.ts";
 
 /** Opens what `fillRoster` has left, and checks that the indexes come to agree with the objects. */
 async function expectRepaired(start: (logger: typeof console) => Promise<Roster & AsyncDisposable>): Promise<void> {
-  const logger = { ...console, debug() {}, info() {}, error() {}, warn: vi.fn() };
+  const logger = { ...console, debug() {}, info() {}, error: vi.fn(), warn: vi.fn() };
   await using roster = await start(logger);
+  // An upgrade that succeeds reports no failure.
+  expect(logger.error.mock.calls).toEqual([]);
+  expect(JSON.stringify(logger.warn.mock.calls)).not.toContain("of the state machine");
   const members = roster.Member;
   const warnings = () => JSON.stringify(logger.warn.mock.calls);
   await expect.poll(warnings, { timeout: 60_000 }).toContain("'cy': has the key of 'ada'");

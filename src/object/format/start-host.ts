@@ -6,7 +6,7 @@ import { type Command, HEAD, type Head, IMPORTED, RELEASE } from "../store/proto
 
 /** Starts a host of the object store. @throws RaftError as `Host.start` does; see also {@link needsUpgrade}. */
 export async function startStoreHost(options: HostOptions): Promise<Host> {
-  const host = await Host.start(options);
+  const host = await Host.tryStart(options, needsUpgrade);
   try {
     const { version } = await host.query<Head>(HEAD, { consistency: "local" });
     // The first command of format 2 tells the store that no calls of format 1 follow.

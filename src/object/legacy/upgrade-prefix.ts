@@ -4,6 +4,7 @@ import { type Code, decodeJson, type Guard, type Manifest } from "../../hosts/la
 import { at } from "../../hosts/move.ts";
 import type { EtcdOptions, HostOptions } from "../../hosts/options.ts";
 import { OBJECT_VERSIONS } from "../../machine/offers.ts";
+import { logText } from "../../monitoring/logger.ts";
 import { delay, performance } from "../../timers.ts";
 import { needsUpgrade, startStoreHost } from "../format/start-host.ts";
 import type { Upgrading } from "../format/upgrade-options.ts";
@@ -45,6 +46,7 @@ interface Status {
  */
 export async function upgradePrefix(upgrading: Upgrading<HostOptions>, refusal: unknown): Promise<Host> {
   const { options } = upgrading;
+  if (options.logger) logText(options.logger, "info", `upgrading the objects in etcd to format ${STORE_FORMAT}`);
   for (let attempt = 1, imports = false, error = refusal; ; attempt++) {
     const status = await statusOf(options.etcd);
     // A prefix that was moved from a directory does not record its code, so the store encounters the calls itself.
