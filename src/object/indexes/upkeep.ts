@@ -1,6 +1,7 @@
 import { RaftError } from "../../base/errors.ts";
 import { DEFAULT_OPTIONS } from "../../client/call.ts";
-import type { QueryOptions } from "../../client/call-options.ts";
+import { causeOf, isTransient, restated } from "../../client/call-errors.ts";
+import { invalidTimeout, type QueryOptions } from "../../client/call-options.ts";
 import { delay, nextIteration, performance } from "../../timers.ts";
 import { isSameIndex } from "../classes/index-definition.ts";
 import { randomId } from "../common/ids.ts";
@@ -131,6 +132,7 @@ export async function finishIndexes(host: FeatureHost, indexes: readonly StoredI
 /**
  * Waits until an index answers queries, and its keys are checked in every later commit. For a unique index that includes
  * its verification, as far as `timeoutMs` allows: the index serves meanwhile, so that is no reason to fail.
+ * It starts over after a transient error, so only `timeoutMs` and `signal` limit how long an outage may last.
  * @throws as `findPage` does.
  */
 export async function waitForIndex(
@@ -139,9 +141,32 @@ export async function waitForIndex(
   name: string,
   options: Pick<QueryOptions, "timeoutMs" | "signal">,
 ): Promise<void> {
-  const patienceMs = options.timeoutMs ?? Number.POSITIVE_INFINITY;
-  const until = performance.now() + patienceMs;
-  const query = askIndex(host, options, patienceMs);
+  const { timeoutMs = Number.POSITIVE_INFINITY } = options;
+  const invalid = invalidTimeout(timeoutMs);
+  if (invalid !== undefined) throw invalid;
+  const until = performance.now() + timeoutMs;
+  for (; ; await delay(POLL_MS)) {
+    const leftMs = Math.max(0, Math.ceil(until - performance.now()));
+    const eachRequest = { ...options, timeoutMs: Math.min(leftMs, DEFAULT_OPTIONS.timeoutMs) };
+    try {
+      return await enforceIndex(host, className, name, eachRequest, until);
+    } catch (error) {
+      // An abort leaves the outcome of a command unknown. The next attempt then reports the abort.
+      if (!isTransient(error)) throw error;
+      if (performance.now() >= until) throw restated(causeOf(error), timeoutMs);
+    }
+  }
+}
+
+/** One attempt of {@link waitForIndex}. All its commands may be repeated. */
+async function enforceIndex(
+  host: FeatureHost,
+  className: string,
+  name: string,
+  options: Pick<QueryOptions, "timeoutMs" | "signal">,
+  until: number,
+): Promise<void> {
+  const query = askIndex(host, options, until - performance.now());
   if (host.isReadOnly) return probe(query, className, name);
   // The problems of an index count only once it is verified, since they may be stale.
   await probe(query, className, name).catch((error: RaftError) => error.objects ?? Promise.reject(error));
@@ -223,6 +248,7 @@ export function askIndex(
   patienceMs = options.timeoutMs ?? DEFAULT_OPTIONS.timeoutMs,
 ): AskIndex {
   const until = performance.now() + patienceMs;
+  const { consistency: _, ...limits } = options;
   return async (query) => {
     for (let progress = -1, progressAt = 0; ; await delay(POLL_MS)) {
       const { answer } = await session.read<Awaited<ReturnType<AskIndex>>>(query, options).catch(explainOldOwner);
@@ -236,7 +262,7 @@ export function askIndex(
         throw unbuiltIndex(query.class, query.index);
       if (performance.now() + POLL_MS >= until) return answer;
       // The process that began the build may have died.
-      if (answer.progress === progress && !isReadOnly) await send(session, [INDEX_STEP]).catch(() => {});
+      if (answer.progress === progress && !isReadOnly) await send(session, [INDEX_STEP], limits).catch(() => {});
       progress = answer.progress;
     }
   };

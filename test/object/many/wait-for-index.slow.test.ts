@@ -110,6 +110,22 @@ test("the wait ends at its timeout, its signal and a stop, and refuses an unknow
   await expect(stopped).rejects.toMatchObject({ code: "ERR_STOPPED" });
 });
 
+test("the wait outlasts requests that fail in an outage, unless its timeout passes", async () => {
+  const { cluster, orders } = await halfBuilt();
+  const outage = (code: RaftError["code"]) => () => Promise.reject(new RaftError(code, "no answer within 7 ms"));
+  cluster.beforeAnswer = outage("ERR_TIMEOUT");
+  const late = orders.waitForIndex("byNumber", { timeoutMs: 0 });
+  await expect(late).rejects.toMatchObject({ code: "ERR_TIMEOUT", message: "no answer within 0 ms" });
+  for (const code of ["ERR_TIMEOUT", "ERR_NOT_LEADER", "ERR_PEER_DOWN"] as const) {
+    cluster.beforeAnswer = outage(code);
+    await orders.waitForIndex("byNumber");
+    cluster.fault = outage("ERR_UNKNOWN_OUTCOME");
+    await orders.waitForIndex("byNumber", PATIENT);
+    expect([cluster.beforeAnswer, cluster.fault]).toEqual([undefined, undefined]);
+  }
+  expect(await orders.count("byNumber")).toBe(MANY);
+});
+
 test("a call that found its key free during the build cannot commit it after the wait", async () => {
   const { cluster, orders } = await halfBuilt();
   // The executor learns of the index.
