@@ -1,18 +1,10 @@
-import { randomBytes } from "node:crypto";
-import { existsSync, realpathSync, statSync } from "node:fs";
-import { open } from "node:fs/promises";
-import { dirname, resolve } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { removeFile } from "../base/busy-files.ts";
 import { RaftError } from "../base/errors.ts";
-import { ANY_FILE } from "../base/special-files.ts";
 import type { StoredCluster } from "../directory/stored-cluster.ts";
 import { type Directories, findCluster, pathsOf } from "../directory/stored-cluster.ts";
 import type { PeerId } from "../raft/message.ts";
 import type { BackupOrigin } from "../storage/backup/write-backup.ts";
-import { renameSynced } from "../storage/files/durable-files.ts";
-import { adviseIfDenied } from "../storage/files/permanent-errors.ts";
 import { inspectStore } from "../storage/inspection/inspect-store.ts";
 import type { StoreReport } from "../storage/inspection/store-report.ts";
 import { type DirectoryLock, lockDirectory } from "../storage/lock/directory-lock.ts";
@@ -20,6 +12,7 @@ import { findHolder, isElsewhere } from "../storage/lock/holder.ts";
 import { storageError } from "../storage/tables/codec.ts";
 import { wallNow } from "../timers.ts";
 import { VERSION } from "../version.ts";
+import { BackupFile } from "./backup-file.ts";
 import { ClusterStores, MAX_ATTEMPTS } from "./cluster-stores.ts";
 import { findRemains, type Salvage, salvageOf } from "./salvage.ts";
 import type { StoredLog } from "./stored-logs.ts";
@@ -181,57 +174,14 @@ interface BackupAttempt {
   readonly bytes: number;
 }
 
-/** A file that gets its name when it is complete and on disk. */
-class FileOutput implements Output {
+class FileOutput extends BackupFile implements Output {
   readonly canRetry = true;
-  readonly #file: string;
-  readonly #part: string;
-  readonly #overwrite: boolean;
-
-  /** @throws RaftError `ERR_INVALID_OPTION` */
-  constructor(target: string, overwrite: boolean) {
-    this.#overwrite = overwrite;
-    this.#file = this.#checkTarget(resolve(target));
-    this.#part = `${this.#file}.${randomBytes(4).toString("hex")}.part`;
-  }
 
   async take(backup: BackupOrigin, { path }: StoredLog, signal: AbortSignal | undefined): Promise<BackupAttempt> {
-    const handle = await open(this.#part, "w").catch((error: unknown) => {
-      throw adviseIfDenied(error, `This user cannot create files in ${dirname(this.#file)}; choose another folder`);
-    });
-    try {
-      const report = await inspectStore(path, { depth: "ends", backup, output: handle.fd, signal });
-      await handle.sync();
-      return { report, bytes: (await handle.stat()).size };
-    } finally {
-      await handle.close();
-    }
-  }
-
-  async finish(): Promise<void> {
-    // Another process may have created the file meanwhile.
-    this.#checkTarget(this.#file);
-    renameSynced(this.#part, this.#file);
-  }
-
-  discard(): void {
-    removeFile(this.#part);
-  }
-
-  /** Checks that the file may be written. @returns its real path, so that a symbolic link is preserved. */
-  #checkTarget(file: string): string {
-    const found = statSync(file, ANY_FILE);
-    if (found === undefined && !existsSync(dirname(file))) {
-      throw new RaftError("ERR_STORAGE_FAILED", `the folder ${dirname(file)} does not exist: create it first`);
-    }
-    if (found === undefined) return file;
-    if (!found.isFile()) throw new RaftError("ERR_INVALID_OPTION", `${file} exists and is not a regular file`);
-    if (!this.#overwrite)
-      throw new RaftError(
-        "ERR_INVALID_OPTION",
-        `${file} already exists; to replace it, add --overwrite or overwrite: true`,
-      );
-    return realpathSync(file);
+    const [report, bytes] = await this.write(({ fd }) =>
+      inspectStore(path, { depth: "ends", backup, output: fd, signal }),
+    );
+    return { report, bytes };
   }
 }
 

@@ -1,7 +1,7 @@
 import { existsSync, opendirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { RestoreOptions } from "../actors/backups.ts";
-import { isArchiveSource } from "../archive/location.ts";
+import { archiveUrl, isArchiveSource } from "../archive/location.ts";
 import { IDENTITY_FILE, SPARE_FILE } from "../directory/identity-file.ts";
 import { wallNow } from "../timers.ts";
 import { UsageError } from "./usage.ts";
@@ -39,6 +39,22 @@ function hasNumberedFile(path: string): boolean {
 /** The error for an option that only an archive supports. */
 export function needsArchive(command: string, option: string, argument: string): UsageError {
   return new UsageError(`${command}: --${option} needs an archive, but ${describe(argument)}`);
+}
+
+/** For a command that takes only directories of clusters. @throws UsageError if one is an archive. */
+export function refuseArchives(command: string, directories: readonly string[]): void {
+  const archive = directories.find(isArchive);
+  if (archive === undefined) return;
+  // This refuses other URLs, and quotes no credentials.
+  const url = archiveUrl(command, archive);
+  throw new UsageError(
+    `${command}: expected a cluster's directory, but ${url} is an archive. To make a directory of it: flotilla restore <archive> <directory>`,
+  );
+}
+
+/** Whether an argument is a URL, which as a path would name a folder such as "s3:". */
+export function isUrl(argument: string): boolean {
+  return !existsSync(argument) && isArchiveSource(argument);
 }
 
 function describe(argument: string): string {

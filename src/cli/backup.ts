@@ -1,10 +1,17 @@
+import { createReadStream } from "node:fs";
+import { join } from "node:path";
+import { pipeline } from "node:stream/promises";
 import { backup as writeBackup } from "../actors/backups.ts";
 import type { BackupResult } from "../backup/make-backup.ts";
+import { isUrl, refuseArchives } from "./archives.ts";
+import { ETCD_HELP, ETCD_OPTIONS, type EtcdValues, etcdOptionsOf } from "./etcd-client-flags.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { isDirectory, withoutUnmounted } from "./is-directory.ts";
+import { inTemporaryFolder } from "./temporary-folder.ts";
 import { parseWithArguments, UsageError } from "./usage.ts";
 
 const HELP = `flotilla backup <directory>... <file>: copies a cluster to one file
+flotilla backup --etcd <addresses> --prefix <prefix> <file>: copies the data of hosts
 
 If the cluster has several directories, one is enough, unless they have moved since it last ran.
 
@@ -12,11 +19,14 @@ The cluster may be running. It is not disturbed, since its stores are only read.
 acknowledged before it began. With "-" as the file it goes to stdout, for example to be compressed:
   flotilla backup ./data - | zstd > data.backup.zst
 
+With --etcd the hosts may be running, and nothing in etcd is changed. Output to stdout goes through the temporary folder.
+
 Options:
-  --overwrite  replaces an existing file once the backup is complete
-  --salvage    a last resort: if no majority of the stores can be read, copies the best surviving store. Such a backup may
-               lack acknowledged commands. The output says what is known
-  --help       this text
+  --overwrite         replaces an existing file once the backup is complete
+  --salvage           a last resort: if no majority of the stores can be read, copies the best surviving store. Such a
+                      backup may lack acknowledged commands. The output says what is known
+${ETCD_HELP}
+  --help              this text
 
 Exit codes: 0 the backup was written, 1 it failed and no backup was written, 2 wrong usage, 130 interrupted.
 `;
@@ -26,30 +36,25 @@ export async function backup(args: string[]): Promise<number> {
   const { values, positionals } = parseWithArguments(args, {
     overwrite: { type: "boolean", default: false },
     salvage: { type: "boolean", default: false },
+    ...ETCD_OPTIONS,
     help: { type: "boolean", default: false },
   });
   if (values.help) {
     process.stdout.write(HELP);
     return 0;
   }
-  if (positionals.length === 0) throw new UsageError("backup: a directory is missing");
-  if (positionals.length === 1) throw new UsageError('backup: say which file to write, or "-" for stdout');
-  const directories = withoutUnmounted(positionals.slice(0, -1));
-  const file = positionals.at(-1) as string;
-  // A mistyped command must not take a second file for an absent directory.
-  if (!directories.slice(1).every(isDirectory)) {
-    throw new UsageError(`backup: expected existing directories and a file, got also "${file}"`);
-  }
+  const isOnEtcd = Object.keys(ETCD_OPTIONS).some((option) => option in values);
+  const [sources, file] = [positionals.slice(0, -1), positionals.at(-1)];
+  if (file === undefined && !isOnEtcd) throw new UsageError("backup: a directory is missing");
+  refuseArchives("backup", sources);
+  if (file === undefined || (sources.length === 0 && !isOnEtcd))
+    throw new UsageError('backup: say which file to write, or "-" for stdout');
+  if (isUrl(file)) throw new UsageError('backup: expected a file, got a URL. To upload a backup, give "-" and pipe it');
   const interrupt = listenForInterrupt();
   try {
-    const { signal } = interrupt;
-    const target = file === "-" ? process.stdout : file;
-    const { overwrite, salvage } = values;
-    const result = await writeBackup(directories, target, { overwrite, salvage, signal });
-    const { cluster, peer, lastIndex, bytes } = result;
-    const text = `cluster ${cluster} up to entry ${lastIndex}, from the store of ${peer}, in ${bytes} bytes\n`;
+    const report = await (isOnEtcd ? fromEtcd : fromDirectories)(sources, file, values, interrupt.signal);
     // Not to stdout: the backup may go there.
-    process.stderr.write(text + salvageInText(result));
+    process.stderr.write(report);
     return 0;
   } catch (error) {
     if (!interrupt.signal.aborted) throw error;
@@ -58,6 +63,46 @@ export async function backup(args: string[]): Promise<number> {
   } finally {
     interrupt.release();
   }
+}
+
+interface Values extends EtcdValues {
+  readonly overwrite: boolean;
+  readonly salvage: boolean;
+}
+
+/** @returns the report. */
+async function fromDirectories(
+  paths: readonly string[],
+  file: string,
+  { overwrite, salvage }: Values,
+  signal: AbortSignal,
+) {
+  const directories = withoutUnmounted(paths);
+  // A mistyped command must not take a second file for an absent directory.
+  if (!directories.slice(1).every(isDirectory)) {
+    throw new UsageError(`backup: expected existing directories and a file, got also "${file}"`);
+  }
+  const result = await writeBackup(directories, file === "-" ? process.stdout : file, { overwrite, salvage, signal });
+  const { cluster, peer, lastIndex, bytes } = result;
+  return `cluster ${cluster} up to entry ${lastIndex}, from the store of ${peer}, in ${bytes} bytes\n${salvageInText(result)}`;
+}
+
+/** @returns the report. */
+async function fromEtcd(paths: readonly string[], file: string, values: Values, signal: AbortSignal) {
+  const etcd = await etcdOptionsOf("backup", values);
+  if (paths.length > 0) throw new UsageError(`backup: with --etcd, expected only the file, got also "${paths[0]}"`);
+  if (values.salvage) throw new UsageError("backup: --salvage is for directories, not for --etcd");
+  const { backupFromEtcd } = await import("../hosts/live-backup.ts");
+  const write = (path: string) => backupFromEtcd(etcd, path, { overwrite: values.overwrite, signal });
+  // The backup may start over, so it goes to stdout through a file.
+  const print = async (folder: string) => {
+    const path = join(folder, "backup");
+    const result = await write(path);
+    await pipeline(createReadStream(path), process.stdout, { signal, end: false });
+    return result;
+  };
+  const { cluster, lastIndex, bytes } = await (file === "-" ? inTemporaryFolder("backup", print) : write(file));
+  return `cluster ${cluster} up to entry ${lastIndex}, from ${etcd.prefix} in etcd, in ${bytes} bytes\n`;
 }
 
 function salvageInText({ peer, lastIndex, salvage }: BackupResult): string {

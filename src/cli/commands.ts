@@ -35,7 +35,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     run: async (args) => (await import("./inspect.ts")).inspect(args),
   },
   objects: {
-    summary: "shows the objects and timers of a running or stopped cluster; exports and imports them",
+    summary: "shows the objects and timers of a cluster, a backup or an archive; exports and imports them",
     run: async (args) => (await import("./objects.ts")).objects(args),
   },
   check: {
@@ -43,7 +43,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     run: async (args) => (await import("./check.ts")).check(args),
   },
   backup: {
-    summary: "copies a running or stopped cluster to one file",
+    summary: "copies a running or stopped cluster, or the data of hosts in etcd, to one file",
     run: async (args) => (await import("./backup.ts")).backup(args),
   },
   restore: {

@@ -1,4 +1,3 @@
-import { statSync } from "node:fs";
 import { inspectStore } from "../storage/inspection/inspect-store.ts";
 import { EMPTY_REPORT } from "../storage/inspection/store-report.ts";
 import { isArchive } from "./archives.ts";
@@ -8,7 +7,7 @@ import { comparedInText, compareReplicas } from "./inspect/compare.ts";
 import { type Entry, readEntry } from "./inspect/entries.ts";
 import { backupInText, backupToJson, type Inspected, inText, toJson } from "./inspect/report.ts";
 import { type FoundStore, findStores, problemsOf } from "./inspect/stores.ts";
-import { isDirectory, withoutUnmounted } from "./is-directory.ts";
+import { isDirectory, isFile, withoutUnmounted } from "./is-directory.ts";
 import { parseWithArguments, UsageError } from "./usage.ts";
 
 const HELP = `flotilla inspect <directory>...: shows what is in the stores of a cluster, and whether they are sound
@@ -61,7 +60,7 @@ export async function inspect(args: string[]): Promise<number> {
     throw new UsageError(`inspect: expected a file or existing directories, got also "${stray}"`);
   const range = values.entries === undefined ? undefined : parseRange(values.entries);
   if (values.machine !== undefined && !values.compare) throw new UsageError("--machine: it needs --compare");
-  if (directory === "-" || statSync(directory, { throwIfNoEntry: false })?.isFile()) {
+  if (directory === "-" || isFile(directory)) {
     if (values.compare) throw new UsageError("--compare: a backup has only one replica");
     const backup = await readWholeBackup(directory, range);
     process.stdout.write(values.json ? backupToJson(backup) : backupInText(backup));

@@ -3,7 +3,12 @@ import { findIdentity } from "../directory/identity-file.ts";
 
 /** Whether an argument names an existing directory. */
 export function isDirectory(path: string): boolean {
-  return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
+  return existsSync(path) && statSync(path).isDirectory();
+}
+
+/** Whether an argument names something that can be read as a stream: a regular file, a pipe or a device. */
+export function isFile(path: string): boolean {
+  return existsSync(path) && !isDirectory(path);
 }
 
 /**

@@ -1,5 +1,6 @@
-import { readFile } from "node:fs/promises";
-import { type EtcdOptions, moveFromEtcd, moveToEtcd } from "../hosts/index.ts";
+import { moveFromEtcd, moveToEtcd } from "../hosts/index.ts";
+import { refuseArchives } from "./archives.ts";
+import { ETCD_HELP, ETCD_OPTIONS, etcdOptionsOf } from "./etcd-client-flags.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { isDirectory, withoutUnmounted } from "./is-directory.ts";
 import { parsePeers, resumedInText } from "./restore.ts";
@@ -13,14 +14,9 @@ after hosts were killed it waits about 10 seconds for their leases. It fails if 
 If a move was interrupted, run it again with the same arguments.
 
 Options:
-  --etcd <addresses>  the members of the etcd cluster, comma-separated: http://etcd-1:2379,http://etcd-2:2379
-  --prefix <prefix>   the prefix of all keys in etcd, such as stock/
+${ETCD_HELP}
   --back              moves from etcd to the directory
   --peers <n>         with --back: the number of peers, or their names: a,b,c (default: 3)
-  --user <name>       the etcd user. The password is read from the variable ETCD_PASSWORD
-  --cacert <file>     the CA certificates with which to verify etcd
-  --cert <file>       the certificate of this client
-  --key <file>        the key of that certificate
   --help              this text
 
 Exit codes: 0 moved and checked, 1 failed, 2 wrong usage, 130 interrupted.
@@ -29,14 +25,9 @@ Exit codes: 0 moved and checked, 1 failed, 2 wrong usage, 130 interrupted.
 /** The subcommand `move`. @returns the exit code. @throws UsageError; RaftError as `moveToEtcd` and `moveFromEtcd` do. */
 export async function move(args: string[]): Promise<number> {
   const { values, positionals } = parseWithArguments(args, {
-    etcd: { type: "string" },
-    prefix: { type: "string" },
+    ...ETCD_OPTIONS,
     back: { type: "boolean", default: false },
     peers: { type: "string" },
-    user: { type: "string" },
-    cacert: { type: "string" },
-    cert: { type: "string" },
-    key: { type: "string" },
     help: { type: "boolean", default: false },
   });
   if (values.help) {
@@ -46,23 +37,13 @@ export async function move(args: string[]): Promise<number> {
   // A cluster is moved back only into directories that all exist.
   const [first, ...others] = values.back ? positionals : withoutUnmounted(positionals);
   if (first === undefined) throw new UsageError("move: a directory is missing");
+  refuseArchives("move", [first]);
   const stray = others.find((path) => !isDirectory(path));
   if (stray !== undefined) throw new UsageError(`move: expected one directory or existing ones, got also "${stray}"`);
   const directory = others.length === 0 ? first : [first, ...others];
-  if (values.etcd === undefined) throw new UsageError("move: --etcd is missing: the addresses of the etcd cluster");
-  if (values.prefix === undefined) throw new UsageError("move: --prefix is missing: the prefix of the keys in etcd");
   if (values.peers !== undefined && !values.back) throw new UsageError("move: --peers goes only with --back");
   const peers = values.peers === undefined ? undefined : parsePeers(values.peers);
-  const { user: username, cacert, cert, key } = values;
-  const password = process.env["ETCD_PASSWORD"] ?? "";
-  const etcd: EtcdOptions = {
-    hosts: values.etcd.split(",").map((host) => host.trim()),
-    prefix: values.prefix,
-    auth: username === undefined ? undefined : { username, password },
-    credentials: [cacert, cert, key].some((file) => file !== undefined)
-      ? { rootCertificate: await pem(cacert), certChain: await pem(cert), privateKey: await pem(key) }
-      : undefined,
-  };
+  const etcd = await etcdOptionsOf("move", values);
   const interrupt = listenForInterrupt();
   try {
     const { signal } = interrupt;
@@ -88,9 +69,4 @@ export async function move(args: string[]): Promise<number> {
   } finally {
     interrupt.release();
   }
-}
-
-/** @throws file system errors, which name the file. */
-async function pem(file: string | undefined): Promise<Uint8Array | undefined> {
-  return file === undefined ? undefined : readFile(file);
 }

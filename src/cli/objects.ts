@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { CLASS_NAME } from "../object/common/limits.ts";
 import { nameOf, SINGLETON } from "../object/common/object-names.ts";
@@ -5,11 +6,11 @@ import type { StoredObjects } from "../object/data/stored-objects.ts";
 import { parseOptions } from "../options/supervisor-options.ts";
 import { isArchive, needsArchive } from "./archives.ts";
 import { listenForInterrupt } from "./interrupt.ts";
-import { isDirectory } from "./is-directory.ts";
+import { isDirectory, isFile } from "./is-directory.ts";
 import { jsonOf, printable } from "./objects/printable.ts";
 import { QUERY_OPTIONS, type QueryValues, showQuery } from "./objects/query.ts";
 import { showIds, showObject, showOverview } from "./objects/show.ts";
-import { inArchive, inDirectories, type Source } from "./objects/source.ts";
+import { inArchive, inBackup, inDirectories, type Source } from "./objects/source.ts";
 import { exportTo, importFrom } from "./objects/transfer.ts";
 import { parsePeers } from "./restore.ts";
 import { parseWithArguments, UsageError } from "./usage.ts";
@@ -23,8 +24,9 @@ It needs none of the app's code. The cluster may be running: its stores are only
 The output holds everything that was acknowledged before the command began. As with a backup, it may also hold calls that
 were never acknowledged, and that later vanish from the cluster.
 
-An archive may stand in place of the directory: s3://bucket/prefix, or its folder. The command then restores it into the
-temporary folder, which needs room for one copy of the data, and removes that copy at the end.
+In place of the directory you may give a backup file, "-" for a backup on stdin, or an archive: s3://bucket/prefix, or its
+folder. The command then restores it into the temporary folder, which needs room for one copy of the data, and removes that
+copy at the end. For objects on etcd, first run: flotilla backup --etcd <addresses> --prefix <prefix> <file>
 
 Options:
   --at <time>      with an archive: its state at that time, such as 2026-12-24T10:15:00Z (default: the latest)
@@ -72,14 +74,23 @@ export async function objects(args: string[]): Promise<number> {
   checkUsage(values, address);
   const isArchived = isArchive(directory);
   if (!isArchived && values.at !== undefined) throw needsArchive("objects", "at", directory);
-  const stray = (["import", "directory"] as const).find((option) => isArchived && values[option] !== undefined);
-  if (stray !== undefined)
-    throw new UsageError(`objects: --${stray} is for directories, but ${directory} is an archive`);
+  const isBackup = isFile(directory) || (directory === "-" && !isDirectory(directory));
+  const stray = (["import", "directory"] as const).find((option) => values[option] !== undefined);
+  if (stray !== undefined && (isArchived || isBackup))
+    throw new UsageError(
+      `objects: --${stray} is for directories, but ${directory} is ${isBackup ? "a file" : "an archive"}`,
+    );
+  if (stray === undefined && !isArchived && !isBackup && !existsSync(directory))
+    throw new Error(`${directory} does not exist; expected a cluster's directory, a backup or an archive`);
   const peers = values.peers === undefined ? undefined : parseOptions({ peers: parsePeers(values.peers) }).peers;
   const directories = [directory, ...(values.directory ?? [])];
   const interrupt = listenForInterrupt();
   const { signal } = interrupt;
-  const source = isArchived ? inArchive(directory, values.at, signal) : inDirectories(directories, signal);
+  const source = isArchived
+    ? inArchive(directory, values.at, signal)
+    : isBackup
+      ? inBackup(directory, signal)
+      : inDirectories(directories, signal);
   try {
     if (values.import !== undefined) await importFrom(directory, values.import, peers, signal);
     else if (values.export !== undefined) await exportTo(source, values.export, values.overwrite === true, signal);

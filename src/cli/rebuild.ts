@@ -1,4 +1,5 @@
 import { rebuildPeers } from "../backup/rebuild.ts";
+import { refuseArchives } from "./archives.ts";
 import { parseWithArguments, UsageError } from "./usage.ts";
 
 const HELP = `flotilla rebuild <directory> <peer>...: creates new stores for peers that have lost theirs
@@ -28,6 +29,7 @@ export async function rebuild(args: string[]): Promise<number> {
   const directories = others.filter((word) => /[\\/]/.test(word));
   const lost = others.filter((word) => !directories.includes(word));
   if (directory === undefined) throw new UsageError("rebuild: a directory is missing");
+  refuseArchives("rebuild", [directory]);
   if (lost.length === 0) throw new UsageError("rebuild: name the peers that are lost");
   for (const { peer, from, lastIndex, currentTerm, aside } of await rebuildPeers([directory, ...directories], lost)) {
     const old = aside === undefined ? "" : `; what was left of it is in ${aside}`;

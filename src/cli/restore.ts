@@ -6,7 +6,7 @@ import { isEtcdSnapshot } from "../etcd/snapshot/as-backup.ts";
 import { withSource } from "../etcd/snapshot/source.ts";
 import { parseOptions } from "../options/supervisor-options.ts";
 import { storageError } from "../storage/tables/codec.ts";
-import { isArchive, needsArchive, reportingToStderr } from "./archives.ts";
+import { isArchive, isUrl, needsArchive, reportingToStderr } from "./archives.ts";
 import { listenForInterrupt } from "./interrupt.ts";
 import { isDirectory } from "./is-directory.ts";
 import { parseWithArguments, UsageError } from "./usage.ts";
@@ -53,6 +53,7 @@ export async function restore(args: string[]): Promise<number> {
   const [file, directory, ...others] = positionals;
   if (file === undefined) throw new UsageError("restore: a backup is missing");
   if (directory === undefined) throw new UsageError("restore: a directory is missing");
+  if (isUrl(directory)) throw new UsageError("restore: expected the path of a directory last, got a URL");
   const stray = others.find((path) => !isDirectory(path));
   if (stray !== undefined)
     throw new UsageError(`restore: expected a file and existing directories, got also "${stray}"`);

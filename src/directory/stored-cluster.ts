@@ -1,6 +1,7 @@
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { RaftError } from "../base/errors.ts";
+import { codeOf } from "../storage/files/sync.ts";
 import { refuseOtherBoot } from "./boot-marker.ts";
 import { absent, describeDirectory, directoryIdOf, homeOf, mergeCopies, pathsOfPeers } from "./copies.ts";
 import { type Identity, peerOf } from "./identity.ts";
@@ -93,8 +94,17 @@ export interface StoredCluster {
  * "process"; and the errors of `findIdentity`.
  */
 export function readCluster(directory: string): Identity {
-  const identity = findIdentity(directory);
-  if (identity === undefined) throw new RaftError("ERR_STORAGE_LOST", `${directory} is not a cluster's directory`);
+  const refusal = (why = "") => new RaftError("ERR_STORAGE_LOST", `${directory} is not a cluster's directory${why}`);
+  let identity: Identity | undefined;
+  try {
+    identity = findIdentity(directory);
+  } catch (error) {
+    if (codeOf(error) !== "ENOTDIR") throw error;
+  }
+  if (identity === undefined) {
+    if (!existsSync(directory) || statSync(directory).isDirectory()) throw refusal();
+    throw refusal(", but a file. If it is a backup, `flotilla restore` creates a directory from it");
+  }
   refuseOtherBoot(directory, identity);
   return identity;
 }

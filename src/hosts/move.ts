@@ -10,7 +10,8 @@ import { EtcdError } from "../etcd/errors.ts";
 import { parseOptions } from "../options/supervisor-options.ts";
 import { openBackup } from "../storage/backup/read-backup.ts";
 import { type DirectoryLock, lockAsOwner } from "../storage/lock/directory-lock.ts";
-import { isRefusal, refusalOf } from "./etcd.ts";
+import { delay, performance } from "../timers.ts";
+import { isDenied, isRefusal, REQUEST_TIMEOUT_MS, refusalOf } from "./etcd.ts";
 import { Failover } from "./failover.ts";
 import { Layout } from "./layout.ts";
 import { Members } from "./members.ts";
@@ -21,6 +22,10 @@ import { type EtcdOptions, parseEtcdOptions } from "./options.ts";
 import type { PrefixClient } from "./stored-log.ts";
 
 export type { MoveResult };
+
+/** How long a first contact is retried, in milliseconds. This outlasts an election in etcd. */
+const REACH_MS = 3_000;
+const POLL_MS = 200;
 
 const MOVE_TO = lenientOptions("moveToEtcd: ", { signal: true });
 const MOVE_FROM = lenientOptions<MoveFromEtcdOptions>("moveFromEtcd: ", { signal: true, peers: true });
@@ -92,6 +97,7 @@ export async function moveFromEtcd(
 
 /**
  * Connects to etcd for the duration of `act`.
+ * @param failsFast whether to give up within a few seconds if etcd is unreachable from the start.
  * @throws RaftError `ERR_TIMEOUT` if etcd does not respond for 15 seconds; `ERR_STORAGE_FAILED` or `ERR_STORAGE_FULL`
  * if it refuses a request; any other error of `act`.
  */
@@ -99,11 +105,13 @@ export async function at<Result>(
   options: EtcdOptions,
   signal: AbortSignal,
   act: (place: PrefixClient) => Promise<Result>,
+  { failsFast = false } = {},
 ): Promise<Result> {
   const settings = parseEtcdOptions(options);
   const members = await Members.connect(settings);
   const layout = new Layout(settings.prefix);
   try {
+    if (failsFast) await reach(members, settings.addresses, signal);
     return await act({
       requests: new MoveRequests(new Failover(members, NODE_CLOCK, Math.random()), NODE_CLOCK, signal, layout.guard),
       layout,
@@ -112,10 +120,32 @@ export async function at<Result>(
     // `makeCluster` wraps the errors of its source.
     const cause = error instanceof RaftError && error.code === "ERR_STORAGE_FAILED" ? error.cause : error;
     if (!(cause instanceof EtcdError)) throw error;
+    if (isDenied(cause)) throw denied(settings.prefix, cause);
     throw isRefusal(cause) ? refusalOf(cause) : noAnswer(settings.addresses, cause);
   } finally {
     members.close();
   }
+}
+
+/** Probes all members at once, so that a silent one costs no time. @throws RaftError `ERR_TIMEOUT` if none answers. */
+async function reach(members: Members, addresses: readonly string[], signal: AbortSignal): Promise<void> {
+  for (const until = performance.now() + REACH_MS; ; await delay(POLL_MS, undefined, { signal })) {
+    try {
+      return await Promise.any(addresses.map((_, member) => members.probe(member, REQUEST_TIMEOUT_MS)));
+    } catch (error) {
+      if (performance.now() < until) continue;
+      const [cause] = (error as AggregateError).errors as [Error];
+      const message =
+        `no member of etcd answers at ${addresses.join(", ")}: ${cause.message}. ` +
+        "Check the addresses, http or https, the certificates, and that a majority of the members is up";
+      throw new RaftError("ERR_TIMEOUT", message, { cause });
+    }
+  }
+}
+
+function denied(prefix: string, cause: EtcdError): RaftError {
+  const advice = `Check the user, the password, and that the user has access to the prefix ${JSON.stringify(prefix)}`;
+  return new RaftError("ERR_STORAGE_FAILED", `${refusalOf(cause).message}. ${advice}`, { cause });
 }
 
 function noAnswer(addresses: readonly string[], cause: Error): RaftError {

@@ -1,5 +1,5 @@
 import { RaftError } from "../base/errors.ts";
-import type { Message } from "../etcd/proto/messages.ts";
+import type { Fields, Message } from "../etcd/proto/messages.ts";
 import { is, type RetryingClient } from "./etcd.ts";
 import type { Layout, Manifest } from "./layout.ts";
 
@@ -25,6 +25,14 @@ export interface PrefixClient {
   readonly layout: Layout;
 }
 
+/** The part of a {@link PrefixClient} that reads. */
+export interface PrefixReader {
+  readonly requests: {
+    call(method: "Range", request: Fields<"RangeRequest">, isLarge?: boolean): Promise<Message<"RangeResponse">>;
+  };
+  readonly layout: Layout;
+}
+
 /** The keys that describe a log, at one revision. */
 export interface Outline {
   readonly revision: number;
@@ -37,7 +45,7 @@ export interface Outline {
 export class Replaced extends Error {}
 
 /** @throws EtcdError */
-export async function readOutline({ requests, layout }: PrefixClient): Promise<Outline> {
+export async function readOutline({ requests, layout }: PrefixReader): Promise<Outline> {
   for (;;) {
     const { kvs, header } = await requests.call("Range", { key: layout.guard });
     const revision = header?.revision ?? 0;
@@ -53,7 +61,7 @@ export async function readOutline({ requests, layout }: PrefixClient): Promise<O
 
 /** Reads the chunks of the outline's snapshot. @throws Replaced; RaftError `ERR_STORAGE_LOST`; EtcdError */
 export async function* readChunks(
-  place: PrefixClient,
+  place: PrefixReader,
   outline: Outline,
   manifest: Manifest,
 ): AsyncGenerator<Uint8Array> {
@@ -72,7 +80,7 @@ export async function* readChunks(
  * @throws Replaced; RaftError `ERR_STORAGE_LOST`; EtcdError
  */
 export async function readBatches(
-  place: PrefixClient,
+  place: PrefixReader,
   outline: Outline,
   generation: number,
   after = 0,
@@ -93,7 +101,7 @@ export async function readBatches(
   return batches.sort((one, other) => one.mod_revision - other.mod_revision);
 }
 
-async function listBatches({ requests, layout }: PrefixClient, generation: number): Promise<KeyValue[]> {
+async function listBatches({ requests, layout }: PrefixReader, generation: number): Promise<KeyValue[]> {
   const all: KeyValue[] = [];
   for (let range = layout.batches(generation); ; ) {
     const { kvs, more } = await requests.call("Range", { ...range, limit: LISTED_KEYS, keys_only: true });
@@ -118,12 +126,12 @@ function pagesOf(keys: readonly string[], layout: Layout): string[][] {
   return pages;
 }
 
-async function checkManifest({ requests, layout }: PrefixClient, { manifest }: Outline): Promise<void> {
+async function checkManifest({ requests, layout }: PrefixReader, { manifest }: Outline): Promise<void> {
   const [current] = (await requests.call("Range", { key: layout.manifest, keys_only: true })).kvs;
   if (current?.mod_revision !== manifest?.mod_revision) throw new Replaced();
 }
 
-async function missing(place: PrefixClient, outline: Outline, what: string): Promise<RaftError> {
+async function missing(place: PrefixReader, outline: Outline, what: string): Promise<RaftError> {
   await checkManifest(place, outline);
   return new RaftError("ERR_STORAGE_LOST", `${what} in etcd is missing`);
 }

@@ -1,10 +1,11 @@
-import { mkdtempSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { restore } from "../../actors/backups.ts";
-import { removeTree } from "../../base/busy-files.ts";
+import { type RestoreResult, restoreInto } from "../../backup/make-cluster.ts";
+import { isEtcdSnapshot } from "../../etcd/snapshot/as-backup.ts";
+import { withSource } from "../../etcd/snapshot/source.ts";
 import { readObjects, type StoredObjects } from "../../object/data/stored-objects.ts";
 import { reportingToStderr } from "../archives.ts";
+import { inTemporaryFolder } from "../temporary-folder.ts";
+import { printable } from "./printable.ts";
 
 /** Reads one state of the objects. The parameters are those of `readObjects`. */
 export type Source = <Result>(read: (stored: StoredObjects) => Promise<Result>, checksAll?: boolean) => Promise<Result>;
@@ -14,18 +15,34 @@ export function inDirectories(directories: readonly string[], signal: AbortSigna
   return (read, checksAll) => readObjects(directories, signal, read, checksAll);
 }
 
-/** An archive's state at a time, or its latest. It is restored with one peer into a folder that only this user can read. */
+/** An archive's state at a time, or its latest. */
 export function inArchive(archive: string, at: string | undefined, signal: AbortSignal): Source {
-  return async (read, checksAll) => {
-    const folder = mkdtempSync(join(tmpdir(), "flotilla-archive-"));
-    try {
-      const { backup, time } = await restore(archive, folder, { at, peers: 1, signal, ...reportingToStderr() });
-      process.stderr.write(`the state of ${time?.toISOString()}\n`);
-      // An export names the peers of the archived cluster, not that of the copy.
+  return inCopy(archive, signal, (folder) =>
+    restore(archive, folder, { at, peers: 1, signal, ...reportingToStderr() }),
+  );
+}
+
+/** The state in a backup. @param file "-" for stdin. */
+export function inBackup(file: string, signal: AbortSignal): Source {
+  const name = file === "-" ? "the input" : file;
+  return inCopy(name, signal, (folder) =>
+    withSource(file === "-" ? process.stdin : file, signal, (backup) => {
+      if (!isEtcdSnapshot(backup.header)) return restoreInto(folder, backup, ["p1"], signal);
+      const advice =
+        "For the objects of hosts, take one with: flotilla backup --etcd <addresses> --prefix <prefix> <file>";
+      throw new Error(`${name} is a snapshot of etcd, not a flotilla backup. ${advice}`);
+    }),
+  );
+}
+
+/** Reads a temporary cluster, which `restoreTo` creates with one peer. @param origin what errors call the data. */
+function inCopy(origin: string, signal: AbortSignal, restoreTo: (folder: string) => Promise<RestoreResult>): Source {
+  return (read, checksAll) =>
+    inTemporaryFolder("copy", async (folder) => {
+      const { backup, time } = await restoreTo(folder);
+      process.stderr.write(`the state of ${time?.toISOString() ?? printable(backup.time)}\n`);
+      // An export names the peers of the original cluster, not that of the copy.
       const members = { peers: backup.peers, began: backup.began };
-      return await readObjects(folder, signal, (stored) => read({ ...stored, ...members }), checksAll, archive);
-    } finally {
-      await removeTree(folder);
-    }
-  };
+      return readObjects(folder, signal, (stored) => read({ ...stored, ...members }), checksAll, origin);
+    });
 }

@@ -1,24 +1,16 @@
 import { randomBytes } from "node:crypto";
-import {
-  createReadStream,
-  createWriteStream,
-  existsSync,
-  mkdtempSync,
-  realpathSync,
-  statSync,
-  type WriteStream,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { createReadStream, createWriteStream, existsSync, realpathSync, statSync, type WriteStream } from "node:fs";
 import { join, resolve } from "node:path";
 import { addAbortSignal } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { removeFile, removeTreeSync } from "../../base/busy-files.ts";
+import { removeFile } from "../../base/busy-files.ts";
 import { exportLines } from "../../object/data/export.ts";
 import { importLines } from "../../object/data/import.ts";
 import type { Line } from "../../object/data/lines.ts";
 import type { StoredObjects } from "../../object/data/stored-objects.ts";
 import { renameSynced } from "../../storage/files/durable-files.ts";
 import { wallNow } from "../../timers.ts";
+import { inTemporaryFolder } from "../temporary-folder.ts";
 import { jsonOf } from "./printable.ts";
 import type { Source } from "./source.ts";
 
@@ -40,16 +32,13 @@ export async function exportTo(source: Source, file: string, overwrite: boolean,
 }
 
 /** Goes through a file, so that a slow consumer holds no read transaction, and a damaged store leaves no partial output. */
-async function exportToStdout(source: Source, signal: AbortSignal): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), "flotilla-export-"));
-  try {
+function exportToStdout(source: Source, signal: AbortSignal): Promise<void> {
+  return inTemporaryFolder("export", async (folder) => {
     const file = join(folder, "export");
     const progress = await writeExport(source, () => createWriteStream(file), signal);
     await pipeline(createReadStream(file), process.stdout, { signal, end: false });
     progress.end();
-  } finally {
-    removeTreeSync(folder);
-  }
+  });
 }
 
 /** @param open creates or truncates the file, once for each store that is tried. */

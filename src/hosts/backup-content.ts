@@ -1,0 +1,91 @@
+import { RaftError } from "../base/errors.ts";
+import { type Batch, parseBatches, stampBatch } from "../raft/entry.ts";
+import {
+  type BackupEncoder,
+  type BackupHeader,
+  type BackupState,
+  INITIAL_STATE,
+} from "../storage/backup/backup-format.ts";
+import { wallNow } from "../timers.ts";
+import { VERSION } from "../version.ts";
+import { decodeBatch, decodeJson, type Guard, type Layout, type Manifest } from "./layout.ts";
+import { type KeyValue, type Outline, type PrefixReader, readBatches, readChunks } from "./stored-log.ts";
+
+/** The peers of a cluster that is created from the data in etcd. */
+const PEERS = ["p1", "p2", "p3"];
+/** A snapshot in etcd and the log after it, as a backup. */
+export interface BackupContent {
+  readonly header: BackupHeader;
+  /** Reads the snapshot, and encodes all but the end marker. @throws as {@link contentOf} does. */
+  encode(encoder: BackupEncoder): AsyncGenerator<Uint8Array>;
+}
+
+/**
+ * Reads the log of an outline.
+ * @throws Replaced; RaftError `ERR_INVALID_OPTION` if no complete log exists; `ERR_STORAGE_LOST`; EtcdError
+ */
+export async function contentOf(place: PrefixReader, outline: Outline): Promise<BackupContent> {
+  const { layout } = place;
+  const startedAt = new Date(wallNow()).toISOString();
+  const guard = guardOf(outline, layout);
+  const manifest = outline.manifest && decodeJson<Manifest>(layout.manifest, outline.manifest.value);
+  const { index, term, time, version, bytes } = manifest ?? INITIAL_STATE;
+  const state = { index, term, time, version, bytes };
+  const batches = stampLog(await readBatches(place, outline, manifest?.generation ?? 0), state, layout);
+  const lastIndex = batches.at(-1)?.lastIndex ?? index;
+  const header: BackupHeader = {
+    flotilla: VERSION,
+    time: startedAt,
+    cluster: guard.cluster,
+    former: guard.past,
+    peers: PEERS,
+    currentTerm: batches.at(-1)?.term ?? term,
+    // Without any entries, the new cluster starts like any other: with its configuration.
+    ...(lastIndex === 0 ? { state: null, lastIndex: 1 } : { state, lastIndex }),
+  };
+  return {
+    header,
+    async *encode(encoder) {
+      yield* encoder.begin(header);
+      if (manifest !== undefined && index > 0) {
+        for await (const chunk of readChunks(place, outline, manifest)) {
+          for (const blocks of encoder.content("state", chunk)) yield* blocks;
+        }
+      }
+      for (const batch of batches) for (const blocks of encoder.content("log", batch.bytes)) yield* blocks;
+    },
+  };
+}
+
+/**
+ * Stamps the entries after a snapshot with the indexes, times and terms that the hosts gave them. A term that would
+ * decrease is raised, since Raft forbids that: a generation may be lower than the terms that were moved to etcd.
+ */
+function stampLog(log: readonly KeyValue[], state: BackupState, layout: Layout): Batch[] {
+  const batches: Batch[] = [];
+  let { index, term, time } = state;
+  for (const { key, value } of log) {
+    const stored = decodeBatch(key, value);
+    for (const batch of parseBatches(stored.entries)) {
+      term = Math.max(term, batch.term || layout.generationOf(key));
+      time = Math.max(time, stored.time, batch.time);
+      const stamped = stampBatch(batch.bytes, { firstIndex: index + 1, term, time });
+      batches.push(stamped);
+      index = stamped.lastIndex;
+    }
+  }
+  return batches;
+}
+
+function guardOf({ guard: found }: Outline, layout: Layout): Guard {
+  const guard = found && decodeJson<Guard>(layout.guard, found.value);
+  if (guard !== undefined && !guard.isFilling) return guard;
+  const text = Buffer.from(layout.prefix, "latin1").toString();
+  const prefix = JSON.stringify(text);
+  const slash = text.endsWith("/") ? "" : ", and whether it ends with a slash";
+  const problem =
+    guard === undefined
+      ? `no state machine has the prefix ${prefix} in etcd. Check the prefix${slash}`
+      : `a move to the prefix ${prefix} is unfinished. Repeat it, or keep using the source directory`;
+  throw new RaftError("ERR_INVALID_OPTION", problem);
+}
