@@ -302,13 +302,14 @@ export class Supervisor extends BaseEngine implements Engine {
 
   /**
    * Counters and gauges as plain data, for Prometheus or OpenTelemetry; see `examples/metrics.ts`. Counting is always
-   * on, so only this call adds any cost. Command durations are measured from the first call onwards.
+   * on, so only this call adds any cost. Command durations are measured from the first call onwards. The supervisor of
+   * a `SharedCluster` also counts the calls that this process makes through that cluster.
    * @throws RaftError `ERR_STOPPED` if the supervisor has stopped.
    */
   override async metrics(): Promise<readonly Metric[]> {
     const network = await this.counters();
     const statuses = this.peers.map(({ id }) => this.#backend.status(id));
-    const metrics = collectMetrics({ ...this.#backend.client.metricSources(), network, statuses });
+    const metrics = collectMetrics({ ...this.metricSources(), network, statuses });
     if (this.#options.archive === undefined) return metrics;
     return [...metrics, ...archiveMetrics(await this.#backend.thread.call("archiveStatus"))];
   }
@@ -380,7 +381,16 @@ export class Supervisor extends BaseEngine implements Engine {
  * If this process can neither take over nor attach again, all its calls fail with `ERR_STOPPED`, whose `cause` is the
  * reason. `events()` then reports each peer as `given-up` with that error, and ends.
  */
-export class SharedCluster extends SharedEngine<Supervisor> {}
+export class SharedCluster extends SharedEngine<Supervisor> {
+  /** @internal Use `Supervisor.start`. */
+  constructor(options: SupervisorOptions, startOwner: (options: SupervisorOptions) => Promise<Supervisor>) {
+    super(options, async (...given) => {
+      const supervisor = await startOwner(...given);
+      supervisor.countCallsWith(this);
+      return supervisor;
+    });
+  }
+}
 
 /** A supervisor whose commands, queries and results are typed by a state machine. */
 export interface SupervisorOf<Machine extends AnyStateMachine> extends Supervisor {

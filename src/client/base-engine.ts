@@ -1,5 +1,5 @@
 import type { ClusterEvents, EventsOptions } from "../monitoring/event-feed.ts";
-import { appMetrics, type Metric } from "../monitoring/metrics.ts";
+import { type AppMetricSources, appMetrics, type Metric } from "../monitoring/metrics.ts";
 import type { Proposed, ProposeOptions, QueryOptions } from "./call-options.ts";
 import type { Client } from "./client.ts";
 import type { Session } from "./session.ts";
@@ -8,6 +8,8 @@ import type { SessionOptions } from "./session-options.ts";
 /** The public methods that `Supervisor`, `SharedCluster` and `Host` have in common. Each passes in its client. */
 export abstract class BaseEngine {
   readonly #client: Client;
+  /** See `countCallsWith`. */
+  #partner: Client | undefined;
 
   /** @internal */
   protected constructor(client: Client) {
@@ -52,7 +54,20 @@ export abstract class BaseEngine {
 
   /** Counts of this process's calls and of the events that it has seen; see `Supervisor.metrics`. */
   async metrics(): Promise<readonly Metric[]> {
-    return appMetrics(this.#client.metricSources());
+    return appMetrics(this.metricSources());
+  }
+
+  /** @internal Makes the metrics include the calls of another engine, which reach the same peers through their own client. */
+  countCallsWith(other: BaseEngine): void {
+    this.#partner = other.#client;
+    this.#client.proposer.pending.meter = other.#client.proposer.pending.meter;
+  }
+
+  /** @internal */
+  protected metricSources(): AppMetricSources {
+    const own = this.#client.metricSources();
+    const { waitingCalls = 0, waitingBytes = 0 } = this.#partner?.metricSources() ?? {};
+    return { ...own, waitingCalls: own.waitingCalls + waitingCalls, waitingBytes: own.waitingBytes + waitingBytes };
   }
 
   abstract stop(): Promise<void>;

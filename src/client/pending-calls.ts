@@ -10,7 +10,8 @@ export const CALL_OVERHEAD_BYTES = 256;
 
 /** The calls that are not done, in the order of their submission, and the memory of those that a caller awaits. */
 export class PendingCalls {
-  readonly meter = new CallMeter();
+  /** Two clients of one process may share it. */
+  meter = new CallMeter();
   readonly #calls = new Numbered<Call>();
   readonly #maxBytes: number;
   #count = 0;

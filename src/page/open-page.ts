@@ -3,6 +3,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from "node:net";
 import type { Supervisor } from "../actors/supervisor.ts";
 import { RaftError } from "../base/errors.ts";
+import { invalidOption } from "../base/invalid-option.ts";
 import { admitted } from "./admission.ts";
 import { Controls } from "./controls.ts";
 import { type PageDocument, pageHtml, withPolicy } from "./document.ts";
@@ -34,10 +35,14 @@ export interface Page extends AsyncDisposable {
 /**
  * Serves a web page that shows a running cluster and lets you inject faults by hand. It is meant for development: it is
  * reachable only from this machine, and the peers trace their steps only while a browser is connected.
- * @throws RaftError `ERR_INVALID_OPTION` for an invalid option, `ERR_STOPPED` if the supervisor has stopped; Node's error
+ * @throws RaftError `ERR_INVALID_OPTION` for an invalid option or supervisor, `ERR_STOPPED` if the supervisor has stopped; Node's error
  * if the port cannot be bound.
  */
 export async function openPage(supervisor: Supervisor, options: PageOptions = {}): Promise<Page> {
+  if (typeof supervisor?.links !== "function") {
+    const expected = "a Supervisor, such as app.supervisor or, with attach, app.cluster.supervisor in the owner";
+    throw invalidOption("openPage: supervisor", expected, supervisor?.constructor.name);
+  }
   checkPageOptions(options, supervisor.warn);
   const document = withPolicy(await pageHtml());
   const controls = new Controls(supervisor, { ...options });

@@ -146,6 +146,7 @@ test("a running cluster is shown, and its timers, receipts, events and consumers
       { class: "Account", objects: 2, pendingTimers: 0, failedTimers: 0 },
       { class: "Alarm", objects: 1, pendingTimers: 3, failedTimers: 0 },
     ],
+    overdue: [expect.objectContaining({ class: "Alarm", id: "x", count: 3 })],
     failed: [],
     lastEvent: 2,
     consumers: [{ name: "mail", position: 1, lag: 1 }],

@@ -2,11 +2,13 @@ import { inspect } from "node:util";
 import { classIn, idIn, nameOf, queueIn, SINGLETON } from "../../object/common/object-names.ts";
 import { consumersOf, indexesOf, objectLines, positionsOf, rateLines, timerLines } from "../../object/data/export.ts";
 import type { TimerLine } from "../../object/data/lines.ts";
+import { type Overdue, overdueWork } from "../../object/data/overdue.ts";
 import { STAND_INS } from "../../object/data/stand-ins.ts";
 import type { StoredObjects } from "../../object/data/stored-objects.ts";
 import { type Backlog, needsVerification } from "../../object/store/protocol.ts";
 import { Decoder } from "../../object/values/decoder.ts";
 import type { Json } from "../../object/values/format.ts";
+import { wallNow } from "../../timers.ts";
 import { jsonOf, printable } from "./printable.ts";
 
 // Each view yields its output in pieces, as text or as one JSON document.
@@ -16,8 +18,10 @@ const NAMES_PER_PAGE = 2_048;
 const MAX_FAILED = 20;
 const IN_FULL = { depth: null, maxArrayLength: null, maxStringLength: null, breakLength: 100 };
 
-/** The classes, indexes, timers and consumers. */
+/** The classes, indexes, timers, queues, overdue work and consumers. */
 export async function* showOverview(stored: StoredObjects, isJson: boolean): AsyncGenerator<string> {
+  // Work that falls due while the command reads is not overdue in the state that it shows.
+  const overdue = await overdueWork(stored, wallNow());
   const counts = new Map<string, { class: string; objects: number; pendingTimers: number; failedTimers: number }>();
   const of = (name: string) => {
     const found = counts.get(name) ?? { class: name, objects: 0, pendingTimers: 0, failedTimers: 0 };
@@ -42,7 +46,7 @@ export async function* showOverview(stored: StoredObjects, isJson: boolean): Asy
   const queues = backlog.queues.map(({ object, pending, failed }) => ({ queue: queueIn(object), pending, failed }));
   const rates: { queue: string; max: number; perMs: number }[] = [];
   for await (const { queue, max, perMs } of rateLines(stored)) rates.push({ queue, max, perMs });
-  const optional = Object.entries({ indexes, queues, rates }).filter(([, items]) => items.length > 0);
+  const optional = Object.entries({ indexes, queues, rates, overdue }).filter(([, items]) => items.length > 0);
   if (isJson) return yield `${jsonOf({ classes, ...Object.fromEntries(optional), failed, lastEvent, consumers })}\n`;
   if (classes.length === 0) yield "no objects\n";
   else {
@@ -67,6 +71,7 @@ export async function* showOverview(stored: StoredObjects, isJson: boolean): Asy
   }
   if (queues.length > 0) yield `\n${table(["queue", "pending tasks", "failed tasks"], queues.map(Object.values))}`;
   if (rates.length > 0) yield `\n${table(["queue with a rate", "max", "perMs"], rates.map(Object.values))}`;
+  if (overdue.length > 0) yield `\noverdue:\n${overdue.map(overdueInText).join("")}`;
   yield `\nlast event: ${lastEvent}\n`;
   if (consumers.length > 0) yield `\n${table(["consumer", "position", "lag"], consumers.map(Object.values))}`;
 }
@@ -104,6 +109,17 @@ async function* objectNames(stored: StoredObjects, prefix: string): AsyncGenerat
     yield names;
     after = names.at(-1);
   }
+}
+
+function overdueInText(overdue: Overdue): string {
+  const { key, count, since, overdueSeconds, error } = overdue;
+  const [owner, kind, first] =
+    "queue" in overdue
+      ? [`queue ${overdue.queue}`, "task", jsonOf(key)]
+      : [overdue.class || '""', "timer", `${jsonOf(key)} of ${jsonOf(overdue.id)}`];
+  const amount = `${count} ${kind}${count === 1 ? "" : "s"}, overdue by up to ${Math.ceil(overdueSeconds)} s`;
+  const cause = error === undefined ? "" : `    last error: ${printable(error.split("\n", 1).join(""))}\n`;
+  return `  ${printable(owner)}: ${amount}\n    the first is ${first}, due ${inspect(new Date(since))}\n${cause}`;
 }
 
 function timerInText(timer: TimerLine): string {

@@ -21,7 +21,7 @@ import { callBuiltin } from "../executor/stubs.ts";
 import { checkQueue, noTasks, planTask, TASK_NAMES, type TaskOptions } from "../methods/plan-task.ts";
 import type { InputOf, QueueName, ResultOf } from "../methods/queue-types.ts";
 import type { HandleTarget } from "../serving/forwarder.ts";
-import { archivedIn, type HandlerKey, type Handlers, stopServing } from "../serving/serve.ts";
+import { archivedIn, clusterMetricsOf, type HandlerKey, type Handlers, stopServing } from "../serving/serve.ts";
 import { numberOf } from "../store/positions.ts";
 import { type Consumer, type EventPage, HEAD, type Head, TASK_FORMAT } from "../store/protocol.ts";
 import type { TaskHandler } from "../tasks/attempt.ts";
@@ -217,10 +217,27 @@ export class ObjectHandle<Event = unknown> implements AsyncDisposable {
     await (this.#served.forwarder?.archived(limits) ?? archivedIn(this.#served, limits));
   }
 
-  /** This process's calls, conflicts and cache, and the backlogs of timers, tasks and consumers; see `Supervisor.metrics`. */
+  /**
+   * Every metric that this process has, each once: those of {@link metrics}, and those of the cluster and its archive; see
+   * `Supervisor.metrics`. With `attach`, only the owner has those of the peers' state, the network and the archive. With
+   * `openInMemory` there is no cluster.
+   * @throws RaftError `ERR_STOPPED` if the objects have stopped.
+   */
+  allMetrics(): Promise<readonly Metric[]>;
+  async allMetrics(...ignored: unknown[]): Promise<readonly Metric[]> {
+    const served = this.#served;
+    warnOfArguments(served, "allMetrics", ignored, "it returns all metrics, so filter by `name`");
+    const ofCluster = await (served.forwarder?.clusterMetrics() ?? clusterMetricsOf(served));
+    return [...(await objectMetrics(served)), ...ofCluster];
+  }
+
+  /**
+   * This process's calls, conflicts and cache, and the backlogs of timers, tasks and consumers. {@link allMetrics} adds the
+   * metrics of the cluster.
+   */
   metrics(): Promise<readonly Metric[]>;
   metrics(...ignored: unknown[]): Promise<readonly Metric[]> {
-    warnOfArguments(this.#served, "metrics", ignored, "it returns all metrics, so filter by `name`");
+    warnOfArguments(this.#served, "metrics", ignored, "it returns all metrics of the objects, so filter by `name`");
     return objectMetrics(this.#served);
   }
 

@@ -33,7 +33,11 @@ export async function objectMetrics(served: Served): Promise<Metric[]> {
   const lags = consumers.map(([consumer, value]) => ({ labels: { consumer }, value }));
   return [
     ...counted,
-    metric("flotilla_timer_lateness_seconds", "For how long the first timer has been due.", ageOf(nextDue)),
+    metric(
+      "flotilla_timer_lateness_seconds",
+      "For how long the most overdue timer has been due, counted from when it was first due.",
+      ageOf(nextDue),
+    ),
     metric(
       "flotilla_timers_failed",
       `The timers that have failed for good, up to ${MAX_COUNTED_TIMERS}.`,
@@ -41,7 +45,11 @@ export async function objectMetrics(served: Served): Promise<Metric[]> {
     ),
     metric("flotilla_tasks_pending", "The tasks that are waiting, delayed or running.", pending),
     metric("flotilla_tasks_failed", "The tasks that have failed for good.", failed),
-    metric("flotilla_task_age_seconds", "For how long the first task has been due.", ages),
+    metric(
+      "flotilla_task_age_seconds",
+      "For how long the most overdue task has been due, counted from when it was first due.",
+      ages,
+    ),
     metric("flotilla_consumer_lag", "The events after the consumer's position.", lags),
     metric(
       "flotilla_class_unmigrated",

@@ -55,6 +55,7 @@ const YIELDING: readonly string[] = [
   "cancelTask",
   "skipEvent",
   "metrics",
+  "allMetrics",
   "archived",
 ];
 

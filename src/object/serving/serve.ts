@@ -5,6 +5,7 @@ import { type ArchivedOptions, noArchive } from "../../client/archived.ts";
 import type { Engine } from "../../client/engine.ts";
 import type { Session } from "../../client/session.ts";
 import { type Logger, logText, logWarning, warningsTo } from "../../monitoring/logger.ts";
+import type { Metric } from "../../monitoring/metrics.ts";
 import type { ParsedOptions } from "../../options/supervisor-options.ts";
 import { emptyContext } from "../common/async-context.ts";
 import { randomId } from "../common/ids.ts";
@@ -21,6 +22,7 @@ import { defineIndexes, finishIndexes } from "../indexes/upkeep.ts";
 import type { LoadedClasses } from "../runner/load-classes.ts";
 import { oldOwner } from "../store/format-errors.ts";
 import { HEAD, type Head, type KeyedTimer, LAYOUT_FORMAT } from "../store/protocol.ts";
+import { ensureHeldIndex } from "../timers/held-index.ts";
 import type { ObjectSettings } from "./options.ts";
 
 /** The bounds on the size of a command. Larger commands would delay others, and exceed etcd's default limit. */
@@ -46,6 +48,8 @@ export interface Backend {
   readonly ended: Promise<void>;
   /** See `Supervisor.archived`. Undefined on hosts, and in an earlier flotilla that serves after a hot reload. */
   readonly archived?: ((options: ArchivedOptions) => Promise<void>) | undefined;
+  /** Those of the cluster. Undefined in memory, and in an earlier flotilla that serves after a hot reload. */
+  readonly metrics?: () => Promise<readonly Metric[]>;
   stop(): Promise<void>;
 }
 
@@ -69,10 +73,15 @@ export interface Served extends Target, FeatureHost {
   readonly stop: () => void;
 }
 
-export function backendOf(engine: Engine & Pick<Backend, "archived">, isAlone?: () => boolean): Backend {
+export function backendOf(
+  engine: Engine & Pick<Backend, "archived"> & { readonly supervisor?: Engine | undefined },
+  isAlone?: () => boolean,
+): Backend {
   return {
     ...{ session: engine.session(), clock: NODE_CLOCK, isAlone, ended: endOf(engine) },
     archived: engine.archived?.bind(engine),
+    // The supervisor of a shared cluster may stop, and leave the directory to the next owner.
+    metrics: () => engine.supervisor?.metrics().catch(() => engine.metrics()) ?? engine.metrics(),
     stop: () => engine.stop(),
   };
 }
@@ -81,6 +90,12 @@ export function backendOf(engine: Engine & Pick<Backend, "archived">, isAlone?: 
 export async function archivedIn({ backend }: Served, options: ArchivedOptions): Promise<void> {
   if (backend.archived === undefined) throw noArchive("these objects have no archive; on hosts, etcd has their data");
   await backend.archived(options);
+}
+
+/** The metrics of the cluster that serves the objects. @throws RaftError `ERR_STOPPED` */
+export async function clusterMetricsOf({ backend, stopping }: Served): Promise<readonly Metric[]> {
+  if (stopping.aborted) throw new RaftError("ERR_STOPPED", "the objects have stopped");
+  return (await backend.metrics?.()) ?? [];
 }
 
 /**
@@ -142,6 +157,7 @@ export async function serve(
     checkDataKind(first, !descriptions.has(SINGLETON));
     await checkCompatibleSince(served);
     const indexes = descriptions.has(SINGLETON) ? [] : await defineIndexes(served);
+    if (!isReadOnly) await ensureHeldIndex(served, clock);
     await served.retention?.open();
     await executor.open();
     void emptyContext().runInAsyncScope(() => served.retention?.run());

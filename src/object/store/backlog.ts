@@ -3,11 +3,12 @@ import { classIn } from "../common/object-names.ts";
 import { consumersIn } from "./consumers.ts";
 import type { Floors } from "./due-floors.ts";
 import { keptIn } from "./event-log.ts";
+import { earliestDue } from "./held-timers.ts";
 import type { Backlog } from "./protocol.ts";
 import { queuesIn } from "./queue-sizes.ts";
-import { classesWithTimers, countFailed, nextDue } from "./timers.ts";
+import { classesWithTimers, countFailed } from "./timers.ts";
 
-/** The queues in one answer. Each takes a read of its index. */
+/** The queues in one answer. Each takes a read of its two indexes. */
 const PAGE_QUEUES = 256;
 
 /**
@@ -18,14 +19,14 @@ export function readBacklog(state: StateReader, floors: Floors, from: string | u
   const [, lastEvent] = keptIn(state);
   const queues: Backlog["queues"][number][] = [];
   const backlog: Backlog = {
-    nextDue: nextDue(state, classesWithTimers(state), floors),
+    nextDue: earliestDue(state, classesWithTimers(state), floors),
     failedTimers: countFailed(state),
     consumers: consumersIn(state).map(({ name, position }) => [name, lastEvent - position]),
     queues,
   };
   for (const [object, [pending, failed]] of queuesIn(state, from ?? "")) {
     if (from !== undefined && queues.length === PAGE_QUEUES) return { ...backlog, next: object };
-    queues.push({ object, pending, failed, nextDue: nextDue(state, [classIn(object)], floors) });
+    queues.push({ object, pending, failed, nextDue: earliestDue(state, [classIn(object)], floors) });
   }
   return backlog;
 }

@@ -13,6 +13,8 @@
  *     t/<object>\0<key>          a timer: [number, timer]
  *     timers                     the number of the latest timer. It orders those that are due at the same time
  *     d/<class>/<due><number>    the timers of a class in the order in which they are due: <object>\0<key>
+ *     o/<class>/<first><number>  those that are held, in the order in which they were first due: 0. Format 10 has none
+ *     held                       how far that index is built; see held-timers.ts
  *     f/<object>\0<key>          the timers that have failed permanently: <object>\0<key>
  *     g/<queue>\0<key>           the same for tasks, which are timers of the pseudo-object <queue>. Format 5 has none
  *     h/<queue>\0<group>         a group that has a pending task: 0. See `clearGroupPositions`
@@ -46,6 +48,7 @@ export const HISTORY = "history";
 export const CONSUMERS = "consumers";
 export const TIMER_PREFIX = "t/";
 export const TIMERS = "timers";
+export const HELD_INDEX = "held";
 export const FAILED_PREFIX = "f/";
 export const FAILED_TASK_PREFIX = "g/";
 export const GROUP_PREFIX = "h/";
@@ -83,6 +86,11 @@ export function eventKey(number: number): string {
 /** The key prefix of the timers of a class that will be due. */
 export function duePrefix(className: string): string {
   return `${DUE_PREFIX}${className}/`;
+}
+
+/** The key prefix of the timers of a class that are held. */
+export function heldPrefix(className: string): string {
+  return `o/${className}/`;
 }
 
 /** The key prefix of all records of an index. */

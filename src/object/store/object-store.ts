@@ -16,6 +16,7 @@ import { applyEffects } from "./effects.ts";
 import { keptIn, readEventPage } from "./event-log.ts";
 import { expire, nextExpiry } from "./expiry.ts";
 import { NEEDS_IMPORT, NEEDS_REPLAY, SEE_MANUAL, UNKNOWN_QUERY } from "./format-errors.ts";
+import { buildHeldIndex, hasHeldIndex } from "./held-timers.ts";
 import { find } from "./index-reads.ts";
 import { verifyIndexes } from "./index-verification.ts";
 import { advanceIndexes, areKeysFree, defineIndex, dropIndex, IndexUpdate, indexesIn } from "./indexes.ts";
@@ -48,6 +49,7 @@ import {
   FINISH,
   type FoundPage,
   FULL_SIZE_FORMAT,
+  HELD_STEP,
   type Head,
   type Holders,
   INDEX_STEP,
@@ -191,6 +193,8 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       case EXPIRE:
         expire(state, command);
         return nextExpiry(state, command[2]);
+      case HELD_STEP:
+        return buildHeldIndex(state);
       case DEFINE_INDEX:
       case DEFINE_VERIFIED_INDEX:
       case DROP_INDEX:
@@ -220,7 +224,11 @@ export default class ObjectStore implements DurableStateMachine<Command, Result,
       }
       case "head": {
         const heir = state.get(HEIR) as string | undefined;
-        const head: Head = { ...this.#head(state, query.classes, query.now), ...(heir !== undefined && { heir }) };
+        const head: Head = {
+          ...this.#head(state, query.classes, query.now),
+          ...(heir !== undefined && { heir }),
+          ...(hasHeldIndex(state) && { hasHeldIndex: true }),
+        };
         const changedQueues =
           query.changedAfter === undefined ? undefined : this.#queueChanges.since(query.changedAfter);
         return changedQueues === undefined ? head : { ...head, changedQueues };

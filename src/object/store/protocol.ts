@@ -14,11 +14,13 @@ import type { Gap } from "./positions.ts";
 /**
  * The format of the store. Format 4 has added small objects, 5 indexes, cron and retry policies, 6 tasks, 7 expiry, 8
  * timers that keep their next occurrence, and the codes and causes of errors, 9 commits that require free
- * keys, 10 indexes with `each`, rates, and postponed attempts, and 11 the verification of indexes, layouts, and `compatibleSince`.
+ * keys, 10 indexes with `each`, rates, and postponed attempts, and 11 the verification of indexes, layouts,
+ * `compatibleSince`, and the index of held timers.
  */
 export const STORE_FORMAT = 11;
 export const VERIFICATION_FORMAT = 11;
 export const LAYOUT_FORMAT = 11;
+export const HELD_FORMAT = 11;
 export const EACH_FORMAT = 10;
 export const RATE_FORMAT = 10;
 export const FREE_KEYS_FORMAT = 9;
@@ -149,7 +151,10 @@ export interface Exchanged {
   readonly hasCalledBack: boolean;
 }
 
-/** The pending work in the store. A due time is that of the first timer or task; null if there is none. */
+/**
+ * The pending work in the store. `nextDue` is the earliest time at which a pending timer or task was or will be first due;
+ * null if there is none. A store before format 11 gives the time of the next attempt instead.
+ */
 export interface Backlog {
   readonly nextDue: number | null;
   readonly failedTimers: number;
@@ -355,7 +360,11 @@ export type IndexCommand =
 /** Removes what has expired; see expiry.ts. `now` is the sender's wall clock. The result is that of the query "expiry". */
 export type Expire = readonly [op: 11, now: number, retentionMs: number];
 
+/** Takes a step of building the index of held timers; see held-timers.ts. The result is whether it is complete. */
+export type HeldStep = readonly [op: 16];
+
 export type Command =
+  | HeldStep
   | Expire
   | Commit
   | SingleCommit
@@ -384,6 +393,7 @@ export const DEFINE_VERIFIED_INDEX = 12;
 export const VERIFY_STEP = 13;
 export const BEGIN_PASS = 14;
 export const END_PASS = 15;
+export const HELD_STEP = 16;
 
 /** An executor that has lost a conflict, and how long the others wait for it, in milliseconds. */
 export type CommitLease = readonly [executor: string, ms: number];
@@ -518,6 +528,8 @@ export interface Head {
   readonly toBegin?: string;
   /** See `HEIR` in keys.ts. It never changes, so a view omits it. */
   readonly heir?: string;
+  /** Present once no {@link HeldStep} is needed. A view omits it. */
+  readonly hasHeldIndex?: true;
   /** Absent if there are none. */
   readonly indexes?: readonly StoredIndex[];
   /**

@@ -9,6 +9,8 @@ import {
   duePrefix,
   FAILED_PREFIX,
   FAILED_TASK_PREFIX,
+  HELD_INDEX,
+  heldPrefix,
   sortable,
   TIMER_PREFIX,
   TIMERS,
@@ -19,6 +21,7 @@ import { renewed } from "./renewal.ts";
 
 // Each timer is stored under its object and key, and has one entry in an index: by due time, or among the failed ones.
 // An executor therefore sets and cancels timers without reading them, and holds only those that are due.
+// A timer that is held has a second entry; see held-timers.ts.
 
 /** The limits of one answer: timers, and their size. It ends with the timer that reaches either. */
 export const PAGE_TIMERS = 500;
@@ -75,6 +78,8 @@ export class Timers {
   readonly #state: StateWriter;
   /** The number of the latest timer, once this command has set one. */
   #latest: number | undefined;
+  /** Whether the build of the index of held timers has begun, once this command has read that. */
+  #indexesHeld: boolean | undefined;
 
   constructor(state: StateWriter) {
     this.#state = state;
@@ -93,7 +98,11 @@ export class Timers {
   /** The same for a timer that has not changed since its slot was read. */
   replace({ object, name, storeKey, stored: before }: TimerSlot, timer: Timer | null): void {
     const state = this.#state;
-    if (before !== undefined) erase(state, indexKey(object, name, before));
+    if (before !== undefined) {
+      erase(state, indexKey(object, name, before));
+      const held = this.#heldKey(object, before);
+      if (held !== undefined) erase(state, held);
+    }
     if (timer === null) {
       if (before !== undefined) erase(state, storeKey);
       return;
@@ -103,6 +112,8 @@ export class Timers {
     if (before === undefined) insert(state, storeKey, stored);
     else state.put(storeKey, stored);
     insert(state, indexKey(object, name, stored), name);
+    const held = this.#heldKey(object, stored);
+    if (held !== undefined) insert(state, held, 0);
   }
 
   /** Sets a repeating timer. One that keeps its next occurrence also keeps its place among those due at that time. */
@@ -123,6 +134,13 @@ export class Timers {
 
   finish(): void {
     if (this.#latest !== undefined) this.#state.put(TIMERS, this.#latest);
+  }
+
+  #heldKey(object: string, stored: StoredTimer): string | undefined {
+    const key = heldKey(object, stored);
+    if (key === undefined) return undefined;
+    this.#indexesHeld ??= this.#state.get(HELD_INDEX) !== undefined;
+    return this.#indexesHeld ? key : undefined;
   }
 }
 
@@ -262,4 +280,16 @@ export function indexKey(object: string, name: string, [number, timer]: StoredTi
   const { due, group = "", isBlocked } = timer as Task;
   if (due === null) return (object.startsWith(QUEUE_MARK) ? FAILED_TASK_PREFIX : FAILED_PREFIX) + name;
   return (isBlocked ? waitingPrefix(object, group) : duePrefix(classIn(object)) + sortable(due)) + sortable(number);
+}
+
+/** When a timer or task was or will be first due; null if it has failed permanently. It is part of a stored key. */
+export function firstDue({ at, due }: Timer): number | null {
+  return due === null ? null : Math.max(0, Math.min(Math.ceil(at), due));
+}
+
+/** The key of a timer in the index of held ones; undefined if it is not held. */
+export function heldKey(object: string, [number, timer]: StoredTimer): string | undefined {
+  const first = firstDue(timer);
+  if (first === null || (first === timer.due && !(timer as Task).isBlocked)) return undefined;
+  return heldPrefix(classIn(object)) + sortable(first) + sortable(number);
 }

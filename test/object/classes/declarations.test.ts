@@ -169,12 +169,15 @@ test("select warns once of a path, a getter and a misspelt field, and returns th
   ]);
 });
 
-test.each(["failedTasks", "failedTimers", "metrics", "stop"] as const)("%s warns of an argument", async (method) => {
-  const { warnings, logger } = recorder();
-  await using app = await openInMemory({ Patched }, { logger });
-  for (const _ of "12") await Reflect.apply(app[method], app, [{ queue: "mail" }]);
-  expect(warnings).toEqual([expect.stringContaining(`${method}() takes no argument`)]);
-});
+test.each(["failedTasks", "failedTimers", "metrics", "allMetrics", "stop"] as const)(
+  "%s warns of an argument",
+  async (method) => {
+    const { warnings, logger } = recorder();
+    await using app = await openInMemory({ Patched }, { logger });
+    for (const _ of "12") await Reflect.apply(app[method], app, [{ queue: "mail" }]);
+    expect(warnings).toEqual([expect.stringContaining(`${method}() takes no argument`)]);
+  },
+);
 
 test("options that a method does not take, or a string in their place, get one warning", async () => {
   const { warnings, logger } = recorder();

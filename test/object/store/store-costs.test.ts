@@ -13,6 +13,7 @@ import {
   type Effect,
   EXCHANGE,
   type Exchanged,
+  HELD_STEP,
   type Head,
   type Query,
   type Report,
@@ -64,6 +65,7 @@ function countingStore() {
   const apply = (command: Command) =>
     change((state) => store.apply(command, { index: ++index, term: 1, time: 0 }, counted(state)));
   return {
+    indexHeld: () => apply([HELD_STEP]),
     store,
     change,
     commit(effects: Effect[]) {
@@ -151,6 +153,20 @@ test("a page of the backlog, and one of failed tasks, cost the same however many
       expect(run.ask<Backlog>({ ask: "backlog", from: "" }).next).toBeDefined();
       expect(run.ask<TimerPage>({ ask: "failed tasks", from: "" }).timers).toHaveLength(3);
     }).reads;
+  });
+  expect(many).toBe(few);
+});
+
+test("the backlog costs the same however many timers and tasks are held", () => {
+  const [few, many] = [10, MANY].map((count) => {
+    const run = countingStore();
+    run.indexHeld();
+    run.commit(times(count, (at) => [TIMER, "A/a", `k${at}`, timer({ at: count - at, due: LATER })]));
+    run.commit(times(count, (at) => task("mail", `k${at}`, { group: "g" })));
+    run.exchange("mail", 1);
+    run.save();
+    const ask = () => expect(run.ask({ ask: "backlog" })).toMatchObject({ nextDue: 1, queues: [{ nextDue: 0 }] });
+    return run.costOf(ask).reads;
   });
   expect(many).toBe(few);
 });
