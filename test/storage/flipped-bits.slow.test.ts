@@ -1,4 +1,4 @@
-import { cpSync, rmSync } from "node:fs";
+import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -198,11 +198,11 @@ describe.each(["process", "disk"] as const)("one flipped bit in a store with dur
   afterAll(() => folder.remove());
 
   /** Opens a copy of the store, reads it, saves twice, reads it again, and does so after a restart too. */
-  async function examine(random: Random, choose: () => Field | undefined, atRest = true): Promise<Examination> {
+  async function examine(random: Random, choose: () => Field | undefined): Promise<Examination> {
     rmSync(path, { recursive: true, force: true });
     cpSync(original, path, { recursive: true });
     const exam = new Examination();
-    const moment = pick(random, ["at rest", "when open", "after reads"].slice(atRest ? 0 : 1));
+    const moment = pick(random, ["at rest", "when open", "after reads"]);
     let near = "";
     const flip = () => {
       const field = choose();
@@ -270,14 +270,32 @@ describe.each(["process", "disk"] as const)("one flipped bit in a store with dur
       for (let flip = 0; flip < flips; flip++) {
         const random = seededRandom(hashSeed(String(seed), kind, flip));
         const choose = () => pick(random, liveFields(dataFile(path)).get(kind) ?? []);
-        // A free list that names a page twice from the start may abort LMDB, and with it this test.
-        const exam = await examine(random, choose, !kind.startsWith("free"));
+        const exam = await examine(random, choose);
         expect(exam.wrong.slice(0, 3), `flip ${flip} of a ${kind}`).toEqual([]);
         if (exam.refusals > 0) noticed++;
       }
     }
     expect(noticed).toBeGreaterThan(kinds.length / 3);
   });
+
+  it.each(["another free page", "one of its own pages"])(
+    "is refused in a free list that then names %s",
+    async (what) => {
+      rmSync(path, { recursive: true, force: true });
+      cpSync(original, path, { recursive: true });
+      const bytes = readFileSync(dataFile(path));
+      const fields = liveFields(dataFile(path));
+      // A list begins with its length. A positive word after that is a single page.
+      const [first, second] = (fields.get("free leaf value") ?? [])
+        .filter(({ at }) => bytes.readBigInt64LE(at) > 0n && bytes.readBigInt64LE(at + 8) > 0n)
+        .map(({ at }) => at + 8) as [number, number];
+      const from = what === "another free page" ? second : pick(() => 0, fields.get("free leaf header") ?? []).at;
+      // A page's header begins with its number.
+      bytes.copy(bytes, first, from, from + 8);
+      writeFileSync(dataFile(path), bytes);
+      await expect(LmdbStore.open(options)).rejects.toThrow(/the list of free pages has page \d+ twice/);
+    },
+  );
 
   it.each([
     ["machine leaf key", /key \d+ is out of order|not between the separators/],

@@ -56,6 +56,11 @@ export class CheckedTables {
     }
   }
 
+  /** A writer calls this once; see `FreeList.checkDistinct`. A reader need not, so it can still rescue the records. */
+  checkFreeList(): void {
+    this.#freeList.checkDistinct();
+  }
+
   /**
    * Moves on to the latest version. Call it after each write transaction.
    * @param committed the number of that transaction, if it is known to have changed something.

@@ -119,6 +119,26 @@ export class FreeList {
   }
 
   /**
+   * Checks that the list names no page twice, and none of its own. LMDB would hand out such a page twice, and abort the
+   * process. Call this before the first commit; after it, `check` notices any damage.
+   * @throws RaftError `ERR_STORAGE_CORRUPT`.
+   */
+  checkDistinct(): void {
+    const { pageSize } = this.#file.version.meta;
+    const seen = new Uint8Array(this.#free.length);
+    const see = (first: number, count: number) => {
+      for (let page = first; page < first + count; page++) {
+        if (seen[page] === 1) throw damaged(`the list of free pages has page ${page} twice`);
+        seen[page] = 1;
+      }
+    };
+    for (const [number, { runs, bytes }] of this.#parts) {
+      see(number, Math.ceil(bytes.length / pageSize));
+      for (const list of runs) forEachRun(list, see);
+    }
+  }
+
+  /**
    * Call this before a commit. It checks that a short list is still in the file as it was read, and leaves a long one
    * to the next `update`.
    * @throws RaftError `ERR_STORAGE_CORRUPT`.

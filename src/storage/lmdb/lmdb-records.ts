@@ -122,6 +122,7 @@ export async function openEnvironment({ path, durability, gate, bookmark }: Envi
       });
     // This comes first, since LMDB would create an empty table in place of one whose name is damaged.
     checked = new CheckedTables(dataFile(path));
+    checked.checkFreeList();
     const tables = transact(() => openTables(root));
     checked.advance();
     return lmdbRecords({ root, tables, checked, native, transact, ABORT, path, commitLock, bookmark });
