@@ -32,7 +32,7 @@ export interface Settings {
   readonly maxPendingBytes: number;
   readonly snapshotEvery: number;
   readonly verify: Verify;
-  /** Set for a takeover: the start verifies only the ends of the stores, and leaves the rest to the scrubber. */
+  /** Set for a takeover: the start leaves the verification of the stores to the scrubber. */
   readonly defersVerification?: true;
   readonly scrub: ScrubSettings | false;
   readonly repair: boolean;

@@ -203,8 +203,8 @@ export interface SupervisorOptions {
    *   is found later, and may then crash the app.
    * - false: verifies nothing.
    *
-   * Default "full". With `attach`, a process that takes over from a running owner verifies by default only the ends
-   * before it serves, and the rest in the background, as `Supervisor.scrub` checks stores.
+   * Default "full". With `attach`, a process that takes over from a running owner by default checks only the ends
+   * and the free list before it serves. It verifies the rest in the background, as `Supervisor.scrub` checks stores.
    */
   readonly verify?: Verify | undefined;
   /**

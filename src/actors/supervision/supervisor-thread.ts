@@ -217,11 +217,13 @@ class Supervision {
     this.#peerDirectories.set(id, dirname(path));
   }
 
-  /** Only the start defers a verification. No call waits for a store that is opened later, as when its disk returns. */
+  /**
+   * A peer checks the ends and the free list whenever it opens its store, and a takeover waits for no more than that. No
+   * call waits for a store that is opened later, as when its disk returns.
+   */
   async #verify(verification: Verification, id: PeerId, path: string, signal: AbortSignal, isNew: boolean) {
-    const isDeferred = this.#data.settings.defersVerification && !this.#hasStarted;
-    await verification.verify(id, path, signal, isNew, isDeferred ? "ends" : undefined);
-    if (isDeferred) this.scrubber.checkSoon(id);
+    if (this.#data.settings.defersVerification && !this.#hasStarted) this.scrubber.checkSoon(id);
+    else await verification.verify(id, path, signal, isNew);
   }
 
   /** See `MembershipOptions.create`. */

@@ -3,7 +3,7 @@ import { RaftError } from "../../base/errors.ts";
 import type { EventData } from "../../monitoring/cluster-event.ts";
 import type { Verify } from "../../options/settings.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { type Check, StoreReader } from "../../storage/inspection/read-store.ts";
+import { StoreReader } from "../../storage/inspection/read-store.ts";
 import { dataFile } from "../../storage/lmdb/lmdb-file.ts";
 import type { Durability } from "../../storage/store.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
@@ -37,29 +37,23 @@ export class Verification {
    * Resolves once the store of `peer` in the folder `path` is safe to open, which it may be even if the disk rejects
    * writes.
    * @param isNew whether the peer has never run. It may have a store all the same, from a start that was interrupted.
-   * @param verify how much to read, if not what the options say.
    * @throws RaftError `ERR_STORAGE_CORRUPT`, whose message describes the damage; `ERR_STORAGE_FULL` if there is no free
    * space for the check; `ERR_STORAGE_FAILED` if the check failed for another reason; `ERR_ABORTED` if the signal was
    * aborted, once the process has exited.
    */
-  async verify(
-    peer: PeerId,
-    path: string,
-    signal: AbortSignal,
-    isNew = false,
-    verify = this.#options.verify,
-  ): Promise<void> {
+  async verify(peer: PeerId, path: string, signal: AbortSignal, isNew = false): Promise<void> {
     if (isNew && !(await exists(dataFile(path)))) return;
     const reader = await this.#enter(signal);
     try {
-      await this.#read(reader, peer, { path, depth: verify === "full" ? "all" : "ends", isNew }, signal);
+      await this.#read(reader, peer, path, signal, isNew);
     } finally {
       await this.#leave(reader);
     }
   }
 
-  async #read(reader: StoreReader, peer: PeerId, check: Check, signal: AbortSignal): Promise<void> {
-    const { durability, emit } = this.#options;
+  async #read(reader: StoreReader, peer: PeerId, path: string, signal: AbortSignal, isNew: boolean): Promise<void> {
+    const { verify, durability, emit } = this.#options;
+    const depth = verify === "full" ? "all" : "ends";
     let hasReported = false;
     const onProgress = (fraction: number) => {
       hasReported = true;
@@ -75,10 +69,10 @@ export class Verification {
       }, startMs);
     };
     const { problems } = await reader
-      .read({ ...check, write: durability }, { signal, onBegun, onProgress })
+      .read({ path, depth, write: durability, isNew }, { signal, onBegun, onProgress })
       .finally(() => clearTimeout(timer));
     if (hasReported) emit({ type: "verify", peer, fraction: 1 });
-    const damage = damageOf(peer, check.path, problems);
+    const damage = damageOf(peer, path, problems);
     if (damage !== undefined) throw damage;
   }
 

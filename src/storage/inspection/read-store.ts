@@ -23,7 +23,7 @@ export async function readStore(task: ReadingTask, options: ReadingOptions = {})
 }
 
 /** A task whose only result is the report, so that it can be repeated. */
-export type Check = Pick<ReadingTask, "path" | "depth" | "write" | "isNew">;
+type Check = Pick<ReadingTask, "path" | "depth" | "write" | "isNew">;
 type CheckOptions = Pick<ReadingOptions, "signal" | "onBegun" | "onProgress">;
 
 /**

@@ -143,8 +143,6 @@ function readers(): number[] {
 test.runIf(existsSync(`/proc/self/task/${process.pid}/children`))("a stop ends the verification", async () => {
   const directory = temporaryFolder();
   const { next, log } = await takeOver({ directory });
-  // From here on, a reader belongs to the verification in the background.
-  await get(next, "k");
   await until(() => {
     if (log.matching(/^the store of p\d is sound/).length === 3) return;
     expect(readers().map((pid) => process.kill(pid, "SIGSTOP"))).toEqual([true]);
