@@ -14,11 +14,12 @@ await runScript({
   summary: "how long calls pause when the owner of a directory ends; needs a build",
   options: {
     objects: option(listOf(integer()), "how many objects of 1 KB are stored", "1000,200000", "100,1000"),
+    changes: option(integer(0), "scattered writes just before the end, which fill the stores' buffers", "0"),
     ends: option(someOf(["stop", "kill"]), "how the owner ends", "stop,kill"),
     checkout: folderOption("another built checkout to measure, instead of this one"),
     runs: { ...ROUNDS, default: "5" },
   },
-  async run(context, { objects: sizes, ends, checkout, runs }) {
+  async run(context, { objects: sizes, changes, ends, checkout, runs }) {
     await compile(context.folder, ["takeover/app-process.ts"]);
     const build = checkout === undefined ? BUILD : join(checkout, "dist/index.js");
     const start = (objects: number) => {
@@ -36,13 +37,14 @@ await runScript({
         async run() {
           await using owner = await start(objects);
           await using next = await start(objects);
+          await owner.change(changes);
           await next.begin(WARM_UP_MS);
           if (end === "kill") owner.kill();
           else await owner[Symbol.asyncDispose]();
           return { figures: { "pause ms": await next.longestCallMs() } };
         },
       }));
-      await compareWithFirst(context, { parameters: { end }, notes: [NOTE], runs }, contestants);
+      await compareWithFirst(context, { parameters: { end, changes }, notes: [NOTE], runs }, contestants);
     }
   },
 });

@@ -32,11 +32,12 @@ async function openApp({ build, directory, objects }: Setup) {
   const app = await open({ Note }, { directory, attach: true });
   const write = (at: number) =>
     app.Note.get(`n${at}`, LONG_TIMEOUT).write(randomBytes(OBJECT_BYTES / 2).toString("hex"));
+  const writeAny = () => write(Math.floor(Math.random() * objects));
   async function longestCallMs(): Promise<number> {
     let longest = 0;
     for (let left = CALLS_AFTER; left > 0; ) {
       const began = performance.now();
-      await write(Math.floor(Math.random() * objects));
+      await writeAny();
       longest = Math.max(longest, performance.now() - began);
       if (app.cluster.supervisor !== undefined) left--;
     }
@@ -45,6 +46,7 @@ async function openApp({ build, directory, objects }: Setup) {
   let measured: Promise<number> | undefined;
   return {
     fill: () => forEachIndex(objects, 1_000, write),
+    change: (count: number) => forEachIndex(count, 500, writeAny),
     /** Begins to call, and resolves after the warm-up. The calls go on until this process is the owner. */
     async begin(warmUpMs: number) {
       measured = longestCallMs();
