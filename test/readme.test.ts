@@ -102,6 +102,11 @@ test.each(PAGES)("all files that %s links to or names exist", async (page) => {
   for (const path of named) await expect(stat(new URL(path, ROOT)), path).resolves.toBeDefined();
 });
 
+test.each(PAGES.filter((page) => /^docs\/(guides|reference)\/[^/]+$/.test(page)))(
+  "%s links to no page that the package lacks",
+  async (page) => expect(await read(page)).not.toMatch(/\]\([./]*(internals|src|test|scripts)\//),
+);
+
 test.each(PAGES.filter((page) => !page.includes("/api/")))("all headings that %s links to exist", async (page) => {
   const missing: string[] = [];
   for (const [link, path, anchor = ""] of (await read(page)).matchAll(/\]\((?!https?:)([^)#]*)#([^)]+)\)/g)) {
