@@ -219,8 +219,7 @@ async function fill(
     }
     for (const { path, lock } of targets.values()) await checkOurs(path, lock);
     const former = [...formerOf(backup.header)];
-    const restored = { ...created, former, ...(source !== undefined && { isFromArchive: true }) };
-    for (const [id, { path }] of targets) writeIdentity(path, copyFor(restored, id));
+    for (const [id, { path }] of targets) writeIdentity(path, copyFor({ ...created, former }, id));
   } catch (error) {
     const ours: string[] = [];
     for (const { path, lock } of begun) if (await lock.takeBack()) ours.push(path);

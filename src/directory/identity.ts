@@ -44,8 +44,6 @@ export const identitySchema = v.pipe(
     began: v.optional(v.array(v.string())),
     /** Present only in a cluster that was restored from a backup. */
     former: v.optional(v.array(v.object({ cluster: v.string(), lastIndex: v.number() }))),
-    /** Set if it was restored from an archive, whose log may have a later format than the state that it begins with. */
-    isFromArchive: v.optional(v.boolean()),
     /** Only in directories of earlier versions, in place of the boot marker; see boot-marker.ts. */
     bootId: v.optional(v.string()),
   }),

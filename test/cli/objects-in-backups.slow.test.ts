@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { startEtcd } from "../../src/etcd/index.ts";
-import { open, restore } from "../../src/index.ts";
+import { open, restore, schedule } from "../../src/index.ts";
 import { command } from "../built/command.ts";
 import { unpackAside } from "../compatibility/open-states.ts";
 import { partsIn } from "../compatibility/shop.ts";
@@ -17,6 +17,10 @@ class Product {
 
   setPrice(cents: number) {
     this.cents = cents;
+  }
+
+  reviewAt(time: number) {
+    schedule(this, "price", { at: time });
   }
 
   price() {
@@ -63,6 +67,16 @@ describe("flotilla objects with a backup", () => {
     const { out } = await flotilla("objects", "backup", "--export", "-");
     expect(out).toContain('"peers":["only"]');
     expect(out).toBe((await flotilla("objects", "data", "--export", "-")).out);
+  });
+
+  test("counts overdue work up to the time of the backup", async () => {
+    await using app = await open({ Product }, { peers: 1, runTimers: false });
+    await app.Product.get("bolt", PATIENT).reviewAt(Date.now() - 1_000);
+    await app.supervisor.backup(join(root, "late"));
+    const overdue = async () => JSON.parse((await flotilla("objects", "late", "--json")).out).overdue;
+    const first = await overdue();
+    expect(first).toMatchObject([{ class: "Product", count: 1 }]);
+    expect(await overdue()).toEqual(first);
   });
 
   test("reads stdin, and a backup of an earlier version", async () => {
@@ -115,6 +129,11 @@ test("flotilla backup --etcd copies the objects of a running host, or says why i
   }
   expect((await flotilla("objects", "hosts", "Product", "nut")).out).toContain("{ cents: 3 }");
   expect(await backUp("shop/", "hosts")).toEqual(failure("already exists"));
+
+  // That backup has only a log, which must show its format.
+  await restore(join(root, "hosts"), join(root, "canary"), { peers: 1 });
+  await using canary = await open({ Product }, { directory: join(root, "canary"), peers: 1, readOnly: true });
+  expect(await canary.Product.get("nut", PATIENT).price()).toBe(3);
 
   // The host has left a snapshot.
   writeFileSync(join(root, "piped"), (await backUp("shop/", "-")).out, "latin1");

@@ -21,7 +21,7 @@ const IN_FULL = { depth: null, maxArrayLength: null, maxStringLength: null, brea
 /** The classes, indexes, timers, queues, overdue work and consumers. */
 export async function* showOverview(stored: StoredObjects, isJson: boolean): AsyncGenerator<string> {
   // Work that falls due while the command reads is not overdue in the state that it shows.
-  const overdue = await overdueWork(stored, wallNow());
+  const overdue = await overdueWork(stored, stored.time ?? wallNow());
   const counts = new Map<string, { class: string; objects: number; pendingTimers: number; failedTimers: number }>();
   const of = (name: string) => {
     const found = counts.get(name) ?? { class: name, objects: 0, pendingTimers: 0, failedTimers: 0 };

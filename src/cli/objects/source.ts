@@ -42,7 +42,7 @@ function inCopy(origin: string, signal: AbortSignal, restoreTo: (folder: string)
       const { backup, time } = await restoreTo(folder);
       process.stderr.write(`the state of ${time?.toISOString() ?? printable(backup.time)}\n`);
       // An export names the peers of the original cluster, not that of the copy.
-      const members = { peers: backup.peers, began: backup.began };
-      return readObjects(folder, signal, (stored) => read({ ...stored, ...members }), checksAll, origin);
+      const original = { peers: backup.peers, began: backup.began, time: time?.getTime() ?? Date.parse(backup.time) };
+      return readObjects(folder, signal, (stored) => read({ ...stored, ...original }), checksAll, origin);
     });
 }

@@ -296,7 +296,8 @@ export class ClassObjects<Class extends Replicable> {
   }
 
   #askIndex(options: Omit<ObjectReadOptions, "idempotencyKey">): AskIndex {
-    return this.#migration.over(askIndex(this.#served, waitOptionsOf(options)));
+    const waiting = waitOptionsOf(options);
+    return this.#migration.over(askIndex(this.#served, waiting), waiting);
   }
 
   async #find<Fields>(index: string, options: FindOptions = {}): Promise<IndexPage<Fields>> {

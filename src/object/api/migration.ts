@@ -10,6 +10,7 @@ import { ask } from "../executor/store-reads.ts";
 import { callBuiltin } from "../executor/stubs.ts";
 import type { AskIndex } from "../indexes/queries.ts";
 import type { Served } from "../serving/serve.ts";
+import { UNKNOWN_LAYOUTS } from "../store/layouts.ts";
 import {
   BEGIN_PASS,
   END_PASS,
@@ -48,10 +49,12 @@ export class Migration {
   }
 
   /** Answers as `askIndex` does, after the warning that objects are not migrated. */
-  over(askIndex: AskIndex): AskIndex {
+  over(askIndex: AskIndex, options: QueryOptions): AskIndex {
     return async (query) => {
       const answer = await askIndex(query);
-      const text = "refusal" in answer ? undefined : answer.layouts;
+      if ("refusal" in answer) return answer;
+      const text =
+        answer.layouts ?? (this.#hasLayouts ? undefined : (this.#checked?.text ?? (await this.#read(options))));
       if (text === undefined) return answer;
       if (this.#checked?.text !== text) this.#checked = { text, done: this.#warnOf(JSON.parse(text)) };
       await this.#checked.done;
@@ -59,38 +62,54 @@ export class Migration {
     };
   }
 
-  /**
-   * Whether an object may have an older version, or lack a field.
-   * @returns undefined if the directory's owner has a flotilla that cannot tell. @throws the errors of `Session`.
-   */
-  async isPending(options: QueryOptions): Promise<boolean | undefined> {
-    const { session } = this.#served;
-    const { format = 0 } = await ask<Head>(session, HEAD, options);
-    if (format < LAYOUT_FORMAT) return undefined;
-    const text = await ask<LayoutsText | null>(session, { ask: "layouts", class: this.#name }, options);
-    return text !== null && this.#isBehind(JSON.parse(text));
+  /** Whether an object may have an older version, or lack a field. @throws the errors of `Session`. */
+  async isPending(options: QueryOptions): Promise<boolean> {
+    const text = await this.#read(options);
+    return text !== undefined && this.#isBehind(JSON.parse(text));
   }
 
   /** Loads each object, which stores its migration and its new fields. */
   async run(signal: AbortSignal | undefined): Promise<MigrationResult> {
     const { session, refresh, declaredBy, warn } = this.#served;
     const options = signal === undefined ? {} : { signal };
-    const isPending = await this.isPending(options);
-    if (isPending === false) return { objects: 0, failed: [] };
-    const pass = isPending && (await session.propose<number>([BEGIN_PASS, randomId(), this.#name], options)).result;
+    if (!(await this.isPending(options))) return { objects: 0, failed: [] };
+    const { format = 0 } = await ask<Head>(session, HEAD, options);
+    const begun =
+      format >= LAYOUT_FORMAT
+        ? await session.propose<number>([BEGIN_PASS, randomId(), this.#name], options)
+        : undefined;
     refresh();
     const { last: object, ...result } = await this.#loadAll(options);
     if (result.failed[0] !== undefined) warn(result.failed[0].error);
-    else if (pass !== undefined && object !== undefined) {
+    else if (begun !== undefined && object !== undefined) {
       const declared = await declaredBy(object);
       if (declared)
-        await session.propose([END_PASS, pass, { object, version: this.#class.version, declared }], options);
+        await session.propose([END_PASS, begun.result, { object, version: this.#class.version, declared }], options);
     }
     return result;
   }
 
   get #class(): Description {
     return this.#served.descriptions.get(this.#name) as Description;
+  }
+
+  /** False while the directory's owner has an earlier flotilla, under which any object may be unmigrated. */
+  get #hasLayouts(): boolean {
+    return this.#served.storeFormat() >= LAYOUT_FORMAT;
+  }
+
+  /** @returns undefined if the class has no objects. */
+  async #read(options: QueryOptions): Promise<LayoutsText | undefined> {
+    const { session } = this.#served;
+    const { format = 0 } = await ask<Head>(session, HEAD, options);
+    if (format >= LAYOUT_FORMAT)
+      return (await ask<LayoutsText | null>(session, { ask: "layouts", class: this.#name }, options)) ?? undefined;
+    const first = await ask<string[]>(
+      session,
+      { ask: "objects", prefix: nameOf(this.#name, ""), after: undefined, limit: 1 },
+      options,
+    );
+    return first.length > 0 ? UNKNOWN_LAYOUTS : undefined;
   }
 
   async #warnOf(layouts: Layouts): Promise<void> {

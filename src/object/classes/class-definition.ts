@@ -65,8 +65,16 @@ export function readClass(source: unknown, hasIndexes = false): ObjectClass {
   }
   const listed = readClasses(classes, refuse);
   const fields = readFields(Class.prototype);
-  const compatibleSince = since < version ? since : undefined;
+  const compatibleSince = since < version && !inheritsCompatibility(Class) ? since : undefined;
   return { name, version, compatibleSince, methods, reads, indexes, classes: listed, fields, Class };
+}
+
+/** Whether its `compatibleSince` belongs to a base class with another `version`, and so promises nothing about this one. */
+export function inheritsCompatibility(Class: Constructor & Statics): boolean {
+  if (Class.compatibleSince === undefined) return false;
+  let owner = Class;
+  while (!Object.hasOwn(owner, "compatibleSince")) owner = Object.getPrototypeOf(owner);
+  return owner.version !== Class.version;
 }
 
 function isVersion(value: unknown): value is number {

@@ -1,5 +1,5 @@
 import { isObject } from "../values/format.ts";
-import type { ObjectClass } from "./class-definition.ts";
+import { inheritsCompatibility, type ObjectClass } from "./class-definition.ts";
 import { readIndexes } from "./index-definition.ts";
 import { isTypo } from "./typo.ts";
 
@@ -43,7 +43,15 @@ const STATICS: readonly Static[] = [
 /** Describes the static members of a class that have no effect: misspelt, without `static`, or wrongly with it. */
 export function ignoredStatics(loaded: ObjectClass): string[] {
   const statics = staticsOf(loaded.Class);
-  return [...STATICS.flatMap((each) => ignoredForms(each, loaded, statics)), ...ignoredMigration(loaded, statics)];
+  const problems = [
+    ...STATICS.flatMap((each) => ignoredForms(each, loaded, statics)),
+    ...ignoredMigration(loaded, statics),
+  ];
+  if (!inheritsCompatibility(loaded.Class)) return problems;
+  return [
+    ...problems,
+    "the `compatibleSince` of a base class has no effect on another `version`; declare it here, or set it to undefined",
+  ];
 }
 
 /** Whether a value is a valid `static indexes` with an index. */

@@ -8,8 +8,9 @@ export function isDoubtful(layout: Declaration, { version, fields }: Pick<Object
   return layout.version < version || !fields.isComplete || lacksAny(layout, [...fields.names]);
 }
 
-export function lacksAny({ declared }: Declaration, names: readonly string[] = []): boolean {
-  return names.some((name) => !declared.includes(name));
+/** @param names undefined if the constructor has failed. No object can then be known to have them. */
+export function lacksAny({ declared }: Declaration, names: readonly string[] | undefined): boolean {
+  return names === undefined || names.some((name) => !declared.includes(name));
 }
 
 /** The warning for a query, and its subject. It is due again after each `migrateAll`. */

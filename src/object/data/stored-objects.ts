@@ -17,6 +17,8 @@ export interface StoredObjects {
   readonly peers: readonly string[];
   /** The peers that the cluster began with. Undefined if its membership has never changed. */
   readonly began: readonly string[] | undefined;
+  /** When it was the current state, in milliseconds since 1970, if it is that of a backup or an archive. */
+  readonly time?: number;
   ask<Answer>(query: Query): Promise<Answer>;
   /** The records of store/keys.ts whose keys begin with `prefix`, in order and in pages. */
   records(prefix: string): AsyncIterable<readonly StateRecord[]>;

@@ -1,12 +1,13 @@
 import { join } from "node:path";
 import type { Identity } from "../../directory/identity.ts";
-import { decodeWithin } from "../../machine/codec.ts";
+import { decodeWithin, pack } from "../../machine/codec.ts";
 import { OBJECT_VERSIONS } from "../../machine/offers.ts";
 import { SESSION_HEADER_BYTES } from "../../machine/sessions.ts";
 import { EntryKind } from "../../raft/entry.ts";
 import { inspectStore } from "../../storage/inspection/inspect-store.ts";
 import type { EntryReport } from "../../storage/inspection/store-report.ts";
 import { findHolder, isElsewhere } from "../../storage/lock/holder.ts";
+import { HELD_FORMAT, HELD_STEP } from "../store/protocol.ts";
 import { readMarker } from "./format-marker.ts";
 
 /**
@@ -41,6 +42,28 @@ async function isObjectStore(path: string): Promise<boolean> {
   if (first === undefined) return true;
   const command = decodeWithin(first, 0, first.length);
   return Array.isArray(command) && typeof command[0] === "number";
+}
+
+/** The `version` of the state machine that a store needs. It means nothing if there are problems. */
+export interface StoredVersion {
+  readonly version: number;
+  readonly problems: readonly string[];
+}
+
+/**
+ * A copy from an archive or from hosts may have only a log, or a state that is older than its log. But the first process
+ * of format 11 that opens the objects sends a {@link HELD_STEP}, which no earlier one can apply.
+ */
+export async function storedVersion(path: string): Promise<StoredVersion> {
+  const { snapshot, applied, problems } = await inspectStore(path, { depth: "ends" });
+  let version = Math.max(snapshot?.version ?? 0, applied?.version ?? 0);
+  if (problems.length > 0 || version >= OBJECT_VERSIONS + HELD_FORMAT) return { version, problems };
+  const mark = pack([HELD_STEP]);
+  const onEntries = (entries: readonly EntryReport[]) => {
+    if (entries.some((entry) => Buffer.compare(commandIn(entry), mark) === 0)) version = OBJECT_VERSIONS + HELD_FORMAT;
+  };
+  const report = await inspectStore(path, { entries: [1, Number.MAX_SAFE_INTEGER], onEntries });
+  return { version, problems: report.problems };
 }
 
 /** Empty if the entry has none. */

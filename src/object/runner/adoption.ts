@@ -78,7 +78,7 @@ function checkCompatible(state: State, { name, version }: ObjectClass, names: re
   if (compatibleSince > version) throw new Error(`${problem}: ${NEWER}`);
   const lacking = names.find((field) => !Object.hasOwn(instance, field));
   if (lacking === undefined) return;
-  throw new Error(`${problem}, whose field ${lacking} it has not kept despite its \`compatibleSince\`: ${NEWER}`);
+  throw new Error(`${problem}. The object lacks the field ${lacking}, which this version declares: ${NEWER}`);
 }
 
 /**

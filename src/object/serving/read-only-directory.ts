@@ -7,16 +7,12 @@ import { readIdentity } from "../../directory/identity-file.ts";
 import { OBJECT_VERSIONS } from "../../machine/offers.ts";
 import type { ParsedOptions, SupervisorOptions } from "../../options/supervisor-options.ts";
 import { majority } from "../../raft/quorum.ts";
-import { inspectStore } from "../../storage/inspection/inspect-store.ts";
-import type { StoreReport } from "../../storage/inspection/store-report.ts";
 import { readMarker } from "../format/format-marker.ts";
+import { type StoredVersion, storedVersion } from "../format/stored-format.ts";
 import { nothingToRead, wouldUpgrade } from "../store/format-errors.ts";
 import { STORE_FORMAT } from "../store/protocol.ts";
 
 // What precedes the start of a cluster with `readOnly`. That start neither seals the cluster nor writes a marker.
-
-/** No earlier version writes an archive. Its first base precedes the seal, so a copy's stores may not show that format. */
-const FIRST_ARCHIVED_FORMAT = 11;
 
 /** A read-only owner needs its archive only for the commits of attached processes. It never takes one over. */
 export function archiveOf({ archive, attach }: ParsedOptions): SupervisorOptions["archive"] {
@@ -39,10 +35,10 @@ export async function findDirectories({ directory, directories }: ParsedOptions)
 export async function checkFormat(options: ParsedOptions): Promise<void> {
   const found = await findDirectories(options);
   const place = found.join(", ");
-  const reports: StoreReport[] = [];
+  const reports: StoredVersion[] = [];
   for (const directory of found) {
-    const { cluster, peers, isFromArchive } = readIdentity(directory);
-    const format = readMarker(directory, cluster)?.format ?? (isFromArchive ? FIRST_ARCHIVED_FORMAT : 0);
+    const { cluster, peers } = readIdentity(directory);
+    const format = readMarker(directory, cluster)?.format ?? 0;
     if (format >= STORE_FORMAT) return;
     if (format === 1) throw wouldUpgrade(place);
     reports.push(...(await inspectStores(directory, Object.keys(peers))));
@@ -51,7 +47,7 @@ export async function checkFormat(options: ParsedOptions): Promise<void> {
   if (reports.length === 0) return;
   const versions = reports
     .filter(({ problems }) => problems.length === 0)
-    .map(({ snapshot, applied }) => Math.max(snapshot?.version ?? 0, applied?.version ?? 0))
+    .map(({ version }) => version)
     .sort((one, other) => other - one);
   const version = versions[majority(versions.length) - 1];
   if (version === undefined)
@@ -59,11 +55,11 @@ export async function checkFormat(options: ParsedOptions): Promise<void> {
   if (version < OBJECT_VERSIONS + STORE_FORMAT) throw wouldUpgrade(place, version);
 }
 
-async function inspectStores(directory: string, peers: readonly string[]): Promise<StoreReport[]> {
+async function inspectStores(directory: string, peers: readonly string[]): Promise<StoredVersion[]> {
   const lock = await lockAgainstOtherMachine(directory);
   try {
     const paths = peers.map((peer) => join(directory, peer)).filter((path) => existsSync(path));
-    return await Promise.all(paths.map((path) => inspectStore(path, { depth: "ends" })));
+    return await Promise.all(paths.map(storedVersion));
   } finally {
     await lock?.release();
   }

@@ -69,6 +69,8 @@ export interface Served extends Target, FeatureHost {
   readonly warnOnce: (error: RaftError, subject?: string) => void;
   /** See `Executor.declaredBy`. */
   readonly declaredBy: Executor["declaredBy"];
+  /** That of the store when the executor last read it. */
+  readonly storeFormat: () => number;
   /** Aborts `stopping`. */
   readonly stop: () => void;
 }
@@ -120,9 +122,10 @@ export async function serve(
     for (const mistake of mistakes) warnOnce(new RaftError("ERR_MACHINE_MODULE", mistake));
   }
   const shared = withCommitFeed(session, () => executor.commitFeed);
+  const store = new StoreClient(session, randomId(), commandBytes);
   const executor: Executor = new Executor({
     ...{ runner, session: shared, clock, maxPendingBytes, isAlone, isReadOnly },
-    store: new StoreClient(session, randomId(), commandBytes),
+    store,
     timerClasses: runTimers ? [...descriptions.keys()] : [],
     onTimerFailure: (timer) => warn(failureOf(timer)),
     onWarning: warnOnce,
@@ -142,6 +145,7 @@ export async function serve(
     stop: () => stopping.abort(),
     inform: (message) => logger && logText(logger, "info", message),
     declaredBy: (object) => executor.declaredBy(object),
+    storeFormat: () => store.format,
     tally: () => executor.tally,
     refresh: () => executor.refresh(),
   };

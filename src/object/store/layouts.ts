@@ -16,6 +16,9 @@ import { type Effect, type Layout, type Layouts, type LayoutsText, ROWS } from "
 /** Stands for objects from before format 11, from an import, or from an executor before format 11. */
 const UNKNOWN: Layout = { object: "", version: -1, declared: [] };
 
+/** Those of a class that has objects, but no record. */
+export const UNKNOWN_LAYOUTS: LayoutsText = JSON.stringify(initial([UNKNOWN]));
+
 /** A constructor may name its fields after its id. Beyond this many layouts, only a new version is listed. */
 const MAX_LAYOUTS = 32;
 
@@ -28,7 +31,7 @@ export function isSameLayout(one: Layout, other: Layout): boolean {
 /** Those of a class; undefined if it has no objects. @param hasObjects true if the caller knows that it has some. */
 export function layoutsText(state: StateReader, className: string, hasObjects = false): LayoutsText | undefined {
   if (!hasObjects && !hasAny(state, className)) return undefined;
-  return (state.get(layoutsKey(className)) as LayoutsText | undefined) ?? JSON.stringify(initial([UNKNOWN]));
+  return (state.get(layoutsKey(className)) as LayoutsText | undefined) ?? UNKNOWN_LAYOUTS;
 }
 
 /**

@@ -112,7 +112,7 @@ describe.each([
     await run.one.fields();
     await run.two.remove("total");
     await expect(run.one.fields()).rejects.toMatchObject(REFUSED);
-    await expect(run.one.set({ total: 1 })).rejects.toThrow("whose field total it has not kept");
+    await expect(run.one.set({ total: 1 })).rejects.toThrow("The object lacks the field total");
   });
 
   test("is refused for good once code without the declaration has changed it", async () => {
@@ -133,6 +133,7 @@ describe.each([
     }
     class Three extends Two {
       static override version = 3;
+      static override compatibleSince = 1;
       vat = 0;
     }
     await expect((await run.orderOf(Zero)).fields()).rejects.toMatchObject(REFUSED);
@@ -196,5 +197,17 @@ test("a misspelt compatibleSince gets a warning", async () => {
   const cluster = new MemoryCluster();
   await cluster.openMany({ Order });
   expect(cluster.warnings).toEqual([expect.stringContaining("rename it to `static compatibleSince`")]);
+  await cluster.store.stop();
+});
+
+test("a class with a version of its own does not inherit compatibleSince, and gets a warning", async () => {
+  class Three extends Two {
+    static override version = 3;
+  }
+  const cluster = new MemoryCluster();
+  await (await cluster.openMany({ Order: Three })).Order.get("1").set({ total: 1 });
+  expect(cluster.warnings).toEqual([expect.stringContaining("of a base class has no effect on another `version`")]);
+  const order = (await cluster.openMany({ Order: One })).Order.get("1");
+  await expect(order.fields()).rejects.toThrow("written by version 3");
   await cluster.store.stop();
 });

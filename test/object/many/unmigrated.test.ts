@@ -125,8 +125,36 @@ test("an executor reports a layout once, and never to an earlier store", async (
   const attached = await run.open(WithField);
   await attached.get("3").add();
   expect(reported()).toEqual([1, 0, undefined]);
-  expect(await attached.gauge()).toEqual([]);
+  expect(await attached.gauge()).toMatchObject([{ value: 1 }]);
   expect((await attached.migrateAll()).objects).toBe(3);
+});
+
+test("under an earlier owner, which lists no layouts, the first query of a class with objects warns", async () => {
+  await using run = start();
+  const read = run.cluster.store.read.bind(run.cluster.store);
+  vi.spyOn(run.cluster.store, "read").mockImplementation(async (query, options) => {
+    const result = await read<{ format?: number; layouts?: string }>(query, options);
+    delete result.answer.layouts;
+    if (result.answer.format !== undefined) result.answer.format = 10;
+    return result;
+  });
+  const orders = await run.open(Old);
+  await orders.count("byTotal");
+  expect(run.warned()).toBe(0);
+  await orders.get("1").add();
+  for (const expected of [1, 0]) {
+    await orders.count("byTotal", { from: 1_000 });
+    expect(run.warned()).toBe(expected);
+  }
+});
+
+test("migrateAll lists the objects of a class whose constructor throws", async () => {
+  await using run = start();
+  class Broken extends WithField {
+    other = JSON.parse("{");
+  }
+  await (await run.open(Old)).get("1").add();
+  expect(await (await run.open(Broken)).migrateAll()).toMatchObject({ failed: [{ id: "1" }] });
 });
 
 test("objects of an earlier flotilla count as unmigrated until a migrateAll, before and after the upgrade", async () => {
