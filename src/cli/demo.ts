@@ -64,7 +64,12 @@ export async function demo(args: string[]): Promise<number> {
     const view = outputView();
     const { signal } = early;
     const result = await run({
-      ...{ directory, seconds, seed, clients, view, signal },
+      directory,
+      seconds,
+      seed,
+      clients,
+      view,
+      signal,
       isSlow: options.slow,
       isTemporary: options.directory === undefined,
       viewing: options.page || options.slow ? viewing : undefined,

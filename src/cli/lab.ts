@@ -160,7 +160,11 @@ function pageOf({ scenario: { name }, run, peers, moments }: KeptRun): Promise<s
   const at = moments.at(-1)?.at ?? 0;
   const end: Moment[] = problem === undefined ? [] : [{ at, peer: "", event: { type: "broken", text: problem } }];
   return recordingHtml({
-    ...{ title: name, peers, moments: [...moments, ...end], problem, faults: [] },
+    title: name,
+    peers,
+    moments: [...moments, ...end],
+    problem,
+    faults: [],
     command: `flotilla lab ${name} --seed ${run.seed}`,
   });
 }
@@ -168,7 +172,11 @@ function pageOf({ scenario: { name }, run, peers, moments }: KeptRun): Promise<s
 function asJson({ scenario, runs }: Tested) {
   const { name, title, part, peers, unreliable, mit } = scenario;
   return {
-    ...{ name, title, part, peers, unreliable },
+    name,
+    title,
+    part,
+    peers,
+    unreliable,
     mit: mit ?? null,
     runs: runs.map((run) =>
       "columns" in run

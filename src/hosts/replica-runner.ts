@@ -97,7 +97,11 @@ export class ReplicaRunner {
     const data = { settings, name, cluster: this.#cluster, calls: this.#calls, channel: port2 };
     try {
       this.#thread = new SupervisedThread<ReplicaEvent, never>({
-        ...{ module: "hosts/replica-thread", name, stuckMs, preloads: this.#preloads, resourceLimits: LIMITS },
+        module: "hosts/replica-thread",
+        name,
+        stuckMs,
+        preloads: this.#preloads,
+        resourceLimits: LIMITS,
         data: data satisfies Omit<HostData, "leftOut">,
         transferList: [port2],
         calls: new MachineCalls(this.#calls, 0),

@@ -35,7 +35,12 @@ export class Sampler {
     const commits = (Math.max(0, commitIndex - before.commitIndex) / Math.max(1, at - before.at)) * 1_000;
     const earlier = new Map(before.links.map((link) => [`${link.from} ${link.to}`, link]));
     return {
-      ...{ at, peers, commits: Math.round(commits), latency: this.#latency, elections: this.#elections, ...news },
+      at,
+      peers,
+      commits: Math.round(commits),
+      latency: this.#latency,
+      elections: this.#elections,
+      ...news,
       debugStates: [...this.#supervisor.debugStates].filter(([id]) => peers.some((peer) => peer.id === id)),
       links: links.map((link) => linkFrame(link, earlier.get(`${link.from} ${link.to}`))).filter(isOfInterest),
     };

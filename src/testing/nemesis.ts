@@ -72,8 +72,16 @@ const PAUSE_MS = [20, 1_500] as const;
  * How often each kind of fault is drawn, relative to the others. `heal` is frequent, so that commands are committed.
  */
 const WEIGHTS = {
-  ...{ heal: 6, partition: 4, "one-way": 2, crash: 4, pause: 3, client: 3 },
-  ...{ lossy: 1, slow: 1, duplicating: 1, reordering: 1 },
+  heal: 6,
+  partition: 4,
+  "one-way": 2,
+  crash: 4,
+  pause: 3,
+  client: 3,
+  lossy: 1,
+  slow: 1,
+  duplicating: 1,
+  reordering: 1,
 } as const satisfies Partial<Record<NemesisFault["kind"], number>>;
 
 type DrawnKind = keyof typeof WEIGHTS;

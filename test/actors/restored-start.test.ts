@@ -43,7 +43,10 @@ async function play(sceneAt: (ms: number) => Scene, script: Script = {}) {
       return { isStopped: now >= stopsAt };
     },
     status: (id) => ({
-      ...{ id, state: "up", role: id === "p1" ? "leader" : "follower", lastApplied: 0 },
+      id,
+      state: "up",
+      role: id === "p1" ? "leader" : "follower",
+      lastApplied: 0,
       ...sceneAt(now)[ids.indexOf(id)],
     }),
     callsOf: (id) => ({ current: { call: id === "p1" ? "restore" : "none", index: 1 }, parts: now / 1_000 }),

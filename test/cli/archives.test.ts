@@ -60,8 +60,16 @@ test.each([
 
 test("the report shows the gaps between the ranges", () => {
   const inspected: ArchiveReport = {
-    ...{ url: "s3://b/p", format: 1, cluster: "c", segments: 1, bytes: 9, lastTime: 5_000 },
-    ...{ bases: [], takeovers: [], ambiguous: [{ from: 4_000, to: 5_000 }], problems: [] },
+    url: "s3://b/p",
+    format: 1,
+    cluster: "c",
+    segments: 1,
+    bytes: 9,
+    lastTime: 5_000,
+    bases: [],
+    takeovers: [],
+    ambiguous: [{ from: 4_000, to: 5_000 }],
+    problems: [],
     ranges: [
       { from: 1_000, to: 2_000 },
       { from: 3_000, to: undefined },

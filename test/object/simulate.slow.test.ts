@@ -6,7 +6,11 @@ async function play(fixture: string, argument?: unknown, more: SimulateOptions =
   const results: RunResult[] = [];
   const { failures } = await simulate({
     machine: { module: new URL(`./fixtures/${fixture}.ts`, import.meta.url), options: argument },
-    ...{ seeds: [1, 4], forMs: 3_000, threads: 0, shrink: false, onResult: (result) => results.push(result) },
+    seeds: [1, 4],
+    forMs: 3_000,
+    threads: 0,
+    shrink: false,
+    onResult: (result) => results.push(result),
     ...more,
   });
   return { results, failures, violation: failures[0]?.result.violation };

@@ -32,7 +32,12 @@ beforeAll(async () => {
   ] as const) {
     await build({
       absWorkingDir: project.folder,
-      ...{ entryPoints: ["app.mjs"], outfile, format, bundle: true, platform: "node", logLevel: "error" },
+      entryPoints: ["app.mjs"],
+      outfile,
+      format,
+      bundle: true,
+      platform: "node",
+      logLevel: "error",
       // flotilla can handle that import.meta is empty in CommonJS.
       logOverride: { "empty-import-meta": "silent" },
     });

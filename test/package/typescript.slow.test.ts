@@ -125,8 +125,15 @@ describe("TypeScript in an app that runs under tsx", () => {
     });
     const things = join(folder, "lib/things.ts");
     const result = {
-      ...{ order: "first", error: "RaftError", dual: `outer ${condition}`, inner: `inner ${condition}` },
-      ...{ color: "Green", decorated: "method", data: { a: [1] }, plain: "index", fields: [[], ["declared"]] },
+      order: "first",
+      error: "RaftError",
+      dual: `outer ${condition}`,
+      inner: `inner ${condition}`,
+      color: "Green",
+      decorated: "method",
+      data: { a: [1] },
+      plain: "index",
+      fields: [[], ["declared"]],
       meta: [pathToFileURL(things).href, dirname(things)],
       stack: expect.stringContaining(`(${things}:7:36)`),
     };

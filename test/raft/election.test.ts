@@ -11,18 +11,29 @@ const FIVE = ["a", "b", "c", "d", "e"];
 const [SHORTEST, LONGEST] = ELECTION_MS;
 
 const requestVote = (over: Partial<RequestVote> = {}): RequestVote => ({
-  ...{ type: "RequestVote", term: 1, lastLogIndex: 1, lastLogTerm: 0 },
+  type: "RequestVote",
+  term: 1,
+  lastLogIndex: 1,
+  lastLogTerm: 0,
   ...over,
 });
 const preVote = (over: Partial<PreVote> = {}): PreVote => ({
-  ...{ type: "PreVote", term: 1, lastLogIndex: 1, lastLogTerm: 0 },
+  type: "PreVote",
+  term: 1,
+  lastLogIndex: 1,
+  lastLogTerm: 0,
   ...over,
 });
 const voteReply = (term: number, voteGranted = true): RequestVoteReply => ({
-  ...{ type: "RequestVoteReply", term, voteGranted },
+  type: "RequestVoteReply",
+  term,
+  voteGranted,
 });
 const preVoteReply = (proposedTerm: number, voteGranted = true, term = 0): PreVoteReply => ({
-  ...{ type: "PreVoteReply", term, proposedTerm, voteGranted },
+  type: "PreVoteReply",
+  term,
+  proposedTerm,
+  voteGranted,
 });
 
 function to(sent: readonly Outgoing[], id: string): Message[] {
@@ -151,7 +162,10 @@ describe("§5.2 leader election: votes", () => {
     const { raft } = fresh();
     raft.step("b", 1, requestVote({ term: 4 }), 0);
     expect(raft.effects()).toEqual({
-      ...{ before: [], restore: undefined, reads: [], refusedReads: [] },
+      before: [],
+      restore: undefined,
+      reads: [],
+      refusedReads: [],
       save: { ...EMPTY_SAVE, hardState: { currentTerm: 4, votedFor: "b" } },
       after: [{ to: "b", message: voteReply(4) }],
     });
@@ -262,8 +276,14 @@ describe("§5.1 terms", () => {
     requestVote({ term: 7 }),
     appendEntries({ term: 7 }),
     {
-      ...{ type: "AppendEntriesReply", term: 7, round: 1, success: false },
-      ...{ prevLogIndex: 1, matchIndex: 0, conflictIndex: 1, conflictTerm: -1 },
+      type: "AppendEntriesReply",
+      term: 7,
+      round: 1,
+      success: false,
+      prevLogIndex: 1,
+      matchIndex: 0,
+      conflictIndex: 1,
+      conflictTerm: -1,
     },
   ];
   it.each(later)("a later term in a $type is taken over, and clears the vote", (message) => {
@@ -470,8 +490,14 @@ describe("dissertation 6.2 a leader that lost touch with a majority", () => {
     elect(peer, "b", "c");
     const electedAt = peer.now;
     const reply: Message = {
-      ...{ type: "AppendEntriesReply", term: 1, round: 1, success: true },
-      ...{ prevLogIndex: 1, matchIndex: 2, conflictIndex: 0, conflictTerm: -1 },
+      type: "AppendEntriesReply",
+      term: 1,
+      round: 1,
+      success: true,
+      prevLogIndex: 1,
+      matchIndex: 2,
+      conflictIndex: 0,
+      conflictTerm: -1,
     };
     while (peer.raft.role === "leader" && peer.now < electedAt + 1000) {
       peer.wake();

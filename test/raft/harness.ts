@@ -235,8 +235,14 @@ export function appends(sent: readonly Outgoing[], to: PeerId): AppendEntries[] 
 /** The answer to an AppendEntries that matched. */
 export function success(to: AppendEntries, over: Partial<AppendEntriesReply> = {}): AppendEntriesReply {
   return {
-    ...{ type: "AppendEntriesReply", term: to.term, round: to.round, success: true, prevLogIndex: to.prevLogIndex },
-    ...{ matchIndex: to.batches.at(-1)?.lastIndex ?? to.prevLogIndex, conflictIndex: 0, conflictTerm: -1 },
+    type: "AppendEntriesReply",
+    term: to.term,
+    round: to.round,
+    success: true,
+    prevLogIndex: to.prevLogIndex,
+    matchIndex: to.batches.at(-1)?.lastIndex ?? to.prevLogIndex,
+    conflictIndex: 0,
+    conflictTerm: -1,
     ...over,
   };
 }

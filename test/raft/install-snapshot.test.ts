@@ -28,7 +28,14 @@ class Made {
     const data = this.#chunks[chunk] ?? new Uint8Array();
     const info = chunk === 0 ? this.info : undefined;
     return {
-      ...{ type: "InstallSnapshot", term: 2, round: 1, lastIncludedIndex, lastIncludedTerm, chunk, info, data },
+      type: "InstallSnapshot",
+      term: 2,
+      round: 1,
+      lastIncludedIndex,
+      lastIncludedTerm,
+      chunk,
+      info,
+      data,
       ...over,
     };
   }

@@ -201,8 +201,14 @@ describe("dissertation 6.4 linearizable reads without log entries", () => {
     {
       what: "a snapshot",
       sent: {
-        ...{ type: "InstallSnapshot", term: 1, round: 99, lastIncludedIndex: 9, lastIncludedTerm: 1, chunk: 1 },
-        ...{ info: undefined, data: new Uint8Array() },
+        type: "InstallSnapshot",
+        term: 1,
+        round: 99,
+        lastIncludedIndex: 9,
+        lastIncludedTerm: 1,
+        chunk: 1,
+        info: undefined,
+        data: new Uint8Array(),
       },
     },
   ])("a peer that refuses $what of an earlier leadership acknowledges no round of the later one", ({ sent }) => {

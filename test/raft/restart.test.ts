@@ -19,8 +19,14 @@ describe("Figure 2 state that survives a crash", () => {
     elect(peer, "b");
     peer.propose("x", "y");
     peer.receive("b", {
-      ...{ type: "AppendEntriesReply", term: 1, round: 1, success: true },
-      ...{ prevLogIndex: 1, matchIndex: 4, conflictIndex: 0, conflictTerm: -1 },
+      type: "AppendEntriesReply",
+      term: 1,
+      round: 1,
+      success: true,
+      prevLogIndex: 1,
+      matchIndex: 4,
+      conflictIndex: 0,
+      conflictTerm: -1,
     });
     peer.propose("z");
     const before = peer.log;

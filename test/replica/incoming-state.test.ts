@@ -59,12 +59,21 @@ function snapshotOf(parts: readonly string[], { term = 5, version = 0 } = {}): I
   const whole = Buffer.concat([...joinContent(new Sessions().freeze(), parts.map(Buffer.from))]);
   const ends = parts.map((_, at) => whole.length - parts.slice(at + 1).join("").length);
   const info = {
-    ...{ index: 9, term: 4, time: 1, version, chunks: parts.length, bytes: whole.length },
+    index: 9,
+    term: 4,
+    time: 1,
+    version,
+    chunks: parts.length,
+    bytes: whole.length,
     configuration: { voters: ["a", "b", "c"] },
   };
   return ends.map((end, chunk) => ({
     type: "InstallSnapshot",
-    ...{ term, round: 1, lastIncludedIndex: 9, lastIncludedTerm: 4, chunk },
+    term,
+    round: 1,
+    lastIncludedIndex: 9,
+    lastIncludedTerm: 4,
+    chunk,
     info: chunk === 0 ? info : undefined,
     data: whole.subarray(ends[chunk - 1] ?? 0, end),
   }));

@@ -90,7 +90,10 @@ export async function chaos({ minutes, seed, dist, out, durable }: TimedSoakOpti
     }
     events.check();
     return {
-      ...{ seed, minutes, rounds, ...Object.fromEntries([...outcomes, ...clients.errors].sort()) },
+      seed,
+      minutes,
+      rounds,
+      ...Object.fromEntries([...outcomes, ...clients.errors].sort()),
       ...Object.fromEntries([...faults].sort()),
       ...events.counts,
       "settled after the faults, at most, in ms": Math.max(...settling).toFixed(0),

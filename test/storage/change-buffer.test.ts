@@ -41,7 +41,9 @@ async function filled() {
   const tables = await open();
   let commits = 0;
   const subject = {
-    ...{ path, model, tables },
+    path,
+    model,
+    tables,
     records: buffered(tables, LIMITS),
     commit(changes: Map<string, string | undefined>) {
       const writes = Array.from(changes, ([key, text]) => write(key, text));

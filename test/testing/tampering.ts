@@ -41,7 +41,9 @@ export function* plantings(records: readonly RaftRecord[], tamper: Tampering): G
       const { id, incarnation = 0 } = record.start.options;
       yield {
         records: records.map((each) => (each === record ? { ...each, steps } : each)),
-        ...{ peer: id, incarnation, step: at },
+        peer: id,
+        incarnation,
+        step: at,
       };
     }
   }

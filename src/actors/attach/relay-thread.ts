@@ -42,7 +42,9 @@ class Relaying {
     this.#wakeups = new Int32Array(wakeups);
     this.#members = members;
     listener.serve({
-      ...{ exchange: this.#exchange, machine, maxPendingBytes },
+      exchange: this.#exchange,
+      machine,
+      maxPendingBytes,
       welcome: () => this.#welcome(begin),
       archived: (timeoutMs, signal) =>
         supervisor.call(timeoutMs, signal, (thread, limits) => thread.call("archived", limits)),

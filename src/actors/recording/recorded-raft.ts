@@ -65,7 +65,12 @@ export class RecordedRaft extends TracedRaft {
     const { random: _random, probeMs: _probeMs, ...plain } = options;
     const scanned = asked?.read.flat().flatMap((bytes) => configurationIn(parseBatch(bytes)) ?? []);
     sink.start({
-      ...{ format: 1, options: plain, stored: plainStored(stored), now: began ?? 0, asked, state: this.#before },
+      format: 1,
+      options: plain,
+      stored: plainStored(stored),
+      now: began ?? 0,
+      asked,
+      state: this.#before,
       ...(scanned !== undefined && scanned.length > 0 && { scanned }),
     });
   }

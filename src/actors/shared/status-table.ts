@@ -80,8 +80,17 @@ const SLOTS_AT = 2;
 const BLOCK_FLOATS = Math.ceil((SLOTS_AT + 2 * FIELDS.length) / 8) * 8;
 
 const NO_REPORT: PeerFields = {
-  ...{ role: "follower", currentTerm: 0, votedFor: undefined, leader: undefined, commitIndex: 0, lastApplied: 0 },
-  ...{ firstIndex: 0, lastIndex: 0, snapshotIndex: 0, logBytes: 0, incarnation: 0 },
+  role: "follower",
+  currentTerm: 0,
+  votedFor: undefined,
+  leader: undefined,
+  commitIndex: 0,
+  lastApplied: 0,
+  firstIndex: 0,
+  lastIndex: 0,
+  snapshotIndex: 0,
+  logBytes: 0,
+  incarnation: 0,
 };
 
 /** Allocates the shared memory of a status table, in which all peers are down and have not reported yet. */

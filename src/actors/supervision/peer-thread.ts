@@ -61,7 +61,12 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
     const cell = new WatermarkCell();
     const ends = { rpc: rpc.port2, channel: channel.port2, channelMemory, watermarkCell: cell.buffer };
     super({
-      ...{ module: "actors/peer/peer", name: data.id, preloads, calls, stuckMs, onMessage },
+      module: "actors/peer/peer",
+      name: data.id,
+      preloads,
+      calls,
+      stuckMs,
+      onMessage,
       data: { ...data, ...ends } satisfies Omit<PeerData, "leftOut">,
       transferList: [rpc.port2, channel.port2],
       resourceLimits: data.settings.machine.module === ownModule("object/store/object-store").href ? OBJECT_LIMITS : {},

@@ -18,7 +18,7 @@ export function archiveToJson(archive: ArchiveReport): string {
   const dated = <Item extends { time: number }>(item: Item) => ({ ...item, time: iso(item.time) });
   const span = ({ from, to }: Span) => ({ from: iso(from), to: to === undefined ? null : iso(to) });
   return stringify({
-    ...{ url, sound: problems.length === 0 },
+    sound: problems.length === 0,
     ...archive,
     bases: bases.map(dated),
     takeovers: takeovers.map(dated),

@@ -37,7 +37,11 @@ export async function* showQuery(
   const { index = "", where = [], from, to, prefix, reverse, limit, after, select } = values;
   const ask: AskIndex = (query) => stored.ask(query);
   const options: PageOptions = {
-    ...{ prefix, reverse, after, select, where: where.map(parseValue) },
+    prefix,
+    reverse,
+    after,
+    select,
+    where: where.map(parseValue),
     from: from === undefined ? undefined : parseValue(from),
     to: to === undefined ? undefined : parseValue(to),
     limit: limit === undefined ? undefined : Number(limit),

@@ -127,7 +127,13 @@ async function* taskLines(stored: StoredObjects): AsyncGenerator<TaskLine> {
       ];
       const [input, sharing] = parseCopy(given);
       yield {
-        ...{ type: "task", queue: queueIn(object), key, input, ...sharing, order, ...rest },
+        type: "task",
+        queue: queueIn(object),
+        key,
+        input,
+        ...sharing,
+        order,
+        ...rest,
         ...(lease !== undefined && { due: rest.at }),
         ...(onSuccess && { onSuccess: await lineOf(onSuccess, key) }),
         ...(onFailure && { onFailure: await lineOf(onFailure, key) }),

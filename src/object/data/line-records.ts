@@ -144,7 +144,9 @@ export class LineRecords {
       copyText(one.arguments, one),
     ];
     const task: Task = {
-      ...{ ...rest, method: "", given: copyText(input, line) },
+      ...rest,
+      method: "",
+      given: copyText(input, line),
       ...(onSuccess && { onSuccess: callbackOf(onSuccess) }),
       ...(onFailure && { onFailure: callbackOf(onFailure) }),
     };

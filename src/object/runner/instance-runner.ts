@@ -24,17 +24,20 @@ import { Warnings } from "./warnings.ts";
 const MAX_MISSING = 1_024;
 
 export const NO_WORK: Work = {
-  ...{
-    id: "",
-    version: ABSENT,
-    format: STORE_FORMAT,
-    timers: [],
-    dueBy: 0,
-    isReadOnly: false,
-    strategy: "optimistic",
-    crashed: new Map(),
-  },
-  ...{ calls: [], receipts: new Map(), lastEvent: 0, keepsRows: false, indexes: [], holders: new Map() },
+  id: "",
+  version: ABSENT,
+  format: STORE_FORMAT,
+  timers: [],
+  dueBy: 0,
+  isReadOnly: false,
+  strategy: "optimistic",
+  crashed: new Map(),
+  calls: [],
+  receipts: new Map(),
+  lastEvent: 0,
+  keepsRows: false,
+  indexes: [],
+  holders: new Map(),
 };
 
 export interface InstanceRunnerOptions extends Environment {

@@ -43,7 +43,11 @@ export async function loadClasses(
   }
   const module = withSource(source);
   const runner = new ThreadRunner({
-    ...{ module, isMany, argument, cacheBytes, stuckMs },
+    module,
+    isMany,
+    argument,
+    cacheBytes,
+    stuckMs,
     onLost: (error) => logger && logWarning(logger, error),
   });
   try {

@@ -175,7 +175,10 @@ export class ThreadRunner implements Runner {
       Atomics.notify(word, 0);
     };
     this.#thread = new SupervisedThread<RunnerReply | Lookup, RunnerRequest>({
-      ...{ module: "object/runner/runner-thread", name: "object", calls, stuckMs: this.#stuckMs },
+      module: "object/runner/runner-thread",
+      name: "object",
+      calls,
+      stuckMs: this.#stuckMs,
       data: { module, isMany, argument, cacheBytes, calls: memory, answers: { port, word } } satisfies Omit<
         RunnerData,
         "leftOut"

@@ -80,7 +80,10 @@ export function backendOf(
   isAlone?: () => boolean,
 ): Backend {
   return {
-    ...{ session: engine.session(), clock: NODE_CLOCK, isAlone, ended: endOf(engine) },
+    session: engine.session(),
+    clock: NODE_CLOCK,
+    isAlone,
+    ended: endOf(engine),
     archived: engine.archived?.bind(engine),
     // The supervisor of a shared cluster may stop, and leave the directory to the next owner.
     metrics: () => engine.supervisor?.metrics().catch(() => engine.metrics()) ?? engine.metrics(),
@@ -124,7 +127,12 @@ export async function serve(
   const shared = withCommitFeed(session, () => executor.commitFeed);
   const store = new StoreClient(session, randomId(), commandBytes);
   const executor: Executor = new Executor({
-    ...{ runner, session: shared, clock, maxPendingBytes, isAlone, isReadOnly },
+    runner,
+    session: shared,
+    clock,
+    maxPendingBytes,
+    isAlone,
+    isReadOnly,
     store,
     timerClasses: runTimers ? [...descriptions.keys()] : [],
     onTimerFailure: (timer) => warn(failureOf(timer)),
@@ -133,7 +141,14 @@ export async function serve(
   });
   const stopping = new AbortController();
   const served: Served = {
-    ...{ executor, descriptions, maxCommandBytes, idempotencyMs, backend, warn, warnOnce, isReadOnly },
+    executor,
+    descriptions,
+    maxCommandBytes,
+    idempotencyMs,
+    backend,
+    warn,
+    warnOnce,
+    isReadOnly,
     session: shared,
     directLeases: () => (backend.isImmediate ? undefined : executor.directLeases),
     cachedText: (object, version) => executor.cachedText(object, version),

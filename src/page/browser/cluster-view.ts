@@ -5,16 +5,20 @@ import type { Moment, PlainEvent } from "../frame.ts";
 /** The status of a peer that has not started yet. */
 export function blankPeer(id: string): PeerStatus {
   return {
-    ...{
-      id,
-      state: "down",
-      isLearner: false,
-      role: "follower",
-      currentTerm: 0,
-      votedFor: undefined,
-      leader: undefined,
-    },
-    ...{ commitIndex: 0, lastApplied: 0, firstIndex: 1, lastIndex: 0, snapshotIndex: 0, logBytes: 0, incarnation: 0 },
+    id,
+    state: "down",
+    isLearner: false,
+    role: "follower",
+    currentTerm: 0,
+    votedFor: undefined,
+    leader: undefined,
+    commitIndex: 0,
+    lastApplied: 0,
+    firstIndex: 1,
+    lastIndex: 0,
+    snapshotIndex: 0,
+    logBytes: 0,
+    incarnation: 0,
   };
 }
 
@@ -51,8 +55,11 @@ function afterStep(peer: PeerStatus, step: TraceStep): PeerStatus {
     case "snapshot":
       if (!step.installed) return { ...peer, snapshotIndex: step.index };
       return {
-        ...{ ...peer, snapshotIndex: step.index, firstIndex: step.index + 1 },
-        ...{ lastIndex: Math.max(peer.lastIndex, step.index), commitIndex: Math.max(peer.commitIndex, step.index) },
+        ...peer,
+        snapshotIndex: step.index,
+        firstIndex: step.index + 1,
+        lastIndex: Math.max(peer.lastIndex, step.index),
+        commitIndex: Math.max(peer.commitIndex, step.index),
         lastApplied: Math.max(peer.lastApplied, step.index),
       };
     case "apply":

@@ -7,7 +7,9 @@ export function buffered(tables: TableRecords, limits?: BufferLimits): TableReco
   const { get, page, machineKeys } = buffer;
   return {
     ...tables,
-    ...{ get, page, machineKeys },
+    get,
+    page,
+    machineKeys,
     freeze() {
       const frozen = tables.freeze();
       return { ...buffer.over(frozen), release: () => frozen.release() };

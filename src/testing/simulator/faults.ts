@@ -163,8 +163,22 @@ type DrawnKind = Exclude<FaultKind, RareCrashKind | Operation["kind"]>;
 
 /** The relative weight of each kind. Each plan omits some kinds. */
 const WEIGHTS: Readonly<Record<DrawnKind, number>> = {
-  ...{ crash: 10, pause: 4, cut: 8, storm: 4, strand: 3, usurp: 2, clock: 4, wall: 2, burst: 2, giant: 1, snapshot: 2 },
-  ...{ "slow disk": 2, "full disk": 1, "failing disk": 2, "flipped bit": 0.5, "lost disk": 0.3 },
+  crash: 10,
+  pause: 4,
+  cut: 8,
+  storm: 4,
+  strand: 3,
+  usurp: 2,
+  clock: 4,
+  wall: 2,
+  burst: 2,
+  giant: 1,
+  snapshot: 2,
+  "slow disk": 2,
+  "full disk": 1,
+  "failing disk": 2,
+  "flipped bit": 0.5,
+  "lost disk": 0.3,
 };
 
 interface FaultOptions {
@@ -218,7 +232,10 @@ function drawFault(draw: Draw, kind: DrawnKind, { peers, electionMs }: FaultOpti
       // Peers rarely reach such a point, so usually all of them are victims.
       const isUnlikely = isRare || role === "candidate" || role === "pre-candidate";
       return {
-        ...{ kind, victims: isUnlikely && draw.chance(0.6) ? all : victims(), point, role },
+        kind,
+        victims: isUnlikely && draw.chance(0.6) ? all : victims(),
+        point,
+        role,
         skip: draw.chance(isUnlikely ? 0.9 : 0.7) ? 0 : draw.integer(1, 20),
         downMs: draw.chance(0.6) ? draw.between([5, 100]) : duration(),
         lingerMs: draw.chance(0.2) ? draw.between([1, 2 * electionMs[1]]) : 0,
@@ -235,14 +252,17 @@ function drawFault(draw: Draw, kind: DrawnKind, { peers, electionMs }: FaultOpti
       // With one type, delays may be longer than a leadership, so that messages to or from a former leader arrive.
       const of = draw.chance(0.5) ? draw.pick(MESSAGE_TYPES) : undefined;
       return {
-        ...{ kind, of, loss: draw.chance(0.3) ? 0 : draw.between([0, 0.7]) },
+        kind,
+        of,
+        loss: draw.chance(0.3) ? 0 : draw.between([0, 0.7]),
         delayMs: of === undefined ? draw.skewed([1, 2 * electionMs[1]]) : draw.between([0, 5 * electionMs[1]]),
         forMs: of === undefined ? duration() : draw.between([0, 10 * electionMs[1]]),
       };
     }
     case "strand":
       return {
-        ...{ kind, victim: draw.chance(0.5) ? "leader" : draw.integer(0, peers - 1) },
+        kind,
+        victim: draw.chance(0.5) ? "leader" : draw.integer(0, peers - 1),
         lateMs: draw.chance(0.7) ? draw.between([0, 2 * electionMs[1]]) : 0,
         muteAfterMs: draw.chance(0.7) ? draw.skewed([0, electionMs[1]]) : undefined,
         pauseMs: draw.chance(0.4) ? draw.between([0, 3 * electionMs[1]]) : 0,
@@ -252,12 +272,11 @@ function drawFault(draw: Draw, kind: DrawnKind, { peers, electionMs }: FaultOpti
       };
     case "usurp":
       return {
-        ...{
-          kind,
-          rival: draw.integer(0, peers - 1),
-          afterMs: draw.between([0.8 * electionMs[0], 1.5 * electionMs[1]]),
-        },
-        ...{ downMs: draw.between([1, 20]), forMs: draw.between([0.5 * electionMs[0], 2 * electionMs[1]]) },
+        kind,
+        rival: draw.integer(0, peers - 1),
+        afterMs: draw.between([0.8 * electionMs[0], 1.5 * electionMs[1]]),
+        downMs: draw.between([1, 20]),
+        forMs: draw.between([0.5 * electionMs[0], 2 * electionMs[1]]),
         pressMs: draw.between([5, 20]),
       };
     case "clock":

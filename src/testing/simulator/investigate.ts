@@ -53,7 +53,10 @@ export async function investigate(
   // A non-deterministic machine may not fail again. In that case, report the earlier result.
   const result = traced.violation === undefined && how.earlierResult !== undefined ? how.earlierResult : traced;
   return {
-    ...{ seed, result, reduction, trace: trace.lines },
+    seed,
+    result,
+    reduction,
+    trace: trace.lines,
     replay: replayOf(plan, reduction, options.peers, result.violation?.check),
     faults: reduced.faults.map(describeFault),
   };

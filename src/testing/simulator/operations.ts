@@ -31,7 +31,11 @@ export function drawOperations(
       faults.push({ atMs, kind: "crash", ...where, downMs: draw.between([5, longestMs]), lingerMs: 0, newsLateMs: 0 });
     }
     faults.push({
-      ...{ atMs, kind: "change", steps: draw.pick(SEQUENCES), isCareless: draw.chance(0.2), tryMs: tryMs() },
+      atMs,
+      kind: "change",
+      steps: draw.pick(SEQUENCES),
+      isCareless: draw.chance(0.2),
+      tryMs: tryMs(),
       mishap: draw.chance(0.5)
         ? draw.pick<Mishap>(["unsaved", "cut off", "cut off", "power loss", "snapshots"])
         : undefined,

@@ -164,20 +164,18 @@ export class SimPeer {
       });
       process = new Process(
         {
-          ...{
-            id: this.id,
-            plan,
-            coldStart,
-            store: simulated,
-            machine,
-            clock: this.clock,
-            image: this.image,
-            checker,
-            contact: new Contact(timingOf(plan)),
-            preVotes: new PreVotes(plan),
-            createRaft,
-            ambush,
-          },
+          id: this.id,
+          plan,
+          coldStart,
+          store: simulated,
+          machine,
+          clock: this.clock,
+          image: this.image,
+          checker,
+          contact: new Contact(timingOf(plan)),
+          preVotes: new PreVotes(plan),
+          createRaft,
+          ambush,
           onApply: () => {
             this.#elapsed += this.applyMs;
           },

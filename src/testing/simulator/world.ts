@@ -102,13 +102,23 @@ export class World {
     this.checker = new Checker(ids, options.reference ?? createMachine(), plan, report);
     this.#operator = new Operator(this.checker);
     this.network = new SimNetwork({
-      ...{ peers: plan.peers, queue: this.queue, noise: plan.noise, hash: this.hash, tellsLoss: plan.tellsLoss },
+      peers: plan.peers,
+      queue: this.queue,
+      noise: plan.noise,
+      hash: this.hash,
+      tellsLoss: plan.tellsLoss,
       draw: new Draw(plan.seed, "network"),
       deliver: (to, delivery) => this.#deliver(to, delivery),
     });
     this.peers = ids.map((id, position): SimPeer => {
       const peer: SimPeer = new SimPeer({
-        ...{ plan, position, ids, queue: this.queue, checker: this.checker, createMachine, ambush: this.#rareCrashes },
+        plan,
+        position,
+        ids,
+        queue: this.queue,
+        checker: this.checker,
+        createMachine,
+        ambush: this.#rareCrashes,
         draw: new Draw(plan.seed, "peer", id),
         createRaft: watcher === undefined ? createRaft : this.#watched(id, watcher, createRaft),
         send: (packet, at) => this.#send(position, packet, at),
@@ -119,7 +129,11 @@ export class World {
       return peer;
     });
     this.clients = new Clients({
-      ...{ plan, queue: this.queue, next, history: this.history, report },
+      plan,
+      queue: this.queue,
+      next,
+      history: this.history,
+      report,
       staleLeaders: () => this.#staleLeaders(),
       draw: new Draw(plan.seed, "clients"),
       send: (client, to, request) => this.#request(client, to, request),
@@ -401,7 +415,12 @@ export class World {
   get #environment(): FaultEnvironment {
     const { peers, network, clients, queue } = this;
     return {
-      ...{ peers, network, clients, queue, draw: this.#draw, rareCrashes: this.#rareCrashes },
+      peers,
+      network,
+      clients,
+      queue,
+      draw: this.#draw,
+      rareCrashes: this.#rareCrashes,
       find: (victim) => this.#find(victim),
       later: (ms, then, peer) => this.#later(ms, then, peer),
     };

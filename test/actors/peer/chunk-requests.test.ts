@@ -16,7 +16,12 @@ function installing(ms: number) {
     peer.time.now += took;
   };
   const info = {
-    ...{ index: 9, term: 4, time: 1, version: 0, chunks: 3, bytes: 300 },
+    index: 9,
+    term: 4,
+    time: 1,
+    version: 0,
+    chunks: 3,
+    bytes: 300,
     configuration: { voters: ["a", "b", "c"] },
   };
   const leading = { term: 5, round: 1, lastIncludedIndex: 9, lastIncludedTerm: 4 };

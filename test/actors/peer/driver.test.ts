@@ -427,7 +427,12 @@ describe("snapshots", () => {
     for (let turn = 0; turn < 2; turn++) peer.driver.iterate();
     expect(peer.saves.at(-1)?.chunks).toHaveLength(1);
     const info = {
-      ...{ index: 9, term, time: 1, version: 0, chunks: 3, bytes: 300 },
+      index: 9,
+      term,
+      time: 1,
+      version: 0,
+      chunks: 3,
+      bytes: 300,
       configuration: { voters: ["a", "b", "c"] },
     };
     const chunk = { lastIncludedIndex: 9, lastIncludedTerm: term, chunk: 0, info, data: new Uint8Array(100) };
@@ -456,7 +461,12 @@ describe("snapshots", () => {
     peer.replies.length = 0;
     const data = Buffer.concat([...joinContent(new Sessions().freeze(), [new TextEncoder().encode('["x","y"]')])]);
     const info = {
-      ...{ index: 9, term: 4, time: 1, version: 0, chunks: 1, bytes: data.byteLength },
+      index: 9,
+      term: 4,
+      time: 1,
+      version: 0,
+      chunks: 1,
+      bytes: data.byteLength,
       configuration: { voters: ["a", "b", "c"] },
     };
     const last = { lastIncludedIndex: 9, lastIncludedTerm: 4 };
@@ -476,7 +486,12 @@ describe("snapshots", () => {
     peer.released.length = 0;
     const data = new Uint8Array(100);
     const info = {
-      ...{ index: 9, term: 4, time: 1, version: 0, chunks: 3, bytes: 300 },
+      index: 9,
+      term: 4,
+      time: 1,
+      version: 0,
+      chunks: 3,
+      bytes: 300,
       configuration: { voters: ["a", "b", "c"] },
     };
     const chunk = { type: "InstallSnapshot", term: 5, round: 1, lastIncludedIndex: 9, lastIncludedTerm: 4 } as const;

@@ -42,8 +42,14 @@ function setUp(disk: Disk) {
 }
 
 const appendEntries = (fields: Partial<AppendEntries>): AppendEntries => ({
-  ...{ type: "AppendEntries", term: 2, prevLogIndex: 1, prevLogTerm: 0, leaderCommit: 1, round: 1 },
-  ...{ isQuiet: false, batches: [] },
+  type: "AppendEntries",
+  term: 2,
+  prevLogIndex: 1,
+  prevLogTerm: 0,
+  leaderCommit: 1,
+  round: 1,
+  isQuiet: false,
+  batches: [],
   ...fields,
 });
 

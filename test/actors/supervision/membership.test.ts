@@ -21,9 +21,16 @@ test("a replacement that is aborted while the old peer's removal commits keeps t
     currentTerm: 1,
   });
   const membership = new Membership({
-    ...{ peers, statusTable: { status }, settings: { heartbeatMs: 1, electionMs: [10, 20] } },
-    ...{ initial: ["a", "b", "c"], retired: [], successions: [], record: async () => {}, progressOf: () => 0 },
-    ...{ onConfiguration() {}, emit() {} },
+    peers,
+    statusTable: { status },
+    settings: { heartbeatMs: 1, electionMs: [10, 20] },
+    initial: ["a", "b", "c"],
+    retired: [],
+    successions: [],
+    record: async () => {},
+    progressOf: () => 0,
+    onConfiguration() {},
+    emit() {},
     create: async (id: string) => void peers.set(id, peer),
     retire: async (id: string) => void retired.push(id),
   } as unknown as MembershipOptions);

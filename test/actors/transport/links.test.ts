@@ -110,7 +110,12 @@ it("relays a packet through the supervisor if its receiver is down or another in
   const { a, b } = setUp();
   const large: Message = {
     type: "InstallSnapshot",
-    ...{ term: 1, round: 0, lastIncludedIndex: 1, lastIncludedTerm: 1, chunk: 0, info: undefined },
+    term: 1,
+    round: 0,
+    lastIncludedIndex: 1,
+    lastIncludedTerm: 1,
+    chunk: 0,
+    info: undefined,
     data: new Uint8Array(3 << 20),
   };
   const all = [

@@ -17,7 +17,12 @@ it("nodeFlags leaves out modules that Node loads first", () => {
 
 it("machineLine names the flags after the version of Node", () => {
   const machine = {
-    ...{ cpu: "A", cores: 2, memoryGib: 4, system: "Linux 6", disk: "ext4", load: 0 },
+    cpu: "A",
+    cores: 2,
+    memoryGib: 4,
+    system: "Linux 6",
+    disk: "ext4",
+    load: 0,
     versions: { node: "v20.19.0", flotilla: "1.0.0", lmdb: "3.5.6" },
     flags: ["--v8-pool-size=2"],
   };

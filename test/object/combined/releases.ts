@@ -55,9 +55,18 @@ function initialValues(self: { readonly id: Id }): Record<string, unknown> {
   const owner = self.id === "b" ? self : self.id;
   const sealed = Object.seal({ count: 0 });
   return {
-    ...{ list: [card], favourite: card, map: new Map(), set: new Set(), status: { of: CONSTANT }, bulk: new Map() },
-    ...{ spare: null, legacy: [{ count: 0 }] },
-    ...{ added: [sealed], alias: sealed, owners: new Map([[owner, { count: 0 }]]), latest: { inner: new Set([1]) } },
+    list: [card],
+    favourite: card,
+    map: new Map(),
+    set: new Set(),
+    status: { of: CONSTANT },
+    bulk: new Map(),
+    spare: null,
+    legacy: [{ count: 0 }],
+    added: [sealed],
+    alias: sealed,
+    owners: new Map([[owner, { count: 0 }]]),
+    latest: { inner: new Set([1]) },
   };
 }
 

@@ -54,7 +54,13 @@ async function start(options: WorkOptions = {}, isAlone = true) {
   await settle();
   const propose = vi.spyOn(cluster.store, "propose");
   return {
-    ...{ cluster, app, order, worker, work, begun, ends },
+    cluster,
+    app,
+    order,
+    worker,
+    work,
+    begun,
+    ends,
     commands: () => propose.mock.calls.map(([command]) => (command as Command)[0]),
     async expectBegun(...expected: string[]) {
       await until(() => expect(begun).toEqual(expected));

@@ -145,8 +145,13 @@ describe("sum", () => {
     await using writer = await cluster.openMany(classes);
     await fill(app.Ticket, 2_500, () => ({ minutes: 1, status: "open" }));
     const changes = {
-      ...{ 1: { minutes: 0.1 }, 2400: { minutes: 7 }, 2: null, 3: { status: "closed" } },
-      ...{ 4: { number: 9_000 }, 2401: { number: -1 }, new: { number: 5, minutes: 100, status: "open" } },
+      1: { minutes: 0.1 },
+      2400: { minutes: 7 },
+      2: null,
+      3: { status: "closed" },
+      4: { number: 9_000 },
+      2401: { number: -1 },
+      new: { number: 5, minutes: 100, status: "open" },
     };
     cluster.beforeAnswer = async () => void (await writer.Ticket.get("0").search("byNumber", {}, changes));
     expect(await app.Ticket.sum("byNumber", "minutes", { filter: { status: "open" } })).toBe(2_603.1);

@@ -32,7 +32,9 @@ async function start(leaseMs: number) {
   const handler = (_input: unknown, context: TaskContext) =>
     new Promise<void>((end) => attempts.push({ ...context, end }));
   return {
-    ...{ cluster, app, attempts },
+    cluster,
+    app,
+    attempts,
     work: (concurrency = 10) => app.work("charge", handler, { concurrency, leaseMs, timeoutMs: DAY, stopMs: 0 }),
     begun: (count: number) => until(() => expect(attempts).toHaveLength(count)),
     /** Another worker asks for a task. */

@@ -38,7 +38,13 @@ async function start(options: WorkOptions) {
   const worker = new RunningWorker(host, clock, "render", handler, settings);
   await until(() => expect(calls).toHaveLength(1));
   return {
-    ...{ app, cluster, worker, calls, keys, timers, warnings },
+    app,
+    cluster,
+    worker,
+    calls,
+    keys,
+    timers,
+    warnings,
     fire(ms: number) {
       const timer = [...timers].find((one) => one.ms === ms);
       expect(timer).toBeDefined();

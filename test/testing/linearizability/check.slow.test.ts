@@ -29,7 +29,9 @@ const get: KeyValueInput = { op: "get", key: "k" };
 const remove: KeyValueInput = { op: "delete", key: "k" };
 const cas = (expected: unknown, value: unknown): KeyValueInput => ({ op: "cas", key: "k", expected, value });
 const set = (value: unknown, version?: number): KeyValueInput => ({
-  ...{ op: "set", key: "k", value },
+  op: "set",
+  key: "k",
+  value,
   ...(version === undefined ? {} : { version }),
 });
 const entry: KeyValueInput = { op: "entry", key: "k" };

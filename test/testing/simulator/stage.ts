@@ -77,16 +77,14 @@ class Stage {
   constructor({ count, snapshotEvery, chunkBytes }: Extract<Statement, { readonly verb: "peers" }>) {
     this.#plan = {
       ...drawPlan(1, { peers: count, forMs: 100 }),
-      ...{
-        heartbeatMs: 50,
-        electionMs: [150, 300],
-        maxClockDrift: 0,
-        leases: true,
-        majorityFirst: false,
-        snapshotEvery,
-        chunkBytes: chunkBytes > 0 ? chunkBytes : 1 << 20,
-        ownBytes: chunkBytes > 0,
-      },
+      heartbeatMs: 50,
+      electionMs: [150, 300],
+      maxClockDrift: 0,
+      leases: true,
+      majorityFirst: false,
+      snapshotEvery,
+      chunkBytes: chunkBytes > 0 ? chunkBytes : 1 << 20,
+      ownBytes: chunkBytes > 0,
       // Each message holds one chunk, or the whole snapshot if there is no size of chunks.
       limits: { ...DEFAULT_LIMITS, ...(chunkBytes > 0 && { maxMessageBytes: chunkBytes }) },
       maxPendingBytes: 1 << 20,
@@ -204,7 +202,10 @@ class Stage {
     const machine = this.#checker.watch(new KeyValueMap() as StateMachine, `${id} (incarnation ${player.lives})`);
     const at = (point: CrashPoint) => player.process?.at(point);
     const host = {
-      ...{ at, touch: () => {}, beginWrite: () => {}, endWrite: () => {} },
+      at,
+      touch: () => {},
+      beginWrite: () => {},
+      endWrite: () => {},
       written: (save: Parameters<Checker["saved"]>[1]) => {
         if (player.process !== undefined) this.#checker.saved(player.process, save);
       },

@@ -74,7 +74,12 @@ export class App {
     this.#options = options;
     const store = new StoreClient(this.#channel(), id, plan.commandBytes);
     const runner = new WatchedRunner({
-      ...{ catalog, argument: object.argument, scheduler, slow: plan.slow, calls: this.#traced, onRun },
+      catalog,
+      argument: object.argument,
+      scheduler,
+      slow: plan.slow,
+      calls: this.#traced,
+      onRun,
       cacheBytes: plan.cacheBytes,
       check: new InstanceCheck(object, ledger, id),
       version: () => store.version,

@@ -11,8 +11,15 @@ it("the checks accept a peer alone in its cluster that restarts with applied ent
   const faults = Array.from(
     { length: 20 },
     (_, at): PlannedFault => ({
-      ...{ kind: "crash", victims: [0], point: "after save: state", role: undefined },
-      ...{ atMs: at * 150, skip: 0, downMs: 5, lingerMs: 0, newsLateMs: 0 },
+      kind: "crash",
+      victims: [0],
+      point: "after save: state",
+      role: undefined,
+      atMs: at * 150,
+      skip: 0,
+      downMs: 5,
+      lingerMs: 0,
+      newsLateMs: 0,
     }),
   );
   let deaths = 0;

@@ -8,8 +8,14 @@ import { Killed } from "../../../../src/testing/simulator/crash-points.ts";
 import { CONFIGURATION, subject } from "./subject.ts";
 
 const acknowledgement: AppendEntriesReply = {
-  ...{ type: "AppendEntriesReply", term: 1, round: 1, success: true },
-  ...{ prevLogIndex: 1, matchIndex: 3, conflictIndex: 0, conflictTerm: -1 },
+  type: "AppendEntriesReply",
+  term: 1,
+  round: 1,
+  success: true,
+  prevLogIndex: 1,
+  matchIndex: 3,
+  conflictIndex: 0,
+  conflictTerm: -1,
 };
 const question: PreVote = { type: "PreVote", term: 2, lastLogIndex: 3, lastLogTerm: 1 };
 

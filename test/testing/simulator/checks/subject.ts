@@ -20,7 +20,11 @@ export function subject(incarnation: number, more: Partial<Subject["raft"]> = {}
   };
   const raft = { role: "follower", currentTerm: 1, votedFor: undefined, leader: "p2", commitIndex: 1 } as const;
   return {
-    ...{ id: "p1", incarnation, lastApplied: 1, current: { since: 0 }, now: () => 10 },
+    id: "p1",
+    incarnation,
+    lastApplied: 1,
+    current: { since: 0 },
+    now: () => 10,
     raft: {
       ...raft,
       configuration: CONFIGURATION,
