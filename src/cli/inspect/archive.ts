@@ -14,12 +14,14 @@ export async function readWholeArchive(argument: string): Promise<ArchiveReport>
 
 /** Writes the report on an archive as JSON, with times in ISO 8601. A range that lasts until now has `to: null`. */
 export function archiveToJson(archive: ArchiveReport): string {
-  const { url, bases, takeovers, ranges, ambiguous, lastTime, problems } = archive;
+  const { url, ...report } = archive;
+  const { bases, takeovers, ranges, ambiguous, lastTime, problems } = report;
   const dated = <Item extends { time: number }>(item: Item) => ({ ...item, time: iso(item.time) });
   const span = ({ from, to }: Span) => ({ from: iso(from), to: to === undefined ? null : iso(to) });
   return stringify({
+    url,
     sound: problems.length === 0,
-    ...archive,
+    ...report,
     bases: bases.map(dated),
     takeovers: takeovers.map(dated),
     ranges: ranges.map(span),
