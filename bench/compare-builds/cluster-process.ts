@@ -1,4 +1,4 @@
-import type { Call } from "../../src/cli/bench/harness/clients.ts";
+import type { MakeCall } from "../../src/cli/bench/harness/clients.ts";
 import { KEYS, keyOf, puts } from "../../src/cli/bench/harness/key-value.ts";
 import { Latencies } from "../../src/cli/bench/harness/latencies.ts";
 import { closedLoop } from "../../src/cli/bench/harness/loops.ts";
@@ -22,8 +22,8 @@ async function openCluster({ build, directory, load, ...round }: Setup) {
   await Promise.all(supervisor.peers.map((peer) => peer.start()));
   await supervisor.leader();
   const put = puts(load === "session" ? supervisor.session() : supervisor, 256);
-  const get: Call = (client, at) => supervisor.query({ op: "get", key: keyOf(client, at) });
-  const mixed: Call = (client, at) => (at % 10 === 0 ? put : get)(client, at);
+  const get: MakeCall = (client, at) => supervisor.query({ op: "get", key: keyOf(client, at) });
+  const mixed: MakeCall = (client, at) => (at % 10 === 0 ? put : get)(client, at);
   const call = { put, session: put, get, mixed }[load];
   if (call !== put) await Promise.all(Array.from({ length: KEYS }, (_, at) => put(0, at)));
   const latencies = new Latencies();

@@ -355,7 +355,7 @@ function createSharedWords(roster: Roster): SharedWords {
     fence: createFence(),
     links: createLinks(roster.length),
     watchers: words(1),
-    saving: words(1),
+    writeBackLock: words(1),
     archive: new ArchiveCell().buffer,
   };
 }

@@ -74,7 +74,7 @@ export class Channel {
   readonly #inFlight: Batch[] = [];
   #inFlightBytes = 0;
   #nextId = 1;
-  #isFlushScheduled = false;
+  #isWriteBackScheduled = false;
   #hasAnswered = false;
   #isClosed = false;
   #resolveClosed = () => {};
@@ -146,13 +146,13 @@ export class Channel {
   }
 
   #scheduleFlush(): void {
-    if (this.#isFlushScheduled) return;
-    this.#isFlushScheduled = true;
+    if (this.#isWriteBackScheduled) return;
+    this.#isWriteBackScheduled = true;
     this.#clock.immediate(this.#flushAll);
   }
 
   readonly #flushAll = (): void => {
-    this.#isFlushScheduled = false;
+    this.#isWriteBackScheduled = false;
     if (this.#isClosed) return;
     if (this.#cancelled.length > 0) this.#port.send({ kind: "cancel", ids: this.#cancelled.splice(0) });
     this.#flush("commands");

@@ -48,8 +48,8 @@ export interface HostReplicaOptions {
   readonly clock: Clock;
   readonly replica: Replica;
   readonly code: Code;
-  /** Saves the changes of a durable state machine. */
-  readonly save: () => void;
+  /** Writes back the changes of a durable state machine. */
+  readonly writeBack: () => void;
   readonly compacts: boolean;
   /** See `EtcdSettings`. */
   readonly quotaBytes: number;
@@ -454,7 +454,7 @@ export class HostReplica {
   }
 
   #onBatch(kv: KeyValue): void {
-    const { clock, save, layout } = this.#options;
+    const { clock, writeBack, layout } = this.#options;
     const { time, entries } = decodeBatch(kv.key, kv.value);
     const mine = this.#writer.seen(kv.key);
     const generation = layout.generationOf(kv.key);
@@ -466,7 +466,7 @@ export class HostReplica {
       this.#apply(batch.bytes, batch.term || generation, mine?.[at]);
       at++;
     }
-    save();
+    writeBack();
     this.#digests.end(this.#options.replica.lastApplied);
     this.#sizes.addBatch(generation, kv.value.length);
     this.#headReads.reached(kv.mod_revision);

@@ -66,11 +66,11 @@ async function main(
     clock: CLOCK,
     replica,
     code: { version: replica.version, hash: (machine as { readonly [CODE]?: string })[CODE] ?? "" },
-    save() {
+    writeBack() {
       const change = replica.change();
       if (change === undefined) return;
       store.save(EMPTY_SAVE, change);
-      replica.saved();
+      replica.writtenBack();
     },
     compacts: settings.etcd.compact,
     quotaBytes: settings.etcd.quotaBytes,

@@ -22,13 +22,16 @@ export function erase(state: StateWriter, key: string): void {
   (state as BuiltInWriter)[ERASE](key);
 }
 
-/** Like `put`, for a key that is known to be absent. If it is erased before the next save, the store never sees it. */
+/**
+ * Like `put`, for a key that is known to be absent. If it is erased before the next write-back, the store never sees
+ * it.
+ */
 export function insert(state: StateWriter, key: string, value: unknown): void {
   (state as BuiltInWriter)[INSERT](key, value);
 }
 
 /**
- * Like `put`, but the text is encoded by the next save, and not at all if it is overwritten before then.
+ * Like `put`, but the text is encoded by the next write-back, and not at all if it is overwritten before then.
  * @param text must be well-formed and within the size limit of values. It is retained, so it should not be a slice of a
  * much longer string.
  */

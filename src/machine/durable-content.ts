@@ -3,7 +3,7 @@ import { joinRows } from "./rows.ts";
 import { joinContent } from "./snapshot-content.ts";
 
 /*
- * The saved state of a durable state machine as the content of a snapshot; see snapshot-content.ts.
+ * The on-disk state of a durable state machine as the content of a snapshot; see snapshot-content.ts.
  *
  * The store keeps the state and the client sessions in one table, under different key prefixes.
  */
@@ -20,7 +20,7 @@ export const MARK = "flotilla/durable-state/1";
 const RECORDS_PER_PIECE = 256;
 
 /** A view of that table, which does not change while its content is read. */
-export interface SavedState {
+export interface OnDiskState {
   /** Reads the first records of a range. */
   page(range: {
     readonly from: string;
@@ -52,16 +52,16 @@ export const START: ContentCursor = { from: "", count: 0, sessions: 0 };
 /**
  * Encodes the piece at a cursor. The same cursor always gives the same bytes. The last piece, without which no reader
  * accepts the content, is encoded only if all records were found.
- * @throws what `saved` throws.
+ * @throws what `onDisk` throws.
  */
-export function pieceAt(saved: SavedState, { from, count, sessions }: ContentCursor): Piece {
+export function pieceAt(onDisk: OnDiskState, { from, count, sessions }: ContentCursor): Piece {
   if (from === START.from) {
-    const records = Array.from(recordsUnder(saved, SESSION), ({ value }) => value);
+    const records = Array.from(recordsUnder(onDisk, SESSION), ({ value }) => value);
     const head = joinContent({ count: records.length, records }, joinRows([pack(MARK)]));
     return { bytes: Buffer.concat([...head]), next: { from: STATE, count, sessions: records.length } };
   }
-  const records = saved.page({ from, to: after(STATE), limit: RECORDS_PER_PIECE });
-  if (records.length === 0) saved.checkCount?.(count + sessions);
+  const records = onDisk.page({ from, to: after(STATE), limit: RECORDS_PER_PIECE });
+  if (records.length === 0) onDisk.checkCount?.(count + sessions);
   function* rows(): Generator<Uint8Array> {
     for (const { key, value } of records) yield packTransient([key.slice(STATE.length), value]);
     if (records.length === 0) yield packTransient(count);
@@ -71,35 +71,35 @@ export function pieceAt(saved: SavedState, { from, count, sessions }: ContentCur
   return { bytes: Buffer.concat([...joinRows(rows())]), next };
 }
 
-/** Encodes the whole content lazily. @throws what `saved` throws. */
-export function* contentOf(saved: SavedState): Generator<Uint8Array> {
+/** Encodes the whole content lazily. @throws what `onDisk` throws. */
+export function* contentOf(onDisk: OnDiskState): Generator<Uint8Array> {
   for (let place: ContentCursor | undefined = START; place !== undefined; ) {
-    const { bytes, next }: Piece = pieceAt(saved, place);
+    const { bytes, next }: Piece = pieceAt(onDisk, place);
     yield bytes;
     place = next;
   }
 }
 
-type SavedRecord = ReturnType<SavedState["page"]>[number];
+type OnDiskRecord = ReturnType<OnDiskState["page"]>[number];
 
 /**
  * Reads all records of the state lazily, with their keys as the state machine sees them.
- * @throws what `saved` throws: after the last record, if some were not found.
+ * @throws what `onDisk` throws: after the last record, if some were not found.
  */
-export function* stateRecords(saved: SavedState): Generator<SavedRecord> {
+export function* stateRecords(onDisk: OnDiskState): Generator<OnDiskRecord> {
   let found = 0;
-  for (const { key, value } of recordsUnder(saved, STATE)) {
+  for (const { key, value } of recordsUnder(onDisk, STATE)) {
     found++;
     yield { key: key.slice(STATE.length), value };
   }
-  for (const _ of recordsUnder(saved, SESSION)) found++;
-  saved.checkCount?.(found);
+  for (const _ of recordsUnder(onDisk, SESSION)) found++;
+  onDisk.checkCount?.(found);
 }
 
 /** Reads the records whose keys begin with a letter, a page at a time. */
-export function* recordsUnder(saved: SavedState, letter: typeof STATE | typeof SESSION): Generator<SavedRecord> {
+export function* recordsUnder(onDisk: OnDiskState, letter: typeof STATE | typeof SESSION): Generator<OnDiskRecord> {
   for (let from: string = letter; ; ) {
-    const records = saved.page({ from, to: after(letter), limit: RECORDS_PER_PIECE });
+    const records = onDisk.page({ from, to: after(letter), limit: RECORDS_PER_PIECE });
     const last = records.at(-1);
     if (last === undefined) return;
     yield* records;

@@ -10,8 +10,8 @@ const MAX_KEY_BYTES = 1_200;
 /** The largest value, in encoded bytes. */
 const MAX_VALUE_BYTES = 256 << 20;
 /**
- * The overhead charged per change on top of its key and value, in bytes. The cost of a save grows with the number of
- * keys: without this charge, a save of many small records blocks a leader for longer than an election timeout.
+ * The overhead charged per change on top of its key and value, in bytes. The cost of a write-back grows with the number
+ * of keys: without this charge, a write-back of many small records blocks a leader for longer than an election timeout.
  */
 const CHANGE_OVERHEAD = 128;
 /**
@@ -48,7 +48,7 @@ type Change = Uint8Array | string | undefined;
 
 /**
  * A durable state as its state machine sees it: a table of the store, overlaid with the changes that commands have made
- * since the table was last saved. Each command's changes are atomic.
+ * since the table was last written back. Each command's changes are atomic.
  */
 export class Overlay {
   readonly #table: StateTable;

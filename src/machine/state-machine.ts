@@ -137,13 +137,13 @@ export interface StateWriter extends StateReader {
 
 /**
  * A state machine whose state is in the peer's store, not in the memory of its thread. The state may be larger than
- * memory, and a restarted peer has it immediately: it replays only the entries since its last save. In exchange, reads
- * go to the store, and every value is encoded.
+ * memory, and a restarted peer has it immediately: it replays only the entries since its last write-back. In exchange,
+ * reads go to the store, and every value is encoded.
  *
  * `apply` must be as deterministic as that of a {@link StateMachine}. No result may depend on the machine's own fields.
  *
- * The peer buffers the commands' writes in memory for up to about 5 s, and saves them together. The commands are
- * already in the log, so after a crash the peer replays them on the last saved state. The peer takes snapshots of the
+ * The peer buffers the commands' writes in memory for up to about 5 s, and writes them back together. The commands are
+ * already in the log, so after a crash the peer replays them on the on-disk state. The peer takes snapshots of the
  * state itself.
  */
 export interface DurableStateMachine<Command = unknown, Result = unknown, Query = unknown, Answer = unknown> {

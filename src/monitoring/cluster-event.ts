@@ -88,7 +88,7 @@ export type ClusterEvent =
       readonly peer: PeerId;
       /** The last entry that the snapshot covers. */
       readonly index: number;
-      /** The size of the snapshot. 0 for a durable state machine's own, since its saved state stands for it. */
+      /** The size of the snapshot. 0 for a durable state machine's own, since its on-disk state stands for it. */
       readonly bytes: number;
       readonly installed: boolean;
     }

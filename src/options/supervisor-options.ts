@@ -186,7 +186,7 @@ export interface SupervisorOptions {
    * only `peer.snapshot()` takes one.
    *
    * This bounds the log: up to twice as many entries are kept, and are reapplied after a restart. A snapshot writes the
-   * whole state, so choose a larger number for a larger state, unless the state machine is durable: its saved state
+   * whole state, so choose a larger number for a larger state, unless the state machine is durable: its on-disk state
    * stands for the snapshot, and nothing is written. Default 10,000.
    *
    * Unless this is 0, a snapshot is also taken when the log since the last one exceeds both 64 MiB and four times the

@@ -12,7 +12,7 @@ export interface SnapshotInfo {
   /** The version of the state machine that wrote the snapshot. */
   readonly version: number;
   /**
-   * The number of chunks. 0 if none are stored, because the saved state of a durable state machine includes this entry
+   * The number of chunks. 0 if none are stored, because the on-disk state of a durable state machine includes this entry
    * (dissertation 5.2). Such a snapshot is streamed: its chunks are made while it is sent, and an empty one ends them.
    */
   readonly chunks: number;
@@ -20,7 +20,7 @@ export interface SnapshotInfo {
   readonly bytes: number;
 }
 
-/** Whether a snapshot has no chunks of its own, because the saved state serves as the snapshot. */
+/** Whether a snapshot has no chunks of its own, because the on-disk state serves as the snapshot. */
 export function isStreamed(info: Pick<SnapshotInfo, "chunks"> | undefined): boolean {
   return info?.chunks === 0;
 }

@@ -24,7 +24,7 @@ export interface StateRestoration {
 /**
  * A durable state machine together with its state, so that a peer can treat it much like an in-memory one.
  *
- * Invariant: once a read of the store has failed, nothing that the state machine has computed is saved, copied or sent.
+ * Invariant: once a read of the store has failed, nothing that the state machine has computed is stored, copied or sent.
  * It may have caught the error, and would then differ from the other replicas.
  */
 export class DurableState {
@@ -62,8 +62,8 @@ export class DurableState {
     return BORROWS_BYTES in this.#machine;
   }
 
-  /** The approximate size of the unsaved changes in bytes. */
-  get unsavedBytes(): number {
+  /** The approximate size of the dirty changes in bytes. */
+  get dirtyBytes(): number {
     return this.#overlay.bytes;
   }
 
@@ -104,12 +104,12 @@ export class DurableState {
     this.throwIfReadFailed();
   }
 
-  /** Does the part of a save that needs no transaction. @returns false if that was done already. */
+  /** Does the part of a write-back that needs no transaction. @returns false if that was done already. */
   prepareChange(): boolean {
     return this.#overlay.sort();
   }
 
-  /** Returns the changes that are not saved yet. Call `saved` when they are. */
+  /** Returns the changes that are not written back yet. Call `writtenBack` when they are. */
   change(applied: AppliedState, sessions: readonly SessionChange[]): MachineChange {
     this.settle();
     const records: { key: string; value: Uint8Array | undefined }[] = [];
@@ -120,7 +120,7 @@ export class DurableState {
     return { applied, records };
   }
 
-  saved(): void {
+  writtenBack(): void {
     this.#overlay.clear();
   }
 
@@ -138,8 +138,8 @@ export class DurableState {
   }
 
   /**
-   * Freezes the state with its unsaved changes, independently of `snapshot`. The records are in key order, so the bytes
-   * do not depend on when the changes were saved.
+   * Freezes the state with its dirty changes, independently of `snapshot`. The records are in key order, so the bytes
+   * do not depend on when the changes were written back.
    */
   freeze(): FrozenState {
     this.settle();
@@ -189,7 +189,7 @@ export class DurableState {
   /**
    * Migrates the state to the state machine's version, and calls the state machine's `opened`.
    * @param onProgress called for each record that they read.
-   * @returns whether there are changes to save.
+   * @returns whether there are changes to write back.
    * @throws RaftError `ERR_MACHINE_MODULE` if the state machine cannot migrate a state of that version; what it
    * throws; the store's error, even if the state machine has caught it.
    */

@@ -60,8 +60,8 @@ export class Replica {
   #lastApplied = 0;
   #lastTime = 0;
   #steps = 0;
-  #lastSaved = { index: 0, time: 0 };
-  /** Whether a durable state machine has unsaved changes. */
+  #lastWrittenBack = { index: 0, time: 0 };
+  /** Whether a durable state machine has dirty changes. */
   #hasChanged = false;
   /** Whether the current entry was passed to the state machine. */
   #wasExecuted = false;
@@ -90,9 +90,9 @@ export class Replica {
     return this.#lastApplied;
   }
 
-  /** The last entry that the saved state of a durable state machine includes, and its timestamp. */
-  get lastSaved(): Pick<AppliedState, "index" | "time"> {
-    return this.#lastSaved;
+  /** The last entry that the on-disk state of a durable state machine includes, and its timestamp. */
+  get lastWrittenBack(): Pick<AppliedState, "index" | "time"> {
+    return this.#lastWrittenBack;
   }
 
   /** This thread's progress: the number of entries applied, plus the steps within them; see `beginStep`. */
@@ -110,14 +110,14 @@ export class Replica {
     return this.#machine.version ?? 0;
   }
 
-  /** The approximate size of a durable state machine's unsaved changes, in bytes. Undefined if there are none. */
-  get unsavedBytes(): number | undefined {
-    return this.#hasChanged ? this.#durable?.unsavedBytes : undefined;
+  /** The approximate size of a durable state machine's dirty changes, in bytes. Undefined if there are none. */
+  get dirtyBytes(): number | undefined {
+    return this.#hasChanged ? this.#durable?.dirtyBytes : undefined;
   }
 
   /**
-   * Starts from the store: a durable state machine from its saved state, unless the snapshot is newer; any other from the snapshot,
-   * if there is one. All later entries must then be applied.
+   * Starts from the store: a durable state machine from its on-disk state, unless the snapshot is newer; any other from
+   * the snapshot, if there is one. All later entries must then be applied.
    * @throws RaftError as `restore` does; `ERR_MACHINE_MODULE` if only a durable state machine can use the store.
    */
   start({ applied, snapshot }: Pick<StoredState, "applied" | "snapshot">, chunks: () => Iterable<Uint8Array>): void {
@@ -210,20 +210,20 @@ export class Replica {
     return this.#durable?.prepareChange() === true;
   }
 
-  /** The unsaved changes of a durable state machine and its sessions. Call `saved` when they are durable. */
+  /** The dirty changes of a durable state machine and its sessions. Call `writtenBack` when they are durable. */
   change(): MachineChange | undefined {
     if (this.#durable === undefined || !this.#hasChanged) return undefined;
     const applied = { index: this.#lastApplied, time: this.#lastTime, version: this.version };
     return this.#durable.change(applied, this.#sessions.takeChanges());
   }
 
-  saved(): void {
+  writtenBack(): void {
     this.#hasChanged = false;
-    this.#lastSaved = { index: this.#lastApplied, time: this.#lastTime };
-    this.#durable?.saved();
+    this.#lastWrittenBack = { index: this.#lastApplied, time: this.#lastTime };
+    this.#durable?.writtenBack();
   }
 
-  /** A frozen view of the state, to be read later. All changes must have been saved before. */
+  /** A frozen view of the state, to be read later. All changes must have been written back before. */
   snapshot(): Iterable<Uint8Array> {
     const sessions = this.#sessions.freeze();
     const view = this.#machine.snapshot();
@@ -327,7 +327,7 @@ export class Replica {
   #open(machine: DurableState, applied: AppliedState): void {
     const { index, time, version } = applied;
     this.#checkVersion("the state", version);
-    this.#lastSaved = { index, time };
+    this.#lastWrittenBack = { index, time };
     this.#attempt(`start from the state at entry ${index}`, index, (enter) => {
       this.#sessions = Sessions.restore(eachAfter(enter, machine.sessions()));
       this.#sessions.trackChanges("all");

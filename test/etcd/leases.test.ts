@@ -11,7 +11,7 @@ import { decode, encode } from "../../src/etcd/proto/protobuf.ts";
 import { keepAliveMethod } from "../../src/etcd/services/lease.ts";
 import { Listings } from "../../src/etcd/services/listings.ts";
 import { maintenanceService } from "../../src/etcd/services/maintenance.ts";
-import { type Call, Client } from "../../src/etcd/transport/call.ts";
+import { Client, type RpcCall } from "../../src/etcd/transport/call.ts";
 import { Peer } from "./peer.ts";
 
 const EMPTY = new Uint8Array();
@@ -76,7 +76,7 @@ it("answers keepalives in order, and only while the client reads", async () => {
     drained: () => drained,
     send: (bytes: Uint8Array) => sent.push(decode("LeaseKeepAliveResponse", bytes).ID),
   };
-  const receiver = keepAliveMethod(member, lessor, new Tokens())(call as unknown as Call);
+  const receiver = keepAliveMethod(member, lessor, new Tokens())(call as unknown as RpcCall);
   const renew = (ID: bigint) => receiver.onMessage(encode("LeaseKeepAliveRequest", { ID }));
   await renew(1n);
   await Promise.all([renew(2n), renew(1n)]);

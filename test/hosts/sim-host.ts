@@ -66,7 +66,7 @@ export class SimHost {
       clock: time.clock(aheadMs),
       replica: new Replica(name, this.machine, calls),
       code: code ?? { version: machine.version ?? 0, hash: "" },
-      save: () => {},
+      writeBack: () => {},
       compacts,
       quotaBytes,
       minLogBytes,

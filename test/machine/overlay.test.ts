@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
-import { FlushSchedule } from "../../src/actors/peer/flush-schedule.ts";
+import { WriteBackSchedule } from "../../src/actors/peer/write-back-schedule.ts";
 import { defer, erase, putText } from "../../src/machine/built-in-writer.ts";
 import { encode } from "../../src/machine/codec.ts";
 import { Overlay, type StateTable } from "../../src/machine/overlay.ts";
@@ -150,7 +150,7 @@ describe("an overlay", () => {
       },
       () => true,
     );
-    expect(new FlushSchedule(150).isFull(overlay.bytes)).toBe(true);
+    expect(new WriteBackSchedule(150).isFull(overlay.bytes)).toBe(true);
   });
 
   it.each<[string, (overlay: Overlay) => unknown]>([

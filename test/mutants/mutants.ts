@@ -296,7 +296,7 @@ const SNAPSHOTS: readonly Mutant[] = [
     "const term = raft.log.termAt(Math.min(raft.log.lastIndex, index + 1));",
   ]),
   mutant("actors/peer/own-snapshots.ts", "saved state: the log is compacted beyond it", [
-    "const { index, time } = replica.lastSaved;",
+    "const { index, time } = replica.lastWrittenBack;",
     "const { lastApplied: index, lastTime: time } = replica;",
   ]),
   mutant("actors/peer/outgoing-state.ts", "saved state: each page is sent from a transaction of its own", [
@@ -308,8 +308,8 @@ const SNAPSHOTS: readonly Mutant[] = [
     "if (isWanted) return outgoing.pin(raft.snapshot?.index ?? 0, now); if (index > (raft.snapshot?.index ?? 0)) {",
   ]),
   mutant("machine/durable-content.ts", "saved state: it is sent without the sessions", [
-    "Array.from(recordsUnder(saved, SESSION), ({ value }) => value);",
-    "Array.from(recordsUnder(saved, SESSION), ({ value }) => value).slice(0, 0);",
+    "Array.from(recordsUnder(onDisk, SESSION), ({ value }) => value);",
+    "Array.from(recordsUnder(onDisk, SESSION), ({ value }) => value).slice(0, 0);",
   ]),
   mutant("actors/peer/state-chunks.ts", "saved state: a chunk begins at the start of its piece", [
     "this.#cursors[number + 1] = { place, offset };",

@@ -13,7 +13,7 @@ import { type Backend, serve, stopServing } from "../../src/object/serving/serve
 import { readEventPage } from "../../src/object/store/event-log.ts";
 import { rowPrefix } from "../../src/object/store/keys.ts";
 import { COMMIT, type Command, type EventPage, RENEW } from "../../src/object/store/protocol.ts";
-import { MemoryStore } from "../../src/testing/memory/memory-store.ts";
+import { InMemoryObjectStore } from "../../src/testing/memory/memory-store.ts";
 
 /** The object store with one replica in this thread, for tests of several executors that need no peers. */
 export class MemoryCluster {
@@ -21,7 +21,7 @@ export class MemoryCluster {
   time = Date.now();
   /** How far the log's time is ahead of that. */
   logAheadMs = 0;
-  readonly store = new MemoryStore(() => this.time + this.logAheadMs);
+  readonly store = new InMemoryObjectStore(() => this.time + this.logAheadMs);
   /** The bytes of all commands. */
   logBytes = 0;
   /** Takes the place of the next command's way to the store and back. */

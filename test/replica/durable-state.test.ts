@@ -107,7 +107,7 @@ describe("the state of a durable machine", () => {
     disk.onDelay = (ms) => {
       peer.time.now += ms;
     };
-    peer.driver.saveState();
+    peer.driver.writeBack();
     disk.latencyMs = () => 0;
     peer.commit("b");
     peer.time.now += waitMs - 1;

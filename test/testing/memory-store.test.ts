@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { MemoryStore } from "../../src/testing/memory/memory-store.ts";
+import { InMemoryObjectStore } from "../../src/testing/memory/memory-store.ts";
 import { openInMemory } from "../../src/testing/memory/open-in-memory.ts";
 
 const list = (prefix: unknown) => ({ ask: "objects", prefix, after: undefined, limit: 1 });
@@ -9,14 +9,14 @@ test.each([
   ["an instance", new Map(), "an instance of Map"],
   ["more than a mebibyte", "x".repeat(1 << 20), "expected at most 1048576"],
 ])("a command or query with %s is refused, as by a session", async (_, value, why) => {
-  const store = new MemoryStore(() => 0);
+  const store = new InMemoryObjectStore(() => 0);
   const refusal = { code: "ERR_INVALID_COMMAND", message: expect.stringContaining(why) };
   await expect(store.read(list(value))).rejects.toMatchObject(refusal);
   await expect(store.propose({ value })).rejects.toMatchObject(refusal);
 });
 
 test("an error of the store arrives as from a peer", async () => {
-  const read = new MemoryStore(() => 0).read({ ask: "holders", keys: ["k".repeat(1_201)] });
+  const read = new InMemoryObjectStore(() => 0).read({ ask: "holders", keys: ["k".repeat(1_201)] });
   await expect(read).rejects.toMatchObject({ code: "ERR_MACHINE_THREW", message: expect.stringContaining("1200") });
 });
 

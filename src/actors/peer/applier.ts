@@ -39,8 +39,8 @@ export interface ApplierOptions {
   readonly flushReplies: () => void;
   /** Called with the bytes of a batch from the store once it is applied. Nothing else refers to them. */
   readonly consumed: (bytes: Uint8Array) => void;
-  /** Whether a durable state must be saved before more is applied to it. */
-  readonly mustSave: () => boolean;
+  /** Whether a durable state must be written back before more is applied to it. */
+  readonly mustWriteBack: () => boolean;
   /** The listener for the next portion, if any. */
   readonly listener: () => AppliedListener | undefined;
 }
@@ -105,13 +105,13 @@ export class Applier {
 
   /** Applies the rest of a batch, up to the entry `last`. @returns false if time ran out, possibly before all was applied. */
   #applyBatch(batch: Batch, last: number, until: number): boolean {
-    const { replica, pending, replies, flushReplies, mustSave } = this.#options;
+    const { replica, pending, replies, flushReplies, mustWriteBack } = this.#options;
     const entries = new EntryReader(batch, replica.lastApplied + 1);
     let unreported = 0;
     while (replica.lastApplied < last) {
       const before = replica.lastApplied;
       this.#applyPortion(entries, Math.min(last, before + this.#entriesPerPortion));
-      if (this.#readClock() >= until || mustSave()) return false;
+      if (this.#readClock() >= until || mustWriteBack()) return false;
       unreported += replica.lastApplied - before;
       if (unreported < ENTRIES_PER_REPLY || replica.lastApplied === last) continue;
       unreported = 0;

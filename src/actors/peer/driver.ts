@@ -33,13 +33,13 @@ import { type AppliedListener, Applier } from "./applier.ts";
 import { ChunkRequests } from "./chunk-requests.ts";
 import { DebugStateSampler } from "./debug-state-sampler.ts";
 import { EntryClock } from "./entry-clock.ts";
-import { FlushSchedule } from "./flush-schedule.ts";
 import { asMigrated, OutgoingState } from "./outgoing-state.ts";
 import { OwnSnapshots } from "./own-snapshots.ts";
 import { PendingCommands } from "./pending.ts";
 import { packMark, StateHasher } from "./state-hasher.ts";
 import { TraceSampler } from "./trace-sampler.ts";
 import { type ReleaseBuffer, UnusedBuffers } from "./unused-buffers.ts";
+import { WriteBackSchedule } from "./write-back-schedule.ts";
 
 /**
  * Every save deletes some obsolete records. A write only for that purpose waits until there has been no save for this
@@ -90,8 +90,11 @@ export interface DriverOptions {
   readonly hold?: (() => LogHold) | undefined;
   /** The peer campaigns only while its log has reached this end; see first-election.ts. Default: always. */
   readonly floor?: () => LogEnd | undefined;
-  /** The shared lock word that serializes the peers' saves; see `FlushSchedule`. Default: this peer never waits. */
-  readonly saving?: Int32Array;
+  /**
+   * The shared lock word that serializes the peers' write-backs; see `WriteBackSchedule`. Default: this peer never
+   * waits.
+   */
+  readonly writeBackLock?: Int32Array;
   /** Creates the Raft instance. Default: one that reports its steps if `trace` is true. */
   readonly createRaft?: RaftFactory | undefined;
   /** Called when a new snapshot is durable, taken by this peer or installed from the leader. */
@@ -100,8 +103,8 @@ export interface DriverOptions {
   readonly onSnapshotFailed: (error: RaftError) => void;
 }
 
-/** A save of the durable state that has begun. */
-interface PreparedSave {
+/** A write-back of the durable state that has begun. */
+interface PreparedWriteBack {
   readonly change: MachineChange | undefined;
   /** The store's remaining steps before the write. */
   readonly steps: Iterator<void> | undefined;
@@ -134,11 +137,11 @@ export class Driver {
   readonly #replica: Replica;
   readonly #applier: Applier;
   readonly #answerer: Answerer;
-  readonly #flushes: FlushSchedule;
-  /** Whether the last iteration has prepared a save of the durable state, which the next one makes. */
-  #isSaveNext = false;
-  /** Nothing is applied until this change is saved. */
-  #prepared: PreparedSave | undefined;
+  readonly #writeBacks: WriteBackSchedule;
+  /** Whether the last iteration has prepared a write-back of the durable state, which the next one makes. */
+  #isWriteBackNext = false;
+  /** Nothing is applied until this change is written back. */
+  #prepared: PreparedWriteBack | undefined;
   readonly #snapshots: OwnSnapshots;
   readonly #outgoing: OutgoingState;
   /** When the store should delete obsolete records without waiting for a save. Infinity if it has none. */
@@ -164,7 +167,7 @@ export class Driver {
     const { store, raft, clock, trace, machine, calls, createRaft = createTraced } = options;
     this.#entryClock = new EntryClock(clock);
     this.#replies = new Replies(options.reply);
-    this.#flushes = new FlushSchedule(raft.electionMs[0], options.saving);
+    this.#writeBacks = new WriteBackSchedule(raft.electionMs[0], options.writeBackLock);
     this.#chunkRequests = new ChunkRequests(raft.heartbeatMs);
     this.#outbox = new Outbox({
       from: raft.id,
@@ -195,7 +198,7 @@ export class Driver {
       pending: this.#pending,
       flushReplies: () => this.#flushReplies(),
       consumed: (bytes) => this.#unused.consumed(bytes),
-      mustSave: () => this.#mustSave,
+      mustWriteBack: () => this.#mustWriteBack,
       listener: () => {
         if (trace !== false) return tracing;
         return this.#watch?.sampler.isPassing ? watching : undefined;
@@ -210,7 +213,7 @@ export class Driver {
       calls,
       snapshotEvery: options.snapshotEvery,
       chunkBytes: options.chunkBytes,
-      saveState: () => this.saveState(),
+      writeBack: () => this.writeBack(),
       hold: options.hold,
       onFailed: options.onSnapshotFailed,
     });
@@ -247,7 +250,7 @@ export class Driver {
     return (
       (this.#replica.lastApplied < this.#raft.commitIndex && !this.#isHeldBack) ||
       this.#answerer.isBusy ||
-      this.#isSaveNext ||
+      this.#isWriteBackNext ||
       (this.#held.length > 0 && !this.#isHandingOver) ||
       this.#sweepAt === Number.NEGATIVE_INFINITY
     );
@@ -260,7 +263,7 @@ export class Driver {
       this.#snapshots.wakeAt,
       this.hasher.wakeAt,
       this.#chunkRequests.wakeAt,
-      this.#flushes.wakeAt,
+      this.#writeBacks.wakeAt,
       this.#sweepAt,
       this.#debugStates?.wakeAt ?? Number.POSITIVE_INFINITY,
     );
@@ -313,16 +316,16 @@ export class Driver {
     this.#raft.propose(packMark(token), this.#stamp());
   }
 
-  /** Saves the changes of a durable state machine now, if there are any. */
-  saveState(): void {
-    const bytes = this.#replica.unsavedBytes;
+  /** Writes back the changes of a durable state machine now, if there are any. */
+  writeBack(): void {
+    const bytes = this.#replica.dirtyBytes;
     if (bytes === undefined) return;
     const began = this.#now();
     const { change, stepsMs } = this.#prepared ?? { change: this.#replica.change(), stepsMs: [] };
     this.#prepared = undefined;
     this.#options.store.save(EMPTY_SAVE, change);
-    this.#flushes.saved(bytes, ...stepsMs, this.#now() - began);
-    this.#replica.saved();
+    this.#writeBacks.writtenBack(bytes, ...stepsMs, this.#now() - began);
+    this.#replica.writtenBack();
   }
 
   /** Adds a client. It is notified of the leader now and at every change. */
@@ -405,7 +408,7 @@ export class Driver {
     this.#unused.release(this.#replica.lastApplied);
     this.#replies.saved();
     if (!isLate) this.#serve();
-    this.#flushState();
+    this.#writeBackIfDue();
     while (this.#snapshots.begin(began)) this.#processEffects(true);
     const debugState = this.#debugStates?.take(clock.now());
     if (debugState !== undefined) this.#replies.addForAll({ kind: "debug-state", debugState });
@@ -458,7 +461,7 @@ export class Driver {
 
   /** Makes one of Raft's saves durable, and then does what depended on it. */
   #persist(save: Save, restore: Effects["restore"]): void {
-    if (restore !== undefined && this.#prepared !== undefined) this.saveState();
+    if (restore !== undefined && this.#prepared !== undefined) this.writeBack();
     this.#options.store.save(save);
     const now = this.#now();
     this.#raft.saved(now);
@@ -481,39 +484,39 @@ export class Driver {
     return this.#answerer.answer(isCommitting ? ANSWER_MS_WHILE_COMMITTING : undefined) && hasApplied;
   }
 
-  /** Saves the changes of a durable state machine if that is due. */
-  #flushState(): void {
-    this.#isSaveNext = false;
-    if (this.#replica.unsavedBytes === undefined) return;
+  /** Writes back the changes of a durable state machine if that is due. */
+  #writeBackIfDue(): void {
+    this.#isWriteBackNext = false;
+    if (this.#replica.dirtyBytes === undefined) return;
     // Clients can proceed while this peer writes.
     this.#flushReplies();
     this.#replica.settle();
-    // Each step of a save has an iteration of its own, so that messages and heartbeats are handled in between.
-    if (this.#prepared?.steps !== undefined) this.#prepareSave();
-    else if (this.#prepared !== undefined) this.saveState();
-    else if (this.#flushes.isDue(this.#replica.unsavedBytes, this.#now())) {
-      this.#isSaveNext = this.#replica.prepareChange();
-      if (!this.#isSaveNext && this.#flushes.tryLock(this.#now())) this.#prepareSave();
+    // Each step of a write-back has an iteration of its own, so that messages and heartbeats are handled in between.
+    if (this.#prepared?.steps !== undefined) this.#prepareWriteBack();
+    else if (this.#prepared !== undefined) this.writeBack();
+    else if (this.#writeBacks.isDue(this.#replica.dirtyBytes, this.#now())) {
+      this.#isWriteBackNext = this.#replica.prepareChange();
+      if (!this.#isWriteBackNext && this.#writeBacks.tryLock(this.#now())) this.#prepareWriteBack();
     }
   }
 
-  #prepareSave(): void {
+  #prepareWriteBack(): void {
     const began = this.#now();
     const change = this.#prepared?.change ?? this.#replica.change();
     const steps = this.#prepared?.steps ?? (change && this.#options.store.machine.prepare?.(change));
     const isLast = steps?.next().done;
     const stepsMs = [...(this.#prepared?.stepsMs ?? []), this.#now() - began];
     this.#prepared = { change, steps: isLast ? undefined : steps, stepsMs };
-    this.#isSaveNext = true;
+    this.#isWriteBackNext = true;
   }
 
-  get #mustSave(): boolean {
-    return this.#flushes.isFull(this.#replica.unsavedBytes ?? 0);
+  get #mustWriteBack(): boolean {
+    return this.#writeBacks.isFull(this.#replica.dirtyBytes ?? 0);
   }
 
-  /** Whether applying is suspended until the next save. A leader keeps applying, since its clients are waiting. */
+  /** Whether applying is suspended until the next write-back. A leader keeps applying, since its clients are waiting. */
   get #isHeldBack(): boolean {
-    return this.#prepared !== undefined || (this.#mustSave && this.#raft.role !== "leader");
+    return this.#prepared !== undefined || (this.#mustWriteBack && this.#raft.role !== "leader");
   }
 
   get #isBelowFloor(): boolean {
@@ -618,7 +621,7 @@ export class Driver {
     this.#outgoing.end();
     this.hasher.abandon("it has installed a snapshot meanwhile");
     this.#replica.restore(snapshot, this.#options.store.readSnapshot());
-    this.#flushes.clear();
+    this.#writeBacks.clear();
     this.#pending.coveredBySnapshot(snapshot, this.#replies.ready);
   }
 

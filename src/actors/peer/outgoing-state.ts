@@ -18,7 +18,7 @@ interface Pinned {
 }
 
 /**
- * What Raft must assume of a store. The saved state is migrated before it is sent, so a snapshot that stands for it has
+ * What Raft must assume of a store. The on-disk state is migrated before it is sent, so a snapshot that stands for it has
  * the version of the running state machine.
  */
 export function asMigrated(stored: StoredState, version: number): StoredState {
@@ -27,7 +27,7 @@ export function asMigrated(stored: StoredState, version: number): StoredState {
 }
 
 /**
- * The saved state of a durable state machine, while a leader sends it to followers as a snapshot (dissertation 5.2).
+ * The on-disk state of a durable state machine, while a leader sends it to followers as a snapshot (dissertation 5.2).
  *
  * Invariant: within a term, a follower gets all chunks of one index from one read transaction. A transaction is released
  * during a transfer only if later entries have been applied, so the next one has a later index.
@@ -69,7 +69,7 @@ export class OutgoingState {
     return this.#pinned !== undefined && now <= this.#pinned.keepUntil;
   }
 
-  /** Raft's `ChunkReader`, while its snapshot is the saved state. */
+  /** Raft's `ChunkReader`, while its snapshot is the on-disk state. */
   readChunk(index: number, number: number): Uint8Array | undefined {
     if (this.#pinned?.index !== index) {
       this.#isWanted ||= index === this.#raft.snapshot?.index;
@@ -81,7 +81,7 @@ export class OutgoingState {
     return chunk;
   }
 
-  /** Freezes the saved state, which must be that after the entry at `index`. */
+  /** Freezes the on-disk state, which must be that after the entry at `index`. */
   pin(index: number, now: number): void {
     this.end();
     const table = this.#table.freeze();

@@ -34,8 +34,8 @@ export interface OwnSnapshotsOptions {
   readonly snapshotEvery: number;
   /** The size of a snapshot's chunks in bytes; see Snapshotter. */
   readonly chunkBytes: number | undefined;
-  /** Saves the changes of a durable state machine. Its saved state is its snapshot. */
-  readonly saveState: () => void;
+  /** Writes back the changes of a durable state machine. Its on-disk state is its snapshot. */
+  readonly writeBack: () => void;
   /** See `DriverOptions.hold`. */
   readonly hold: (() => LogHold) | undefined;
   readonly onFailed: (error: RaftError) => void;
@@ -58,7 +58,7 @@ function longLogBytes(stateBytes: number): number {
 
 /**
  * Takes snapshots of a peer's own state (§7), one at a time and in small steps. A durable state machine needs no steps:
- * the log is compacted behind its saved state.
+ * the log is compacted behind its on-disk state.
  */
 export class OwnSnapshots {
   readonly #options: OwnSnapshotsOptions;
@@ -102,12 +102,12 @@ export class OwnSnapshots {
    * @returns whether Raft may have new effects.
    */
   begin(now: number): boolean {
-    const { raft, replica, outgoing, chunkBytes, saveState } = this.#options;
+    const { raft, replica, outgoing, chunkBytes, writeBack } = this.#options;
     outgoing.update(now, replica.lastApplied);
     const { isWanted } = outgoing;
     if (!isWanted && !this.#shouldBegin(now)) return false;
-    // The saved state suffices if it has at least half of the new entries. That avoids a save.
-    const isRecent = 2 * replica.lastSaved.index >= this.#last + replica.lastApplied;
+    // The on-disk state suffices if it has at least half of the new entries. That avoids a write-back.
+    const isRecent = 2 * replica.lastWrittenBack.index >= this.#last + replica.lastApplied;
     this.#wasRequested = this.#isRequested;
     this.#isRequested = false;
     this.#lastAttempt = replica.lastApplied;
@@ -116,8 +116,8 @@ export class OwnSnapshots {
         this.#snapshotter = new Snapshotter(replica, this.#headAt(replica.lastApplied, replica.lastTime), chunkBytes);
         return;
       }
-      if (isWanted || this.#wasRequested || !isRecent) saveState();
-      const { index, time } = replica.lastSaved;
+      if (isWanted || this.#wasRequested || !isRecent) writeBack();
+      const { index, time } = replica.lastWrittenBack;
       outgoing.end();
       if (index > (raft.snapshot?.index ?? 0)) {
         this.#sink.completeSnapshot({ ...this.#headAt(index, time), chunks: 0, bytes: 0 }, now);
@@ -144,7 +144,7 @@ export class OwnSnapshots {
     const stagger = 1 + position / members.length;
     // A snapshot that was installed or restored is a second copy of a durable state, which the next one removes.
     const hasCopy = replica.isDurable && storedBytes > 0 && snapshotEvery > 0;
-    const isLogUnneeded = () => replica.isDurable && raft.replicatedIndex >= replica.lastSaved.index;
+    const isLogUnneeded = () => replica.isDurable && raft.replicatedIndex >= replica.lastWrittenBack.index;
     const isDue =
       ((raft.needsSnapshot || hasCopy) && index > last) ||
       (snapshotEvery > 0 &&

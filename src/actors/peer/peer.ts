@@ -140,7 +140,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     // subject to the injected faults.
     trustsLease: () => links.reachesMajority(driver.raft.configuration.voters, (other) => !isFrozen(pauses, other)),
     floor: () => control.floor,
-    saving: new Int32Array(shared.saving),
+    writeBackLock: new Int32Array(shared.writeBackLock),
     release: freeBuffer,
     reply: (client, replies) => {
       pass();
@@ -272,7 +272,7 @@ async function main(data: PeerData, supervisor: MessagePort): Promise<void> {
     isStopped = true;
     record?.close();
     try {
-      driver.saveState();
+      driver.writeBack();
     } catch {
       // The next start replays these changes from the log.
     }

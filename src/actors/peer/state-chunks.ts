@@ -1,5 +1,5 @@
 import { invariant } from "../../base/errors.ts";
-import { type ContentCursor, type Piece, pieceAt, type SavedState, START } from "../../machine/durable-content.ts";
+import { type ContentCursor, type OnDiskState, type Piece, pieceAt, START } from "../../machine/durable-content.ts";
 
 /** Where a chunk begins: `offset` bytes into the piece at `place`. After the last piece there is no place. */
 interface Cursor {
@@ -12,14 +12,14 @@ interface Cursor {
  * can be read again, for a retransmission or for another follower.
  */
 export class StateChunks {
-  readonly #saved: SavedState;
+  readonly #onDisk: OnDiskState;
   readonly #chunkBytes: number;
   readonly #cursors: Cursor[] = [{ place: START, offset: 0 }];
   /** The piece that was read last, in which the next chunk usually begins. */
   #latest: (Piece & { readonly place: ContentCursor }) | undefined;
 
-  constructor(saved: SavedState, chunkBytes: number) {
-    this.#saved = saved;
+  constructor(onDisk: OnDiskState, chunkBytes: number) {
+    this.#onDisk = onDisk;
     this.#chunkBytes = chunkBytes;
   }
 
@@ -52,7 +52,7 @@ export class StateChunks {
   }
 
   #pieceAt(place: ContentCursor): Piece {
-    if (this.#latest?.place.from !== place.from) this.#latest = { ...pieceAt(this.#saved, place), place };
+    if (this.#latest?.place.from !== place.from) this.#latest = { ...pieceAt(this.#onDisk, place), place };
     return this.#latest;
   }
 }

@@ -74,8 +74,8 @@ export interface SharedWords {
    * One Int32: how many event readers have subscribed to the peers' steps. Peers check it before draining their inbox.
    */
   readonly watchers: SharedArrayBuffer;
-  /** One Int32: the lock that a peer holds while it saves its durable state; see `FlushSchedule`. */
-  readonly saving: SharedArrayBuffer;
+  /** One Int32: the lock that a peer holds while it writes its durable state back; see `WriteBackSchedule`. */
+  readonly writeBackLock: SharedArrayBuffer;
   /** See archive-cell.ts. It is used only with the option `archive`. */
   readonly archive: SharedArrayBuffer;
 }

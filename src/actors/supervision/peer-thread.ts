@@ -10,7 +10,10 @@ import { GATE_TIMEOUT_MS, watchGate } from "../shared/gates.ts";
 import type { AdminAnswer, PackedPage, PeerControl, PeerData, PeerEvent } from "../shared/protocol.ts";
 import { WatermarkCell } from "../shared/watermark-cell.ts";
 
-/** The object store's changes survive until a save, which makes V8 grow the young generation to its limit, by default 48 MB. */
+/**
+ * The object store's changes survive until a write-back, which makes V8 grow the young generation to its limit, by
+ * default 48 MB.
+ */
 const OBJECT_LIMITS = { maxYoungGenerationSizeMb: 24 };
 
 export interface PeerThreadOptions

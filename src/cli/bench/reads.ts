@@ -1,6 +1,6 @@
 import type { Supervisor } from "../../actors/supervisor.ts";
 import { defineBench } from "./harness/bench.ts";
-import type { Call } from "./harness/clients.ts";
+import type { MakeCall } from "./harness/clients.ts";
 import { fill, KEYS, keyOf, puts } from "./harness/key-value.ts";
 import { type Load, runLoad, sampleOf } from "./harness/load.ts";
 import { BYTES, CLIENT_COUNT, DURABILITY, listOf, option, PEERS, someOf, TIMES } from "./harness/options.ts";
@@ -53,13 +53,16 @@ export const reads = defineBench({
 });
 
 /** The call for each way to read. */
-export async function readCalls(supervisor: Supervisor, bytes: number): Promise<Record<(typeof WAYS)[number], Call>> {
+export async function readCalls(
+  supervisor: Supervisor,
+  bytes: number,
+): Promise<Record<(typeof WAYS)[number], MakeCall>> {
   const { peers } = supervisor;
   const leader = await supervisor.leader();
   const followers = peers.filter(({ id }) => id !== leader.id);
   const get = (client: number, round: number) => ({ op: "get", key: keyOf(client, round) });
   const put = puts(supervisor, bytes);
-  const read: Call = (client, round) => leader.query(get(client, round));
+  const read: MakeCall = (client, round) => leader.query(get(client, round));
   return {
     leader: read,
     followers: (client, round) => (followers[client % followers.length] ?? leader).query(get(client, round)),

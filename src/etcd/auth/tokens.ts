@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { performance } from "../../timers.ts";
 import { INVALID_TOKEN } from "../store/access.ts";
-import type { Call } from "../transport/call.ts";
+import type { RpcCall } from "../transport/call.ts";
 
 /** An unused token expires after this time, in milliseconds. As in etcd. */
 const LIFETIME_MS = 300_000;
@@ -41,7 +41,7 @@ export class Tokens {
    * error, since only the state machine knows whether auth is enabled.
    * @param otherwise the user if there is no token.
    */
-  userOf({ token: tokenHeader, authorization }: Call["headers"], otherwise = ""): string {
+  userOf({ token: tokenHeader, authorization }: RpcCall["headers"], otherwise = ""): string {
     // gRPC uses the first header, the JSON gateway the second.
     const header = tokenHeader ?? authorization;
     if (header === undefined) return otherwise;

@@ -1,13 +1,13 @@
 import { clearTimeout, MAX_TIMER_MS, performance, setTimeout } from "../../timers.ts";
 import { EtcdError } from "../errors.ts";
-import type { Call } from "../transport/call.ts";
+import type { RpcCall } from "../transport/call.ts";
 import type { Exchange } from "../transport/exchange.ts";
 import { deadlineExceeded, deadlineOf as parseTimeout } from "../transport/grpc-timeout.ts";
 
 const PREFIX = "grpc-metadata-";
 
 /** Converts the headers to gRPC metadata: `Grpc-Metadata-Name` becomes `name`. */
-export function metadataOf({ headers }: Exchange): Call["headers"] {
+export function metadataOf({ headers }: Exchange): RpcCall["headers"] {
   const prefixed = Object.entries(headers).filter(([name]) => name.startsWith(PREFIX));
   return { ...headers, ...Object.fromEntries(prefixed.map(([name, value]) => [name.slice(PREFIX.length), value])) };
 }

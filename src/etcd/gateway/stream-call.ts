@@ -1,6 +1,6 @@
 import { type EtcdError, errorOf } from "../errors.ts";
 import type { MessageName } from "../proto/messages.ts";
-import type { Call, Outgoing } from "../transport/call.ts";
+import type { Outgoing, RpcCall } from "../transport/call.ts";
 import { deadlineOf, metadataOf } from "./metadata.ts";
 import type { Reply } from "./reply.ts";
 import { streamErrorResponse } from "./responses.ts";
@@ -11,8 +11,8 @@ const MAX_QUEUED_BYTES = 64 << 10;
 const LINE = { before: '{"result":', after: "}\n" } as const;
 
 /** A streaming call whose response has one line of JSON per message, in the order sent. */
-export class StreamCall implements Call {
-  readonly headers: Call["headers"];
+export class StreamCall implements RpcCall {
+  readonly headers: RpcCall["headers"];
   /** As in etcd, certificates identify a client only over gRPC. */
   readonly commonName = "";
   readonly deadline: number;

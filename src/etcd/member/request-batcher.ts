@@ -13,7 +13,7 @@ const MAX_CALLS = 64;
 const NONE: BatchOptions = {};
 
 /** A call, and its caller. */
-export interface Call {
+export interface BatchedCall {
   /** Its command when it is not batched. It must not be changed afterwards. */
   readonly command: readonly unknown[];
   /** Receives what the state machine returns for the call. */
@@ -28,7 +28,7 @@ export interface Call {
 export class RequestBatcher {
   readonly session: Session;
   /** The calls of the next command. All have the same options. */
-  #calls: Call[] = [];
+  #calls: BatchedCall[] = [];
   #options = NONE;
 
   constructor(session: Session) {
@@ -36,7 +36,7 @@ export class RequestBatcher {
   }
 
   /** Proposes a call, at the latest in the next microtask. */
-  add(call: Call, options: BatchOptions = NONE): void {
+  add(call: BatchedCall, options: BatchOptions = NONE): void {
     if (options !== this.#options) this.flush();
     if (this.#calls.length === 0) queueMicrotask(() => this.flush());
     this.#options = options;
@@ -53,7 +53,7 @@ export class RequestBatcher {
   }
 
   /** @returns false if the batch cannot be encoded. The calls are then proposed singly, so that only the invalid one fails. */
-  #propose(calls: readonly Call[]): boolean {
+  #propose(calls: readonly BatchedCall[]): boolean {
     const resolve = (results: unknown) => {
       for (const [at, result] of (results as readonly unknown[]).entries()) calls[at]?.resolve(result);
     };
@@ -69,7 +69,7 @@ export class RequestBatcher {
     }
   }
 
-  #proposeAlone({ command, resolve, reject }: Call): void {
+  #proposeAlone({ command, resolve, reject }: BatchedCall): void {
     try {
       this.#send(command, 1, resolve, reject);
     } catch (error) {
@@ -77,7 +77,12 @@ export class RequestBatcher {
     }
   }
 
-  #send(command: readonly unknown[], calls: number, resolve: Call["resolve"], reject: Call["reject"]): void {
+  #send(
+    command: readonly unknown[],
+    calls: number,
+    resolve: BatchedCall["resolve"],
+    reject: BatchedCall["reject"],
+  ): void {
     this.session.submit(command, this.#options, ({ result }) => resolve(result), reject, calls);
   }
 }

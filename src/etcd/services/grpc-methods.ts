@@ -2,7 +2,7 @@ import { clearInterval, setInterval } from "../../timers.ts";
 import type { Tokens } from "../auth/tokens.ts";
 import { errorOf, refusal } from "../errors.ts";
 import type { Member } from "../member/member.ts";
-import { type Call, Client, type Method, type Receiver, type UnaryMethod } from "../transport/call.ts";
+import { Client, type Method, type Receiver, type RpcCall, type UnaryMethod } from "../transport/call.ts";
 import type { Services } from "./services.ts";
 
 /** How often a stream that needs a leader checks that its member has one, in milliseconds. */
@@ -39,7 +39,7 @@ export function needsLeader(headers: { readonly [name: string]: unknown }): bool
 }
 
 function unaryMethod(member: Member, tokens: Tokens, method: UnaryMethod): Method {
-  const serve = async (call: Call, request: Uint8Array, client: Client) => {
+  const serve = async (call: RpcCall, request: Uint8Array, client: Client) => {
     try {
       if (needsLeader(call.headers) && !(await member.hasLeader())) throw refusal("noLeader");
       call.send(await method(request, tokens.userOf(call.headers, call.commonName), client));
@@ -51,15 +51,15 @@ function unaryMethod(member: Member, tokens: Tokens, method: UnaryMethod): Metho
   return (call) => new UnaryReceiver(call, serve);
 }
 
-type Serve = (call: Call, request: Uint8Array, client: Client) => Promise<void>;
+type Serve = (call: RpcCall, request: Uint8Array, client: Client) => Promise<void>;
 
 /** Serves the one message of a call. */
 class UnaryReceiver extends Client implements Receiver {
   readonly takesOneMessage = true;
-  readonly #call: Call;
+  readonly #call: RpcCall;
   readonly #serve: Serve;
 
-  constructor(call: Call, serve: Serve) {
+  constructor(call: RpcCall, serve: Serve) {
     super(call.deadline);
     this.#call = call;
     this.#serve = serve;
@@ -95,7 +95,7 @@ function streamMethod(member: Member, method: Method, takesOneMessage: boolean):
 }
 
 /** Ends a call when its member has no leader. @returns the timer that polls for one. */
-export function endWithoutLeader(member: Member, call: Call): NodeJS.Timeout {
+export function endWithoutLeader(member: Member, call: RpcCall): NodeJS.Timeout {
   let misses = MAX_MISSES;
   const poll = async () => {
     misses = (await member.hasLeader()) ? 0 : misses + 1;

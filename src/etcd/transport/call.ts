@@ -24,7 +24,7 @@ export async function whole(message: Outgoing): Promise<Uint8Array> {
 }
 
 /** A streaming call. Until it is over, messages may go in both directions. */
-export interface Call {
+export interface RpcCall {
   readonly headers: { readonly [name: string]: string | readonly string[] | undefined };
   /** The common name in the client's certificate, or "". */
   readonly commonName: string;
@@ -55,7 +55,7 @@ export interface Receiver {
   onClose?(): void;
 }
 
-export type Method = (call: Call) => Receiver;
+export type Method = (call: RpcCall) => Receiver;
 
 /** Shared by all calls: creating the default abort reason takes longer than serving a call. */
 const GONE = refusal("canceled");

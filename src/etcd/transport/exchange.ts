@@ -1,4 +1,4 @@
-import type { Call } from "./call.ts";
+import type { RpcCall } from "./call.ts";
 
 /** A request and its response, over HTTP/1.1 or HTTP/2. Once it is closed, the methods that send have no effect. */
 export interface Exchange {
@@ -6,7 +6,7 @@ export interface Exchange {
   /** The path and the query. */
   readonly url: string;
   /** Over HTTP/2, `host` is set from `:authority`. */
-  readonly headers: Call["headers"];
+  readonly headers: RpcCall["headers"];
   /** Whether the response was fully sent, or the client has disconnected. */
   readonly isClosed: boolean;
   /** Backpressure: whether the sender should wait for {@link drained} before writing more. */

@@ -1,6 +1,6 @@
 import { EtcdError, errorOf, refusal } from "../errors.ts";
 import type { Waitable } from "./budget.ts";
-import type { Call, Method, Outgoing, Receiver } from "./call.ts";
+import type { Method, Outgoing, Receiver, RpcCall } from "./call.ts";
 import { nextSize, PREFIX_BYTES, prefixed, RESPONSE_HEADERS, trailersOf } from "./grpc-messages.ts";
 import { deadlineExceeded, deadlineOf, requestTimedOut } from "./grpc-timeout.ts";
 import { MAX_COPIED_BYTES } from "./http2/frame-writer.ts";
@@ -23,7 +23,7 @@ const MAX_LENGTH = 0xffffffff;
 
 /** How the calls of a connection are served. */
 export interface CallOptions {
-  /** See {@link Call}. */
+  /** See {@link RpcCall}. */
   readonly commonName: string;
   /** The longest message that a client may send. */
   readonly maxBytes: number;
@@ -32,7 +32,7 @@ export interface CallOptions {
 }
 
 /** A gRPC call on an HTTP/2 stream. */
-export class GrpcCall implements Call, StreamListener {
+export class GrpcCall implements RpcCall, StreamListener {
   readonly #stream: Http2Stream;
   readonly #options: CallOptions;
   /** Undefined before the method has started, and after the call is over. */
@@ -60,7 +60,7 @@ export class GrpcCall implements Call, StreamListener {
     return this.#options.commonName;
   }
 
-  get headers(): Call["headers"] {
+  get headers(): RpcCall["headers"] {
     return this.#stream.headers;
   }
 

@@ -4,7 +4,7 @@ import { type Code, EtcdError, errorOf } from "../errors.ts";
 import type { Member, Revisions } from "../member/member.ts";
 import type { Fields, Message } from "../proto/messages.ts";
 import { decode, encode } from "../proto/protobuf.ts";
-import type { Call, Method } from "../transport/call.ts";
+import type { Method, RpcCall } from "../transport/call.ts";
 import { type Interest, interestOf } from "./interest.ts";
 import { CallWatcher, type WatchCall } from "./watcher.ts";
 
@@ -32,7 +32,7 @@ export function watchMethod(member: Member, tokens: Tokens): Method {
 /** The watchers of one call. */
 class Watch implements WatchCall {
   readonly member: Member;
-  readonly call: Call;
+  readonly call: RpcCall;
   readonly #tokens: Tokens;
   /** The count for `maxWatchers`, shared by all calls at the member. */
   readonly #load: { watchers: number };
@@ -47,7 +47,7 @@ class Watch implements WatchCall {
   /** The progress requests that wait for the same revision. */
   #progress: { readonly revision: number; readonly reached: Promise<void> } | undefined;
 
-  constructor(member: Member, tokens: Tokens, call: Call, load: { watchers: number }) {
+  constructor(member: Member, tokens: Tokens, call: RpcCall, load: { watchers: number }) {
     this.member = member;
     this.#tokens = tokens;
     this.call = call;

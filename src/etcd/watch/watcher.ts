@@ -3,7 +3,7 @@ import type { Member } from "../member/member.ts";
 import { checkLength, pagesOf } from "../member/pages.ts";
 import type { Fields } from "../proto/messages.ts";
 import { encode } from "../proto/protobuf.ts";
-import type { Call } from "../transport/call.ts";
+import type { RpcCall } from "../transport/call.ts";
 import type { Batch } from "./batch.ts";
 import type { Watcher } from "./feed.ts";
 import type { Interest } from "./interest.ts";
@@ -12,7 +12,7 @@ import type { LongRevision } from "./long-revision.ts";
 /** The call that a watcher belongs to. */
 export interface WatchCall {
   readonly member: Member;
-  readonly call: Call;
+  readonly call: RpcCall;
   /** Aborts when the call is over. */
   readonly signal: AbortSignal;
   /** Like `call.drained()`, with one promise for all watchers. */

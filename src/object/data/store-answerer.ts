@@ -30,12 +30,12 @@ export interface AnswererOptions {
   readonly peer: string;
   /** A folder that does not exist yet, and that the caller removes. */
   readonly scratch: string;
-  /** Whether to read the whole saved state first, to check that none of its records is missing. */
+  /** Whether to read the whole on-disk state first, to check that none of its records is missing. */
   readonly checksAll: boolean;
 }
 
 /**
- * Answers the queries of the object store as the peer would after applying its whole log. The saved state is read in
+ * Answers the queries of the object store as the peer would after applying its whole log. The on-disk state is read in
  * place, and the changes of later entries stay in memory. Only a snapshot that the peer has not restored yet is unpacked
  * into the scratch folder, since its records are in no order.
  *
@@ -51,7 +51,7 @@ export default async function openAnswerer(records: ReadableRecords, options: An
   if (options.checksAll && !isPacked) for (const _ of stateRecords(viewOf(records, sideOf(machine))));
   const scratch = isPacked ? await openScratch(options) : undefined;
   const close = async () => scratch?.close();
-  const state = new DurableState(new ObjectStore(), scratch?.machine ?? savedTable(records, sideOf(machine)));
+  const state = new DurableState(new ObjectStore(), scratch?.machine ?? onDiskTable(records, sideOf(machine)));
   const replica = new Replica(options.peer, state, { enter() {}, leave() {} });
   try {
     replica.start({ applied, snapshot }, () => chunksOf(records, pointer));
@@ -64,7 +64,7 @@ export default async function openAnswerer(records: ReadableRecords, options: An
   return { answer: (query) => answerOf(replica, query), close };
 }
 
-function savedTable(records: ReadableRecords, side: Side): GradualTable {
+function onDiskTable(records: ReadableRecords, side: Side): GradualTable {
   const refuse = () => {
     throw new InvariantError("the state of a store that was opened for reading can only be read");
   };

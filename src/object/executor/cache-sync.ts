@@ -3,7 +3,7 @@ import { unlessTransient } from "../../client/call-errors.ts";
 import type { Consistency } from "../../client/protocol.ts";
 import type { Runner, Work } from "../runner/runner.ts";
 import type { Cursor, Needs, View } from "../store/protocol.ts";
-import { BATCH_CALLS, type Call, type CallQueue, isLocal } from "./call-queue.ts";
+import { BATCH_CALLS, type CallQueue, isLocal, type QueuedCall } from "./call-queue.ts";
 import type { CommitFeed } from "./commit-feed.ts";
 import type { Committer } from "./committer.ts";
 import type { StoreClient, Timeouts } from "./store-client.ts";
@@ -84,12 +84,12 @@ export class CacheSync {
   }
 
   /** The position of the first call that may have seen a stale state; -1 if there is none. */
-  firstStale(calls: readonly Call[]): number {
+  firstStale(calls: readonly QueuedCall[]): number {
     return calls.findIndex((call) => call.number > this.#current && !isLocal(call));
   }
 
   /** Whether the runner has the latest state, by a linearizable read for these calls. If not, it catches up. */
-  async isLatest(calls: readonly Call[]): Promise<boolean> {
+  async isLatest(calls: readonly QueuedCall[]): Promise<boolean> {
     const { store, queue, timers } = this.#parts;
     const { last } = queue;
     const needs = { objects: [], receipts: [], classes: timers.classes, dueBy: undefined };
@@ -101,7 +101,7 @@ export class CacheSync {
   }
 
   /** What the last batch has lacked, and then the objects of these calls, as far as the runner lacks them. */
-  async #objectsFor(calls: readonly Call[]): Promise<readonly Cursor[]> {
+  async #objectsFor(calls: readonly QueuedCall[]): Promise<readonly Cursor[]> {
     const names = new Set(calls.filter(({ isBuiltin }) => !isBuiltin).map(({ object }) => object));
     for (const [object] of this.missing) names.delete(object);
     const uncached = names.size === 0 ? [] : await this.#parts.runner.uncached([...names]);

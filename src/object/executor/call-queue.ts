@@ -43,7 +43,7 @@ const SLACK_MS = 100;
  * A call, from its submission until its promise is settled. It is not an object literal: after a burst of calls, V8
  * would allocate those in the old generation, where they keep their results alive.
  */
-export class Call implements Invocation {
+export class QueuedCall implements Invocation {
   readonly object: string;
   readonly method: string;
   readonly isBuiltin: boolean;
@@ -66,11 +66,11 @@ export class Call implements Invocation {
 
   constructor(
     invocation: Invocation,
-    options: Call["options"],
+    options: QueuedCall["options"],
     classes: Classes,
     bytes: number,
-    resolve: Call["resolve"],
-    reject: Call["reject"],
+    resolve: QueuedCall["resolve"],
+    reject: QueuedCall["reject"],
   ) {
     this.object = invocation.object;
     this.method = invocation.method;
@@ -91,9 +91,9 @@ export class CallQueue {
   readonly #clock: Clock;
   readonly #maxBytes: number;
   readonly #stallCause: () => StallCause;
-  #waiting: Call[] = [];
+  #waiting: QueuedCall[] = [];
   /** The calls that were taken from the queue. Their changes may have been committed. */
-  #taken: readonly Call[] = [];
+  #taken: readonly QueuedCall[] = [];
   #unsettled = 0;
   #bytes = 0;
   /** When the cluster last made progress; Infinity while the executor is waiting only for its runner. */
@@ -119,29 +119,29 @@ export class CallQueue {
   }
 
   /** The queued calls, in order. Some may already be settled. */
-  get waiting(): readonly Call[] {
+  get waiting(): readonly QueuedCall[] {
     return this.#waiting;
   }
 
   /** The first queued call that is unsettled. */
-  get first(): Call | undefined {
+  get first(): QueuedCall | undefined {
     return this.#waiting.find(isOpen);
   }
 
   /** The unsettled reads that precede all other queued calls. */
-  leadingReads(count: number): Call[] {
+  leadingReads(count: number): QueuedCall[] {
     const waiting = this.#waiting;
     while (waiting[0]?.isSettled) waiting.shift();
     const end = waiting.findIndex((call, at) => at === count || !(call.isRead || call.isSettled));
     return waiting.slice(0, end < 0 ? count : end).filter(isOpen);
   }
 
-  unsettled(): Call[] {
+  unsettled(): QueuedCall[] {
     return [...this.#taken, ...this.#waiting].filter(isOpen);
   }
 
   /** @throws RaftError `ERR_ABORTED`, `ERR_OVERLOADED`, or `ERR_INVALID_OPTION` for the signal. */
-  add(call: Call): void {
+  add(call: QueuedCall): void {
     const { signal } = call.options;
     if (signal?.aborted) throw aborted(signal);
     if (this.#bytes + call.bytes > this.#maxBytes) {
@@ -162,14 +162,14 @@ export class CallQueue {
   }
 
   /** Takes the first unsettled calls, up to the one with the number `last`. They stay taken until `putBack`. */
-  take(count: number, last: number): readonly Call[] {
+  take(count: number, last: number): readonly QueuedCall[] {
     invariant(
       this.#taken.every(({ isSettled }) => isSettled),
       () => "calls are taken while earlier ones are unsettled",
     );
     const waiting = this.#waiting;
     let end = 0;
-    while (end < count && end < waiting.length && (waiting[end] as Call).number <= last) end++;
+    while (end < count && end < waiting.length && (waiting[end] as QueuedCall).number <= last) end++;
     this.#taken = waiting.splice(0, end).filter(isOpen);
     return this.#taken;
   }
@@ -183,16 +183,16 @@ export class CallQueue {
   }
 
   /** Settles the first calls with these outcomes. */
-  release(calls: readonly Call[], outcomes: readonly Outcome[]): void {
-    for (let at = 0; at < outcomes.length; at++) this.settle(calls[at] as Call, outcomes[at]);
+  release(calls: readonly QueuedCall[], outcomes: readonly Outcome[]): void {
+    for (let at = 0; at < outcomes.length; at++) this.settle(calls[at] as QueuedCall, outcomes[at]);
   }
 
-  releasePeeked(calls: readonly Call[], peeked: Peeked): void {
-    for (const [at, outcome] of peeked) this.settle(calls[at] as Call, outcome);
+  releasePeeked(calls: readonly QueuedCall[], peeked: Peeked): void {
+    for (const [at, outcome] of peeked) this.settle(calls[at] as QueuedCall, outcome);
   }
 
   /** Decoding a result may run the user's `decode`, which may fail on a result that another release has stored. */
-  settle(call: Call, outcome: Outcome): void {
+  settle(call: QueuedCall, outcome: Outcome): void {
     if (call.isSettled) return;
     if (hasThrown(outcome)) {
       this.reject(call, outcome.thrown);
@@ -206,19 +206,19 @@ export class CallQueue {
     }
   }
 
-  reject(call: Call, error: unknown): void {
+  reject(call: QueuedCall, error: unknown): void {
     if (!this.#remove(call)) return;
     this.settled.failed++;
     call.reject(error);
   }
 
   /** Rejects a call with the error of a request to the cluster, which had its own timeout. */
-  fail(call: Call, error: unknown): void {
+  fail(call: QueuedCall, error: unknown): void {
     this.reject(call, error instanceof RaftError ? restated(error, timeoutOf(call)) : error);
   }
 
   /** Rejects a call that has killed the runner's thread. */
-  blame(call: Call, error: RaftError): void {
+  blame(call: QueuedCall, error: RaftError): void {
     const { code, message, cause } = error;
     const options = cause === undefined ? {} : { cause };
     this.reject(call, call.isBuiltin ? error : new RaftError(code, `${call.method}(): ${message}`, options));
@@ -245,7 +245,7 @@ export class CallQueue {
   }
 
   /** The timeout for a request to the cluster: the time until the latest deadline among these calls. */
-  timeoutFor(calls: readonly Call[]): number {
+  timeoutFor(calls: readonly QueuedCall[]): number {
     const now = this.#clock.now();
     let latest = now;
     for (const call of calls) if (!call.isSettled) latest = Math.max(latest, this.#deadlineOf(call));
@@ -254,7 +254,7 @@ export class CallQueue {
   }
 
   /** The same for a series of requests. @param hasTimers whether they are also for timers, which have no deadline. */
-  timeoutsOf(calls: readonly Call[], hasTimers: boolean): Timeouts {
+  timeoutsOf(calls: readonly QueuedCall[], hasTimers: boolean): Timeouts {
     let extraMs = 0;
     return {
       timeoutMs: () => Math.max(this.timeoutFor(calls), hasTimers ? DEFAULT_OPTIONS.timeoutMs + extraMs : 0),
@@ -279,18 +279,18 @@ export class CallQueue {
     this.#timer = undefined;
   }
 
-  #deadlineOf({ submittedAt, options: { timeoutMs, patienceMs = DEFAULT_OPTIONS.timeoutMs } }: Call): number {
+  #deadlineOf({ submittedAt, options: { timeoutMs, patienceMs = DEFAULT_OPTIONS.timeoutMs } }: QueuedCall): number {
     return timeoutMs === undefined ? Math.max(submittedAt, this.#progressAt) + patienceMs : submittedAt + timeoutMs;
   }
 
-  #resolve(call: Call, result: unknown): void {
+  #resolve(call: QueuedCall, result: unknown): void {
     if (!this.#remove(call)) return;
     this.settled.ok++;
     call.resolve(result);
   }
 
   /** @returns false if the call was settled before. */
-  #remove(call: Call): boolean {
+  #remove(call: QueuedCall): boolean {
     if (call.isSettled) return false;
     call.isSettled = true;
     if (call.onAbort !== undefined) forgetAbort(call.options.signal, call.onAbort);
@@ -299,7 +299,7 @@ export class CallQueue {
     return true;
   }
 
-  #abandon(call: Call, cause: RaftError): void {
+  #abandon(call: QueuedCall, cause: RaftError): void {
     this.reject(call, verdict(!call.isRead && this.#taken.includes(call), cause));
   }
 
@@ -330,14 +330,14 @@ export class CallQueue {
 }
 
 /** Whether it is a read that may be stale. */
-export function isLocal({ isRead, options }: Call): boolean {
+export function isLocal({ isRead, options }: QueuedCall): boolean {
   return isRead && options.consistency === "local";
 }
 
-function timeoutOf({ options }: Call): number {
+function timeoutOf({ options }: QueuedCall): number {
   return options.timeoutMs ?? options.patienceMs ?? DEFAULT_OPTIONS.timeoutMs;
 }
 
-function isOpen({ isSettled }: Call): boolean {
+function isOpen({ isSettled }: QueuedCall): boolean {
   return !isSettled;
 }

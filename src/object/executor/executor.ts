@@ -14,7 +14,7 @@ import {
   type Version,
 } from "../store/protocol.ts";
 import { CacheSync, type Prepared } from "./cache-sync.ts";
-import { BATCH_CALLS, type Call, CallQueue, isLocal } from "./call-queue.ts";
+import { BATCH_CALLS, CallQueue, isLocal, type QueuedCall } from "./call-queue.ts";
 import { CommitFeed } from "./commit-feed.ts";
 import { Committer } from "./committer.ts";
 import { DirectLeases } from "./direct-leases.ts";
@@ -155,7 +155,7 @@ export class Executor {
   }
 
   /** Adds a call. @throws RaftError `ERR_STOPPED`, and as `CallQueue.add` does. */
-  submit(call: Call): void {
+  submit(call: QueuedCall): void {
     if (this.#stop !== undefined) throw this.#stop.reason;
     this.#queue.add(call);
     this.#wake?.();
@@ -364,7 +364,7 @@ export class Executor {
   }
 
   /** Releases the outcomes of calls that changed nothing, provided that they saw the latest state. */
-  async #releaseUnchanged(calls: readonly Call[], outcomes: readonly Outcome[]): Promise<void> {
+  async #releaseUnchanged(calls: readonly QueuedCall[], outcomes: readonly Outcome[]): Promise<void> {
     this.#enter("releasing");
     const stale = this.#sync.firstStale(calls);
     this.#queue.release(calls, stale < 0 ? outcomes : outcomes.slice(0, stale));
@@ -372,7 +372,7 @@ export class Executor {
   }
 
   /** @returns the answers of the commit; undefined if the calls that are still unsettled must run again. */
-  async #commitCalls(batch: Batch, calls: readonly Call[], began: number, timeouts: Timeouts) {
+  async #commitCalls(batch: Batch, calls: readonly QueuedCall[], began: number, timeouts: Timeouts) {
     const { effects, layouts, freeKeys, outcomes, independent } = batch;
     const queue = this.#queue;
     // A step of an index's build adds entries without changing the version, so it may have taken a key since the check.
@@ -381,7 +381,7 @@ export class Executor {
       const writes = { effects: required.length === 0 ? effects : [...required, ...effects], layouts };
       const committed = this.#commit(writes, began, timeouts);
       if (this.#options.isAlone !== undefined)
-        for (const at of independent) queue.settle(calls[at] as Call, outcomes[at]);
+        for (const at of independent) queue.settle(calls[at] as QueuedCall, outcomes[at]);
       return await committed;
     } catch (error) {
       const { code, outcome } = error as RaftError;
@@ -463,7 +463,7 @@ function hasAssumptions({ assumed, freeKeys }: Batch): boolean {
 
 /** The outcomes, with the store's answers for the calls that cancel or retry a task. Each of those has one, in order. */
 function withAnswers(
-  calls: readonly Call[],
+  calls: readonly QueuedCall[],
   outcomes: readonly Outcome[],
   answers: readonly boolean[],
 ): readonly Outcome[] {

@@ -2,7 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import { MAX_REACH } from "../common/limits.ts";
 import { type Aside, type Runner, RunnerLost } from "../runner/runner.ts";
 import type { Cursor, RowPage } from "../store/protocol.ts";
-import { type Call, type CallQueue, isLocal } from "./call-queue.ts";
+import { type CallQueue, isLocal, type QueuedCall } from "./call-queue.ts";
 import type { StoreClient } from "./store-client.ts";
 
 /** How long a local read waits in the queue before it is answered from the committed state. */
@@ -60,7 +60,7 @@ export class LocalReads {
    * Runs reads that query an index, or whose objects are not loaded or have been replaced by the batch in flight. What they
    * need is read from the local replica, for them alone.
    */
-  async #readAside(reads: readonly Call[]): Promise<void> {
+  async #readAside(reads: readonly QueuedCall[]): Promise<void> {
     const { runner, store, queue } = this.#options;
     const { version, format, indexes } = store;
     const pages: RowPage[] = [];
@@ -94,7 +94,7 @@ export class LocalReads {
   }
 
   /** Passes a prefix of the reads to the runner, unless there are none. If one kills its thread, that one fails. */
-  async #run<Result>(reads: readonly Call[], run: (calls: readonly Call[]) => Promise<Result>) {
+  async #run<Result>(reads: readonly QueuedCall[], run: (calls: readonly QueuedCall[]) => Promise<Result>) {
     if (reads[0] === undefined) return undefined;
     const calls = reads[0].number <= this.#lastSuspect ? reads.slice(0, 1) : reads;
     try {
@@ -103,7 +103,7 @@ export class LocalReads {
       if (error instanceof RunnerLost && error.culprit !== "other") {
         const culprit = error.culprit === "unknown" ? undefined : calls[error.culprit];
         if (culprit !== undefined) this.#options.queue.blame(culprit, error.error);
-        else this.#lastSuspect = Math.max(this.#lastSuspect, (calls.at(-1) as Call).number);
+        else this.#lastSuspect = Math.max(this.#lastSuspect, (calls.at(-1) as QueuedCall).number);
       }
       throw error;
     }

@@ -42,7 +42,7 @@ const FINISH_MS_PER_MIB = 1_000;
 /** Upper bounds in bytes: the encoding overhead of a command, and a number or the header of another value. */
 const COMMAND_OVERHEAD = 192;
 const VALUE_OVERHEAD = 9;
-/** How long a running method waits for an answer. That covers a save of the leader. */
+/** How long a running method waits for an answer. That covers a write-back of the leader. */
 const LOOKUP_MS = 100;
 const PATIENT_LOOKUP_MS = 1_000;
 /** How many layouts are remembered. Reporting one again only makes a commit larger. */

@@ -10,7 +10,7 @@ import { isCopied } from "../runner/invoke.ts";
 import type { Builtin } from "../runner/runner.ts";
 import { type Classes, NO_CLASSES } from "../values/classes.ts";
 import { serializeSized } from "../values/copy.ts";
-import { Call, type ObjectReadOptions } from "./call-queue.ts";
+import { type ObjectReadOptions, QueuedCall } from "./call-queue.ts";
 import type { Executor } from "./executor.ts";
 
 // Turns the app's method calls into calls of an executor. No function here is async: that would add two promises to
@@ -84,7 +84,7 @@ export function callBuiltin<Result>(
   { executor, idempotencyMs }: Target,
   method: Builtin,
   object: string,
-  options: Call["options"] = NO_OPTIONS,
+  options: QueuedCall["options"] = NO_OPTIONS,
   args: readonly string[] = [],
   values: readonly unknown[] = args,
 ): Promise<Result> {
@@ -99,7 +99,7 @@ export function callBuiltin<Result>(
         ? undefined
         : idempotencyOf(receiptKeyOf(object, name, key), values, NO_CLASSES, idempotencyMs);
     const invocation = { object, method, isBuiltin: true, args, isRead, idempotency };
-    executor.submit(new Call(invocation, options, NO_CLASSES, bytes, resolve, reject));
+    executor.submit(new QueuedCall(invocation, options, NO_CLASSES, bytes, resolve, reject));
   }) as Promise<Result>;
 }
 
@@ -114,7 +114,7 @@ function callerOf(target: Target, { reads, classes }: Description, method: strin
       const idempotency =
         receiptKey === undefined ? receiptKey : idempotencyOf(receiptKey, values, classes, target.idempotencyMs);
       const invocation = { object, method, isBuiltin: false, args, isRead, idempotency };
-      target.executor.submit(new Call(invocation, options, classes, bytes, resolve, reject));
+      target.executor.submit(new QueuedCall(invocation, options, classes, bytes, resolve, reject));
     });
   const traced: typeof call = (object, options, values) =>
     tracePromise({ kind: "call", class: classIn(object), id: idIn(object), method }, () =>

@@ -1,6 +1,6 @@
 import type { RaftError } from "../../base/errors.ts";
 import { type RunnerLost, timerName, type Work } from "../runner/runner.ts";
-import type { Call, CallQueue } from "./call-queue.ts";
+import type { CallQueue, QueuedCall } from "./call-queue.ts";
 import type { Suspects } from "./suspects.ts";
 import type { TimerWatch } from "./timer-watch.ts";
 
@@ -9,7 +9,7 @@ const MAX_LOSSES = 3;
 
 /** The timers and calls for which the runner was working. */
 export interface Items extends Pick<Work, "timers" | "dueBy"> {
-  readonly calls: readonly Call[];
+  readonly calls: readonly QueuedCall[];
 }
 
 /**

@@ -13,7 +13,7 @@ const POLL_MS = 2;
 const RETRY_MS = 50;
 
 /**
- * Makes the peers save their states and take snapshots, which record the store's format. An earlier version refuses
+ * Makes the peers write their states back and take snapshots, which record the store's format. An earlier version refuses
  * those and their backups, whereas it would misread new commits in a log. So this precedes the first commit. A majority
  * suffices, since the others cannot serve without it. The work does not grow with the data.
  * @throws RaftError as `Session.read` does; `ERR_TIMEOUT` if no majority takes a snapshot.

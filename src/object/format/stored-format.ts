@@ -26,7 +26,7 @@ export async function mayBeFormat1(directory: string, { cluster, peers }: Identi
 }
 
 /**
- * Decided by the snapshot, or else the log. The saved state is not conclusive: after an interrupted conversion, calls
+ * Decided by the snapshot, or else the log. The on-disk state is not conclusive: after an interrupted conversion, calls
  * of format 1 may follow it.
  */
 async function isObjectStore(path: string): Promise<boolean> {

@@ -8,7 +8,7 @@ import type { Metric } from "../../monitoring/metrics.ts";
 import { performance } from "../../timers.ts";
 import { quote } from "../common/limits.ts";
 import { classIn, QUEUE_MARK } from "../common/object-names.ts";
-import { Call } from "../executor/call-queue.ts";
+import { QueuedCall } from "../executor/call-queue.ts";
 import type { Executor } from "../executor/executor.ts";
 import type { Invocation } from "../runner/runner.ts";
 import type { Limits, Request } from "./held-requests.ts";
@@ -75,7 +75,7 @@ export class Forwarder {
   }
 
   /** @throws RaftError as `Executor.submit` does; `ERR_MACHINE_MODULE` if the newest classes lack the method. */
-  submit(call: Call): void {
+  submit(call: QueuedCall): void {
     if (this.#stopReason !== undefined) throw this.#stopReason;
     if (this.#group.served === this.#own) this.#own.executor.submit(call);
     else this.#forward(call);
@@ -119,7 +119,7 @@ export class Forwarder {
     if (this.#calls > 0) await new Promise<void>((resolve) => (this.#onDrained = resolve));
   }
 
-  #forward(call: Call): void {
+  #forward(call: QueuedCall): void {
     const settle = (finish: (value: unknown) => void, value: unknown) => {
       finish(value);
       if (--this.#calls === 0) this.#onDrained?.();
@@ -128,7 +128,7 @@ export class Forwarder {
     const reject = (error: unknown) => settle(call.reject, ownError(error));
     this.#calls++;
     this.#whenServed(call.options, call.bytes, reject, (served, options) =>
-      served.executor.submit(new Call(adapted(call, served), options, call.classes, call.bytes, resolve, reject)),
+      served.executor.submit(new QueuedCall(adapted(call, served), options, call.classes, call.bytes, resolve, reject)),
     );
   }
 
@@ -191,7 +191,7 @@ export class Forwarder {
 }
 
 /** Adapts a call to the newest classes. @throws RaftError `ERR_MACHINE_MODULE` if they cannot run it. */
-function adapted(call: Call, { descriptions }: Served): Invocation {
+function adapted(call: QueuedCall, { descriptions }: Served): Invocation {
   const { object, method, isBuiltin, options } = call;
   if (isBuiltin && (method === "position" || object.startsWith(QUEUE_MARK))) return call;
   const name = classIn(object);

@@ -28,7 +28,7 @@ export async function findDirectories({ directory, directories }: ParsedOptions)
 }
 
 /**
- * Refuses data of an earlier format, since the peers would save their states in the current one. Without a current
+ * Refuses data of an earlier format, since the peers would write their states in the current one. Without a current
  * marker, as after a restore, the stores decide. Like the seal, it takes a majority of them.
  * @throws RaftError `ERR_READ_ONLY`; `ERR_STORAGE_CORRUPT` or `ERR_STORAGE_LOST` if the format cannot be determined.
  */

@@ -13,7 +13,7 @@ const MAX_FLOORS = 1 << 16;
 
 /**
  * Where a replica starts to read the indexes of due timers. An index is a queue, and a range read steps over every
- * removed key that is not yet saved, so reading from the start takes longer with each timer that has run.
+ * removed key that is not yet written back, so reading from the start takes longer with each timer that has run.
  *
  * It is a cache in memory for one version of the state, and starts empty for any other.
  */

@@ -15,7 +15,7 @@ import { PackedTable } from "../../storage/packed-table.ts";
  * The real object store with one replica in this thread, and a session to it. Commands, queries, results and errors are
  * encoded as on their way to and from a peer, so what fails there fails here.
  */
-export class MemoryStore {
+export class InMemoryObjectStore {
   /** Resolves after `stop`. */
   readonly ended: Promise<void>;
   readonly #store = new ObjectStore({ isShared: true });
@@ -31,7 +31,7 @@ export class MemoryStore {
   #end = () => {};
 
   /** @param from a store whose data is copied. */
-  constructor(wallNow: () => number, from?: MemoryStore) {
+  constructor(wallNow: () => number, from?: InMemoryObjectStore) {
     this.#table = from === undefined ? new PackedTable() : from.#table.copy();
     this.#overlay = new Overlay(this.#table);
     this.#wallNow = wallNow;

@@ -20,7 +20,7 @@ import { nextDue } from "../../object/store/timers.ts";
 import { RunningWorker } from "../../object/tasks/worker.ts";
 import { parseOptions } from "../../options/supervisor-options.ts";
 import { clearTimeout, delay, MAX_TIMER_MS, setTimeout, wallNow } from "../../timers.ts";
-import { MemoryStore } from "./memory-store.ts";
+import { InMemoryObjectStore } from "./memory-store.ts";
 
 const OPEN = strictOptions<InMemoryOptions>("", {
   ...objectOptionsSchema.entries,
@@ -34,7 +34,7 @@ const OPEN = strictOptions<InMemoryOptions>("", {
 const MAX_ROUNDS_AT_ONE_TIME = 10_000;
 
 /** The store behind each clock. */
-const stores = new WeakMap<TestClock, MemoryStore>();
+const stores = new WeakMap<TestClock, InMemoryObjectStore>();
 
 /** Implements `openInMemory`, which loads this module and the code of objects on first use. */
 export async function serveInMemory<Classes extends ClassesByName & Openable<Classes>>(
@@ -60,7 +60,7 @@ export async function serveInMemory<Classes extends ClassesByName & Openable<Cla
     wallNow: now,
     enter,
   });
-  const store = new MemoryStore(now, from && stores.get(from.clock));
+  const store = new InMemoryObjectStore(now, from && stores.get(from.clock));
   const clock: Clock = { ...NODE_CLOCK, wall: now, after: afterUnreferenced };
   const backend = {
     session: store,

@@ -5,7 +5,7 @@ import { ReferenceIncarnation } from "./incarnation.ts";
 import { PlainLog } from "./plain-log.ts";
 import { demand, Forbidden, RULES, type Rule } from "./rules.ts";
 import type { Durable, Server } from "./server.ts";
-import type { Call, IncarnationRecord, Outgoing, Start } from "./trace.ts";
+import type { IncarnationRecord, Outgoing, RaftCall, Start } from "./trace.ts";
 import { type RecordLocation, Wire } from "./wire.ts";
 
 /** The first step in the records of a cluster that the specification does not permit. */
@@ -127,7 +127,7 @@ class ClusterChecker {
   }
 
   /** Records the messages and the votes of a step. */
-  #exchange(call: Call, threw: boolean): void {
+  #exchange(call: RaftCall, threw: boolean): void {
     const { peer, incarnation } = this.place;
     if (call.kind === "step") this.#wire.receive(call.from, call.incarnation, call.message, this.place);
     if (threw) return;

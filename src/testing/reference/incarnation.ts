@@ -8,7 +8,7 @@ import { receive } from "./receive.ts";
 import { demand } from "./rules.ts";
 import { Server } from "./server.ts";
 import { completeSnapshot } from "./snapshots.ts";
-import type { Appended, Call, Shown, Start, Step } from "./trace.ts";
+import type { Appended, RaftCall, Shown, Start, Step } from "./trace.ts";
 import { beginTransfer, endTransfer, permitGivingUp } from "./transfer.ts";
 import { adopt, type Permits } from "./transitions.ts";
 
@@ -62,7 +62,7 @@ export class ReferenceIncarnation {
 }
 
 /** The changes of role, vote, leader and commit index that a call permits. All its other changes are applied here. */
-function permitsOf(server: Server, call: Call, shown: Shown): Permits {
+function permitsOf(server: Server, call: RaftCall, shown: Shown): Permits {
   switch (call.kind) {
     case "step":
       return receive(server, call, shown);

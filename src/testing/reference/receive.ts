@@ -7,16 +7,16 @@ import { receiveInstallSnapshot, receiveInstallSnapshotReply } from "./snapshots
 import type {
   AppendEntries,
   AppendEntriesReply,
-  Call,
   Message,
   PreVoteReply,
+  RaftCall,
   RequestVoteReply,
   Shown,
   VoteRequest,
 } from "./trace.ts";
 import { type Permits, updateTerm } from "./transitions.ts";
 
-type Received = Call & { readonly kind: "step" };
+type Received = RaftCall & { readonly kind: "step" };
 
 /**
  * Receive(m): the changes that a message permits. Changes of the term and of the log are made here.

@@ -176,7 +176,7 @@ export interface Effects {
   readonly reads: readonly { readonly id: number; readonly index: number }[];
 }
 
-export type Call =
+export type RaftCall =
   | {
       readonly kind: "step";
       readonly from: string;
@@ -223,7 +223,7 @@ export interface Shown {
 }
 
 export interface Step {
-  readonly call: Call;
+  readonly call: RaftCall;
   /** The parts of the visible state that have changed. */
   readonly changed?: Partial<Shown> | undefined;
   /**

@@ -12,7 +12,7 @@ export type SaveKind = (typeof SAVE_KINDS)[number];
  * - `commit`: at a disk transaction. A save or a sweep has one. Replacing a durable machine's state may take several,
  *   with `between commits` after the first.
  * - `reply`: when replies are sent to clients.
- * - `freeze`: when the machine provides the view from which a snapshot is made, or its saved state becomes one.
+ * - `freeze`: when the machine provides the view from which a snapshot is made, or its on-disk state becomes one.
  */
 export const CRASH_POINTS = [
   ...["idle", "mail", "before sending", "while sending", "after sending"],

@@ -70,7 +70,7 @@ describe("a read of the store that fails", () => {
     expect(() => driver.iterate()).toThrow(CORRUPT);
     expect(() => driver.iterate()).toThrow(CORRUPT);
     expect(replies).toEqual([]);
-    if (request.kind === "propose") expect(() => driver.saveState()).toThrow(CORRUPT);
+    if (request.kind === "propose") expect(() => driver.writeBack()).toThrow(CORRUPT);
   });
 
   it.each(cases)("includes a value that has its checksum but cannot be decoded, in %s", (_, request) => {

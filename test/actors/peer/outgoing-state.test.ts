@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { StateChunks } from "../../../src/actors/peer/state-chunks.ts";
 import { pack } from "../../../src/machine/codec.ts";
-import { contentOf, type SavedState } from "../../../src/machine/durable-content.ts";
+import { contentOf, type OnDiskState } from "../../../src/machine/durable-content.ts";
 import type { DurableStateMachine, StateReader, StateWriter } from "../../../src/machine/state-machine.ts";
 import type { Message } from "../../../src/raft/message.ts";
 import { DurableState } from "../../../src/replica/durable-state.ts";
@@ -49,7 +49,7 @@ class Disk extends MemoryDisk {
 type Peer = ReturnType<typeof onePeer<Texts>>;
 
 function stateOf({ driver, store }: Peer): unknown {
-  driver.saveState();
+  driver.writeBack();
   return new DurableState(new Texts(), store.machine).query(undefined);
 }
 
@@ -130,7 +130,7 @@ describe("the saved state as the snapshot", () => {
     };
     peer.driver.iterate();
     commit(15);
-    peer.driver.saveState();
+    peer.driver.writeBack();
     commit(5);
     expect([peer.driver.raft.snapshot?.index, peer.driver.lastApplied]).toEqual([17, 22]);
     expect(peer.driver.requestSnapshot()).toBe(true);
@@ -147,7 +147,7 @@ describe("the saved state as the snapshot", () => {
     cluster.until(cluster.hasInstalled, () => {
       expect(disk.frozen).toBe(1);
       cluster.commit(...keys(200).slice(-10), `new ${round}`);
-      leader.driver.saveState();
+      leader.driver.writeBack();
       cluster.exchange(({ type }) => type !== "InstallSnapshot" || ++round % 5 !== 0);
     });
     expect(follower.driver.lastApplied).toBe(202);
@@ -221,7 +221,7 @@ describe("the saved state as the snapshot", () => {
   it("is the state of a backup, with the log after it", async () => {
     const cluster = setUp();
     cluster.commit("saved");
-    cluster.leader.driver.saveState();
+    cluster.leader.driver.writeBack();
     cluster.commit("in the log");
     const origin = { flotilla: "1", time: "", cluster: "c", peers: PEERS, currentTerm: 1 };
     const { header, parts } = await openBackup(
@@ -249,7 +249,7 @@ describe("StateChunks", () => {
   const records = [...keys(600).map((key) => `k${key}`), "s1", "s2"]
     .sort()
     .map((key, at) => ({ key, value: pack("x".repeat(at === 300 ? 9_000 : at % 7)) }));
-  const saved: SavedState = {
+  const saved: OnDiskState = {
     page: ({ from, to, limit }) => records.filter(({ key }) => key >= from && key < to).slice(0, limit),
   };
   const content = Buffer.concat([...contentOf(saved)]);

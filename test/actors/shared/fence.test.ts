@@ -35,7 +35,7 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
     fence: createFence(),
     links: createLinks(1),
     watchers: words(),
-    saving: words(),
+    writeBackLock: words(),
     archive: new SharedArrayBuffer(24),
   };
   const [rpc, channel] = [new MessageChannel(), new MessageChannel()];

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, it, vi } from "vitest";
 import { CODES } from "../../../src/etcd/errors.ts";
-import type { Call, LongMessage, Method } from "../../../src/etcd/transport/call.ts";
+import type { LongMessage, Method, RpcCall } from "../../../src/etcd/transport/call.ts";
 import {
   CANCEL,
   DATA,
@@ -155,12 +155,12 @@ describe("a long message", () => {
   });
 
   it("congests its call until the client has read it", async () => {
-    const calls: Call[] = [];
+    const calls: RpcCall[] = [];
     const method: Method = (call) => ({ onMessage: () => void calls.push(call) });
     const client = (await serve({ "/long": method })).raw();
     client.send(unary(1, "/long"));
     await client.sync();
-    const call = calls[0] as Call;
+    const call = calls[0] as RpcCall;
     call.send(pages(3).long);
     await client.sync();
     expect(call.isCongested).toBe(true);

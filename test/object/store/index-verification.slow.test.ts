@@ -21,7 +21,7 @@ import {
   VERIFY_STEP,
 } from "../../../src/object/store/protocol.ts";
 import { StoredObject } from "../../../src/object/store/stored-object.ts";
-import type { MemoryStore } from "../../../src/testing/memory/memory-store.ts";
+import type { InMemoryObjectStore } from "../../../src/testing/memory/memory-store.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 import { IndexStore, write } from "./index-store.ts";
 
@@ -156,7 +156,7 @@ async function staleCluster(): Promise<MemoryCluster> {
   return cluster;
 }
 
-const isDone = ({ state }: MemoryStore) => (state.get("indexes") as StoredIndex[]).every(isVerified);
+const isDone = ({ state }: InMemoryObjectStore) => (state.get("indexes") as StoredIndex[]).every(isVerified);
 const PATIENT = { timeout: 60_000, interval: 5 };
 
 test("an app verifies in the background, another continues, and duplicates are reported once", async () => {

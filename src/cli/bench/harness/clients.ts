@@ -2,7 +2,7 @@
 // I/O can starve timers.
 
 /** Makes one call for a client. `round` counts the calls of this client from 0. */
-export type Call = (client: number, round: number) => Promise<unknown>;
+export type MakeCall = (client: number, round: number) => Promise<unknown>;
 
 export interface Clients {
   readonly outstanding: number;
@@ -14,7 +14,7 @@ export interface Clients {
 }
 
 /** Runs `outstanding` clients, each making one call at a time. Resolves when the last call has completed. */
-export async function runClients(call: Call, { outstanding, isOver, onDone, onFailure }: Clients): Promise<void> {
+export async function runClients(call: MakeCall, { outstanding, isOver, onDone, onFailure }: Clients): Promise<void> {
   const client = async (id: number): Promise<void> => {
     for (let round = 0, now = performance.now(); !isOver(now); round++) {
       const from = now;
@@ -45,7 +45,7 @@ export interface BurstResult {
 }
 
 /** Runs clients for a fixed time, and counts all of their calls. Rejects as soon as a call does. */
-export async function runBurst(call: Call, { outstanding, seconds }: Burst): Promise<BurstResult> {
+export async function runBurst(call: MakeCall, { outstanding, seconds }: Burst): Promise<BurstResult> {
   const began = performance.now();
   let calls = 0;
   let longestMs = 0;

@@ -3,7 +3,7 @@ import type { Supervisor } from "../../../actors/supervisor.ts";
 import { durableKeyValueMap } from "../../../kv/map/durable-key-value.ts";
 import type { SupervisorOptions } from "../../../options/supervisor-options.ts";
 import type { RunContext } from "./bench.ts";
-import { type Call, forEachIndex } from "./clients.ts";
+import { forEachIndex, type MakeCall } from "./clients.ts";
 import { option, someOf } from "./options.ts";
 
 // The calls and the states of the benchmarks that use the built-in key-value map.
@@ -49,7 +49,7 @@ export function puts(
   proposer: { propose(command: unknown, options?: typeof LONG_TIMEOUT): Promise<unknown> },
   bytes: number,
   { keys = KEYS, options }: { keys?: number; options?: typeof LONG_TIMEOUT } = {},
-): Call {
+): MakeCall {
   const value = "x".repeat(bytes);
   return (client, round) => proposer.propose({ op: "put", key: keyOf(client, round, keys), value }, options);
 }

@@ -1,7 +1,7 @@
 import type { Supervisor } from "../../../actors/supervisor.ts";
 import type { SupervisorOptions } from "../../../options/supervisor-options.ts";
 import type { RunContext } from "./bench.ts";
-import type { Call } from "./clients.ts";
+import type { MakeCall } from "./clients.ts";
 import { type BenchCluster, startCluster } from "./cluster.ts";
 import type { Sample } from "./figures.ts";
 import { type ClosedLoop, closedLoop, closedLoopMicros, type LoopRun } from "./loops.ts";
@@ -10,7 +10,7 @@ import { type ClosedLoop, closedLoop, closedLoopMicros, type LoopRun } from "./l
 export interface Load {
   readonly cluster: SupervisorOptions;
   /** Writes the initial state, if there is one. @returns the call that the clients repeat. */
-  prepare(supervisor: Supervisor): Call | Promise<Call>;
+  prepare(supervisor: Supervisor): MakeCall | Promise<MakeCall>;
   /** Reads a counter. The run reports by how much it grew during the measurement. */
   counter?(cluster: BenchCluster): number | Promise<number>;
 }

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { RaftError } from "../../../base/errors.ts";
 import { sum } from "../../quantiles.ts";
-import { type Call, runClients } from "./clients.ts";
+import { type MakeCall, runClients } from "./clients.ts";
 import { Latencies, together } from "./latencies.ts";
 import { type Span, startSpan } from "./meter.ts";
 
@@ -65,7 +65,7 @@ export function isMachineError(error: unknown): boolean {
  * no further calls, so a stall shows up as just one slow call per client. Use an open loop to see how long users would
  * wait.
  */
-export async function closedLoop(call: Call, options: LoopOptions & ClosedLoop): Promise<LoopRun> {
+export async function closedLoop(call: MakeCall, options: LoopOptions & ClosedLoop): Promise<LoopRun> {
   let isOver = false;
   let tally = new Tally();
   const clients = runClients(call, {
@@ -113,7 +113,7 @@ export interface OpenLoopRun extends LoopRun, Pick<Tally, "lateness"> {
  * Measures how long users wait, by making calls at a fixed rate whether or not earlier ones have completed. Latency is
  * measured from when a call was due, so a stall counts in full (no coordinated omission).
  */
-export async function openLoop(call: Call, options: LoopOptions & { readonly rate: number }): Promise<OpenLoopRun> {
+export async function openLoop(call: MakeCall, options: LoopOptions & { readonly rate: number }): Promise<OpenLoopRun> {
   // A call belongs to the phase in which it was due, however late it is made or completes.
   let phase = new Tally();
   const phases: Tally[] = [];
@@ -222,7 +222,7 @@ export function openLoopMicros(rate: number, signal: AbortSignal): Promise<numbe
   return ownMicros((call) => openLoop(call, { rate, ...OWN_COST_TIMES, signal }));
 }
 
-async function ownMicros(loop: (call: Call) => Promise<LoopRun>): Promise<number> {
+async function ownMicros(loop: (call: MakeCall) => Promise<LoopRun>): Promise<number> {
   let waiting: (() => void)[] = [];
   const answer = () => {
     const answered = waiting;

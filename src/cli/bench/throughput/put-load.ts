@@ -2,7 +2,7 @@ import type { Supervisor } from "../../../actors/supervisor.ts";
 import { KvClient } from "../../../kv/client.ts";
 import type { Durability } from "../../../storage/store.ts";
 import type { RunContext } from "../harness/bench.ts";
-import type { Call } from "../harness/clients.ts";
+import type { MakeCall } from "../harness/clients.ts";
 import type { Sample } from "../harness/figures.ts";
 import { keyOf, puts, roomFor } from "../harness/key-value.ts";
 import { type Load, runLoad, sampleOf } from "../harness/load.ts";
@@ -35,7 +35,7 @@ export async function runPuts(context: RunContext, putLoad: PutLoad, times: Loop
 }
 
 /** All clients share one session or key-value client, as in an app. */
-function callOf(supervisor: Supervisor, { by, bytes }: PutLoad): Call {
+function callOf(supervisor: Supervisor, { by, bytes }: PutLoad): MakeCall {
   if (by !== "kv") return puts(by === "session" ? supervisor.session() : supervisor, bytes);
   const [kv, value] = [new KvClient(supervisor), "x".repeat(bytes)];
   return (client, round) => kv.put(keyOf(client, round), value);

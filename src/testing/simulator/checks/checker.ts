@@ -31,7 +31,7 @@ import { Transfers } from "./transfers.ts";
 import { Violation } from "./violation.ts";
 
 const NO_CALLS = { enter: () => {}, leave: () => {} };
-/** An empty backing table for a durable state that is never saved. */
+/** An empty backing table for a durable state that is never written back. */
 const NO_TABLE: GradualTable = {
   get: () => undefined,
   page: () => [],

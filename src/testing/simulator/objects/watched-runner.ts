@@ -1,7 +1,7 @@
 import { beginCommand, endCommand } from "../../../machine/command-clock.ts";
 import type { Catalog } from "../../../object/classes/catalog.ts";
 import { SINGLETON } from "../../../object/common/object-names.ts";
-import type { Call } from "../../../object/executor/call-queue.ts";
+import type { QueuedCall } from "../../../object/executor/call-queue.ts";
 import type {
   Aside,
   AsideWork,
@@ -169,7 +169,7 @@ export class WatchedRunner extends InspectedRunner {
     const { check, scheduler, version, onRun } = this.#options;
     onRun(calls.slice(0, outcomes.length).map(({ method }) => method));
     return outcomes.map((outcome, at) => {
-      const { method, options } = calls[at] as Call;
+      const { method, options } = calls[at] as QueuedCall;
       const failure = isObject(outcome) && "thrown" in outcome ? outcome : undefined;
       if (failure?.thrown instanceof Misuse) {
         scheduler.report(new Violation("the machine's own check", `${method}(): ${failure.thrown.message}`));

@@ -44,7 +44,7 @@ describe("a save of the durable state", () => {
     peer.write(1);
     expect(peer.savedIndexes()).toEqual([index]);
     peer.driver.iterate();
-    peer.driver.saveState();
+    peer.driver.writeBack();
     expect(peer.savedIndexes()).toEqual([index, index + 2]);
   });
 
@@ -52,7 +52,7 @@ describe("a save of the durable state", () => {
     const peer = setUp(0);
     peer.write(600_000);
     while (peer.steps.mock.calls.length === 0) peer.driver.iterate();
-    peer.driver.saveState();
+    peer.driver.writeBack();
     expect(peer.savedIndexes()).toEqual([peer.driver.raft.commitIndex]);
     expect(peer.store.machine.page({ from: "", to: "\uffff", limit: 10 }).map(({ key }) => key)).toContainEqual(
       expect.stringContaining("key 1"),
